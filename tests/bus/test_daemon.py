@@ -72,7 +72,7 @@ def phase(call: dict[str, Any]) -> str:
 # --- life ---------------------------------------------------------------------------------------
 
 
-def test_ready_is_sent_after_bus_name_and_state_file_exist(
+def test_sd_notify_ready_is_sent_once_bus_name_and_state_file_exist(
     machine: Machine,
 ) -> None:
     machine.script(snapshot=[{"delay": 60.0}])
@@ -146,7 +146,7 @@ def test_sound_first_boot_is_kept_and_pinned_as_known_good(machine: Machine) -> 
     assert units == [SNAPSHOT, VERIFY, PIN, KEEP_OBJECTS, SNAPSHOT]
 
 
-def test_may_reboot_denies_changed_boot_until_first_verdict(machine: Machine) -> None:
+def test_may_reboot_says_no_until_first_verdict_if_next_boot_differs(machine: Machine) -> None:
     rows = (Change(area=Area.KERNEL, subject="release", before="6.1", after="6.2"),)
     machine.script(
         snapshot=[outlook(GOOD, NEW, changes=rows)],
@@ -228,7 +228,7 @@ def test_killed_package_run_still_triggers_snapshot(machine: Machine) -> None:
     assert (run["state"], run["manager"]) == ("interrupted", "apt")
 
 
-def test_kernel_install_writes_notice_file_before_change_is_armed(
+def test_notice_about_new_kernel_is_written_before_change_is_armed(
     machine: Machine,
 ) -> None:
     machine.runs()
@@ -290,7 +290,7 @@ def test_change_is_armed_even_if_snapshot_unit_first_fails_to_start(machine: Mac
     wait_for("the arming", lambda: machine.state()["phase"] == "armed")
 
 
-def test_boot_file_changes_by_pin_worker_do_not_trigger_snapshot(machine: Machine) -> None:
+def test_boot_files_written_by_pin_worker_do_not_trigger_snapshot(machine: Machine) -> None:
     (machine.root / "boot/grub").mkdir(parents=True)
     machine.script(pin=[{"files": {"/boot/grub/grubenv": "written"}}])
     machine.runs()
@@ -317,7 +317,7 @@ def test_corrupt_transactions_file_is_set_aside_and_reported(machine: Machine) -
     assert "set aside as /var/lib/trialboot/transactions.json.unreadable-" in told
 
 
-def test_manual_boot_file_change_triggers_snapshot_after_quiet_period(
+def test_editing_grub_cfg_by_hand_triggers_snapshot_after_quiet_period(
     machine: Machine,
 ) -> None:
     (machine.root / "boot/grub").mkdir(parents=True)
@@ -348,7 +348,7 @@ def settled(machine: Machine) -> None:
 
 
 @pytest.mark.parametrize(("young", "pause"), [(200.0, 200), (1.0, 60), (900.0, 600), (0.0, 600)])
-def test_verification_is_repeated_when_contract_becomes_learnable(
+def test_verification_is_repeated_once_contract_can_be_learned(
     machine: Machine, young: float, pause: int
 ) -> None:
     judged = judgement(Outcome.SOUND)
@@ -473,7 +473,7 @@ def test_damaged_known_good_is_repaired(machine: Machine) -> None:
     assert told
 
 
-def test_failed_known_good_repair_does_not_block_verdict(machine: Machine) -> None:
+def test_failure_to_repair_known_good_does_not_block_verdict(machine: Machine) -> None:
     machine.remembers(Decision(trial=EARNED))
     why = "/lib/modules/6.1-good lacks modules.dep"
     machine.script(snapshot=[outlook(damage=(why,))], pin=[failing("pin", "no room")])
@@ -505,7 +505,7 @@ def test_previous_known_good_is_kept_while_current_is_damaged(machine: Machine) 
     assert machine.decision().trial.previous == OLDER.boot_set
 
 
-def test_package_hook_events_from_before_daemon_start_are_processed(machine: Machine) -> None:
+def test_daemon_processes_package_events_spooled_before_it_started(machine: Machine) -> None:
     machine.write("/var/lib/trialboot/spool/1.ev", "event=end\nend\n")
     machine.runs()
     assert machine.state()["counters"]["transactions"] == 1
@@ -519,7 +519,7 @@ def test_burst_of_state_changes_renders_metrics_at_most_twice(machine: Machine) 
     assert len(machine.starts(RENDER)) <= 2
 
 
-def test_metrics_are_refreshed_periodically_while_idle(machine: Machine) -> None:
+def test_metrics_are_refreshed_periodically_during_long_package_run(machine: Machine) -> None:
     """A package run that waits for an answer delays all else, for a night perhaps."""
     machine.runs()
     note(machine, 300, "begin")
@@ -630,7 +630,7 @@ def test_worse_trial_is_rolled_back_even_if_first_snapshot_is_unusable(
     assert phase(reboot) == "condemned"
 
 
-def test_verification_started_before_trial_is_detected_does_not_bless(machine: Machine) -> None:
+def test_verification_is_redone_if_it_began_before_trial_was_detected(machine: Machine) -> None:
     """It began with the terms of a host at rest, and may have taken no contract for none."""
     on_trial(machine, Outcome.SOUND)
     machine.script(
@@ -644,7 +644,7 @@ def test_verification_started_before_trial_is_detected_does_not_bless(machine: M
     assert [phase(start) for start in machine.starts(VERIFY)] == ["armed", "trial"]
 
 
-def test_verification_started_before_daemon_restart_does_not_bless(machine: Machine) -> None:
+def test_verification_is_redone_if_it_began_before_daemon_restart(machine: Machine) -> None:
     on_trial(machine, Outcome.SOUND)
     machine.script(verify=[{**judgement(Outcome.SOUND), "delay": 2.0}])
     daemon = machine.runs_until(VERIFY)
@@ -671,7 +671,7 @@ def test_hanging_package_run_delays_rollback_but_not_trial_verdict(machine: Mach
         assert machine.reboots() == []
 
 
-def test_restarted_daemon_still_unpins_if_earlier_pin_job_is_running(
+def test_restart_in_observe_mode_unpins_even_if_old_pin_job_still_runs(
     machine: Machine,
 ) -> None:
     """To systemd a start of what is starting is that same job."""
@@ -707,7 +707,7 @@ def test_hanging_system_startup_does_not_block_verdict(
     wait_for("the verdict", lambda: machine.state()["phase"] == "steady")
 
 
-def test_verification_starts_while_boot_check_unit_blocks_startup(
+def test_verification_starts_even_though_startup_waits_for_boot_check_unit(
     machine: Machine,
 ) -> None:
     machine.write("/units.json", json.dumps({"starting": ["trialboot-boot-check.service"]}))
@@ -915,7 +915,7 @@ def test_failed_pin_is_reported_and_retried(machine: Machine) -> None:
     assert machine.state()["pinned"] is True
 
 
-def test_candidate_stays_armed_if_one_shot_is_set_only_after_reboot(
+def test_candidate_stays_armed_if_host_rebooted_before_one_shot_was_set(
     machine: Machine,
 ) -> None:
     """The one-shot could not be set; the known-good was booted; now it can be set."""
@@ -960,7 +960,7 @@ def test_rollback_reports_inhibitor_lock_and_overrides_it_after_timeout(machine:
     assert machine.reboots()[0]["flags"] == 16, "past the locks"
 
 
-def test_rollback_reboot_is_blocked_if_apt_takes_inhibitor_lock_late(
+def test_rollback_waits_if_apt_takes_inhibitor_lock_just_before_reboot(
     machine: Machine,
 ) -> None:
     on_trial(machine, Outcome.WORSE)
@@ -1118,7 +1118,7 @@ def test_full_disk_does_not_prevent_rollback(machine: Machine) -> None:
     assert len(machine.reboots()) == 1
 
 
-def test_full_run_filesystem_does_not_prevent_rollback(machine: Machine) -> None:
+def test_unwritable_runtime_files_do_not_prevent_rollback(machine: Machine) -> None:
     on_trial(machine, Outcome.WORSE)
     for name in ("state.json", "motd", "notice"):
         (machine.root / f"run/trialboot/.{name}.draft").mkdir()
@@ -1128,7 +1128,7 @@ def test_full_run_filesystem_does_not_prevent_rollback(machine: Machine) -> None
     assert machine.decision().trial.phase is Phase.CONDEMNED
 
 
-def test_pin_job_start_failure_is_reported_instead_of_old_worker_error(
+def test_failure_to_start_pin_job_is_reported_instead_of_older_error(
     machine: Machine,
 ) -> None:
     """As where /boot cannot be mounted: the worker does not get as far as to forget it."""

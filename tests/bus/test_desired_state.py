@@ -29,7 +29,7 @@ def test_held_change_is_armed_after_release_command(machine: Machine) -> None:
     wait_for("the arming", lambda: machine.state()["phase"] == "armed")
 
 
-def test_hold_release_updates_state_before_dbus_reply(machine: Machine) -> None:
+def test_releasing_a_hold_marks_next_boot_outdated_before_dbus_reply(machine: Machine) -> None:
     machine.remembers(Decision(trial=replace(EARNED, hold=Hold(at=AT, why="freeze"))))
     machine.script(snapshot=[outlook(GOOD, NEW), {**outlook(GOOD, NEW), "delay": 2.0}])
     machine.runs()
@@ -69,7 +69,7 @@ def test_hold_does_not_expire_while_clock_is_unsynchronized(machine: Machine) ->
     assert machine.state()["hold"] is None
 
 
-def test_roll_back_command_fails_trial_and_reboots(machine: Machine) -> None:
+def test_roll_back_command_marks_candidate_as_failed_and_reboots(machine: Machine) -> None:
     on_trial(machine, Outcome.UNSURE)
     machine.runs()
     machine.ask("RollBack", "DNS is slow")

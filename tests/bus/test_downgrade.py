@@ -141,7 +141,9 @@ def test_state_and_history_survive_downgrade_and_upgrade(
     assert not queue.has_pending_deliveries(machine.host), "nothing new has happened"
 
 
-def test_retry_command_on_older_release_survives_upgrade(machine: Machine, older: Older) -> None:
+def test_failures_cleared_by_older_release_stay_cleared_after_upgrade(
+    machine: Machine, older: Older
+) -> None:
     machine.remembers(Decision(trial=FAILED))
     _lives(machine)
     left = _lives(machine, older, ask="Retry")

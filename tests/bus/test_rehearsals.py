@@ -31,7 +31,7 @@ def test_armed_change_is_withdrawn_if_rehearsal_refuses_it(
     assert len(machine.starts(REHEARSE)) == 1
 
 
-def test_failed_rehearsal_is_reported_and_retried_after_an_hour(machine: Machine) -> None:
+def test_error_of_rehearsal_worker_is_reported_and_retried_after_an_hour(machine: Machine) -> None:
     machine.script(
         snapshot=[outlook(GOOD, NEW, unrehearsed=True)], rehearse=[failing("rehearse", "no room")]
     )

@@ -17,9 +17,9 @@ from trialboot.core.boot_set import Fingerprint
 from trialboot.core.errors import TrialbootError
 from trialboot.core.facts import BootId, Unknown
 from trialboot.core.gate.armed import (
-    candidate_armed_time,
     candidate_if_armed,
     has_fleet_answer_for_candidate,
+    time_when_candidate_was_armed,
 )
 from trialboot.core.gate.board import CONFIRMATION_GRACE, Asked, Board
 from trialboot.core.timestamp import seconds_between
@@ -31,7 +31,10 @@ from trialboot.daemon.state import StatePublisher
 from trialboot.features.fleet import poll_worker
 from trialboot.features.fleet.rules.decision import NEXT_LASTS
 from trialboot.features.fleet.rules.own_entry import LEAVE_LASTS, ThisNode, is_soaking
-from trialboot.features.fleet.rules.poll import build_poll_record, decide_entry_and_permission
+from trialboot.features.fleet.rules.poll import (
+    build_state_for_next_poll,
+    decide_entry_and_permission,
+)
 from trialboot.features.fleet.rules.poll_times import LocalFleetState, seconds_until_next_poll
 from trialboot.features.fleet.scheduler import FleetPollScheduler
 from trialboot.features.fleet.stored_state import read_local_fleet_state
@@ -102,7 +105,7 @@ class Looks:
         """Seconds between looks that fail, once they come no more rarely."""
         self._forget()
         self._timer = _PollTimer(host, agenda, self._act_on_timer)
-        loop: Any = SimpleNamespace(timer=lambda _task: self._timer)
+        loop: Any = SimpleNamespace(create_timer=lambda _task: self._timer)
         publisher = StatePublisher(host, Timer(host, {}, lambda: None), self._view)
         jobs: Any = SimpleNamespace(start=lambda _unit: self._look())
         self._looks = FleetPollScheduler(
@@ -192,7 +195,7 @@ class Looks:
             return _Quiet()
         member = self._member(known, now)
         found = decide_entry_and_permission(board, member, now=now)
-        after = build_poll_record(board, member, found, boot=self._boot, now=now)
+        after = build_state_for_next_poll(board, member, found, boot=self._boot, now=now)
         if (
             after != known.last
             or found.entry != board.entry_for_node(self._node)
@@ -211,7 +214,10 @@ class Looks:
         )
 
     def _member(self, known: LocalFleetState, now: str) -> ThisNode:
-        since, uptime = candidate_armed_time(known.trial), self._agenda.seconds - self._started
+        since, uptime = (
+            time_when_candidate_was_armed(known.trial),
+            self._agenda.seconds - self._started,
+        )
         is_overdue = bool(since) and seconds_between(since, now) > uptime
         return ThisNode(
             node=self._node,

@@ -298,7 +298,7 @@ class Machine:
         self.decision = decision
 
     def persist_decision_for_this_boot(self, decision: Decision) -> None:
-        store.save_volatile_decision(self.host, decision)
+        store.save_decision_until_reboot(self.host, decision)
         self.decision = decision
 
     def perform_pin_actions(self, actions: Sequence[Action]) -> None:

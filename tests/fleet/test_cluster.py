@@ -88,7 +88,7 @@ def test_only_one_node_tries_update_when_all_reboot_at_once(keys, tmp_path):
     assert sum(boots == each.new for boots, each in zip(booted, machines, strict=True)) == 1
 
 
-def test_simulation_detects_injected_concurrent_trials_bug(keys, tmp_path):
+def test_simulation_detects_injected_bug_that_allows_concurrent_trials(keys, tmp_path):
     mutants = {mutant.name: mutant for mutant in mutants_of(decision)}
     with mutants[
         "decision._does_entry_hold_rollout_turn: return entry.is_under_way -> return ()"

@@ -7,7 +7,7 @@ from contextlib import contextmanager
 
 from tests.host.conftest import sh
 from trialboot.host.door import Host
-from trialboot.host.netns import own_namespace_inode, read_process_network_namespace
+from trialboot.host.netns import own_network_namespace_inode, read_process_network_namespace
 
 
 @contextmanager
@@ -20,7 +20,7 @@ def machine(environment: dict[str, str] | None = None) -> Iterator[int]:
             _wait_for(
                 lambda: (
                     read_process_network_namespace(Host(), process.pid).inode
-                    != own_namespace_inode(Host())
+                    != own_network_namespace_inode(Host())
                 )
             )
             yield process.pid

@@ -40,7 +40,7 @@ def _read() -> tuple[dict[str, str], Cni, list[int]]:
     )
 
 
-def test_sysctls_and_test_process_are_read_from_real_procfs(inside: Inside) -> None:
+def test_sysctls_and_processes_are_read_from_real_procfs(inside: Inside) -> None:
     settings, cni, ours = inside(_read)
 
     assert settings["net.ipv4.conf.lxc1.rp_filter"] == "2"

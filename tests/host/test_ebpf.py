@@ -238,7 +238,7 @@ def test_both_netkit_programs_are_read_back_on_primary_device(inside: Inside) ->
     ]
 
 
-def test_programs_maps_links_and_pins_are_listed(inside: Inside) -> None:
+def test_bpf_programs_maps_links_and_bpffs_paths_are_listed(inside: Inside) -> None:
     def read() -> BpfObjects | Unknown:
         own_sysfs()
         sh(_PAIR + "mkdir -p /sys/fs/bpf/cilium/endpoints/123")

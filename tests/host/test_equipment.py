@@ -43,7 +43,7 @@ def test_driver_of_real_interface_is_read(inside: Inside, kind: str) -> None:
     assert found["lo"] == Interface(name="lo", driver="")
 
 
-def test_ports_of_default_route_bridge_are_marked_as_default_route_links(inside: Inside) -> None:
+def test_default_route_via_bridge_is_also_attributed_to_its_ports(inside: Inside) -> None:
     def read() -> dict[str, Interface]:
         sh(
             """

@@ -121,7 +121,7 @@ def test_cluster_dns_check_fails_if_reply_is_not_a_dns_response(inside):
     assert inside(node) == (2, line)
 
 
-def test_cluster_dns_address_is_found_in_pod_resolv_conf(inside):
+def test_cluster_dns_check_takes_server_address_from_resolv_conf_of_a_pod(inside):
     def node():
         empty_node("/var/lib", "/run")
         sandbox = "/var/lib/containerd/io.containerd.grpc.v1.cri/sandboxes/1/resolv.conf"

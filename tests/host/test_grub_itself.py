@@ -270,7 +270,7 @@ def test_ubuntu_initrdfail_prediction_matches_real_grub(
     assert read(CLOUD_MENU, environment) == booted(CLOUD_MENU, environment)
 
 
-def test_plain_default_entry_prediction_matches_real_grub() -> None:
+def test_predicted_entry_matches_real_grub_for_simple_menu() -> None:
     menu = f"set default=two\n{entries('quiet $1')}"
     assert read(menu, {}) == booted(menu, {}) == "+linux /two b=quiet Title two\n+initrd /i"
 
@@ -289,7 +289,7 @@ def test_plain_default_entry_prediction_matches_real_grub() -> None:
         "set default=$4two\n",
     ],
 )
-def test_hand_written_script_constructs_evaluate_like_real_grub(text: str) -> None:
+def test_hand_written_scripts_are_evaluated_as_in_real_grub(text: str) -> None:
     menu = entries("quiet") + text
     assert read(menu, {}) == booted(menu, {})
 

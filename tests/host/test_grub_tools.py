@@ -100,7 +100,7 @@ def run_on_ext4(tmp_path: Path, flow: str) -> Any:
     return json.loads(done.stdout)
 
 
-def test_file_is_readable_without_ext4_journal_replay_after_checkpoint(tmp_path: Path) -> None:
+def test_checkpoint_makes_file_readable_without_replaying_ext4_journal(tmp_path: Path) -> None:
     found = run_on_ext4(tmp_path, "checkpoint_flow.py")
     assert (found["note"], found["after"]) == ("", "new")
     assert found["before"] == "", (

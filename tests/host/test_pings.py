@@ -12,7 +12,7 @@ from tests.host.conftest import Inside, sh
 from tests.host.net_processes import within
 from trialboot.config import Config, ProveConfig
 from trialboot.core.verify.ping_plan import build_ping_request
-from trialboot.core.verify.pings import ping_subjects_and_lines
+from trialboot.core.verify.pings import contract_lines_for_ping_baseline
 from trialboot.core.verify.proof import (
     Proof,
     check_active_proof,
@@ -83,7 +83,7 @@ def test_healthy_node_learns_all_ping_targets(
     before, now, _ = compare(inside, routing, nothing)
     large = ", ".join(f"{name} at {sizes}" for name in f"{nodes}n2, n3".split(", "))
     egress = ", ".join(f"from {link} to the gateway" for link in senders)
-    assert [line for _, line in ping_subjects_and_lines(before)] == [
+    assert [line for _, line in contract_lines_for_ping_baseline(before)] == [
         "reach: own pods over IPv4: sleep",
         f"reach: other nodes over IPv4: {nodes}DNS pods, n2, n3",
         f"reach: full MTU over IPv4: {large}",
@@ -148,7 +148,7 @@ def test_network_fault_fails_only_the_affected_pings(
     assert broken(before, now) == subjects
 
 
-def test_pings_time_out_concurrently(inside: Inside) -> None:
+def test_unanswered_pings_wait_for_their_timeouts_in_parallel(inside: Inside) -> None:
     before, now, seconds = compare(inside, "flannel", lambda _: sh("iptables -A INPUT -j DROP"))
     known = "no answer); that worked on the last sound boot"
     assert check_active_proof(now, before).reasons[-2:] == (

@@ -17,7 +17,11 @@ from trialboot.core.errors import HostError
 from trialboot.core.verify.proof import Proof, check_active_proof, update_reachability_baseline
 from trialboot.core.verify.verdict import CheckAnswer
 from trialboot.host.door import Host
-from trialboot.host.netns import Namespace, own_namespace_inode, read_process_network_namespace
+from trialboot.host.netns import (
+    Namespace,
+    own_network_namespace_inode,
+    read_process_network_namespace,
+)
 from trialboot.host.netns import enter_namespace as inside_namespace
 from trialboot.readers.pod_networks import read_pod_network_endpoints
 from trialboot.verify.proof import run_active_proof
@@ -333,11 +337,11 @@ def test_proof_skips_namespaces_of_non_pod_interfaces(on_node: OnNode) -> None:
 
 def test_entering_namespace_of_exited_pod_fails_without_side_effects(inside: Inside) -> None:
     def look() -> tuple[bool, list[str]]:
-        before = own_namespace_inode(Host())
+        before = own_network_namespace_inode(Host())
         with machine() as pid:
             space = read_process_network_namespace(Host(), pid)
         told = [_refusal(gone) for gone in (space, Namespace(os.getpid(), space.inode))]
-        return own_namespace_inode(Host()) == before, told
+        return own_network_namespace_inode(Host()) == before, told
 
     assert inside(look) == (True, ["FileNotFoundError", "ProcessLookupError"])
 
@@ -362,7 +366,7 @@ def test_unprivileged_process_can_list_but_not_enter_pods(on_node: OnNode) -> No
     assert (after, refusal) == (before, "PermissionError")
 
 
-def test_host_error_is_raised_if_entering_pod_namespace_is_denied(on_node: OnNode) -> None:
+def test_proof_raises_host_error_if_it_may_not_enter_pod_namespace(on_node: OnNode) -> None:
     """A target that was reached before would count as lost."""
 
     def look(made: Node) -> str:

@@ -52,7 +52,7 @@ def test_grub_consumes_one_shot_and_changes_nothing_else_on_disk(tmp_path: Path)
     assert "+default= once=" in boot(tmp_path, image)
 
 
-def test_grub_boots_default_without_one_shot_file_system(tmp_path: Path) -> None:
+def test_grub_boots_default_if_carrier_of_one_shot_is_missing(tmp_path: Path) -> None:
     image = tmp_path / "disk"
     image.write_bytes(disk(bytes(SIZE)))
     assert "+default= once=" in boot(tmp_path, image)

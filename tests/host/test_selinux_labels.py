@@ -79,7 +79,7 @@ def test_relabelling_leaves_kept_and_installed_modules_loadable(tmp_path: Path) 
     assert relabel(tmp_path / "without", "")["shared"]["kernel/nic.ko.xz"] == "lib_t"
 
 
-def test_policy_module_install_needs_selinux_and_tolerates_failure(
+def test_policy_is_installed_only_with_selinux_and_failure_only_warns(
     tmp_path: Path,
 ) -> None:
     text = with_places(SCRIPT, PATH=f"{tmp_path}:/usr/bin:/bin", config=tmp_path / "config")

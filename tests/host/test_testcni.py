@@ -309,7 +309,7 @@ def test_restart_keeps_routes_and_does_not_duplicate_rule(accepting: Node) -> No
     assert "10.244.0.1/24" in accepting.run("ip", "address", "show", "dev", "cni0")
 
 
-def test_cni_starts_on_any_kernel_when_scalar_option_is_set(node: Node) -> None:
+def test_cni_starts_on_any_kernel_if_it_calls_bpf_set_retval_with_a_scalar(node: Node) -> None:
     assert node.start(SCALAR="1").ready
     assert node.query_cgroup() == CGROUP_ROLES
 

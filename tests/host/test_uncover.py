@@ -149,7 +149,7 @@ def script_of_release_0_2() -> str:
 
 @pytest.mark.parametrize("is_released", [False, True], ids=["today", "kept by 0.2.0"])
 @pytest.mark.parametrize("prefix", ["", "unshare --mount"], ids=["on the node", "from a pod"])
-def test_dpkg_writes_to_installed_files_after_kept_copies_are_unmounted(
+def test_dpkg_overwrites_installed_files_but_not_their_kept_copies(
     inside: Inside, node: Node, prefix: str, *, is_released: bool
 ) -> None:
     root, names = node.root, ("firmware/nic/fw.bin", f"modules/{RELEASE}/updates/own.ko")
@@ -248,7 +248,7 @@ def test_corrupt_compressed_kept_firmware_is_reported(inside: Inside, node: Node
     assert found == (b"new", ["kept-firmware-left"])
 
 
-def test_kernel_modprobe_prefers_kept_modules_and_falls_back_to_installed(
+def test_module_autoloading_prefers_kept_modules_over_installed_ones(
     inside: Inside, node: Node
 ) -> None:
     node.keep()
@@ -270,7 +270,7 @@ def test_kernel_modprobe_prefers_kept_modules_and_falls_back_to_installed(
     [("modprobe_path", "\n", []), ("selinux", "1", ["kept-modules-left"])],
     ids=["switched off", "SELinux"],
 )
-def test_modprobe_path_is_unchanged_when_disabled_or_under_selinux(
+def test_modprobe_path_is_unchanged_if_autoloading_is_off_or_selinux_is_on(
     inside: Inside, node: Node, file: str, text: str, flags: list[str]
 ) -> None:
     node.keep()

@@ -80,7 +80,7 @@ def disk(tmp_path: Path) -> Disk:
     return Disk(tmp_path)
 
 
-def test_grub_sees_default_entry_kernel_and_one_shot_right_after_write(
+def test_grub_sees_boot_files_on_xfs_right_after_they_are_written(
     inside: Inside, disk: Disk
 ) -> None:
     def arm(machine: Machine) -> tuple[list[str], bool, str]:

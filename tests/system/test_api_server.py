@@ -68,7 +68,7 @@ def test_node_is_cordoned_for_trial_and_uncordoned_after_sound_verdict(host, kub
     assert (condition["type"], condition["status"]) == ("BootProven", "True")
 
 
-def test_cordon_set_with_kubectl_is_kept(host, kube):
+def test_manual_kubectl_cordon_is_not_removed_after_trial(host, kube):
     kube.kubectl("cordon", "node-a")
     delivered = deliver(host, TRIAL)
     assert delivered.foreign

@@ -61,7 +61,7 @@ def test_operator_checks_can_ping_but_cannot_write_or_leave_processes(
     assert " sleep 700" not in machine.run(("ps", "-eo", "args"))
 
 
-def test_prove_service_probes_targets_from_pod_running_as_any_user(
+def test_active_proof_connects_from_pod_regardless_of_its_user(
     debian: Installed, machine: Machine
 ) -> None:
     settings = f"enabled = true\nseconds = 1\ntargets = {json.dumps(TARGETS)}"
@@ -86,7 +86,7 @@ def test_prove_service_probes_targets_from_pod_running_as_any_user(
     }
 
 
-def test_sandboxed_prove_service_can_ping_local_pods(machine: Machine) -> None:
+def test_active_proof_can_ping_local_pods_from_its_systemd_sandbox(machine: Machine) -> None:
     start_pod(machine)
     found = record(machine, "prove", "proof")
     assert (found["pods"], found["reaches"]) == (["lxc*"], [])

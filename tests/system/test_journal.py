@@ -22,8 +22,8 @@ from trialboot.core.packages.transaction import (
     describe_transaction,
 )
 from trialboot.core.packages.transactions import (
-    apply_notes_to_journal,
-    reconcile_journal_with_database,
+    apply_notes_to_package_journal,
+    merge_database_diff_into_journal,
 )
 from trialboot.host.door import Host
 from trialboot.readers.packages import read_dpkg_database
@@ -72,10 +72,10 @@ class Daemon:
         notes = [self._numbered(note) for note in self._debian.notes()]
         assert all(note.whole for note in notes)
         self.events = [note.event for note in notes]
-        journal = apply_notes_to_journal(
+        journal = apply_notes_to_package_journal(
             self._journal, notes, boot=boot, uptime=0.0, alive=frozenset(), locked=False
         )
-        self._journal = reconcile_journal_with_database(
+        self._journal = merge_database_diff_into_journal(
             journal,
             read_dpkg_database(self._host).condition,
             diff_packages(before, self._packages),
@@ -154,7 +154,9 @@ def test_unattended_upgrades_run_is_recorded_as_one_transaction(
     assert changes(one) == dict.fromkeys(load, "1.0→2.0")
 
 
-def test_install_error_is_recorded_as_failed_and_repair_as_completed(debian: Installed) -> None:
+def test_broken_install_is_recorded_as_failed_and_later_fix_as_completed(
+    debian: Installed,
+) -> None:
     daemon = Daemon(debian)
     debian.write(toys.FAIL, "")
     debian.try_run(*apt("install", "toy-fails"))
@@ -170,7 +172,7 @@ def test_install_error_is_recorded_as_failed_and_repair_as_completed(debian: Ins
 
 
 @on_each_suite
-def test_killed_apt_is_recorded_as_interrupted_and_repair_as_completed(
+def test_killed_apt_is_recorded_as_interrupted_and_later_fix_as_completed(
     debian: Installed,
 ) -> None:
     daemon = Daemon(debian)

@@ -99,7 +99,7 @@ def test_install_enables_expected_units_and_purge_removes_all_units(debian: Inst
     assert debian.traces() == []
 
 
-def test_upgrade_keeps_units_disabled_or_masked(
+def test_units_disabled_or_masked_by_operator_stay_so_after_upgrade(
     fresh: Installed,
 ) -> None:
     fresh.apt("install", OLDER)
@@ -166,7 +166,7 @@ def test_removal_without_grub_mkconfig_warns_and_succeeds(debian: Installed) -> 
     assert environment(debian) == THEIRS
 
 
-def test_purge_deletes_module_tree_only_if_restored_and_kernel_is_removed(
+def test_purge_deletes_only_restored_module_trees_whose_kernel_is_gone(
     debian: Installed,
 ) -> None:
     for name, release in (("aa", "1-gone"), ("bb", "2-installed"), ("cc", "3-never-restored")):

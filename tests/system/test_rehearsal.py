@@ -18,7 +18,7 @@ from trialboot.core.nextboot.compare import list_objections
 from trialboot.core.words import Outcome
 from trialboot.features.rehearsal.last_result import RECORD
 from trialboot.features.rehearsal.rules.guest import FOLDER
-from trialboot.features.rehearsal.rules.result import Rehearsal, rehearsal_to_changes
+from trialboot.features.rehearsal.rules.result import Rehearsal, list_rehearsal_failures_as_changes
 from trialboot.writers import store
 
 pytestmark = pytest.mark.long
@@ -79,7 +79,7 @@ def test_rehearsal_fails_if_next_kernel_refuses_old_cilium_program(
     assert [each.program for each in found.refused] == ["cil_set_retval"], found
     assert "R1 is not a scalar" in found.refused[0].why
     assert (found.taken, found.untried) == (1, "")
-    assert list_objections(rehearsal_to_changes(found))
+    assert list_objections(list_rehearsal_failures_as_changes(found))
     assert (machine.inside() / "var/lib/trialboot/root.ext4").exists()
     assert not (machine.inside() / FOLDER[1:]).exists()
     assert machine.run(("systemctl", "--failed", "--no-legend")) == ""

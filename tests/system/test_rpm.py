@@ -12,7 +12,7 @@ from tests.system.packages import SPOOL, STARTED_BY_BOOT, STARTED_BY_OTHERS, uni
 from tests.system.rpms import FAIL, KILL, TRIGGERED, RpmHost, file_name
 from trialboot.core.facts import Package
 from trialboot.core.packages.half_installed import list_half_installed_packages
-from trialboot.core.packages.note import find_leader_process
+from trialboot.core.packages.note import find_package_manager_process
 from trialboot.core.packages.transaction import Condition
 from trialboot.host.door import Host
 from trialboot.readers.rpmdb import read_rpm_packages, read_unfinished_transactions
@@ -79,7 +79,7 @@ def installed(host: RpmHost) -> set[Package]:
 # --- our own package ----------------------------------------------------------------------------
 
 
-def test_install_passes_rpm_verify_and_enables_units_despite_preset(host: RpmHost) -> None:
+def test_install_passes_rpm_verify_and_enables_units_despite_distro_preset(host: RpmHost) -> None:
     assert host.rpm("--verify", "trialboot") == ""
     assert host.run("trialboot", "--version").startswith("trialboot 0.")
     assert units(host) == {"enabled": STARTED_BY_BOOT, "static": STARTED_BY_OTHERS}
@@ -112,7 +112,7 @@ def test_install_honors_operator_systemd_preset(bare: RpmHost, host: RpmHost) ->
 # --- dnf ----------------------------------------------------------------------------------------
 
 
-def test_dnf_install_spools_begin_event_with_plan_and_end_event(host: RpmHost) -> None:
+def test_dnf_install_spools_begin_and_end_events_and_planned_packages(host: RpmHost) -> None:
     host.dnf("install", "toy-app-1.0")
     assert plan(host) == {
         *("toy-app install 0:1.0-1.noarch", "linux-firmware install 2:1.0-1.noarch"),
@@ -178,10 +178,10 @@ def test_dnf_prints_notice_only_when_boot_packages_change(host: RpmHost) -> None
 
 def test_all_events_of_one_transaction_have_same_leader_process(host: RpmHost) -> None:
     host.dnf("install", "toy-app")
-    leaders = {find_leader_process(note) for note in host.notes()}
+    leaders = {find_package_manager_process(note) for note in host.notes()}
     assert [leader.name for leader in leaders] == [rpms.DNF[host.suite]]
     host.rpm("--erase", "toy-app", "kernel-core")
-    leaders = {find_leader_process(note) for note in host.notes()}
+    leaders = {find_package_manager_process(note) for note in host.notes()}
     assert [leader.name for leader in leaders] == ["rpm"]
 
 
@@ -299,7 +299,7 @@ def test_failing_or_missing_hook_does_not_fail_rpm_transaction(host: RpmHost) ->
 
 
 @pytest.mark.parametrize("verb", ["add", "remove"])
-def test_kernel_install_runs_trialboot_plugin(host: RpmHost, verb: str) -> None:
+def test_kernel_install_command_runs_trialboot_plugin(host: RpmHost, verb: str) -> None:
     host.rpm("--install", file_name("kernel-core", "1.0"))
     host.notes()
     image = ["/boot/vmlinuz-1.0-toy"] if verb == "add" else []

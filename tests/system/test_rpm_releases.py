@@ -77,7 +77,7 @@ def test_install_requires_trialboot_libs_if_distro_lacks_python_libraries(host: 
 
 
 @pytest.mark.parametrize("release", ["fedora-43"])
-def test_python_upgrade_relinks_modules_and_dnf_plugin(host: RpmHost) -> None:
+def test_reinstalling_python_restores_links_to_our_modules_and_dnf_plugin(host: RpmHost) -> None:
     host.dnf("install", "system-release", "trialboot")
     host.run("rm", "-r", "/usr/lib/trialboot/python/lib", PLUGIN)
     host.dnf("reinstall", "python3")

@@ -119,7 +119,7 @@ def test_daemon_and_config_edits_survive_package_upgrade(
     runs(machine)
 
 
-def test_boot_package_install_prints_notice_and_is_logged_to_journal(
+def test_installing_firmware_prints_notice_and_is_logged_to_journal(
     machine: Machine,
 ) -> None:
     machine.run(apt("install", PACKAGE))

@@ -18,11 +18,11 @@ from trialboot.core.command_line import normalize_command_line
 from trialboot.core.facts import BootId
 from trialboot.core.kernel import Kernel
 from trialboot.core.loaders.menu import KNOWN_GOOD
-from trialboot.core.trial.marks import find_other_job_that_needed_boot
+from trialboot.core.trial.marks import find_other_job_that_used_a_boot
 from trialboot.core.trial.values import Decision, Trial
 from trialboot.core.words import Phase
 from trialboot.host.door import Host
-from trialboot.nextboot.boot_marks import FORETOLD, MARKS, read_boot_prediction, read_marks
+from trialboot.nextboot.boot_marks import FORETOLD, MARKS, read_marks, read_predicted_boot_entry
 from trialboot.readers import kernel
 from trialboot.workers.standstill import GRACE
 from trialboot.writers import store
@@ -206,7 +206,7 @@ def test_boot_writes_mark_and_shutdown_records_predicted_next_entry(machine: Mac
     assert mark.needed_by == ""
     assert machine.run(("systemctl", "show", "-PResult", "trialboot-mark.service")) == "success\n"
     machine.reboot()
-    foretold = read_boot_prediction(host, NOBODY)
+    foretold = read_predicted_boot_entry(host, NOBODY)
     assert foretold is not None
     assert (foretold.entry, foretold.once) == (KNOWN_GOOD, False)
 
@@ -251,6 +251,6 @@ def test_offline_update_is_not_interrupted_or_counted_as_failed_trial(machine: M
     assert trial.phase is Phase.ARMED
     assert trial.condemned == ()
     assert (
-        find_other_job_that_needed_boot(read_marks(folder_host(machine.place), NOBODY))
+        find_other_job_that_used_a_boot(read_marks(folder_host(machine.place), NOBODY))
         == "an offline update"
     )

@@ -26,7 +26,7 @@ RUNS = {
 
 
 @on_each_suite
-def test_each_apt_run_spools_begin_event_with_plan_and_end_event(debian: Installed) -> None:
+def test_each_apt_run_spools_begin_and_end_events_and_planned_packages(debian: Installed) -> None:
     for words, change in RUNS.items():
         debian.apt(*words.split())
         begin, end = debian.notes()

@@ -24,7 +24,7 @@ ExecStart=/bin/sh -ec "mount --bind /srv/cmdline /proc/cmdline; \\
 SERVICE = "[Service]\nType=oneshot\nExecStart=/bin/sh -ec 'cp {0} /run/late; echo written >{0}'\n"
 
 
-def test_kept_firmware_is_unmounted_before_services_even_with_unit_disabled(
+def test_kept_firmware_is_unmounted_early_even_if_that_unit_is_disabled(
     debian: Installed, tmp_path: Path
 ) -> None:
     place = debian.place

@@ -26,7 +26,7 @@ from trialboot.core.packages.origin import BootSetOrigin, find_boot_set_origin
 from trialboot.core.packages.transaction import Transaction
 from trialboot.features.doctor.kernel_updates import parse_dpkg_status
 from trialboot.features.doctor.rules.facts import DoctorRow, Severity
-from trialboot.features.doctor.rules.updates import check_kernel_updates
+from trialboot.features.doctor.rules.updates import check_host_receives_kernel_updates
 from trialboot.readers.packages import read_dpkg_database
 from trialboot.readers.rpmdb import read_rpm_packages
 
@@ -112,7 +112,7 @@ class AptHost(Installed):
 
     def doctor(self) -> DoctorRow:
         kernels = parse_dpkg_status(self.read("/var/lib/dpkg/status"), self.running)
-        row = check_kernel_updates(replace(WELL, kernels=kernels))
+        row = check_host_receives_kernel_updates(replace(WELL, kernels=kernels))
         assert row
         return row
 

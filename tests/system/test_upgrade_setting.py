@@ -21,7 +21,7 @@ def install(host: Installed, version: str = "") -> str:
     return said
 
 
-def test_upgrade_creates_and_announces_drop_in_only_once(fresh: Installed) -> None:
+def test_upgrade_creates_and_announces_compatibility_drop_in_only_once(fresh: Installed) -> None:
     install(fresh, "0.2.0")
     assert f"may_reboot.without_change is set in {SETTING}" in install(fresh)
     assert "without_change = true" in fresh.run("trialboot", "config", "--show")
@@ -38,7 +38,7 @@ def test_upgrade_creates_and_announces_drop_in_only_once(fresh: Installed) -> No
 @pytest.mark.parametrize(
     ("version", "is_written"), [("0.1.0", True), ("0.3.0", False), ("", False)]
 )
-def test_drop_in_is_written_only_on_upgrade_from_before_0_3(
+def test_compatibility_drop_in_is_written_only_on_upgrade_from_before_0_3(
     fresh: Installed, version: str, *, is_written: bool
 ) -> None:
     install(fresh, version)
@@ -47,7 +47,9 @@ def test_drop_in_is_written_only_on_upgrade_from_before_0_3(
 
 
 @pytest.mark.long
-def test_drop_in_survives_removal_and_is_not_recreated_once_deleted(fresh: Installed) -> None:
+def test_compatibility_drop_in_survives_package_removal_but_is_never_recreated(
+    fresh: Installed,
+) -> None:
     install(fresh, "0.2.0")
     install(fresh)
     fresh.run("dpkg", "--remove", "trialboot")

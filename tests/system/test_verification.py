@@ -12,7 +12,7 @@ from tests.system.one_pod import start_pod
 from tests.system.ours import host_of, load, start
 from tests.system.packages import Installed
 from trialboot.core.trial.events import Judgement
-from trialboot.core.verify.contract import Contract, promise_subjects_and_lines
+from trialboot.core.verify.contract import Contract, contract_lines_with_subjects
 from trialboot.core.verify.verdict import Verdict
 from trialboot.core.words import Outcome
 from trialboot.writers import store
@@ -153,7 +153,7 @@ def learned(machine: Machine) -> list[str]:
     found = store.load(host_of(machine), CONTRACTS, tuple[Contract, ...])
     assert isinstance(found, tuple), found
     assert found[0].cni.images == (("cilium-agent", IMAGE),)
-    return [line for _, line in promise_subjects_and_lines(found[0])]
+    return [line for _, line in contract_lines_with_subjects(found[0])]
 
 
 def test_sandboxed_verify_worker_learns_contract_on_healthy_node(

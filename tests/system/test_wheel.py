@@ -87,7 +87,7 @@ def test_wheel_install_starts_daemon_and_uninstall_cleans_up(
     assert not host.exists(LIST)
 
 
-def test_deb_replaces_pip_installation_from_git_url(host: Installed, tmp_path: Path) -> None:
+def test_deb_takes_over_from_earlier_pip_installation(host: Installed, tmp_path: Path) -> None:
     host.run(*PIP, "install", *OFFLINE, f"git+file://{CHECKOUT}")
     shutil.rmtree(host.place / CHECKOUT[1:])
     # As in the making of an image: no systemd runs, and the next boot starts all.

@@ -141,7 +141,9 @@ def test_scripts_in_tests_import_only_names_that_exist() -> None:
         ("from OURS import (\n    a as b,\n)\nb.c()", {"a", "a.c"}),
     ],
 )
-def test_script_scanner_finds_names_imported_from_trialboot(script: str, names: set[str]) -> None:
+def test_imports_from_trialboot_are_found_in_embedded_scripts(
+    script: str, names: set[str]
+) -> None:
     found = names_in_script(script.replace("OURS", "trialboot"))
     assert found == {f"trialboot.{name}" for name in names}
 

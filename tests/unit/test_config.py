@@ -185,14 +185,14 @@ def test_full_config_fixture_contains_every_key() -> None:
 
 
 @pytest.mark.parametrize("word", ['"none"', '"all"', "1"])
-def test_least_protection_setting_rejects_none_and_invalid_values(word: str) -> None:
+def test_minimum_protection_cannot_be_set_to_none_or_an_invalid_value(word: str) -> None:
     assert refused(f"[boot]\nleast_protection = {word}\n") == (
         f'{PATH}:2: boot.least_protection must be "full" or "panic-only" or "userspace-only", '
         f"not {word}"
     )
 
 
-def test_each_least_protection_value_maps_to_level_of_same_name() -> None:
+def test_each_minimum_protection_value_maps_to_level_of_same_name() -> None:
     assert [str(least.level) for least in MinimumProtection] == [
         str(least) for least in MinimumProtection
     ]
@@ -291,7 +291,7 @@ def test_invalid_value_error_names_key_and_allowed_values(text: str, told: str) 
     assert refused(text).startswith(f"{PATH}:1: {told}")
 
 
-def test_error_for_invalid_prove_target_points_to_its_line() -> None:
+def test_error_for_invalid_target_of_active_proof_points_to_its_line() -> None:
     told = refused('[prove]\ntargets = [\n  "gateway",\n  "gate",\n]\n')
     assert told.startswith(f"{PATH}:4: prove.targets: 'gate' is not «gateway»")
 
@@ -381,7 +381,7 @@ def test_unreadable_or_invalid_drop_in_is_named_in_error(tmp_path: Path) -> None
         ('mode = "observe"', 'mode = "on"', None),
     ],
 )
-def test_observe_mode_is_read_despite_errors_unrelated_to_mode(
+def test_observe_mode_still_applies_if_config_has_unrelated_errors(
     tmp_path: Path, main: str, drop_in: str, mode: Mode | None
 ) -> None:
     host = file_in(tmp_path, main, site=drop_in)

@@ -148,7 +148,7 @@ def test_every_exit_code_is_documented() -> None:
     assert {str(e.exit_code) for e in made if issubclass(e, TrialbootError)} <= told
 
 
-def test_every_state_key_is_documented() -> None:
+def test_every_key_of_state_file_is_documented() -> None:
     state = report.build_state_json(
         report.StateSources(at="", mode="observe", trial=Trial(), outlook=None)
     )
@@ -241,7 +241,7 @@ def listed_modules(title: str) -> set[str]:
     }
 
 
-def test_trusted_code_tables_match_import_contracts() -> None:
+def test_documented_lists_of_trusted_code_match_import_linter_rules() -> None:
     contracts = tomllib.loads(page("pyproject.toml"))["tool"]["importlinter"]["contracts"]
     reboots, writes = ({*c["protected_modules"], *c["allowed_importers"]} for c in contracts[:2])
     without_features = set(contracts[2]["source_modules"])

@@ -19,7 +19,7 @@ Loading Linux 7.2 ...
 """
 
 
-def test_kernel_starts_and_their_boot_entries_are_parsed_from_serial_log() -> None:
+def test_booted_kernels_and_their_entries_are_parsed_from_serial_log() -> None:
     assert kernel_starts(_SERIAL) == ["7.2 candidate", "6.12 known-good"]
 
 

@@ -36,8 +36,8 @@ from trialboot.features.doctor.screen import render_doctor_screen
 from trialboot.features.fleet.screen import render_fleet_screen
 from trialboot.features.history.page import render_trial_page
 from trialboot.features.history.rules.past_trial import (
-    find_last_failure_or_trial_index,
     find_trial_for_boot_index,
+    index_of_last_failure_or_trial,
 )
 from trialboot.features.notify.rules.notification import (
     format_notification_line,
@@ -165,7 +165,7 @@ def metrics(text: str) -> str:
 def page_for_a_ticket(text: str) -> str:
     history = spoiled(samples.HISTORY, text)
     page = render_trial_page(
-        find_trial_for_boot_index(history, find_last_failure_or_trial_index(history)),
+        find_trial_for_boot_index(history, index_of_last_failure_or_trial(history)),
         f"node{text}",
         samples.AT,
     )
@@ -231,7 +231,9 @@ def test_untrusted_text_cannot_inject_control_characters_into_any_output(
     assert shown.count("\n") == EXITS[name](escape_to_single_line(text)).count("\n")
 
 
-def test_state_motd_and_notice_files_contain_only_printable_text(tmp_path: Path) -> None:
+def test_state_file_and_login_and_package_notices_contain_only_printable_text(
+    tmp_path: Path,
+) -> None:
     host = folder_host(tmp_path)
     for state in states("".join(NASTY)):
         state_file.write_state_and_login_message(host, state)

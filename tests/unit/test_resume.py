@@ -20,7 +20,7 @@ def test_teardown(broken_teardown): pass
 """
 
 
-def test_resumed_run_skips_only_tests_that_already_passed(tmp_path: Path) -> None:
+def test_resuming_pytest_skips_only_tests_that_already_passed(tmp_path: Path) -> None:
     (tmp_path / "test_it.py").write_text(TESTS)
     passed = tmp_path / "passed.txt"
     options = ["-p", "tests.resume", f"--passed={passed}", "-v", tmp_path]

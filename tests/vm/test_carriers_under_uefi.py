@@ -88,7 +88,7 @@ def defaults(
     return re.findall(r"\+default=([a-z]*)\+", console.read_text(errors="replace"))
 
 
-def test_bootnext_one_shot_is_consumed_only_by_trialboot_copy_of_grub(
+def test_bootnext_one_shot_is_used_by_our_copy_of_grub_but_not_by_host_grub(
     signed: Path, tmp_path: Path
 ) -> None:
     script, block = own_block("boot-next:/boot/efi"), f"EFI/{COPY}/trial.env"

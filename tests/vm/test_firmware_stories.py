@@ -94,7 +94,7 @@ def test_bad_firmware_is_rolled_back_together_with_initrd(node: Node) -> None:
 
 
 @pytest.mark.parametrize("form", PACK)
-def test_rollback_uses_kept_firmware_and_modules_in_both_early_and_late_boot(
+def test_rollback_loads_kept_firmware_and_modules_both_in_initrd_and_later(
     node: Node, form: str
 ) -> None:
     """S4b: a packed file is followed by a plain one, one is added, a module rebuilt in place."""

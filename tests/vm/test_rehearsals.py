@@ -115,7 +115,7 @@ def _ask(node: RehearsingNode) -> Report:
     machines = GuestRunner(
         host, lambda guest: node._run(guest, 300.0), manifest, lambda _: NetworkNeeds()
     )
-    report = machines.boot_kernel(
+    report = machines.boot_kernel_and_run_tests(
         EntryFiles(release=node.runs, kernel=f"/boot/vmlinuz-{node.runs}")
     )
     assert isinstance(report, Report), report
@@ -124,7 +124,7 @@ def _ask(node: RehearsingNode) -> Report:
 
 @pytest.mark.long  # a million steps take a while there
 @pytest.mark.parametrize("series", [OLD, GOOD, BAD])
-def test_both_cilium_object_formats_get_expected_result_on_each_kernel(
+def test_each_kernel_accepts_valid_bpf_objects_in_both_formats_cilium_uses(
     image: Image, tmp_path: Path, series: str
 ) -> None:
     kernel = kernel_of(image, series, tmp_path)

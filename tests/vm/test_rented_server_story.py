@@ -51,7 +51,7 @@ def image() -> Image:
     return images.build(TRIXIE)
 
 
-def test_bad_firmware_is_rolled_back_and_the_new_kernel_is_blessed(
+def test_update_with_bad_firmware_is_rolled_back_then_blessed_once_fixed(
     fresh: Node, package: Path
 ) -> None:
     order = loaderfiles.boot_order(fresh)

@@ -87,7 +87,7 @@ def test_boot_loader_falls_back_to_known_good_after_candidate_panics(node: Node)
 
 
 @pytest.mark.long
-def test_rollback_works_during_api_outage_and_node_is_cordoned_afterwards(armed: Node) -> None:
+def test_rollback_works_during_api_outage_and_cordon_is_delivered_later(armed: Node) -> None:
     """S5: it refuses connections until after the rollback."""
     armed.api.refuse_connections()
     trial = armed.boot()

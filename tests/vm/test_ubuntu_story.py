@@ -63,7 +63,7 @@ def retry_without_panic(node: Node) -> str:
     return on_trial
 
 
-def test_panic_on_host_without_initrd_is_rolled_back_and_retry_is_blessed(
+def test_host_without_initrd_rolls_back_after_panic_and_blesses_fixed_retry(
     fresh: Node, package: Path
 ) -> None:
     """The menu would repeat a failed one-shot, but has forgotten by then which one it was."""

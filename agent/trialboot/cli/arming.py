@@ -57,7 +57,7 @@ def arm_command(host: Host, *, accepted: str | None) -> int:
     """Set the mode to armed, unless this host could not undo a trial."""
     _require_root()
     # Parse the files with the new mode, so that an invalid old mode does not matter.
-    files = _config_files_with_armed_mode(_read_config_files_for_daemon(host), None)
+    files = _config_files_with_armed_mode(_read_config_if_daemon_has_access(host), None)
     examined = read_host_facts(host)
     diagnosis = diagnose(replace(examined, is_armed=True))
     level = diagnosis.level
@@ -70,7 +70,7 @@ def arm_command(host: Host, *, accepted: str | None) -> int:
         least = _confirm_lower_protection(diagnosis, level, wanted, accepted)
         if least is None:
             return LoaderError.exit_code
-    _write_armed_mode(host, least)
+    _write_armed_mode_and_reload(host, least)
     if isinstance(examined.board, BoardStatus) and examined.board.seen:
         with suppress(HostError):  # the board may be newer than the daemon's last poll
             host.call(*MANAGER, "LookAtBoard")
@@ -152,7 +152,7 @@ def _require_root() -> None:
         raise HostError(FOR_ROOT)
 
 
-def _read_config_files_for_daemon(host: Host) -> dict[str, bytes]:
+def _read_config_if_daemon_has_access(host: Host) -> dict[str, bytes]:
     """Return the configuration files. Raises `ConfigError` if the daemon cannot read one."""
     files = read_config_files(host)
     for path in files:
@@ -188,7 +188,7 @@ def _reload_or_start_daemon(host: Host) -> None:
         start_or_restart_trialboot_units(host, "start", "trialbootd.service")
 
 
-def _write_armed_mode(host: Host, least: MinimumProtection | None) -> None:
+def _write_armed_mode_and_reload(host: Host, least: MinimumProtection | None) -> None:
     """Write mode and least protection to the operator's file; make the daemon read it."""
     before = read_config_files(host)
     after = _config_files_with_armed_mode(before, least)

@@ -30,7 +30,7 @@ from trialboot.readers.operator_programs import (
     list_check_programs,
     list_notifier_programs,
 )
-from trialboot.report.state_file import to_untagged_json
+from trialboot.report.state_file import to_json_without_type_tags
 from trialboot.verify import amendments
 
 _HIDDEN: Final = ("/home", "/root", "/run/user")
@@ -52,12 +52,12 @@ def config_command(host: Host, *, check: str | bool | None, as_json: bool) -> in
             path: _check_installed_config_file(host, path)
             for path in (*single, *list_drop_in_files(host))
         }
-        found |= _check_operator_programs(host)
+        found |= _validate_checks_and_notifiers(host)
     else:
         path = str(check)
         found = {path: _find_config_errors(host.path(str(Path(path).absolute())), path)}
     if as_json:
-        print_json({"files": to_untagged_json(found)})
+        print_json({"files": to_json_without_type_tags(found)})
     else:
         _print_config_check_result(found)
     return ConfigError.exit_code if any(found.values()) else 0
@@ -87,7 +87,7 @@ def _print_config_check_result(found: Mapping[str, Sequence[Mistake]]) -> None:
         print_lines([f"no mistake in {files}" if files else "no file: each key has its default"])
 
 
-def _check_operator_programs(host: Host) -> dict[str, list[Mistake]]:
+def _validate_checks_and_notifiers(host: Host) -> dict[str, list[Mistake]]:
     """Return the operator's checks and notifiers, each with the reason why it is not run."""
     try:
         refusals = {

@@ -82,7 +82,9 @@ def _why_drill_impossible(host: Host, failure: Failure, state: Mapping[str, Any]
     menu = read_menu(host)
     if isinstance(menu, Menu) and menu.carrier and menu.carrier.kind == KEXEC:
         return "trials are started by kexec here, and no boot loader would start the drill"
-    reset = safety_facts.read_reset_facts(host, host.read_text("/proc/cmdline").strip())
+    reset = safety_facts.read_reboot_on_failure_facts(
+        host, host.read_text("/proc/cmdline").strip()
+    )
     return "; ".join(drill_recovery_obstacles(failure, reset))
 
 

@@ -27,7 +27,7 @@ def kured_command(host: Host, *, step: str, uncordon: bool) -> int:
         return 0 if _should_kured_reboot(host) else 1
     state, was_trial = _wait_until_reboot_is_safe(host)
     print_message_to_stderr("no trial runs: kured may start")
-    if uncordon and was_trial and _is_sound_and_may_uncordon(state):
+    if uncordon and was_trial and _may_uncordon_after_trial(state):
         _try_remove_kured_cordon(host)
     return 0
 
@@ -71,7 +71,7 @@ def _is_reboot_safe(state: Mapping[str, Any]) -> bool:
     ) or is_reboot_safe_but_not_a_trial(state)
 
 
-def _is_sound_and_may_uncordon(state: Mapping[str, Any]) -> bool:
+def _may_uncordon_after_trial(state: Mapping[str, Any]) -> bool:
     is_sound = (state["verdict"] or {}).get("outcome") == Outcome.SOUND
     return is_sound and not state["cluster"]["cordon_wished"]
 

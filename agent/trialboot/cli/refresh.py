@@ -40,7 +40,7 @@ def read_latest_state(host: Host) -> dict[str, Any]:
 
 def read_state_after_board_poll(host: Host, read: Callable[[], dict[str, Any]]) -> dict[str, Any]:
     """Return the state with the fleet's current answer for a waiting candidate."""
-    return _read_state_after_poll(host, "LookAtBoard", read, _last_fleet_poll_time)
+    return _read_state_after_poll(host, "LookAtBoard", read, _last_board_poll_time_if_waiting)
 
 
 def force_board_poll(host: Host) -> None:
@@ -91,7 +91,7 @@ def _read_state_after_poll(
     return state
 
 
-def _last_fleet_poll_time(state: Mapping[str, Any]) -> Timestamp | None:
+def _last_board_poll_time_if_waiting(state: Mapping[str, Any]) -> Timestamp | None:
     """Return when the fleet was asked about the waiting candidate; None if there is none."""
     fleet = state.get("fleet")
     waits = fleet and (state["phase"] == Phase.ARMED or fleet.get("return_waits"))

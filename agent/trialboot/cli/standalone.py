@@ -26,7 +26,7 @@ from trialboot.core.facts import Unknown
 from trialboot.core.trial.events import Judgement
 from trialboot.core.trial.values import Trial
 from trialboot.core.verify.facts import empty_if_unknown
-from trialboot.core.verify.pings import ping_subjects_and_lines
+from trialboot.core.verify.pings import contract_lines_for_ping_baseline
 from trialboot.core.verify.verdict import Verdict
 from trialboot.core.words import Outcome
 from trialboot.host import record_repair
@@ -37,7 +37,7 @@ from trialboot.report.metrics import render_metrics_page
 from trialboot.report.metrics_server import serve_metrics_forever
 from trialboot.report.next_screen import build_next_boot_screen
 from trialboot.report.rows import format_mm_ss
-from trialboot.report.state_file import to_untagged_json
+from trialboot.report.state_file import to_json_without_type_tags
 from trialboot.verify import contract_store, proof, verification
 from trialboot.verify.amendments import read_contract_amendments
 from trialboot.writers.contracts import CONTRACTS
@@ -54,7 +54,7 @@ def verify_command(host: Host, *, as_json: bool, verbose: bool = False) -> int:
     """Verify this boot now, and store nothing. Raises `TrialbootError`."""
     judgement = _judge_running_boot(host)
     if as_json:
-        print_json(to_untagged_json(judgement))
+        print_json(to_json_without_type_tags(judgement))
     else:
         print_screen(render_verdict_screen(judgement.verdict, verbose=verbose))
     return OUTCOME_CODES[judgement.verdict.outcome]
@@ -75,26 +75,28 @@ def _judge_running_boot(host: Host) -> Judgement:
             )
 
         judgement, _ = verification.verify_this_boot(host, config, report)
-    return verification.with_verifier_limit_notes(judgement, read_bpf_objects(host))
+    return verification.add_notes_on_bpf_verifier_limit(judgement, read_bpf_objects(host))
 
 
 def contract_command(host: Host, *, as_json: bool, forget: bool) -> int:
     """Print what this node's network promises, with the operator's amendments; or forget it."""
     if forget:
-        return _set_contract_aside(host)
+        return _forget_contract(host)
     newest = contract_store.load_newest_contract(host)
     reached = proof.load_reached_targets(host)
     if as_json:
         known = None if isinstance(newest, Unknown) else newest
         why = newest.why if isinstance(newest, Unknown) else ""
-        pings = [line for _, line in ping_subjects_and_lines(empty_if_unknown(reached or ()))]
-        print_json({"why": why, "contract": to_untagged_json(known), "reach": pings})
+        pings = [
+            line for _, line in contract_lines_for_ping_baseline(empty_if_unknown(reached or ()))
+        ]
+        print_json({"why": why, "contract": to_json_without_type_tags(known), "reach": pings})
     else:
         print_lines(format_contract_lines(newest, read_contract_amendments(host), reached))
     return UNKNOWN_CONTRACT if isinstance(newest, Unknown) else 0
 
 
-def _set_contract_aside(host: Host) -> int:
+def _forget_contract(host: Host) -> int:
     """Move the contract aside, for example if this node's network has changed on purpose.
 
     The record of which targets answered this node's packets is forgotten with it.
@@ -104,7 +106,7 @@ def _set_contract_aside(host: Host) -> int:
     aside = CONTRACTS.set_aside(host)
     # An empty record shows that this is intended: a missing one would be restored from its copy.
     CONTRACTS.save(host, ())
-    record_repair.delete_lost_record_note(host, CONTRACTS)
+    record_repair.delete_note_about_lost_record(host, CONTRACTS)
     proof.clear_reached_targets(host)
     print_message_to_stderr(
         f"set aside as {aside}; the next sound verdict outside a trial learns a new contract"

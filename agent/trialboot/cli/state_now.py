@@ -9,7 +9,7 @@ from trialboot.config import read_config, read_config_ignoring_errors
 from trialboot.core.trial.may_reboot import reboot_obstacles
 from trialboot.core.trial.outlook import Outlook
 from trialboot.core.trial.values import Trial
-from trialboot.features.fleet.stored_state import read_reason_permission_is_missing
+from trialboot.features.fleet.stored_state import read_why_candidate_lacks_permission
 from trialboot.host.door import Host
 from trialboot.nextboot.outlook import take_snapshot_and_read_outlook
 from trialboot.report import state as report
@@ -22,7 +22,7 @@ def compute_state_without_daemon(host: Host) -> dict[str, Any]:
     outlook = take_snapshot_and_read_outlook(host, trial)
     config = read_config(host)
     # A FleetLock server is only asked at shutdown.
-    no_permission = "" if config.fleet.lock else read_reason_permission_is_missing(host, trial)
+    no_permission = "" if config.fleet.lock else read_why_candidate_lacks_permission(host, trial)
     return build_state_from_outlook(host, str(config.mode), trial, outlook, no_permission)
 
 

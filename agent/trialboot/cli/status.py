@@ -18,7 +18,7 @@ from trialboot.report import daemon_down, state_file
 from trialboot.report.layout import Block, Command, Headline, Tone
 from trialboot.report.next_screen import build_next_boot_screen
 from trialboot.report.progress import read_verification_progress
-from trialboot.report.rows import last_failed_boot_set
+from trialboot.report.rows import boot_set_if_last_trial_failed
 from trialboot.report.situation import NEEDS_YOU, WAITING, WATCH, Situation
 from trialboot.report.status_screen import build_status_screen
 from trialboot.report.summary import NOT_KNOWN, format_one_line_status, monitoring_exit_code
@@ -65,7 +65,7 @@ def status_command(
 
 
 def _render_status_screen(host: Host, state: Mapping[str, Any], *, verbose: bool) -> list[Block]:
-    stale = _find_stale_state_cause(host, state)
+    stale = _explain_why_state_is_stale(host, state)
     state = {**state, "verifying": False} if stale else state  # a dead daemon finds no verdict
     return build_status_screen(
         state, read_verification_progress(host, state), verbose=verbose
@@ -104,7 +104,7 @@ def next_command(
     if as_json:
         print_json({key: state[key] for key in ("phase", "refused", "next")})
     else:
-        stale = None if now else _find_stale_state_cause(host, state)
+        stale = None if now else _explain_why_state_is_stale(host, state)
         print_screen(build_next_boot_screen(state, verbose=verbose).to_blocks(stale))
     return _exit_code_for_next_boot(state["next"]) if exit_code else 0
 
@@ -118,9 +118,9 @@ def why_command(host: Host, *, as_json: bool, verbose: bool = False) -> int:
         keys = ("phase", "story", "condemned", "verdict")
         newer = ("other_packages", "brought", "crashes", "probation")  # not in older states
         answer = {key: state.get(key) for key in (*keys, *newer)}
-        print_json({**answer, "failure": last_failed_boot_set(state)})
+        print_json({**answer, "failure": boot_set_if_last_trial_failed(state)})
     else:
-        stale = _find_stale_state_cause(host, state)
+        stale = _explain_why_state_is_stale(host, state)
         progress = None if stale else read_verification_progress(host, state)
         print_screen(build_why_screen(state, progress, verbose=verbose).to_blocks(stale))
     return 0
@@ -138,7 +138,7 @@ def _report_unknown_state(error: HostError, code: int, *, as_json: bool) -> int:
     return code
 
 
-def _find_stale_state_cause(host: Host, state: Mapping[str, Any]) -> Situation | None:
+def _explain_why_state_is_stale(host: Host, state: Mapping[str, Any]) -> Situation | None:
     """Return why the state is out of date; None if the daemon keeps it current."""
     age = state_file.stale_state_warning_lines(host, state)
     if not age:

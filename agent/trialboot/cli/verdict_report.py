@@ -11,11 +11,11 @@ from trialboot.core.verify.contract import (
     Amendments,
     Contract,
     apply_amendments,
+    contract_lines_with_subjects,
     iter_promises,
     line_matches_any_pattern,
-    promise_subjects_and_lines,
 )
-from trialboot.core.verify.pings import ping_subjects_and_lines
+from trialboot.core.verify.pings import contract_lines_for_ping_baseline
 from trialboot.core.verify.verdict import Check, CheckAnswer, Verdict, is_check_idle
 from trialboot.core.words import Outcome
 from trialboot.report.layout import Block, Headline, Table, Tone, dimmed_text
@@ -101,26 +101,26 @@ def format_contract_lines(
         f"CNI: {', '.join(cni.plugins) or 'no configuration seen'}",
         *(f"image: {agent} {image}" for agent, image in cni.images),
         *(
-            f"{line}{_format_amendment_suffix(subject, amendments)}"
-            for subject, line in promise_subjects_and_lines(contract)
+            f"{line}{_ignored_or_pinned_suffix(subject, amendments)}"
+            for subject, line in contract_lines_with_subjects(contract)
         ),
-        *_format_ping_contract_lines(reached, amendments),
+        *_format_reached_ping_targets(reached, amendments),
         *(f"{promise.line}  (added)" for promise in added),
     ]
 
 
-def _format_ping_contract_lines(
+def _format_reached_ping_targets(
     reached: tuple[str, ...] | Unknown | None, amendments: Amendments
 ) -> list[str]:
     if isinstance(reached, Unknown):
         return [f"What answered this node's pings cannot be read: {reached.why}."]
     return [
         f"{line}  (ignored)" if line_matches_any_pattern(subject, amendments.ignore) else line
-        for subject, line in ping_subjects_and_lines(reached or ())
+        for subject, line in contract_lines_for_ping_baseline(reached or ())
     ]
 
 
-def _format_amendment_suffix(subject: str, amendments: Amendments) -> str:
+def _ignored_or_pinned_suffix(subject: str, amendments: Amendments) -> str:
     """Return what the operator's file changes about one promise."""
     if line_matches_any_pattern(subject, amendments.ignore):
         return "  (ignored)"

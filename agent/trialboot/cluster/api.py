@@ -143,12 +143,12 @@ class Api:
         An overloaded server is asked again after its Retry-After, as long as there is time.
         """
         self._get_refreshed_kubeconfig()
-        answer = self._send_and_wrap_errors(method, path, body, kind)
+        answer = self._send_or_raise_cluster_error(method, path, body, kind)
         if answer.status == http.client.UNAUTHORIZED:
             self._renew_credential(is_refused=True)
-            answer = self._send_and_wrap_errors(method, path, body, kind)
+            answer = self._send_or_raise_cluster_error(method, path, body, kind)
         while answer.again_in and self.sleep_before_retry(answer.again_in):
-            answer = self._send_and_wrap_errors(method, path, body, kind)
+            answer = self._send_or_raise_cluster_error(method, path, body, kind)
         return answer
 
     def read_client_common_name(self) -> str | None:
@@ -181,7 +181,7 @@ class Api:
             credential = with_credential_from_plugin(self._host, credential, refresh=is_refused)
         self._credential = credential
 
-    def _send_and_wrap_errors(
+    def _send_or_raise_cluster_error(
         self, method: str, path: str, body: Body | None, kind: str
     ) -> Response:
         try:
@@ -206,7 +206,7 @@ class Api:
         headers = _build_request_headers(self._host, kubeconfig)
         if data is not None:
             headers["Content-Type"] = kind
-        url = urlsplit(kubeconfig.server).path + _add_query_parameters(method, path)
+        url = urlsplit(kubeconfig.server).path + _add_timeout_and_field_manager(method, path)
         self._connection.request(method, url, body=data, headers=headers)
         response = self._connection.getresponse()
         self._date = response.getheader("Date") or ""
@@ -328,7 +328,7 @@ def _build_request_headers(host: Host, kubeconfig: Kubeconfig) -> dict[str, str]
     return headers
 
 
-def _add_query_parameters(method: str, path: str) -> str:
+def _add_timeout_and_field_manager(method: str, path: str) -> str:
     query = {"timeout": _SERVER_TIMEOUT}
     if method != "GET":
         query["fieldManager"] = MANAGER

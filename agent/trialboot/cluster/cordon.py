@@ -6,7 +6,7 @@ undone.
 kured and the system upgrade controller remove any cordon once after a reboot, without knowing why
 it was set, so we set it again. If it is removed more than `REPAIRS` times in one boot, we take
 that as deliberate, and it stays off as long as this cordon is desired
-(`core.trial.node.next_desired_state`). The annotation counts the removals.
+(`core.trial.node.merge_with_previous_desired_state`). The annotation counts the removals.
 
 Cordoning a node that already has our cordon changes nothing, because kubectl sends no request. A
 cordon without our annotation belongs to somebody else, so an operator who wants to keep the cordon
@@ -36,7 +36,7 @@ def decide_cordon_patch(
     if drained and is_cordoned_by_us(node):
         return _build_cordon_patch(node, None)
     if desired.cordoned:
-        return _decide_patch_to_cordon_node(node, desired, boot)
+        return _patch_for_desired_cordon(node, desired, boot)
     if OWNERSHIP not in _get_node_annotations(node):
         return None
     if is_cordoned_by_us(node):
@@ -44,10 +44,10 @@ def decide_cordon_patch(
     return _build_cordon_patch(node, None)
 
 
-def _decide_patch_to_cordon_node(node: Body, desired: DesiredState, boot: str) -> Body | None:
+def _patch_for_desired_cordon(node: Body, desired: DesiredState, boot: str) -> Body | None:
     ownership = _parse_ownership_annotation(node)
     is_same = ownership.get("at") == cordon_start_time(desired)
-    removals = _cordon_removal_count(ownership, boot) if is_same else 0
+    removals = _times_our_cordon_was_removed(ownership, boot) if is_same else 0
     if is_cordoned(node):
         if not is_cordoned_by_us(node) or (is_same and ownership.get("reason") == desired.reason):
             return None
@@ -122,7 +122,7 @@ def _parse_ownership_annotation(node: Body) -> Body:
     return ownership if isinstance(ownership, dict) else {}
 
 
-def _cordon_removal_count(ownership: Body, boot: str) -> int:
+def _times_our_cordon_was_removed(ownership: Body, boot: str) -> int:
     """Return how often the cordon was removed in this boot. A count above `REPAIRS` persists."""
     removals = ownership.get("again", 0)
     if not isinstance(removals, int):

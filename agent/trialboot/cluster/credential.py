@@ -17,7 +17,7 @@ from trialboot.core.dataclass import dataclass
 from trialboot.core.errors import ClusterError, HostError
 from trialboot.core.formats.certificate import Certificate, parse_certificate
 from trialboot.host.door import Host
-from trialboot.host.trusted import find_path_part_writable_by_non_root
+from trialboot.host.trusted import find_unsafe_path_component
 
 _K0S, _K0S_DIRECT = "/var/lib/k0s/kubelet.conf", "/run/k0s/kubelet-direct.conf"
 """A k0s controller that is also a worker has both files.
@@ -104,7 +104,7 @@ def read_credential(host: Host, path: PurePosixPath) -> Credential:
 
     Raises `ClusterError` if anyone but root can write its files.
     """
-    version = _read_file_change_stamp(host, path)
+    version = _read_mtime_inode_and_real_path(host, path)
     require_writable_only_by_root(host, path)
     text = _read_kubeconfig_text(host, path)
     try:
@@ -120,7 +120,10 @@ def read_credential(host: Host, path: PurePosixPath) -> Credential:
     return Credential(
         path=path,
         kubeconfig=kubeconfig,
-        versions=(version, *(_read_file_change_stamp(host, file) for file in kubeconfig.files())),
+        versions=(
+            version,
+            *(_read_mtime_inode_and_real_path(host, file) for file in kubeconfig.files()),
+        ),
         until=0.0 if kubeconfig.plugin else inf,
     )
 
@@ -128,7 +131,9 @@ def read_credential(host: Host, path: PurePosixPath) -> Credential:
 def is_credential_rotated(host: Host, credential: Credential) -> bool:
     """Return whether a file of the credential has changed since it was read."""
     files = (credential.path, *credential.kubeconfig.files())
-    return tuple(_read_file_change_stamp(host, file) for file in files) != credential.versions
+    return (
+        tuple(_read_mtime_inode_and_real_path(host, file) for file in files) != credential.versions
+    )
 
 
 def _kubelet_has_newer_certificate(host: Host, certificate: Source) -> bool:
@@ -164,7 +169,7 @@ def _read_kubeconfig_text(host: Host, path: PurePosixPath) -> str:
     return text
 
 
-def _read_file_change_stamp(host: Host, path: PurePosixPath) -> _Version:
+def _read_mtime_inode_and_real_path(host: Host, path: PurePosixPath) -> _Version:
     real_path = os.path.realpath(host.path(str(path)))
     try:
         status = os.stat(real_path)  # noqa: PTH116  the same string is stored
@@ -188,7 +193,7 @@ def require_writable_only_by_root(
     file = host.path(str(path))
     is_shared = _MICROK8S in path.parents and not by_root_alone
     try:
-        unsafe = find_path_part_writable_by_non_root(
+        unsafe = find_unsafe_path_component(
             host.root, file, _microk8s_group_ids(host) if is_shared else ()
         )
     except OSError as error:

@@ -50,7 +50,7 @@ class PodsSeen:
     """Pods were evicted and no evictable pod is left. One eviction may only have made room."""
 
 
-def poll_pods_for_drain(
+def check_pods_for_signs_of_drain(
     api: Api, node: str, before: PodsSeen | None, since: Timestamp
 ) -> PodsSeen:
     """Check the pods of this node for signs of a drain. Raises `ClusterError`.

@@ -225,7 +225,8 @@ def _parse_exec_plugin(user: _Table, base: PurePosixPath) -> ExecPlugin:
         api_version=api_version,
         command=str(base / command) if "/" in command else command,
         arguments=tuple(
-            _require_exec_string(each, "args") for each in _get_optional_list(stanza, "args")
+            _require_string_usable_as_argument(each, "args")
+            for each in _get_optional_list(stanza, "args")
         ),
         environment=tuple(map(_parse_env_variable, _get_optional_list(stanza, "env"))),
         tells_cluster=stanza.get("provideClusterInfo") is True,
@@ -239,7 +240,7 @@ def _get_optional_list(stanza: _Table, key: str) -> list[Any]:
     return value
 
 
-def _require_exec_string(value: object, key: str) -> str:
+def _require_string_usable_as_argument(value: object, key: str) -> str:
     """Return a value as a string that can be passed to a program."""
     if not isinstance(value, str) or _NOT_IN_ARGUMENT.search(value):
         raise ClusterError(f"the kubeconfig's exec has a value in {key} that is not a string")
@@ -251,7 +252,7 @@ def _parse_env_variable(value: object) -> tuple[str, str]:
     name = _get_required_string(table, "name")
     if "=" in name:
         raise ClusterError(f"the kubeconfig's exec has a variable named {name!r}")
-    return name, _require_exec_string(table.get("value") or "", "env")
+    return name, _require_string_usable_as_argument(table.get("value") or "", "env")
 
 
 # --- values of the right type -------------------------------------------------------------------

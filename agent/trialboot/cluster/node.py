@@ -74,7 +74,7 @@ def resolve_node_name(api: Api, configured: str | None = None) -> str:
     Raises `ClusterError` if the configuration names another node, or if the credential does not
     belong to a node.
     """
-    user = _query_user_name(api)
+    user = _resolve_credential_user_name(api)
     name = user.removeprefix(_USER_PREFIX)
     if name == user or not name:
         raise ClusterError(f"the credential is that of {user!r}, not of a node ({_USER_PREFIX}…)")
@@ -113,7 +113,7 @@ def reconcile_node(
         _write_condition(api, name, node, None if has_left else desired)
     except ClusterError as error:
         trouble.append(type(error)(f"condition {CONDITION}: {error}"))
-    notices, refused = _write_events(api, name, desired, done)
+    notices, refused = _create_unsent_events(api, name, desired, done)
     unlabelled = ""
     try:
         _write_labels(api, name, node, summary)
@@ -228,7 +228,7 @@ def build_event_body(node: str, notice: Notice) -> Body:
     }
 
 
-def _query_user_name(api: Api) -> str:
+def _resolve_credential_user_name(api: Api) -> str:
     """Return the user name that the credential has in the cluster.
 
     For a client certificate this is its common name, which needs no request.
@@ -295,7 +295,7 @@ def _matches_schema(value: object, shape: Any) -> bool:
     )
 
 
-def _write_events(
+def _create_unsent_events(
     api: Api, name: str, desired: DesiredState, done: frozenset[str]
 ) -> tuple[frozenset[str], list[ClusterError]]:
     """Create the Events that are not in `done`; return the keys of those created, and errors."""

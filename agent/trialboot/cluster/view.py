@@ -47,7 +47,7 @@ def read_cluster_view(api: Api, name: str, boot: str, before: ClusterView | None
         return view
     return replace(
         view,
-        api_service=(before and before.api_service) or _read_api_service(api),
+        api_service=(before and before.api_service) or _read_api_server_service(api),
         dns_service=_read_dns_service(api, before.dns_service if before else None),
     )
 
@@ -60,7 +60,7 @@ def read_node_and_pods(api: Api, name: str, boot: str) -> ClusterView:
     listed = api.get(f"/api/v1/pods?fieldSelector=spec.nodeName%3D{name}&resourceVersion=0")
     if not isinstance(listed.get("items"), list):
         raise ClusterError("what answered under the API server's address sent no list of pods")
-    return replace(view, pods=parse_pods(listed, name))
+    return replace(view, pods=parse_pods_that_should_run(listed, name))
 
 
 def has_control_plane_role(api: Api, name: str) -> bool | None:
@@ -76,7 +76,7 @@ def _fetch_object_or_empty(api: Api, path: str) -> Body:
     return {} if answer.status in {403, 404} else raise_for_status(answer).body
 
 
-def _read_api_service(api: Api) -> Service | None:
+def _read_api_server_service(api: Api) -> Service | None:
     service = parse_service(_fetch_object_or_empty(api, _API_SERVICE.format("services")))
     return service and with_backends(
         service, _fetch_object_or_empty(api, _API_SERVICE.format("endpoints"))
@@ -128,7 +128,7 @@ def _parse_extended_resources(allocatable: Body) -> Iterator[tuple[str, int]]:
             yield _to_short_line(name), int(digits[:18]) * multiple
 
 
-def parse_pods(listed: Body, node: str) -> tuple[NodePod, ...]:
+def parse_pods_that_should_run(listed: Body, node: str) -> tuple[NodePod, ...]:
     """Return the pods of a list that are meant to run."""
     return tuple(
         _parse_pod(pod, node)

@@ -47,13 +47,13 @@ class _LazyMethod:
         self._name = name
 
     def __get__(self, value: object, owner: type | None = None) -> Any:
-        make = _make_init if self._name == "__init__" else _generate_method_with_stdlib
+        make = _generate_init_method if self._name == "__init__" else _generate_method_with_stdlib
         method = make(self._kind, self._name)
         setattr(self._kind, self._name, method)
         return method.__get__(value, owner)
 
 
-def _make_init(kind: Any, name: str) -> Any:
+def _generate_init_method(kind: Any, name: str) -> Any:
     """Compile `__init__`, which sets the fields although the class is frozen.
 
     For a frozen class the standard library would compile two more methods, which

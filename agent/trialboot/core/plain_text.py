@@ -38,10 +38,10 @@ def escape_unprintable(text: str, kept: str = "") -> str:
 
 def with_ascii_quotes(line: str) -> str:
     """Return a line with ASCII quotes instead of «these», because people copy the quoted text."""
-    return _QUOTED.sub(_quote_match_in_ascii, line)
+    return _QUOTED.sub(_wrap_in_ascii_quotes, line)
 
 
-def _quote_match_in_ascii(found: re.Match[str]) -> str:
+def _wrap_in_ascii_quotes(found: re.Match[str]) -> str:
     quote = '"' if "'" in found[1] else "'"
     return f"{quote}{found[1]}{quote}"
 

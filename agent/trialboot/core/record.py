@@ -170,7 +170,7 @@ def _make_variadic_tuple_reader(kind: Any) -> _Reader:
         try:
             return tuple(map(inner, rest))
         except _TypeMismatchError as error:
-            raise error.with_path_prefix(_format_current_index(value, rest)) from error
+            raise error.with_path_prefix(_format_index_of_failed_item(value, rest)) from error
 
     return read
 
@@ -192,12 +192,12 @@ def _make_fixed_tuple_reader(kinds: tuple[Any, ...]) -> _Reader:
         try:
             return tuple(reader(item) for reader, item in zip(inner, rest, strict=True))
         except _TypeMismatchError as error:
-            raise error.with_path_prefix(_format_current_index(value, rest)) from error
+            raise error.with_path_prefix(_format_index_of_failed_item(value, rest)) from error
 
     return read
 
 
-def _format_current_index(whole: list[Any], rest: Any) -> str:
+def _format_index_of_failed_item(whole: list[Any], rest: Any) -> str:
     """Return the index of the item that the iterator `rest` over a list returned last."""
     return f"[{len(whole) - length_hint(rest) - 1}]"
 

@@ -38,8 +38,8 @@ def assess_protection(facts: SafetyFacts, notes: tuple[str, ...] = ()) -> Protec
     """Judge the level of protection. A safeguard that is not known counts as absent."""
     once = facts.against_once
     panic = (
-        *panic_reset_obstacles("running", facts.running),
-        *panic_reset_obstacles("next", facts.following),
+        *obstacles_to_reboot_after_panic("running", facts.running),
+        *obstacles_to_reboot_after_panic("next", facts.following),
     )
     hang = (
         *hardware_watchdog_obstacles(facts.watchdogs),
@@ -75,7 +75,7 @@ def grubenv_write_obstacles(file_system: str | Unknown, device: str | Unknown) -
     return tuple(against)
 
 
-def panic_reset_obstacles(which: str, command_line: str | Unknown) -> tuple[str, ...]:
+def obstacles_to_reboot_after_panic(which: str, command_line: str | Unknown) -> tuple[str, ...]:
     """Return why a kernel panic does not end in a reset; `which` is `running` or `next`."""
     if isinstance(command_line, Unknown):
         return (f"the {which} command line is not known: {command_line.why}",)

@@ -29,11 +29,11 @@ def main() -> int:
 
     code = run()
     if code == ConfigError.exit_code:
-        _reset_start_limit()
+        _reset_systemd_start_limit()
     return code
 
 
-def _reset_start_limit() -> None:
+def _reset_systemd_start_limit() -> None:
     """Reset the start limit, so that the daemon can start as soon as the mistake is corrected."""
     systemd = ("org.freedesktop.systemd1", "/org/freedesktop/systemd1")
     with suppress(HostError):

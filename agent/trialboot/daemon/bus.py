@@ -212,7 +212,7 @@ class Bus:
             lambda _id, job, unit, result: done(str(job), str(unit), str(result)),
         )
 
-    def watch_startup(self, finished: Callable[[], None]) -> None:
+    def watch_startup_finished(self, finished: Callable[[], None]) -> None:
         """Call `finished` when the system has started. Needs the subscription of `watch_jobs`."""
         self._subscribe_to_signal(SYSTEMD, "StartupFinished", lambda *_times: finished())
 
@@ -241,7 +241,7 @@ class Bus:
         """
         return bool(_get_manager_property(SYSTEMD, "FinishTimestampMonotonic") != 0)
 
-    def seconds_before_kernel(self) -> float:
+    def firmware_and_loader_seconds(self) -> float:
         """Return how long firmware and boot loader took; 0 if the firmware does not report it.
 
         UEFI hosts report it, through ACPI or systemd-boot. Raises `HostError`.

@@ -22,7 +22,7 @@ TRANSACTED: Final = "e5b0c1d2f3a447968b5c6d7e8f90a1b2"
 _log = logging.getLogger("trialboot")
 
 
-def open_journal() -> None:
+def set_up_journal_logging() -> None:
     """Send log records to the journal with their fields, or to stderr without systemd-python."""
     _log.setLevel(logging.INFO)
     try:

@@ -9,8 +9,8 @@ from trialboot.core.trial.events import Judgement
 from trialboot.core.trial.judging import (
     SHORTEST_PAUSE,
     is_verdict_valid_during_shutdown,
-    is_worker_failure_excused,
     make_judgement_for_worker_failure,
+    may_retry_after_worker_failure,
     needs_recheck_when_api_returns,
     seconds_to_next_verification,
     verification_began_too_early,
@@ -124,7 +124,7 @@ class VerdictHandler:
         why = self._publisher.add_worker_trouble("verify", result, record)
         is_canceled = result == CANCELED
         self._cancellations += is_canceled
-        is_excused = is_worker_failure_excused(
+        is_excused = may_retry_after_worker_failure(
             self._runner.decision.trial,
             cancellations=self._cancellations if is_canceled else 0,
             seconds_left=self._settings.config.verify.deadline_seconds - self._host.uptime(),
@@ -138,14 +138,14 @@ class VerdictHandler:
     def _store_boot_duration(self) -> None:
         """Store how long this boot took, from power-on to its first verdict."""
         try:
-            seconds = self._bus.seconds_before_kernel() + self._host.uptime()
+            seconds = self._bus.firmware_and_loader_seconds() + self._host.uptime()
             store.BOOT_DURATION.save(self._host, seconds)
         except TrialbootError as error:
             journal.log(f"not known how long this boot took: {error}")
 
     def _discard_judgement_and_reverify(self, pause: float) -> None:
         """Delete the stored judgement, for which boot-check waits, and verify after a pause."""
-        store.delete_judgement(self._host)
+        store.delete_stored_verdict(self._host)
         self.verifications.record_end(pause)
 
     def _start_verification(self) -> bool:

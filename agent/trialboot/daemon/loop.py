@@ -96,7 +96,7 @@ class Loop:
         for each in self._pipe:
             os.close(each)
 
-    def timer(self, task: Task) -> Timer:
+    def create_timer(self, task: Task) -> Timer:
         """Return a new timer for a task. It is not set yet."""
         return Timer(self._host, self._pending, task)
 
@@ -111,13 +111,13 @@ class Loop:
             timer.cancel()
         return [timer.task for timer in due]
 
-    def sleep(self) -> None:
+    def wait_for_event_or_timer(self) -> None:
         """Wait for a descriptor or the next timer; then run the descriptor's callback."""
         now = self._host.monotonic()
         waits = [at - now for at in self._pending.copy().values()]
         self.wait(min(waits) if waits else None)
 
     def wait(self, seconds: float | None) -> None:
-        """Like `sleep`, but wait for at most `seconds` and ignore the timers."""
+        """Like `wait_for_event_or_timer`, but for at most `seconds`, and without the timers."""
         for descriptor, _ in self._epoll.poll(seconds if seconds is None else max(0.0, seconds)):
             self._calls[descriptor]()

@@ -11,7 +11,7 @@ from typing import Final
 
 from trialboot.core.errors import HostError, StoreError
 from trialboot.core.timestamp import NEVER, Timestamp
-from trialboot.core.trial.node import DesiredState, next_desired_state
+from trialboot.core.trial.node import DesiredState, merge_with_previous_desired_state
 from trialboot.core.trial.outlook import Outlook
 from trialboot.core.trial.reboot_cordon import AFTER_BOOT, desired_state_after_boot
 from trialboot.core.trial.values import Trial
@@ -41,7 +41,7 @@ class NodeReconciler:
 
     def __init__(self, tools: DaemonContext, is_enabled: Callable[[], bool]) -> None:
         self._host, loop, self._publisher, self._jobs = tools
-        self._next = loop.timer(self.start_worker)
+        self._next = loop.create_timer(self.start_worker)
         self._is_enabled = is_enabled
         self._pause = FIRST_PAUSE
         self._is_refused = False
@@ -80,7 +80,7 @@ class NodeReconciler:
     def set_desired_state(self, desired: DesiredState) -> None:
         """Store a desired state, and deliver it as soon as possible."""
         before = self._load_desired_state()
-        store.save_desired_state(self._host, next_desired_state(before, desired))
+        store.save_desired_state(self._host, merge_with_previous_desired_state(before, desired))
         if not self._is_refused:
             self._pause = FIRST_PAUSE
         elif before and (before.reason, before.cordoned) == (desired.reason, desired.cordoned):

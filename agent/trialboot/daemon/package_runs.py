@@ -19,9 +19,9 @@ from trialboot.core.packages.transaction import (
     find_open_transaction,
 )
 from trialboot.core.packages.transactions import (
-    apply_notes_to_journal,
-    list_possibly_dead_leaders,
-    reconcile_journal_with_database,
+    apply_notes_to_package_journal,
+    list_pids_to_check_for_exit,
+    merge_database_diff_into_journal,
 )
 from trialboot.core.timestamp import Timestamp
 from trialboot.core.trial.outlook import Outlook
@@ -42,9 +42,9 @@ class PackageRuns:
     def __init__(self, host: Host, boot: BootId) -> None:
         self._host = host
         self._boot = boot
-        self.journal: Journal = self._load_journal()
+        self.journal: Journal = self._load_package_journal()
 
-    def _load_journal(self) -> Journal:
+    def _load_package_journal(self) -> Journal:
         size = 0
         with suppress(OSError):  # `store.load` returns what is wrong with the file
             size = self._host.path(JOURNAL).stat().st_size
@@ -60,7 +60,7 @@ class PackageRuns:
         except StoreError as error:  # a read-only disk must not end the daemon
             done = str(error)
         text = f"{why}; {done}, a new journal begins"
-        record_repair.save_lost_record_note(self._host, JOURNAL, text, is_repaired=True)
+        record_repair.save_note_about_lost_record(self._host, JOURNAL, text, is_repaired=True)
         return ()
 
     @property
@@ -84,42 +84,42 @@ class PackageRuns:
         On `StoreError` the notes stay in the spool.
         """
         spooled = spool.read_package_hook_notes(self._host)
-        journal = apply_notes_to_journal(
+        journal = apply_notes_to_package_journal(
             self.journal,
             spooled.notes,
             boot=self._boot,
             uptime=self._host.uptime(),
             alive=spool.find_live_pids(
-                self._host, list_possibly_dead_leaders(self.journal, spooled.notes)
+                self._host, list_pids_to_check_for_exit(self.journal, spooled.notes)
             ),
             locked=spool.is_package_database_locked(self._host),
         )
-        self._save_journal(journal)
+        self._save_package_journal(journal)
         spool.remove_package_hook_notes(self._host, spooled.files)
         return spooled.notes
 
     def reconcile_with_snapshot(self, outlook: Outlook, time: Timestamp) -> Transaction | None:
         """Add what a snapshot found in the package databases; return the run that this settles."""
         settled = {run.key for run in self.journal if run.settled}
-        journal = reconcile_journal_with_database(
+        journal = merge_database_diff_into_journal(
             self.journal,
             outlook.condition,
             outlook.packages,
             now=ClockReading(boot=self._boot, uptime=self._host.uptime(), time=time),
-            alive=spool.find_live_pids(self._host, list_possibly_dead_leaders(self.journal)),
+            alive=spool.find_live_pids(self._host, list_pids_to_check_for_exit(self.journal)),
             locked=spool.is_package_database_locked(self._host),
         )
-        self._save_journal(journal)
+        self._save_package_journal(journal)
         # A list replaces the older one only once the journal has their difference. Without an
         # older list there is no difference, and the new list becomes the first.
         if isinstance(outlook.packages, tuple) or not isinstance(
             store.PACKAGES.load(self._host), tuple
         ):
-            store.commit_package_baseline(self._host)
+            store.promote_package_list_to_baseline(self._host)
         last = self.journal[-1] if self.journal else None
         return last if last and last.settled and last.key not in settled else None
 
-    def _save_journal(self, journal: Journal) -> None:
+    def _save_package_journal(self, journal: Journal) -> None:
         if journal != self.journal:
             JOURNAL.save(self._host, journal)
             self.journal = journal

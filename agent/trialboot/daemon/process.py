@@ -23,18 +23,18 @@ from trialboot.daemon.jobs import DaemonContext, Jobs
 from trialboot.daemon.judging import VERIFY, VerdictHandler
 from trialboot.daemon.loop import Loop, Task
 from trialboot.daemon.node_object import NODE
-from trialboot.daemon.requests import Request, request_to_event
+from trialboot.daemon.requests import Request, convert_request_to_event
 from trialboot.daemon.settings import CurrentConfig
 from trialboot.daemon.snapshots import SNAPSHOT, SnapshotScheduler
 from trialboot.daemon.state import StatePublisher
 from trialboot.daemon.trial import TRY_AGAIN, TrialRunner
 from trialboot.features.fleet.scheduler import FLEET, FleetPollScheduler
-from trialboot.features.history.history_file import read_last_sound_boot_time
+from trialboot.features.history.history_file import read_last_sound_boot_time_if_needed
 from trialboot.features.history.recorder import HistoryRecorder
 from trialboot.features.notify.scheduler import NOTIFY, NotificationScheduler
 from trialboot.features.rehearsal.scheduler import REHEARSE, RehearsalScheduler
 from trialboot.host.door import Host
-from trialboot.host.record_repair import read_lost_record_messages
+from trialboot.host.record_repair import read_notes_about_lost_records
 from trialboot.report.state import StateSources
 from trialboot.writers import store
 
@@ -72,13 +72,13 @@ class Daemon:
         self._failed: dict[str, Task] = {}
         """The tasks that failed with a host error, by the name in their trouble."""
         self._loop = loop = Loop(host)
-        self._watchdog = loop.timer(self._ping_watchdog)
-        self._next_render = loop.timer(self._start_metrics_render)
-        self._next_reload = loop.timer(self._reload_config_and_recheck)
-        self._next_request = loop.timer(self._process_queued_requests)
-        self._next_retry = loop.timer(self._retry_failed_tasks)
+        self._watchdog = loop.create_timer(self._ping_watchdog)
+        self._next_render = loop.create_timer(self._start_rendering_metrics)
+        self._next_reload = loop.create_timer(self._reload_config_and_recheck)
+        self._next_request = loop.create_timer(self._process_queued_requests)
+        self._next_retry = loop.create_timer(self._retry_failed_tasks)
         self._publisher = publisher = StatePublisher(
-            host, self._next_render, self._collect_state_sources
+            host, self._next_render, self._collect_data_for_state_file
         )
         self._settings = settings = CurrentConfig(host, publisher)
         self._jobs = jobs = Jobs(host, bus, loop, publisher)
@@ -132,7 +132,7 @@ class Daemon:
             if self._jobs.ended:
                 self._loop.wait(0.0)
             elif not self._stopping:
-                self._loop.sleep()
+                self._loop.wait_for_event_or_timer()
         self._publisher.write_state_file()
         self._loop.close()
 
@@ -140,7 +140,7 @@ class Daemon:
         """Subscribe to everything that wakes the daemon."""
         self._bus.acquire_name()
         self._jobs.start_collecting_results()
-        self._bus.watch_startup(self._verifications.end_startup_delay)
+        self._bus.watch_startup_finished(self._verifications.end_startup_delay)
         self._bus.watch_shutdown(
             self._store_shutdown_request_time, self._delete_shutdown_request_time
         )
@@ -206,7 +206,7 @@ class Daemon:
         journal.notify_systemd("WATCHDOG=1")
         self._watchdog.set(WATCHDOG)
 
-    def _start_metrics_render(self) -> None:
+    def _start_rendering_metrics(self) -> None:
         self._jobs.start(RENDER)
         self._next_render.set(RENDER_AGAIN)
 
@@ -249,7 +249,7 @@ class Daemon:
         self._publisher.clear_trouble("snapshot")
         with suppress(HostError):  # without the uptime, the age of a loss is unknown
             self._publisher.set_trouble(
-                "records", "; ".join(read_lost_record_messages(self._host))
+                "records", "; ".join(read_notes_about_lost_records(self._host))
             )
         self._runner.outlook = outlook
         if not for_notice:
@@ -259,7 +259,7 @@ class Daemon:
             if self._runner.is_running_boot_set_known and not knew_what_runs:
                 self._verifications.request_rerun_if_started()
             if not self._snapshots.disturbed:
-                self._snapshots.accept_last_snapshot()
+                self._snapshots.mark_fresh_unless_changed()
                 self._runner.handle_wanted_boot_set(outlook)
                 self._rehearsals.schedule_if_needed(outlook)
                 transaction = self._snapshots.reconcile_package_journal(
@@ -282,7 +282,7 @@ class Daemon:
 
     def _queue_request(self, request: Request) -> None:
         """Queue a request from the bus. Raises `HostError` if it cannot be carried out now."""
-        event = request_to_event(request, self._host.timestamp(), self._runner.boot)
+        event = convert_request_to_event(request, self._host.timestamp(), self._runner.boot)
         if event is None:
             raise HostError(f"«{request[0]}» is not a request")
         if why := self._runner.why_request_refused(event):
@@ -294,7 +294,7 @@ class Daemon:
     def _why_request_refused(self, request: Request) -> str:
         """Return why `_queue_request` would refuse a request now; empty if it would not."""
         try:
-            event = request_to_event(request, self._host.timestamp(), self._runner.boot)
+            event = convert_request_to_event(request, self._host.timestamp(), self._runner.boot)
         except HostError as error:
             return str(error)
         return self._runner.why_request_refused(event) if event else ""
@@ -321,7 +321,7 @@ class Daemon:
         self._verifications.request()
         self._snapshots.request()
 
-    def _collect_state_sources(self) -> StateSources:
+    def _collect_data_for_state_file(self) -> StateSources:
         runner, snapshots = self._runner, self._snapshots
         decision, trial = runner.decision, runner.decision.trial
         desired, delivered = (
@@ -362,7 +362,7 @@ class Daemon:
             transactions=snapshots.runs.journal,
             ends=store.load_boot_ends(self._host),
             probation_seconds=runner.probation_seconds,
-            last_sound_start=read_last_sound_boot_time(self._host, trial),
+            last_sound_start=read_last_sound_boot_time_if_needed(self._host, trial),
             asked=self._fleet.last_answer,
             is_member=self._fleet.is_member,
             no_permission=no_permission,
@@ -376,7 +376,7 @@ class Daemon:
 
 def main() -> int:
     """Run the daemon; return 0, or the exit code of the error that ended it."""
-    journal.open_journal()
+    journal.set_up_journal_logging()
     host = Host()
     try:
         Daemon(host, Bus()).run()

@@ -5,7 +5,7 @@ from collections.abc import Callable
 from trialboot.config import Mode, is_armed
 from trialboot.core.errors import HostError, RebootDelayedError
 from trialboot.core.trial.inhibitors import PATIENCE, why_reboot_inhibited
-from trialboot.core.trial.mode import RebootGate, decide_reboot_gate
+from trialboot.core.trial.mode import RebootGate, decide_whether_to_reboot
 from trialboot.daemon import journal
 from trialboot.daemon.jobs import DaemonContext
 from trialboot.daemon.loop import Timer
@@ -78,7 +78,7 @@ class RollbackRebooter:
 
     def _is_cancelled_by_disarm(self, why: str) -> bool:
         """Return whether the reboot is called off. Raises `HostError` if it must wait."""
-        gate = decide_reboot_gate(
+        gate = decide_whether_to_reboot(
             stopping=self._stopping(),
             armed=self._mode() is Mode.ARMED,
             armed_on_disk=is_armed(self._host),

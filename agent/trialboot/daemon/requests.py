@@ -49,7 +49,7 @@ def _parse_time(text: str) -> Timestamp:
     return to_timestamp(time)
 
 
-def request_to_event(request: Request, at: Timestamp, boot: BootId) -> Event | None:
+def convert_request_to_event(request: Request, at: Timestamp, boot: BootId) -> Event | None:
     """Return the event for a request; None if the request does not concern the trial.
 
     Raises `HostError` if an argument cannot be understood.

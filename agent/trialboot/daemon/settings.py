@@ -6,9 +6,9 @@ from trialboot.config import PATH, Mode, read_config, read_config_ignoring_error
 from trialboot.core.errors import ConfigError
 from trialboot.core.facts import Unknown
 from trialboot.core.trial.mode import (
-    is_armed_host_missing_mode,
     is_config_error_fatal,
     is_daemon_armed,
+    is_pinned_but_config_lacks_mode,
 )
 from trialboot.core.trial.outlook import Outlook
 from trialboot.core.trial.values import Trial
@@ -65,7 +65,7 @@ class CurrentConfig:
             self.config = replace(self.config, mode=Mode.OBSERVE)
         self._has_mode = not isinstance(mode, Unknown)
         why = f'{PATH} has no mode: this host stays armed; write mode = "armed" or "observe"'
-        is_lost = is_armed_host_missing_mode(trial, has_mode=self._has_mode)
+        is_lost = is_pinned_but_config_lacks_mode(trial, has_mode=self._has_mode)
         self._publisher.set_trouble("mode", why if is_lost else "")
         return is_readable
 

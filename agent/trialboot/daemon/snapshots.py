@@ -68,12 +68,12 @@ class SnapshotScheduler:
 
     def __init__(self, tools: DaemonContext) -> None:
         self._host, self._loop, self._publisher, self._jobs = tools
-        self._next = self._loop.timer(self.start)
-        self._overdue = self._loop.timer(self.start)
+        self._next = self._loop.create_timer(self.start)
+        self._overdue = self._loop.create_timer(self.start)
         """Due if the end of the running snapshot was missed."""
-        self._notice = self._loop.timer(self.start_display_only_snapshot)
-        self._unread_notes = self._loop.timer(self.process_hook_notes)
-        self._open_run = self._loop.timer(self.process_hook_notes)
+        self._notice = self._loop.create_timer(self.start_display_only_snapshot)
+        self._unread_notes = self._loop.create_timer(self.process_hook_notes)
+        self._open_run = self._loop.create_timer(self.process_hook_notes)
         """Checks whether a package run without an end note is still alive."""
         self.runs = PackageRuns(tools.host, tools.host.boot_id())
         self._inotify = -1
@@ -137,7 +137,7 @@ class SnapshotScheduler:
             self.request()
         return for_notice
 
-    def accept_last_snapshot(self) -> None:
+    def mark_fresh_unless_changed(self) -> None:
         """Accept the last snapshot as the basis of decisions."""
         self.stale = self._changed
 

@@ -27,12 +27,12 @@ from trialboot.core.trial.counters import counter_to_increment
 from trialboot.core.trial.events import Event
 from trialboot.core.trial.execution import (
     event_if_it_preempts_decision,
-    is_keep_failure,
+    is_vault_failure,
     may_retry_failed_unpin_later,
 )
 from trialboot.core.trial.guard import updated_snapshot_if_guard_ended
 from trialboot.core.trial.hold_expiry import is_hold_expired, seconds_until_expiry_check
-from trialboot.core.trial.mode import may_run_pin_worker, reduce_decision_to_one_shot_deletion
+from trialboot.core.trial.mode import keep_one_shot_deletion_if_skipped, may_run_pin_worker
 from trialboot.core.trial.outlook import (
     Outlook,
     make_booted_event,
@@ -100,10 +100,10 @@ class TrialRunner:
     ) -> None:
         """`reload` is the timer that reads the configuration again."""
         self._host, loop, self._publisher, self._jobs = tools
-        self._retry = loop.timer(self.finish_pending_actions)
-        self._unknown_for_long = loop.timer(snapshots.start)
-        self._hold_end = loop.timer(snapshots.start)
-        self._give_back = loop.timer(snapshots.start)
+        self._retry = loop.create_timer(self.finish_pending_actions)
+        self._unknown_for_long = loop.create_timer(snapshots.start)
+        self._hold_end = loop.create_timer(snapshots.start)
+        self._give_back = loop.create_timer(snapshots.start)
         self._snapshots = snapshots
         self._settings = settings
         self._observer = observer
@@ -121,7 +121,7 @@ class TrialRunner:
             snapshots,
             lambda: self.mode,
             stopping,
-            prepare=self._flush_before_reboot,
+            prepare=self._send_reports_before_reboot,
             reload=reload,
         )
         self._armed_late = False
@@ -233,10 +233,10 @@ class TrialRunner:
             again := updated_snapshot_if_guard_ended(before, self.decision.trial, seen)
         ):
             self.process_event(again)
-        self._track_unknown_boot_set_duration(outlook)
+        self._report_if_boot_set_stays_unknown(outlook)
         self._schedule_hold_expiry(outlook.taken_at)
 
-    def _track_unknown_boot_set_duration(self, outlook: Outlook) -> None:
+    def _report_if_boot_set_stays_unknown(self, outlook: Outlook) -> None:
         """Pass on that the wanted boot set has been unknown for a day."""
         if not isinstance(outlook.wanted, Unknown):
             self._unknown.reset()
@@ -317,7 +317,7 @@ class TrialRunner:
             else:
                 self._decide_and_perform(event)
         except TrialbootError as error:
-            if not is_keep_failure(self.decision, error):
+            if not is_vault_failure(self.decision, error):
                 return self._schedule_retry(error)
             self._publisher.set_trouble("vault", str(error))
             try:
@@ -374,7 +374,7 @@ class TrialRunner:
         """Store a decision for this boot only."""
         why = "the disk accepts no record: this trial is kept in memory"
         self._publisher.set_trouble("record", why)
-        store.save_volatile_decision(self._host, decision)
+        store.save_decision_until_reboot(self._host, decision)
         self.decision = decision
 
     def perform_pin_actions(self, actions: Sequence[Action]) -> None:
@@ -382,7 +382,7 @@ class TrialRunner:
         kinds, armed = {type(action) for action in actions}, self.mode is Mode.ARMED
         if not may_run_pin_worker(actions, armed=armed):
             journal.log("not pinning, because the operator chose to observe meanwhile")
-            if rest := reduce_decision_to_one_shot_deletion(self.decision, len(actions)):
+            if rest := keep_one_shot_deletion_if_skipped(self.decision, len(actions)):
                 self.persist_decision(rest)
                 self.perform_pin_actions(rest.todo[:1])
             return  # after the next snapshot, a loader that is recorded as pinned is given back
@@ -404,7 +404,7 @@ class TrialRunner:
             self._publisher.set_trouble("repair", why)
         raise error
 
-    def _flush_before_reboot(self) -> None:
+    def _send_reports_before_reboot(self) -> None:
         """Notify the cluster and the observer, for some seconds at most."""
         self.node.deliver_before_reboot()
         self._observer.record_decision(self.decision, self.outlook)

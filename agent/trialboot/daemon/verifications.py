@@ -51,8 +51,8 @@ class VerificationScheduler:
         first one waits for system startup to finish.
         """
         self._host = host
-        self._next = loop.timer(self.start)
-        self._after_jobs = loop.timer(self._start_after_network_jobs)
+        self._next = loop.create_timer(self.start)
+        self._after_jobs = loop.create_timer(self._start_after_network_jobs)
         self._start = start
         self._must_wait = must_wait
         self._first_delay = first_delay

@@ -18,7 +18,7 @@ def did_trialboot_run_in_initrd(host: Host) -> bool:
     return host.exists(f"{_STATE}/second-initrd-ran")
 
 
-def list_unmounted_kept_trees(host: Host) -> tuple[str, ...]:
+def list_kept_trees_not_bind_mounted(host: Host) -> tuple[str, ...]:
     """Return the kept trees in whose place the kernel may load the packages' own files."""
     kinds = ("firmware", "modules")
     return tuple(kind for kind in kinds if host.exists(f"{_STATE}/kept-{kind}-left"))

@@ -150,12 +150,12 @@ def read_object_info_by_id(syscall: Syscall, kind: ObjectKind, id_: int) -> byte
     if descriptor is None:
         return None
     try:
-        return read_info_by_fd(syscall, kind, descriptor)
+        return read_object_info_by_fd(syscall, kind, descriptor)
     finally:
         os.close(descriptor)
 
 
-def read_info_by_fd(syscall: Syscall, kind: ObjectKind, descriptor: int) -> bytes:
+def read_object_info_by_fd(syscall: Syscall, kind: ObjectKind, descriptor: int) -> bytes:
     """Return the kernel's info about an open object. Raises `OSError`."""
     info = ctypes.create_string_buffer(kind.size)
     _fill_info_struct(syscall, descriptor, info)
@@ -199,7 +199,7 @@ def _decode_name_field(info: bytes, at: int) -> str:
     return info[at : at + 16].partition(b"\0")[0].decode(errors="replace")
 
 
-def read_btf_and_function_type_ids(syscall: Syscall, id_: int) -> tuple[int, int] | None:
+def read_btf_id_and_entry_function_type(syscall: Syscall, id_: int) -> tuple[int, int] | None:
     """Return the id of a program's BTF, and the type of its first function in it.
 
     None if the program has no BTF, or is gone. Raises `OSError`.
@@ -225,7 +225,7 @@ def read_btf(syscall: Syscall, id_: int) -> bytes | None:
     if descriptor is None:
         return None
     try:
-        (size,) = struct.unpack_from("=I", read_info_by_fd(syscall, _BTFS, descriptor), 8)
+        (size,) = struct.unpack_from("=I", read_object_info_by_fd(syscall, _BTFS, descriptor), 8)
         types = ctypes.create_string_buffer(size)
         info = ctypes.create_string_buffer(_BTFS.size)
         struct.pack_into("=QI", info, 0, ctypes.addressof(types), size)

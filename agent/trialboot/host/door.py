@@ -99,7 +99,7 @@ class Host:
                 door = (
                     real
                     if self.root == Path("/")
-                    else partial(_raise_test_double_not_provided, name)
+                    else partial(_fail_for_missing_test_double, name)
                 )
                 object.__setattr__(self, name, door)
 
@@ -149,5 +149,5 @@ class Host:
             raise
 
 
-def _raise_test_double_not_provided(name: str, *arguments: object, **_options: object) -> Any:
+def _fail_for_missing_test_double(name: str, *arguments: object, **_options: object) -> Any:
     raise NotHandedInError(f"a folder has no {name}, but was asked for it: {arguments}")

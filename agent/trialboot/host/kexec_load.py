@@ -26,7 +26,7 @@ _UNLOAD: Final = 0x1
 _NO_INITRAMFS: Final = 0x4
 
 
-def stage_kernel(kernel: Path, initrds: Sequence[Path], command_line: str) -> None:
+def stage_kernel_for_kexec(kernel: Path, initrds: Sequence[Path], command_line: str) -> None:
     """Load a kernel into memory, with its initrds concatenated. Raises `OSError`."""
     with ExitStack() as files:
         image = files.enter_context(open_fd(kernel))

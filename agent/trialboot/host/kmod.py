@@ -198,7 +198,7 @@ def _is_valid_module_index(raw: bytes) -> bool:
             return False
         seen.add(at)
         try:
-            children, end = _parse_index_node(raw, node)
+            children, end = _parse_module_index_node(raw, node)
         except (struct.error, IndexError, ValueError):
             return False
         walked += end - at
@@ -208,7 +208,7 @@ def _is_valid_module_index(raw: bytes) -> bool:
     return True
 
 
-def _parse_index_node(raw: bytes, node: int) -> tuple[tuple[int, ...], int]:
+def _parse_module_index_node(raw: bytes, node: int) -> tuple[tuple[int, ...], int]:
     """Return a node's children and its end. Raises `ValueError`, `IndexError`, `struct.error`."""
     at = node & _OFFSET_IN_FILE
     children: tuple[int, ...] = ()

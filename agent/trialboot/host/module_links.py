@@ -15,7 +15,9 @@ from trialboot.host.hashes import Cache, cached_sha256, is_kernel_module_path
 _TREES: Final = ("/lib/modules/", "/usr/lib/modules/")
 
 
-def find_external_module_links(host: Host, folder: str, tree: Tree) -> dict[str, Path | None]:
+def find_symlinks_leaving_module_tree(
+    host: Host, folder: str, tree: Tree
+) -> dict[str, Path | None]:
     """Map the links that lead out of a module tree to their targets; None if dangling.
 
     `folder` is the path of the tree, next to the trees of the other kernels.
@@ -28,12 +30,14 @@ def find_external_module_links(host: Host, folder: str, tree: Tree) -> dict[str,
     return {name: place if place.is_file() else None for name, place in places.items() if place}
 
 
-def resolve_external_module_links(host: Host, folder: str, tree: Tree, cache: Cache) -> Tree:
+def resolve_symlinks_leaving_module_tree(
+    host: Host, folder: str, tree: Tree, cache: Cache
+) -> Tree:
     """Return a module tree in which links to modules outside it count as those modules.
 
     A dangling link is left out, because depmod does not count it as a module. Raises `OSError`.
     """
-    linked = find_external_module_links(host, folder, tree)
+    linked = find_symlinks_leaving_module_tree(host, folder, tree)
     if not linked:
         return tree
     files, newest = dict(tree.files), tree.newest_change

@@ -40,7 +40,7 @@ class Mount:
     """A device's path, or the file system's own name for its source: POOL/DATASET on ZFS."""
 
     @property
-    def dataset(self) -> str:
+    def zfs_dataset(self) -> str:
         """The dataset on ZFS, as GRUB names it: without its pool."""
         return self.source[self.source.find("/") :] if "/" in self.source else ""
 
@@ -74,7 +74,7 @@ def find_mount_for_path(host: Host, path: str) -> Mount | Unknown:
     return max(reversed(holding), key=lambda mount: len(mount.place))
 
 
-def classify_block_device(host: Host, number: str) -> str | Unknown:
+def read_block_device_type(host: Host, number: str) -> str | Unknown:
     """Return `partition` if GRUB can write a block device directly, or the layer between."""
     folder = host.path(f"/sys/dev/block/{number}")
     if not folder.exists():

@@ -26,7 +26,7 @@ class Namespace:
     """Identifies the namespace; the kernel may reuse `pid` for another process."""
 
 
-def own_namespace_inode(host: Host) -> int:
+def own_network_namespace_inode(host: Host) -> int:
     """Return the inode that identifies this thread's own namespace. Raises `OSError`."""
     return _namespace_inode(host, "thread-self")
 

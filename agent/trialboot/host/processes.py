@@ -46,7 +46,7 @@ def find_live_processes_by_name(host: Host, names: Collection[str]) -> tuple[Run
     wanted = {truncate_process_name(name) for name in names}
     proc = str(host.path("/proc"))
     return (
-        find_live_processes_by_pid_filter(
+        find_live_processes_matching(
             host, lambda pid: _read_process_name(f"{proc}/{pid}/comm") in wanted
         )
         if names
@@ -62,7 +62,7 @@ def find_pids_by_name(host: Host, names: Collection[str]) -> dict[int, str]:
     return {pid: name for pid, name in found.items() if name in wanted}
 
 
-def find_live_processes_by_pid_filter(
+def find_live_processes_matching(
     host: Host, is_wanted: Callable[[int], bool]
 ) -> tuple[RunningProcess, ...]:
     """Return the processes whose pid is wanted, without zombies. Raises `HostError`."""

@@ -40,7 +40,7 @@ def repair_record(host: Host, path: str, kind: type[_T], *, from_older: bool = F
     readable record always wins, regardless of timestamps, because it was written after the other
     file was set aside, and the clock may have been wrong then. Raises `StoreError`.
     """
-    found = records.load_record_without_backup(host.path(path), kind, path)
+    found = records.load_record_ignoring_backup(host.path(path), kind, path)
     if not (found is None or isinstance(found, Unknown)):
         _refresh_backup_copy(host, path)
         return ""
@@ -57,7 +57,7 @@ def repair_record(host: Host, path: str, kind: type[_T], *, from_older: bool = F
         write_durably(host.path(path), content)
     records.write_backup_copy(host, path, content)
     text += f"; {'its copy' if is_copy else source.name} took its place"
-    save_lost_record_note(
+    save_note_about_lost_record(
         host, path, f"{text}. Nothing else is lost: look for errors of this disk", is_repaired=True
     )
     return text
@@ -82,7 +82,7 @@ def _iter_readable_backups(
     is_gone = not copy.exists() and not host.path(path).exists()
     older = records.list_set_aside_files(host, path) if from_older and is_gone else ()
     for file in (copy, *older):
-        found = records.load_record_without_backup(file, kind, file.name)
+        found = records.load_record_ignoring_backup(file, kind, file.name)
         if not (found is None or isinstance(found, Unknown)):
             yield file
 
@@ -90,14 +90,16 @@ def _iter_readable_backups(
 # --- reporting losses ---------------------------------------------------------------------------
 
 
-def save_lost_record_note(host: Host, path: str, text: str, *, is_repaired: bool = False) -> None:
+def save_note_about_lost_record(
+    host: Host, path: str, text: str, *, is_repaired: bool = False
+) -> None:
     """Store a note about a record for the daemon. Never raises: nothing depends on the note."""
     with suppress(HostError, StoreError):
         loss = Loss(text=text, uptime=host.uptime(), is_repaired=is_repaired)
         records.save(host, _lost_record_note_path(path), loss, mode=0o644)
 
 
-def delete_lost_record_note(host: Host, path: str) -> None:
+def delete_note_about_lost_record(host: Host, path: str) -> None:
     """Delete the note that a record is lost, once the record exists again."""
     found = records.load(host, _lost_record_note_path(path), Loss)
     if isinstance(found, Loss) and not found.is_repaired:
@@ -105,10 +107,10 @@ def delete_lost_record_note(host: Host, path: str) -> None:
             records.remove(host, _lost_record_note_path(path))
 
 
-def read_lost_record_messages(host: Host) -> tuple[str, ...]:
+def read_notes_about_lost_records(host: Host) -> tuple[str, ...]:
     """Return the record losses to report; a repaired one is reported for a day."""
     notes = sorted(host.path(_LOSSES).glob("*"))
-    found = (records.load_record_without_backup(note, Loss, note.name) for note in notes)
+    found = (records.load_record_ignoring_backup(note, Loss, note.name) for note in notes)
     now = host.uptime()
     return tuple(
         loss.text

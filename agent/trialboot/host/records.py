@@ -90,10 +90,10 @@ def serialize_record(value: object, *, is_large: bool = False) -> bytes:
 
 def load(host: Host, path: str, kind: type[_T]) -> _T | Unknown | None:
     """Return a record, from its copy if needed; None if missing, Unknown if unreadable."""
-    found = load_record_without_backup(host.path(path), kind, path)
+    found = load_record_ignoring_backup(host.path(path), kind, path)
     if path not in COPIED or not (found is None or isinstance(found, Unknown)):
         return found
-    copy = load_record_without_backup(
+    copy = load_record_ignoring_backup(
         host.path(backup_copy_path(path)), kind, backup_copy_path(path)
     )
     if copy is None or (isinstance(copy, Unknown) and found is not None):
@@ -101,7 +101,7 @@ def load(host: Host, path: str, kind: type[_T]) -> _T | Unknown | None:
     return copy
 
 
-def load_record_without_backup(file: Path, kind: type[_T], name: str) -> _T | Unknown | None:
+def load_record_ignoring_backup(file: Path, kind: type[_T], name: str) -> _T | Unknown | None:
     """Return the record in one file, ignoring copies; `name` is used in error messages."""
     try:
         text = file.read_text(encoding="utf-8")

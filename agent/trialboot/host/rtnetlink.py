@@ -124,7 +124,7 @@ def read_tunnel_endpoints(exchange: Netlink, sleep: _Sleep) -> tuple[NeighbourEn
     return tuple(filter(None, map(parse_tunnel_endpoint, bodies)))
 
 
-def resolve_neighbour(exchange: Netlink, link: int, address: str) -> None:
+def trigger_neighbour_mac_lookup(exchange: Netlink, link: int, address: str) -> None:
     """Make the kernel ask a neighbour for its MAC, as the first packet to it would."""
     family = socket.AF_INET6 if ":" in address else socket.AF_INET
     attributes = [("NDA_DST", address)]

@@ -19,7 +19,7 @@ _HEAD: Final = 256
 """How much of a script's first line the kernel reads, in bytes."""
 
 
-def find_path_part_writable_by_non_root(
+def find_unsafe_path_component(
     root: Path, file: Path, groups: Collection[int] = ()
 ) -> Path | None:
     """Return the first folder, link or file in a path that a non-root user could change.
@@ -77,7 +77,7 @@ def why_program_cannot_run(host: Host, file: Path) -> str:
         mode = file.stat().st_mode
         if not stat.S_ISREG(mode):
             return "it is not a file"
-        if unsafe := find_path_part_writable_by_non_root(host.root, file):
+        if unsafe := find_unsafe_path_component(host.root, file):
             place = str(unsafe).removeprefix(str(host.root)).lstrip("/")
             return f"users other than root can change {'it' if unsafe == file else f'/{place}'}"
         if not mode & stat.S_IXUSR:

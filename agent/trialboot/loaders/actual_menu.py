@@ -20,7 +20,7 @@ from trialboot.core.loaders.grub_image import (
     SECTOR,
     EmbeddedConfig,
     core_image_start_sector,
-    parse_core_image_block_list,
+    list_sector_ranges_of_core_image,
     read_bios_embedded_config,
     read_efi_embedded_config,
 )
@@ -28,7 +28,7 @@ from trialboot.core.loaders.grub_start import (
     STARTED_FROM,
     MenuLocation,
     MenuStep,
-    list_menu_search_steps,
+    list_places_grub_looks_for_menu,
     trace_esp_script,
 )
 from trialboot.core.loaders.uki import parse_sections
@@ -169,26 +169,26 @@ class _UefiChain:
     def reachable_menus(self) -> list[End]:
         """Return the menus that GRUB may reach."""
         image = self._esp_path(self.started.path)
-        steps = list_menu_search_steps(
+        steps = list_places_grub_looks_for_menu(
             _read_embedded_config(self.own.host, image), self.started.folder, self._read_esp_text
         )
         return (
             [None]
             if isinstance(steps, Unknown)
-            else list(self._follow_script_steps_to_menus(steps, image, 0))
+            else list(self._find_menus_via_script_steps(steps, image, 0))
         )
 
-    def _follow_script_steps_to_menus(
+    def _find_menus_via_script_steps(
         self, steps: Sequence[MenuStep], file: str, depth: int
     ) -> Iterator[End]:
         """Yield the menus that a file's steps may reach, up to the first certain step."""
         for step in steps:
-            found = list(self._follow_location_to_menus(step.place, file, depth))
+            found = list(self._find_menus_via_grub_location(step.place, file, depth))
             yield from found
             if found and not step.perhaps:
                 return
 
-    def _follow_location_to_menus(
+    def _find_menus_via_grub_location(
         self, place: MenuLocation, file: str, depth: int
     ) -> Iterator[End]:
         """Yield the menus that a step may reach; nothing if its file is missing."""
@@ -196,11 +196,11 @@ class _UefiChain:
         if place.by == STARTED_FROM or does_mount_match_grub_location(
             self.own.host, esp, place, disk
         ):
-            yield from self._follow_esp_script_to_menus(self._esp_path(place.path), depth)
+            yield from self._find_menus_via_esp_script(self._esp_path(place.path), depth)
         else:
             yield from self.own.reachable_menus(place, disk, file)
 
-    def _follow_esp_script_to_menus(self, path: str, depth: int) -> Iterator[End]:
+    def _find_menus_via_esp_script(self, path: str, depth: int) -> Iterator[End]:
         """Yield the menus that a script on the ESP leads to, including its own."""
         if not path_exists(self.own.host, path):
             return
@@ -213,7 +213,7 @@ class _UefiChain:
         if isinstance(found, Unknown):
             yield None
             return
-        ends = list(self._follow_script_steps_to_menus(found.steps, path, depth + 1))
+        ends = list(self._find_menus_via_script_steps(found.steps, path, depth + 1))
         yield from ends
         if found.has_menu and all(step.perhaps for step in found.steps):
             yield ForeignGrubMenu(path, path)
@@ -269,7 +269,9 @@ def _find_menus_reachable_from_disk(own: HostGrubMenu, disk: str) -> Iterator[En
         return
     found = read_bios_embedded_config(image)
     steps = (
-        found if isinstance(found, Unknown) else list_menu_search_steps(found, "", lambda _: None)
+        found
+        if isinstance(found, Unknown)
+        else list_places_grub_looks_for_menu(found, "", lambda _: None)
     )
     if isinstance(steps, Unknown):
         yield None
@@ -291,7 +293,7 @@ def read_grub_core_image(host: Host, disk: str, boot_sector: bytes) -> bytes:
     if len(first) < SECTOR:
         return b""
     image, room = [first], MAX_SECTORS
-    for start, count in parse_core_image_block_list(first, sector):
+    for start, count in list_sector_ranges_of_core_image(first, sector):
         size = min(count, room) * SECTOR
         image.append(read_sectors_uncached(host, disk, start * SECTOR, size))
         room -= size // SECTOR

@@ -58,23 +58,25 @@ def _describe_firmware_fallback(host: Host) -> str:
     if following is None:
         return "may have nothing else to start"
     first = options.get(order[0] if loader is None else loader)
-    if isinstance(first, LoadOption) and _has_same_program_and_partition(host, first, following):
+    if isinstance(first, LoadOption) and _do_options_start_same_efi_program(
+        host, first, following
+    ):
         return ""
     return f"may go on with «{following.description}»"
 
 
-def _has_same_program_and_partition(host: Host, first: LoadOption, second: LoadOption) -> bool:
+def _do_options_start_same_efi_program(host: Host, first: LoadOption, second: LoadOption) -> bool:
     """Return whether two options start the same program from the same partition.
 
     `bootctl install` also copies systemd-boot to EFI/BOOT.
     """
     if not first.partition or first.partition != second.partition or not second.file:
         return False
-    program = _read_esp_program(host, first.file)
-    return bool(program) and program == _read_esp_program(host, second.file)
+    program = _read_efi_program_from_esp(host, first.file)
+    return bool(program) and program == _read_efi_program_from_esp(host, second.file)
 
 
-def _read_esp_program(host: Host, file: str) -> bytes | Unknown:
+def _read_efi_program_from_esp(host: Host, file: str) -> bytes | Unknown:
     """Return the content of a file of the ESP; empty if it is not there."""
     places = [f"{folder}{file}" for folder in ESP_OR_BOOT]
     place = next((place for place in places if path_exists(host, place)), places[-1])

@@ -91,7 +91,7 @@ def deduplicate_folders(host: Host, folders: Sequence[str]) -> list[str]:
     return list(by_inode.values())
 
 
-def read_entry_files(host: Host, folders: Sequence[str]) -> list[EntryFile] | Unknown:
+def read_bls_entry_files(host: Host, folders: Sequence[str]) -> list[EntryFile] | Unknown:
     """Read the files of `loader/entries`; Unknown if they are too many or too large together."""
     named = list_files_in_folders(host, folders, ENTRIES, ".conf")
     if isinstance(named, Unknown):

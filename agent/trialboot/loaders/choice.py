@@ -58,7 +58,7 @@ def read_writable_loader_and_menu(host: Host) -> tuple[Loader, Menu] | Unknown:
     return loader if isinstance(loader, Unknown) else (loader, menu)
 
 
-def find_loader_to_unpin(host: Host, menu: Menu | Unknown) -> Loader | Unknown:
+def find_loader_even_if_menu_unreadable(host: Host, menu: Menu | Unknown) -> Loader | Unknown:
     """Return the loader that may have an entry of ours, even if its menu is not understood.
 
     A host must not be stuck on its known-good because somebody added a line that we cannot parse.

@@ -22,7 +22,7 @@ def require_menu_matches_loader(menu: Menu | Unknown, loader: str) -> None:
         raise LoaderError(f"the boot loader is {menu.loader}, not {loader}")
 
 
-def require_entry(menu: Menu, entry: EntryId) -> MenuEntry:
+def get_menu_entry_or_raise(menu: Menu, entry: EntryId) -> MenuEntry:
     """Return an entry of the menu. Raises `LoaderError`."""
     for each in menu.entries:
         if each.id == entry:
@@ -35,12 +35,12 @@ def require_known_good_entry(menu: Menu, fingerprint: Fingerprint) -> MenuEntry:
     if menu.known_good != fingerprint:
         known_good = menu.known_good or "no known-good entry"
         raise LoaderError(f"the menu has {known_good}, not {fingerprint}")
-    return require_entry(menu, KNOWN_GOOD)
+    return get_menu_entry_or_raise(menu, KNOWN_GOOD)
 
 
 def require_kept_files_exist(host: Host, kept: KeptBoot) -> None:
     """Raise `LoaderError` if a file of a kept boot set is missing."""
-    for _, file in kept.files_with_bls_keys:
+    for _, file in kept.bls_key_path_pairs:
         if not host.exists(file):
             raise LoaderError(f"{file} is not there: the boot set is not kept")
 
@@ -55,7 +55,7 @@ def require_bootable_entry(host: Host, entry: MenuEntry) -> None:
             raise LoaderError(f"«{entry.id}» cannot boot: {path.why}")
 
 
-def find_truncated_kernel_errors(host: Host, menu: Menu, entry: EntryId) -> tuple[str, ...]:
+def check_for_truncated_kernel(host: Host, menu: Menu, entry: EntryId) -> tuple[str, ...]:
     """Return a reason if the kernel of an entry is truncated; empty if there is no sign of it.
 
     A full disk or a power cut leaves such files. Some boot loaders start such a kernel, and it

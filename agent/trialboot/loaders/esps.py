@@ -19,9 +19,9 @@ from trialboot.core.loaders.esp_images import (
 from trialboot.host.door import Host
 from trialboot.host.mounts import (
     Mount,
-    classify_block_device,
     device_path_to_sysfs_name,
     find_mount_for_path,
+    read_block_device_type,
     read_disk_block_size,
     read_udev_properties,
 )
@@ -41,7 +41,7 @@ def is_on_md_raid(host: Host, folder: str) -> bool:
     mount = find_mount_for_path(host, folder)
     if isinstance(mount, Unknown) or mount.place != folder:
         return False
-    return classify_block_device(host, mount.device) == "md"
+    return read_block_device_type(host, mount.device) == "md"
 
 
 def find_esp_raid_members(host: Host, folder: str) -> tuple[ArrayMember, ...] | Unknown:
@@ -69,7 +69,7 @@ def find_esp_partitions(host: Host, mount: Mount) -> list[Partition] | Unknown:
         if isinstance(members, Unknown):
             return members
         numbers = [member.number for member in members]
-    found = [_read_partition(host, number) for number in numbers]
+    found = [_read_partition_identity(host, number) for number in numbers]
     known = [each for each in found if isinstance(each, Partition)]
     return known or next(each for each in found if isinstance(each, Unknown))
 
@@ -81,7 +81,7 @@ def list_efi_programs(host: Host, folder: str) -> list[str]:
     return sorted(str(path.relative_to(root)) for path in programs if path.is_file())
 
 
-def _read_partition(host: Host, number: str) -> Partition | Unknown:
+def _read_partition_identity(host: Host, number: str) -> Partition | Unknown:
     """Return the partition `major:minor` as a device path names it."""
     words = read_udev_properties(host, number)
     return (
@@ -161,7 +161,7 @@ def read_esps(host: Host) -> list[Esp]:
     ]
 
 
-def add_cloned_partition_to_esp(host: Host, esp: Esp) -> Esp:
+def include_clone_in_esp_partitions(host: Host, esp: Esp) -> Esp:
     """Add the partition with the same serial number, if there is one: each boot mounts either."""
     twin = find_device_with_same_uuid(host, esp.mount.place)
     if not twin:
@@ -171,7 +171,7 @@ def add_cloned_partition_to_esp(host: Host, esp: Esp) -> Esp:
         .read_text("ascii")
         .strip()
     )
-    found = _read_partition(host, number)
+    found = _read_partition_identity(host, number)
     return esp if isinstance(found, Unknown) else Esp(esp.mount, (*esp.partitions, found))
 
 

@@ -37,7 +37,7 @@ def find_fips_hmac_obstacles(host: Host) -> tuple[str, ...]:
     name = Path(kernel).name
     files = find_hmac_files(host, [kernel], f"/lib/modules/{name.removeprefix('vmlinuz-')}")
     if not needs_hmac(host, command_line, files) or any(
-        read_hmac_file_for_kernel_name(file, name) for file in files
+        read_hmac_line_with_kernel_name(file, name) for file in files
     ):
         return ()
     return (f"the known-good would halt in FIPS mode: {missing_hmac_message(name)}",)
@@ -66,7 +66,7 @@ def needs_hmac(host: Host, command_line: str, files: list[Path]) -> bool:
     return bool(files) or (not is_skipped and has_dracut(host) and host.exists(_CHECKER))
 
 
-def read_hmac_file_for_kernel_name(file: Path, kernel_name: str) -> bytes:
+def read_hmac_line_with_kernel_name(file: Path, kernel_name: str) -> bytes:
     """Return an HMAC file's content for a kernel of this name; empty if it is invalid."""
     try:
         found = _LINE.fullmatch(file.read_text("ascii"))

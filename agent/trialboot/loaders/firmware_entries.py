@@ -52,19 +52,19 @@ def read_boot_order_numbers(host: Host) -> tuple[int, ...] | Unknown:
 def read_current_boot_entry(host: Host) -> FirmwareEntry | None:
     """Return the entry of this boot; None if it is ours or no longer exists."""
     number = read_boot_entry_number(host, "BootCurrent")
-    return _read_entry(host, number) if isinstance(number, int) else None
+    return _read_entry_unless_ours(host, number) if isinstance(number, int) else None
 
 
 def read_boot_order_entries(host: Host) -> Iterator[FirmwareEntry]:
     """Yield the entries of the boot order, except ours."""
     numbers = read_boot_order_numbers(host)
     for number in () if isinstance(numbers, Unknown) else dict.fromkeys(numbers):
-        entry = _read_entry(host, number)
+        entry = _read_entry_unless_ours(host, number)
         if entry:
             yield entry
 
 
-def _read_entry(host: Host, number: int) -> FirmwareEntry | None:
+def _read_entry_unless_ours(host: Host, number: int) -> FirmwareEntry | None:
     names = dict.fromkeys((f"Boot{number:04X}", f"Boot{number:04x}"))
     values = (efi_variables.read(host, name) for name in names)
     option = parse_load_option(next((value for value in values if value is not None), b""))

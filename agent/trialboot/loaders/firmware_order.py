@@ -10,9 +10,9 @@ from trialboot.host.door import Host
 from trialboot.loaders.boot_files import path_exists
 from trialboot.loaders.esps import (
     Esp,
-    add_cloned_partition_to_esp,
     find_esp_for_load_option,
     find_loader_image,
+    include_clone_in_esp_partitions,
     read_esps,
 )
 from trialboot.loaders.firmware_entries import (
@@ -22,7 +22,7 @@ from trialboot.loaders.firmware_entries import (
 )
 
 
-def read_boot_order(host: Host) -> BootOrder | None:
+def read_firmware_boot_alternatives(host: Host) -> BootOrder | None:
     """Return what the firmware has started, and what it may start instead.
 
     None without UEFI, and if the entry of this boot is ours or no longer exists.
@@ -33,7 +33,7 @@ def read_boot_order(host: Host) -> BootOrder | None:
             return None
         order, esps = (
             list(read_boot_order_entries(host)),
-            [add_cloned_partition_to_esp(host, esp) for esp in read_esps(host)],
+            [include_clone_in_esp_partitions(host, esp) for esp in read_esps(host)],
         )
         numbers = [entry.number for entry in order]
     except OSError:
@@ -84,13 +84,17 @@ def _find_entries_for_other_grub_images(
             is_other = option.partition != started.option.partition and path_exists(host, device)
         else:
             path = f"{esp.mount.place}{option.file}"
-            is_same = esp == own and _is_same_loader(host, esp, option, started.option)
+            is_same = esp == own and _do_options_lead_to_same_loader(
+                host, esp, option, started.option
+            )
             is_other = not is_same and path_exists(host, path)
         if is_other:
             yield entry
 
 
-def _is_same_loader(host: Host, esp: Esp, one: LoadOption, other: LoadOption) -> bool:
+def _do_options_lead_to_same_loader(
+    host: Host, esp: Esp, one: LoadOption, other: LoadOption
+) -> bool:
     """Return whether two entries of an ESP lead to one loader.
 
     shim's fallback starts the installed loader, and puts a new entry for it first in the order.

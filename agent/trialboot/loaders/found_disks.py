@@ -15,10 +15,10 @@ from trialboot.core.regex import regex
 from trialboot.host.door import Host
 from trialboot.host.mounts import (
     Mount,
-    classify_block_device,
     device_path_to_sysfs_name,
     find_mount_for_path,
     find_remote_storage_for_mount,
+    read_block_device_type,
     read_udev_properties,
     sysfs_name_to_device_path,
 )
@@ -64,7 +64,7 @@ def does_mount_match_grub_location(
 
 def parent_disk_sysfs_path(host: Host, mount: Mount) -> Path | None:
     """Return the folder in /sys of the disk with a partition; None for an array or a volume."""
-    if classify_block_device(host, mount.device) != "partition":
+    if read_block_device_type(host, mount.device) != "partition":
         return None
     return host.path(f"/sys/dev/block/{mount.device}").resolve().parent
 
@@ -101,7 +101,7 @@ def find_device_with_same_uuid(host: Host, folder: str = "/boot") -> str:
     the same content by design.
     """
     home = find_mount_for_path(host, folder)
-    if isinstance(home, Unknown) or classify_block_device(host, home.device) != "partition":
+    if isinstance(home, Unknown) or read_block_device_type(host, home.device) != "partition":
         return ""
     uuid = udev_properties_for_mount(host, home).get("ID_FS_UUID")
     if not uuid or home.file_system == "btrfs":
@@ -136,7 +136,7 @@ def _has_file_system_uuid(host: Host, partition: Path, uuid: str) -> bool:
 # --- the entries of a menu ------------------------------------------------------------------
 
 
-def mark_entries_on_other_disks_unsure(host: Host, menu: Menu) -> Menu:
+def flag_entries_on_foreign_file_systems(host: Host, menu: Menu) -> Menu:
     """Put in doubt the entries whose files are on a file system that is not this host's.
 
     The first entry's file system is assumed to be the host's if the host's ids are unknown, or if

@@ -25,8 +25,8 @@ from trialboot.host.journals import why_grub_may_read_stale_data
 from trialboot.loaders import own_entry, own_menu
 from trialboot.loaders.boot_files import GRUB_CFG, GRUB_FOLDER
 from trialboot.loaders.entries import (
+    get_menu_entry_or_raise,
     require_bootable_entry,
-    require_entry,
     require_kept_files_exist,
     write_entry_with_undo_on_error,
 )
@@ -42,15 +42,15 @@ from trialboot.loaders.interface import Loader
 from trialboot.loaders.known_good_file import (
     KNOWN_GOOD_FILE,
     format_known_good_file_for_grub,
-    replace_carrier_variables,
+    with_new_carrier_variables,
 )
 from trialboot.loaders.menu_files import parse_grub_menu, read_menu
 from trialboot.loaders.one_shots.boot_next import BootNext
 from trialboot.loaders.one_shots.carriers import (
     carrier_used_by_menu,
     choose_carrier,
+    demote_carrier_if_one_shot_lost,
     find_installed_alternative_carriers,
-    record_carrier_if_one_shot_lost,
     remove_unused_carrier,
 )
 from trialboot.loaders.one_shots.environment_block import EnvironmentBlock
@@ -72,15 +72,15 @@ class Grub(Loader):
     name: ClassVar[str] = GRUB
 
     def _set_default(self, _: Menu, entry: MenuEntry) -> None:
-        self.block.write(with_default_entry(self.block.values(), entry.id))
+        self.grubenv_block.write(with_default_entry(self.grubenv_block.read_variables(), entry.id))
 
     def _write_one_shot(self, menu: Menu, entry: MenuEntry) -> None:
         """Set the one-shot in the carrier that the menu reads, and delete those of others."""
-        record_carrier_if_one_shot_lost(self.host, menu)
+        demote_carrier_if_one_shot_lost(self.host, menu)
         menu = self._switch_to_preferred_carrier(menu)
         carrier = carrier_used_by_menu(self.host, menu)
         super()._write_one_shot(menu, entry)
-        if menu.carrier is None and (reasons := self.block.why_unusable()):
+        if menu.carrier is None and (reasons := self.grubenv_block.why_unusable()):
             raise LoaderError(f"the menu reads one-shots only from grubenv: {'; '.join(reasons)}")
         for other in find_installed_alternative_carriers(self.host, menu):
             if other != carrier:
@@ -89,7 +89,7 @@ class Grub(Loader):
 
     def _find_entry_obstacles(self, menu: Menu, entry: EntryId) -> Iterable[str]:
         try:
-            known = require_entry(menu, entry)
+            known = get_menu_entry_or_raise(menu, entry)
             require_bootable_entry(self.host, known)
         except LoaderError as error:
             return (str(error),)
@@ -100,9 +100,9 @@ class Grub(Loader):
 
     def clear_one_shot(self) -> None:
         """Delete a one-shot from all carriers. Raises `LoaderError` if one may still be set."""
-        self.block.clear_one_shot()
+        self.grubenv_block.clear_one_shot()
         menu = read_menu(self.host)
-        record_carrier_if_one_shot_lost(self.host, menu)
+        demote_carrier_if_one_shot_lost(self.host, menu)
         for carrier in find_installed_alternative_carriers(self.host, menu):
             carrier.clear_one_shot()
         menu = read_menu(self.host)
@@ -111,7 +111,7 @@ class Grub(Loader):
             raise LoaderError(menu.once_doubt or f"«{menu.once}» is still set to boot once")
 
     @property
-    def block(self) -> EnvironmentBlock:
+    def grubenv_block(self) -> EnvironmentBlock:
         """GRUB's own environment block, which holds the default."""
         return EnvironmentBlock(self.host)
 
@@ -120,10 +120,10 @@ class Grub(Loader):
         carrier = choose_carrier(self.host)
         words = {} if isinstance(carrier, Unknown) else carrier.menu_script_variables()
         require_kept_files_exist(self.host, kept)
-        script = replace_carrier_variables(format_known_good_file_for_grub(kept), words)
+        script = with_new_carrier_variables(format_known_good_file_for_grub(kept), words)
         menu = read_menu(self.host)
         is_edited = isinstance(menu, Menu) and bool(
-            own_entry.find_foreign_edits(self.host, menu, kept)
+            own_entry.find_foreign_edits_to_known_good(self.host, menu, kept)
         )
         self._install_entry_if_changed(menu, kept.boot_set.fingerprint, script, force=is_edited)
         return KNOWN_GOOD
@@ -132,7 +132,7 @@ class Grub(Loader):
         """Restore the host's own menu and default, including its saved default."""
         for carrier in find_installed_alternative_carriers(self.host, read_menu(self.host)):
             carrier.remove()
-        self.block.restore_host_block()
+        self.grubenv_block.restore_host_block()
         path = self.host.path(KNOWN_GOOD_FILE)
         remove_durably(path)
         with naming(GRUB_CFG):
@@ -153,7 +153,7 @@ class Grub(Loader):
     def _describe_carrier_and_obstacles(self) -> tuple[str, tuple[str, ...]]:
         carrier, by_hand = choose_carrier(self.host), find_menu_regeneration_obstacles(self.host)
         if isinstance(carrier, Unknown):
-            return "", (*by_hand, *self.block.why_unusable(), carrier.why)
+            return "", (*by_hand, *self.grubenv_block.why_unusable(), carrier.why)
         return carrier.description, by_hand
 
     def _collect_protection_notes(self, menu: Menu, carrier: str) -> tuple[str, ...]:
@@ -171,7 +171,7 @@ class Grub(Loader):
         )
         if lost:
             notes.append(own_menu.describe_dropped_args_and_initrds(lost))
-        if carrier not in {"", self.block.description}:
+        if carrier not in {"", self.grubenv_block.description}:
             notes.append(f"a candidate is booted once through {carrier}")
         notes.append(why_grub_may_read_stale_data(self.host, GRUB_FOLDER))
         return tuple(note for note in notes if note)
@@ -212,7 +212,7 @@ class Grub(Loader):
         path = self.host.path(KNOWN_GOOD_FILE)
         if isinstance(carrier, Unknown) or not menu.known_good or not path.exists():
             return menu
-        script = replace_carrier_variables(path.read_bytes(), carrier.menu_script_variables())
+        script = with_new_carrier_variables(path.read_bytes(), carrier.menu_script_variables())
         has_changed = self._install_entry_if_changed(menu, Fingerprint(menu.known_good), script)
         return self.state() if has_changed else menu
 
@@ -238,7 +238,7 @@ class Grub(Loader):
                     draft.replace_text(
                         own_menu.choose_menu_content_to_restore(self.host, draft.text())
                     )
-                is_published = draft.publish()
+                is_published = draft.replace_grub_cfg()
 
     def _generate_draft_menu(
         self, draft: GrubCfgDraft, fingerprint: Fingerprint, present: Menu | Unknown
@@ -254,7 +254,9 @@ class Grub(Loader):
             self.host.run(command, timeout=_MKCONFIG_SECONDS)
             self.host.run(["grub-script-check", draft.shown])
             text = draft.text()
-            made = parse_grub_menu(self.host, Script(GRUB_CFG, text), self.block.values())
+            made = parse_grub_menu(
+                self.host, Script(GRUB_CFG, text), self.grubenv_block.read_variables()
+            )
             if fingerprint or _OUR_ENTRY in text:
                 self._require_valid_known_good_entry(made, fingerprint)
             if fingerprint:
@@ -293,7 +295,7 @@ class Grub(Loader):
             raise LoaderError(f"grub-mkconfig wrote {known_good}, not {fingerprint or 'none'}")
         if not fingerprint:
             return
-        ours = require_entry(menu, KNOWN_GOOD)
+        ours = get_menu_entry_or_raise(menu, KNOWN_GOOD)
         require_bootable_entry(self.host, ours)
         if ours.place != (0,):
             raise LoaderError(

@@ -12,7 +12,7 @@ from typing import ClassVar, Final
 
 from trialboot.core.errors import LoaderError
 from trialboot.core.facts import EntryId, Unknown
-from trialboot.core.loaders.blscfg import pad_options_for_grub_bug
+from trialboot.core.loaders.blscfg import pad_options_to_avoid_grub_bug
 from trialboot.core.loaders.grub_lexer import quote_command_line
 from trialboot.core.loaders.kept_boot import KeptBoot
 from trialboot.core.loaders.menu import GRUB_BLS, KNOWN_GOOD, SAVED, Menu, MenuEntry
@@ -52,7 +52,7 @@ from trialboot.loaders.one_shots.environment_block import (
     restore_env_block_from_backup,
     write_env_block_variables,
 )
-from trialboot.loaders.one_shots.second_block import clear_second_block_one_shot
+from trialboot.loaders.one_shots.second_block import clear_one_shot_in_second_env_block
 
 _ENTRY: Final = f"/boot/{ENTRIES}/{KNOWN_GOOD}.conf"
 _MAX_LINKS: Final = 8
@@ -92,7 +92,7 @@ class GrubBls(Loader):
     def clear_one_shot(self) -> None:
         """Delete a one-shot."""
         values = self._read_grubenv()
-        clear_second_block_one_shot(self.host, OTHER_GRUB_CFG, values)
+        clear_one_shot_in_second_env_block(self.host, OTHER_GRUB_CFG, values)
         left = without_known_good_fallback(values)
         if left.pop(ONCE, "") or left.get(FALLBACK) != values.get(FALLBACK):
             self._write_grubenv(left)
@@ -166,14 +166,12 @@ class GrubBls(Loader):
         if "$" in kept.command_line or "\n" in kept.command_line:
             raise LoaderError(f"versions of GRUB differ over «$» in: {kept.command_line}")
         boot = self._grub_path_of_boot_dir()
-        files = [
-            (key, boot + path.removeprefix("/boot")) for key, path in kept.files_with_bls_keys
-        ]
+        files = [(key, boot + path.removeprefix("/boot")) for key, path in kept.bls_key_path_pairs]
         lines = (
             f"title trialboot: known-good {kept.boot_set.release} (kept)",
             f"version {kept.boot_set.release}",
             *(f"{key} {path}" for key, path in files),
-            f"options {pad_options_for_grub_bug(dict(files)['linux'], options)}",
+            f"options {pad_options_to_avoid_grub_bug(dict(files)['linux'], options)}",
             "grub_users $grub_users",
             "grub_arg --unrestricted",
         )

@@ -68,7 +68,7 @@ class GrubCfgDraft:
         """Replace the content of the draft."""
         self.host.path(self.shown).write_bytes(content)
 
-    def publish(self) -> bool:
+    def replace_grub_cfg(self) -> bool:
         """Replace grub.cfg with the draft; return False if grub.cfg has changed meanwhile."""
         draft, final = self.host.path(self.shown), self.host.path(GRUB_CFG)
         now = _grub_cfg_stat_signature(self.host)

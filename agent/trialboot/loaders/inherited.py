@@ -10,7 +10,10 @@ from typing import Final
 from trialboot.core.facts import Unknown
 from trialboot.core.loaders.bls import FILE_LIMIT
 from trialboot.core.loaders.menu import KNOWN_GOOD, Menu
-from trialboot.core.loaders.own_entry import find_known_good_argument, strip_known_good_arguments
+from trialboot.core.loaders.own_entry import (
+    find_trialboot_kernel_argument,
+    strip_copied_trialboot_arguments,
+)
 from trialboot.host.door import Host
 from trialboot.host.files import write_durably
 from trialboot.loaders.boot_files import (
@@ -50,7 +53,7 @@ def _list_files(host: Host, folder: str, ending: str) -> Iterator[str]:
 def _strip_arguments_from_entry_file(host: Host, path: str) -> bool:
     place = host.path(path)
     text = read_text(place, path, limit=FILE_LIMIT)
-    clean = text if isinstance(text, Unknown) else strip_known_good_arguments(text)
+    clean = text if isinstance(text, Unknown) else strip_copied_trialboot_arguments(text)
     if isinstance(clean, Unknown) or clean == text:
         return False
     with naming(path):
@@ -61,13 +64,13 @@ def _strip_arguments_from_entry_file(host: Host, path: str) -> bool:
 
 def collect_inherited_argument_warnings(host: Host) -> tuple[str, ...]:
     """Return a message for each file that has these arguments and that we must not write."""
-    return (*_iter_warnings_for_settings_files(host), *_iter_warnings_for_ukis(host))
+    return (*_iter_warnings_for_cmdline_files(host), *_iter_warnings_for_ukis(host))
 
 
-def _iter_warnings_for_settings_files(host: Host) -> Iterator[str]:
+def _iter_warnings_for_cmdline_files(host: Host) -> Iterator[str]:
     for path in (*_COMMAND_LINES, *_list_files(host, "/etc/default/grub.d", ".cfg")):
         text = read_text(host.path(path), path, limit=FILE_LIMIT)
-        if word := "" if isinstance(text, Unknown) else find_known_good_argument(text):
+        if word := "" if isinstance(text, Unknown) else find_trialboot_kernel_argument(text):
             yield (
                 f"{path} has «{word}», which is for the known-good's own entry: delete such "
                 "arguments there, because each new kernel gets them"
@@ -79,7 +82,7 @@ def _iter_warnings_for_ukis(host: Host) -> Iterator[str]:
         return
     menu = read_systemd_boot_menu(host)
     for entry in menu.entries if isinstance(menu, Menu) else ():
-        if word := entry.image and find_known_good_argument(entry.arguments):
+        if word := entry.image and find_trialboot_kernel_argument(entry.arguments):
             yield (
                 f"the unified kernel image {entry.name} has «{word}», which is for the "
                 "known-good's own entry: write this host's arguments to /etc/kernel/cmdline, and "

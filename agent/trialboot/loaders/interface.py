@@ -13,16 +13,16 @@ from trialboot.core.protection import Protection
 from trialboot.core.safety import assess_protection
 from trialboot.host.door import Host
 from trialboot.loaders.entries import (
-    find_truncated_kernel_errors,
+    check_for_truncated_kernel,
+    get_menu_entry_or_raise,
     require_bootable_entry,
-    require_entry,
     require_entry_boots_next,
     require_menu_matches_loader,
 )
 from trialboot.loaders.errors import raise_if_unknown
 from trialboot.loaders.fips import find_fips_hmac_obstacles
 from trialboot.loaders.menu_files import read_menu
-from trialboot.loaders.safety_facts import read_safety_facts
+from trialboot.loaders.safety_facts import read_protection_facts
 
 
 @dataclass(frozen=True, slots=True)
@@ -42,7 +42,7 @@ class Loader(ABC):
     def make_default(self, entry: EntryId) -> None:
         """Boot this entry from now on; the host's own setting is saved."""
         menu = self.state()
-        wanted = require_entry(menu, entry)
+        wanted = get_menu_entry_or_raise(menu, entry)
         require_bootable_entry(self.host, wanted)
         self._set_default(menu, wanted)
         require_entry_boots_next(without_one_shot(self.state()), entry)
@@ -50,7 +50,7 @@ class Loader(ABC):
     def boot_once(self, entry: EntryId) -> None:
         """Boot this entry the next time, and the default after that."""
         menu = self.state()
-        wanted = require_entry(menu, entry)
+        wanted = get_menu_entry_or_raise(menu, entry)
         require_bootable_entry(self.host, wanted)
         self._write_one_shot(menu, wanted)
         require_entry_boots_next(self.state(), entry)
@@ -58,7 +58,7 @@ class Loader(ABC):
     def why_cannot_boot_once(self, menu: Menu, entry: EntryId) -> tuple[str, ...]:
         """Return why this entry cannot be booted once on this host; empty if it can."""
         _, against_any = self._describe_carrier_and_obstacles()
-        by_kernel = find_truncated_kernel_errors(self.host, menu, entry)
+        by_kernel = check_for_truncated_kernel(self.host, menu, entry)
         return (*against_any, *by_kernel, *self._find_entry_obstacles(menu, entry))
 
     def assess_host_protection(self, menu: Menu) -> Protection:
@@ -66,7 +66,7 @@ class Loader(ABC):
         carrier, against = self._describe_carrier_and_obstacles()
         if not menu.known_good:  # a kept kernel has an HMAC file of its own
             against += find_fips_hmac_obstacles(self.host)
-        facts = read_safety_facts(self.host, menu, carrier=carrier, against_once=against)
+        facts = read_protection_facts(self.host, menu, carrier=carrier, against_once=against)
         return assess_protection(facts, self._collect_protection_notes(menu, carrier))
 
     @abstractmethod

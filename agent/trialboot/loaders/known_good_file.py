@@ -55,7 +55,7 @@ def format_known_good_file_for_grub(kept: KeptBoot) -> bytes:
     return _FOR_GRUB + _format_shell_variables(values)
 
 
-def replace_carrier_variables(content: bytes, words: Mapping[str, str]) -> bytes:
+def with_new_carrier_variables(content: bytes, words: Mapping[str, str]) -> bytes:
     """Return the file for GRUB's entry with another carrier of one-shots."""
     kept = (line for line in content.splitlines(keepends=True) if not line.startswith(b"CARRIER"))
     return b"".join(kept) + _format_shell_variables(words)

@@ -44,19 +44,19 @@ from trialboot.loaders.boot_files import (
     OTHER_GRUB_CFG,
     OTHER_GRUB_ENVIRONMENT,
     path_exists,
-    read_entry_files,
+    read_bls_entry_files,
     read_grub_environment_block,
     read_mounts_or_empty,
     read_text,
 )
 from trialboot.loaders.errors import raise_if_unknown, return_unknown_on_loader_error
-from trialboot.loaders.found_disks import mark_entries_on_other_disks_unsure
+from trialboot.loaders.found_disks import flag_entries_on_foreign_file_systems
 from trialboot.loaders.one_shots.carriers import read_one_shot_from_carrier
 from trialboot.loaders.one_shots.second_block import merge_second_env_block
 from trialboot.loaders.systemd_boot_files import (
     ESP_OR_BOOT,
     SETTINGS,
-    boot_partition,
+    boot_partition_mount_point,
     read_loader_info,
     read_systemd_boot_menu,
 )
@@ -83,7 +83,7 @@ _CFG_LIMIT: Final = 1024 * 1024
 
 def read_menu(host: Host) -> Menu | Unknown:
     """Read the menu of this host's boot loader."""
-    loader = _detect_systemd_boot_or_grub_cfg(host)
+    loader = _grub_cfg_path_or_systemd_boot(host)
     if isinstance(loader, Unknown):
         return read_single_board_boot_menu(host) or loader
     return (
@@ -95,20 +95,20 @@ def read_menu(host: Host) -> Menu | Unknown:
 
 def kept_boot_sets_dir(host: Host) -> str:
     """Return the folder of the kept boot sets, on a file system that the boot loader reads."""
-    if _detect_systemd_boot_or_grub_cfg(host) != SYSTEMD_BOOT:
+    if _grub_cfg_path_or_systemd_boot(host) != SYSTEMD_BOOT:
         return BOOT_SETS
-    return f"{boot_partition(host)}/trialboot"
+    return f"{boot_partition_mount_point(host)}/trialboot"
 
 
 def find_path_on_menu_file_system(host: Host) -> str:
     """Return a path on the file system that has the boot loader's menu, without links."""
-    loader = _detect_systemd_boot_or_grub_cfg(host)
+    loader = _grub_cfg_path_or_systemd_boot(host)
     if isinstance(loader, Unknown) or loader == SYSTEMD_BOOT:
         return kept_boot_sets_dir(host)
     return f"/{os.path.relpath(host.path(loader).resolve(), host.path('/').resolve())}"
 
 
-def _detect_systemd_boot_or_grub_cfg(host: Host) -> str | Unknown:
+def _grub_cfg_path_or_systemd_boot(host: Host) -> str | Unknown:
     """Return `systemd-boot`, or the path of GRUB's menu."""
     grub = _find_grub_cfg(host)
     settings = [f for f in ESP_OR_BOOT if path_exists(host, f"{f}/{SETTINGS}")]
@@ -183,8 +183,8 @@ def _iter_host_paths_in_subvolumes(mounts: Sequence[Mount], path: str) -> Iterat
     for mount in mounts:
         if mount.place in {"/", "/boot"} and path.startswith(f"{mount.root}/"):
             yield f"{mount.place.rstrip('/')}{path[len(mount.root) :]}"
-        elif mount.file_system == _ZFS and path.startswith(f"{mount.dataset}@/"):
-            yield f"{mount.place.rstrip('/')}{path[len(mount.dataset) + 1 :]}"
+        elif mount.file_system == _ZFS and path.startswith(f"{mount.zfs_dataset}@/"):
+            yield f"{mount.place.rstrip('/')}{path[len(mount.zfs_dataset) + 1 :]}"
 
 
 # --- GRUB -------------------------------------------------------------------------------------
@@ -195,7 +195,7 @@ def _read_effective_grub_menu(host: Host, cfg: str) -> Menu | Unknown:
     if path_exists(host, _PROXMOX):
         why = "proxmox-boot-tool gives GRUB another menu, on a partition that is not mounted"
         return Unknown(f"{_PROXMOX} is there: {why}")
-    found = _find_effective_menu(host, cfg)
+    found = _find_menu_that_grub_reads(host, cfg)
     if isinstance(found, MenuDiversion):
         return Unknown(f"{found.found}; «{found.remedy}» changes that")
     return _read_grub_cfg_menu(host, found)
@@ -203,14 +203,14 @@ def _read_effective_grub_menu(host: Host, cfg: str) -> Menu | Unknown:
 
 def find_overriding_grub_menu(host: Host) -> MenuDiversion | None:
     """Return the menu that GRUB reads instead of the host's own; None if there is none."""
-    cfg = _detect_systemd_boot_or_grub_cfg(host)
+    cfg = _grub_cfg_path_or_systemd_boot(host)
     if isinstance(cfg, Unknown) or cfg == SYSTEMD_BOOT or path_exists(host, _PROXMOX):
         return None
-    found = _find_effective_menu(host, cfg)
+    found = _find_menu_that_grub_reads(host, cfg)
     return found if isinstance(found, MenuDiversion) else None
 
 
-def _find_effective_menu(host: Host, cfg: str) -> str | MenuDiversion:
+def _find_menu_that_grub_reads(host: Host, cfg: str) -> str | MenuDiversion:
     """Return the path of the menu that GRUB reads, or a menu that no tool of this host writes.
 
     The result is `cfg` unless GRUB certainly reads another menu.
@@ -259,11 +259,11 @@ def parse_grub_menu(host: Host, main: Script, environment: Mapping[str, str]) ->
         if sum(len(each.text) for each in scripts) > _CFG_LIMIT:
             raise LoaderError(f"{main.name} and what it sources have more than {_CFG_LIMIT} bytes")
     has_boot_entries = any(uses_blscfg(script.text) for script in scripts)
-    entries = raise_if_unknown(read_entry_files(host, [_BOOT])) if has_boot_entries else None
+    entries = raise_if_unknown(read_bls_entry_files(host, [_BOOT])) if has_boot_entries else None
     variables = raise_if_unknown(merge_second_env_block(host, scripts, environment))
     platform = "efi" if path_exists(host, FIRMWARE) else ""
     menu = raise_if_unknown(parse_menu(scripts, variables, entries, platform=platform))
-    return mark_entries_on_other_disks_unsure(host, menu)
+    return flag_entries_on_foreign_file_systems(host, menu)
 
 
 def _read_sourced_script(host: Host, cfg: str, name: str) -> Script:

@@ -33,7 +33,7 @@ from trialboot.host.door import Host
 from trialboot.loaders.boot_files import ENTRIES, GRUB_CFG
 from trialboot.loaders.known_good_file import KNOWN_GOOD_FILE
 from trialboot.loaders.menu_files import menu_path_to_host_path
-from trialboot.loaders.systemd_boot_files import boot_partition
+from trialboot.loaders.systemd_boot_files import boot_partition_mount_point
 
 _ENTRY: Final = "its boot entry now"
 _ASSIGNMENT: Final = regex(r"(\w+)=(.*)", re.ASCII)
@@ -48,7 +48,7 @@ class _ExpectedEntry(NamedTuple):
     command_line: str
 
 
-def find_foreign_edits(host: Host, menu: Menu, kept: KeptBoot) -> tuple[str, ...]:
+def find_foreign_edits_to_known_good(host: Host, menu: Menu, kept: KeptBoot) -> tuple[str, ...]:
     """Return what somebody else has changed in the known-good's entry, or in known-good.sh.
 
     Empty if the menu has no such entry. Changes that the boot loader ignores are not reported.
@@ -69,7 +69,7 @@ def find_foreign_edits_in_menu(host: Host, menu: Menu, kept: KeptBoot) -> tuple[
     written = _build_expected_entry(kept, entry.initrds)
     return (
         *_describe_entry_differences(host, entry, written),
-        *_describe_other_entry_edits(host, menu.loader),
+        *_describe_edits_to_remaining_lines(host, menu.loader),
     )
 
 
@@ -126,13 +126,13 @@ def _is_same_file(host: Host, named: str, written: str) -> bool:
     return host.exists(written) and host.path(place).samefile(host.path(written))
 
 
-def _describe_other_entry_edits(host: Host, loader: str) -> Iterator[str]:
+def _describe_edits_to_remaining_lines(host: Host, loader: str) -> Iterator[str]:
     """Yield the changes to our entry other than to its kernel, initrds and arguments."""
     if loader == GRUB:
         for command in find_foreign_commands(_read_text(host, GRUB_CFG)):
             yield f"{_ENTRY} has «{command}»"
         return
-    folder = boot_partition(host) if loader == SYSTEMD_BOOT else "/boot"
+    folder = boot_partition_mount_point(host) if loader == SYSTEMD_BOOT else "/boot"
     for other in describe_changed_bls_keys(
         _read_text(host, f"{folder}/{ENTRIES}/{KNOWN_GOOD}.conf"), loader
     ):

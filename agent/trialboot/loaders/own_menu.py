@@ -137,7 +137,7 @@ def delete_host_menu_backup(host: Host) -> None:
     """
     copy = host.path(COPY)
     with naming(COPY):
-        if copy.exists() and _has_edits_only_in_backup(host):
+        if copy.exists() and _backup_has_edits_that_menu_lacks(host):
             remove_leftover_temp_file(copy)
         else:
             remove_durably(copy)
@@ -145,7 +145,7 @@ def delete_host_menu_backup(host: Host) -> None:
             remove_durably(host.path(path))
 
 
-def _has_edits_only_in_backup(host: Host) -> bool:
+def _backup_has_edits_that_menu_lacks(host: Host) -> bool:
     """Return whether the copy has manual edits that grub.cfg lacks.
 
     If the hash file is missing, `delete_host_menu_backup` has kept the copy for such edits.

@@ -21,7 +21,7 @@ _INFINITY: Final = (1 << 64) - 1
 _DEFAULT_SINCE: Final = 250
 
 
-def read_safety_facts(
+def read_protection_facts(
     host: Host, menu: Menu, *, carrier: str, against_once: tuple[str, ...]
 ) -> SafetyFacts:
     """Read the facts for any loader, and add what is known about its one-shot."""
@@ -40,7 +40,7 @@ def read_safety_facts(
     )
 
 
-def read_reset_facts(host: Host, command_line: str | Unknown) -> ResetFacts:
+def read_reboot_on_failure_facts(host: Host, command_line: str | Unknown) -> ResetFacts:
     """Read what decides whether a failure of this boot, on this command line, ends in a reset."""
     root = find_mount_for_path(host, "/")
     return ResetFacts(

@@ -51,12 +51,12 @@ from trialboot.loaders.one_shots.efi_variable import (
 )
 from trialboot.loaders.systemd_boot_files import (
     BEFORE_FILE,
-    boot_partition,
+    boot_partition_mount_point,
     find_unmounted_loader_partition,
     is_secure_boot_enabled,
+    read_efi_variables_backup,
     read_loader_features,
     read_loader_info,
-    read_original_settings,
     read_variable,
     supports_preferred_entry,
 )
@@ -79,7 +79,7 @@ class SystemdBoot(Loader):
 
     def _set_default(self, _: Menu, entry: MenuEntry) -> None:
         if entry.id == KNOWN_GOOD:
-            self._save_original_settings()
+            self._back_up_host_efi_variables()
         set_systemd_boot_variable(self.host, _DEFAULT, entry.name)
         if supports_preferred_entry(self.host):
             set_systemd_boot_variable(self.host, _PREFERRED, entry.name)
@@ -110,7 +110,7 @@ class SystemdBoot(Loader):
     def remove(self) -> None:
         """Restore the host's own menu and default: first the variables, then delete our entry."""
         self.state()
-        before = raise_if_unknown(read_original_settings(self.host))
+        before = raise_if_unknown(read_efi_variables_backup(self.host))
         if self._read_variable(_DEFAULT).lower() == OURS:
             if not self._read_variable(_LAST):
                 set_systemd_boot_variable(self.host, _LAST, before.last)
@@ -118,9 +118,9 @@ class SystemdBoot(Loader):
         if self._read_variable(_PREFERRED).lower() == OURS:
             set_systemd_boot_variable(self.host, _PREFERRED, before.preferred)
         try:
-            for path in (self._known_good_entry_path(), self._original_settings_path()):
+            for path in (self._known_good_entry_path(), self._efi_variables_backup_path()):
                 remove_durably(path)
-            remove_folder_if_empty(self._original_settings_path().parent)
+            remove_folder_if_empty(self._efi_variables_backup_path().parent)
             remove_known_good_file(self.host)
         except OSError as error:
             raise LoaderError(f"{error.filename}: {error.strerror}") from error
@@ -184,7 +184,7 @@ class SystemdBoot(Loader):
             yield f"{VARIABLES} is mounted read-only"
 
     def _partition_obstacles(self) -> Iterator[str]:
-        folder = boot_partition(self.host)
+        folder = boot_partition_mount_point(self.host)
         mount = find_mount_for_path(self.host, folder)
         if isinstance(mount, Unknown):
             yield f"the file system of {folder} is not known: {mount.why}"
@@ -199,17 +199,17 @@ class SystemdBoot(Loader):
         """Return the value of a variable; empty if it is not set."""
         return raise_if_unknown(read_variable(self.host, name))
 
-    def _save_original_settings(self) -> None:
+    def _back_up_host_efi_variables(self) -> None:
         """Store the host's own settings on disk, before ours replace them."""
         default, preferred = self._read_variable(_DEFAULT), self._read_variable(_PREFERRED)
-        before = stored = raise_if_unknown(read_original_settings(self.host))
+        before = stored = raise_if_unknown(read_efi_variables_backup(self.host))
         if default.lower() != OURS:
             before = replace(before, default=default, last=self._read_variable(_LAST))
         if preferred.lower() != OURS:
             before = replace(before, preferred=preferred)
         if before == stored:
             return
-        path = self._original_settings_path()
+        path = self._efi_variables_backup_path()
         with naming(str(path)):
             make_folder(path.parent)
             write_durably(path, format_original_settings(before).encode(), mode=0o644)
@@ -217,16 +217,16 @@ class SystemdBoot(Loader):
     # --- files
 
     def _known_good_entry_path(self) -> Path:
-        return self.host.path(f"{boot_partition(self.host)}/{ENTRIES}/{OURS}")
+        return self.host.path(f"{boot_partition_mount_point(self.host)}/{ENTRIES}/{OURS}")
 
-    def _original_settings_path(self) -> Path:
+    def _efi_variables_backup_path(self) -> Path:
         return self.host.path(f"{kept_boot_sets_dir(self.host)}/{BEFORE_FILE}")
 
     def _format_entry_file(self, kept: KeptBoot) -> bytes:
         require_kept_files_exist(self.host, kept)
         # The loader's paths begin at the partition.
-        partition = boot_partition(self.host)
-        files = [(key, path.removeprefix(partition)) for key, path in kept.files_with_bls_keys]
+        partition = boot_partition_mount_point(self.host)
+        files = [(key, path.removeprefix(partition)) for key, path in kept.bls_key_path_pairs]
         try:
             text = format_known_good_entry(kept.boot_set.release, files, kept.command_line)
             return text.encode("utf-8", "surrogateescape")

@@ -19,8 +19,8 @@ from trialboot.core.loaders.systemd_boot import (
     build_menu,
     entry_image_path,
     ids_have_boot_counters,
-    parse_default_setting,
     parse_entry_ids,
+    parse_loader_conf_setting,
     parse_loader_features,
     parse_original_settings,
     parse_string_variable,
@@ -46,8 +46,8 @@ from trialboot.loaders.boot_files import (
     list_file_names,
     list_files_in_folders,
     path_exists,
+    read_bls_entry_files,
     read_bytes_with_size_limit,
-    read_entry_files,
     read_mounts_or_empty,
     read_text,
 )
@@ -74,7 +74,7 @@ _VARIABLES: Final = (
 )
 
 
-def boot_partition(host: Host) -> str:
+def boot_partition_mount_point(host: Host) -> str:
     """Return the mount point of the partition with systemd-boot's entries: XBOOTLDR or the ESP.
 
     Without such a partition it is /boot.
@@ -127,9 +127,9 @@ def is_secure_boot_enabled(host: Host) -> bool:
         return True
 
 
-def read_original_settings(host: Host) -> OriginalLoaderSettings | Unknown:
+def read_efi_variables_backup(host: Host) -> OriginalLoaderSettings | Unknown:
     """Return the host's own values of systemd-boot's variables; none without the file."""
-    shown = f"{boot_partition(host)}/trialboot/{BEFORE_FILE}"
+    shown = f"{boot_partition_mount_point(host)}/trialboot/{BEFORE_FILE}"
     text = read_text(host.path(shown), shown, limit=FILE_LIMIT)
     if isinstance(text, Unknown) or not text:
         return text or NOTHING_BEFORE
@@ -145,9 +145,9 @@ def read_systemd_boot_menu(host: Host) -> Menu:
         if find_unmounted_loader_partition(host)
         else _list_loader_partition_mounts(host, ESP_OR_BOOT)
     )
-    files = raise_if_unknown(read_entry_files(host, folders))
+    files = raise_if_unknown(read_bls_entry_files(host, folders))
     images = raise_if_unknown(list_files_in_folders(host, folders, _IMAGES, ".efi"))
-    choices = _read_selection_settings(host, folders)
+    choices = _read_settings_that_select_entry(host, folders)
     shown = [f for f in files if not (image := entry_image_path(f)) or path_exists(host, image)]
     unified = [_read_uki_file(host, *place) for place in images]
     return build_menu(shown, [image for image in unified if image], choices)
@@ -199,22 +199,24 @@ def _read_loader_conf_in_folders(host: Host, folders: Sequence[str]) -> str | Un
     return read_text(host.path(place), place, limit=FILE_LIMIT)
 
 
-def _read_selection_settings(host: Host, folders: Sequence[str]) -> EntrySelectionSettings:
+def _read_settings_that_select_entry(host: Host, folders: Sequence[str]) -> EntrySelectionSettings:
     settings = raise_if_unknown(_read_loader_conf_in_folders(host, folders))
     values = [raise_if_unknown(read_variable(host, name)) for name in _VARIABLES]
     default, once, last, booted, preferred, timeout = values
     follows_preferred = supports_preferred_entry(host)
     return EntrySelectionSettings(
         architecture=host.architecture.efi,
-        file=parse_default_setting(settings),
+        file=parse_loader_conf_setting(settings),
         preferred=preferred if follows_preferred else "",
-        file_preferred=parse_default_setting(settings, "preferred") if follows_preferred else "",
-        is_counted=_loader_ids_have_counters(host),
+        file_preferred=parse_loader_conf_setting(settings, "preferred")
+        if follows_preferred
+        else "",
+        is_counted=_do_entry_ids_include_boot_counters(host),
         default=default,
         once=once,
         last=last,
         booted=booted,
-        before=raise_if_unknown(read_original_settings(host)),
+        before=raise_if_unknown(read_efi_variables_backup(host)),
         waits=why_menu_waits_for_key(settings, timeout),
     )
 
@@ -225,7 +227,7 @@ def supports_preferred_entry(host: Host) -> bool:
     return isinstance(features, Unknown) or bool(features & ENTRY_PREFERRED)
 
 
-def why_variables_block_known_good(host: Host) -> str:
+def why_efi_vars_select_other_entry(host: Host) -> str:
     """Return the variable that keeps systemd-boot from booting our entry, or an empty string.
 
     Used when the loader's partition cannot be read. The result is also empty for another loader,
@@ -247,7 +249,7 @@ def why_variables_block_known_good(host: Host) -> str:
     return ""
 
 
-def _loader_ids_have_counters(host: Host) -> bool | None:
+def _do_entry_ids_include_boot_counters(host: Host) -> bool | None:
     shown = f"{VARIABLES}/LoaderEntries-{LOADER_VENDOR}"
     names = read_bytes_with_size_limit(host.path(shown), shown, limit=BLOCK_LIMIT)
     info = read_loader_info(host)

@@ -18,7 +18,7 @@ from trialboot.writers import store
 UPTIMES: Final = f"{store.STATE}/uptimes"
 
 
-def store_boot_ends(host: Host, trial: Trial) -> None:
+def record_how_earlier_boots_ended(host: Host, trial: Trial) -> None:
     """Add the boots before this one to the record, unless that was done. Raises `StoreError`."""
     boot, before = host.boot_id(), store.load_boot_ends(host)
     if before and before.boot == boot:

@@ -45,13 +45,13 @@ def _read_mark(path: Path) -> Mark | Unknown:
     return parse_mark(text, boot, Timestamp(changed.isoformat()))
 
 
-def read_boot_prediction(host: Host, running: BootId) -> Foretold | None:
+def read_predicted_boot_entry(host: Host, running: BootId) -> Foretold | None:
     """Return the previous boot's prediction for this one; None if it made none."""
     foretold = FORETOLD.load(host)
     return foretold if isinstance(foretold, Foretold) and foretold.boot != running else None
 
 
-def save_boot_prediction(host: Host, foretold: Foretold) -> None:
+def save_predicted_boot_entry(host: Host, foretold: Foretold) -> None:
     """Store what is to boot next, and have the next boots leave marks. Raises `StoreError`."""
     FORETOLD.save(host, foretold)
     _create_marks_folder(host)

@@ -33,14 +33,14 @@ from trialboot.core.words import Phase
 from trialboot.host.records import Record
 from trialboot.loaders import menu_files as bootmenu
 from trialboot.loaders.one_shots.kexec import KexecCarrier
-from trialboot.nextboot.boot_marks import read_boot_prediction
+from trialboot.nextboot.boot_marks import read_predicted_boot_entry
 from trialboot.nextboot.detail import (
     NextBootContext,
     hash_module_files,
-    read_boot_detail,
-    read_kept_boot_detail,
+    read_boot_set_details,
+    read_kept_boot_set_details,
 )
-from trialboot.nextboot.read_errors import try_read, unwrap_known
+from trialboot.nextboot.read_errors import try_read, value_or_raise_host_error
 from trialboot.nextboot.way_back import find_unmounted_boot_partition
 from trialboot.readers.kernel import parse_kernel_build_string
 from trialboot.writers import store
@@ -59,7 +59,7 @@ def read_booted_set(
     stored = _load_stored_booted_set(context)
     booted: BootedSet | Unknown
     if stored:
-        booted = _find_provisional_set_if_changed(context, trial, stored) or stored
+        booted = _provisional_set_if_files_changed(context, trial, stored) or stored
     else:
         booted = try_read(lambda: _find_booted_set(context, trial))
     if remember and isinstance(booted, BootedSet) and booted is not stored:
@@ -78,7 +78,7 @@ def _load_stored_booted_set(context: NextBootContext) -> BootedSet | None:
     return None
 
 
-def _find_provisional_set_if_changed(
+def _provisional_set_if_files_changed(
     context: NextBootContext, trial: Trial, stored: BootedSet
 ) -> BootedSet | None:
     """Return a provisional boot set for an armed host that can no longer keep what it booted."""
@@ -88,7 +88,7 @@ def _find_provisional_set_if_changed(
     entry = try_read(lambda: _entry_for_command_line(context, _booted_entry_command_line(context)))
     if isinstance(entry, Unknown):
         return None
-    present = read_boot_detail(context, entry)
+    present = read_boot_set_details(context, entry)
     if isinstance(present, Unknown) or present.boot_set == stored.detail.boot_set:
         return None
     why = f"the files of {present.boot_set.release} have changed since this boot"
@@ -104,8 +104,10 @@ def _find_provisional_boot_set(
         return None
     menu, runs = context.menu, context.kernel
     wanted = try_read(
-        lambda: unwrap_known(
-            read_boot_detail(context, unwrap_known(resolve_wanted_entry(menu)).entry)
+        lambda: value_or_raise_host_error(
+            read_boot_set_details(
+                context, value_or_raise_host_error(resolve_wanted_entry(menu)).entry
+            )
         )
     )
     if isinstance(wanted, Unknown) or not can_be_provisional_known_good(
@@ -129,8 +131,13 @@ def _find_booted_set(context: NextBootContext, trial: Trial) -> BootedSet:
         or was_booted_from_known_good_entry(line, selected) is False
     ):
         return _find_booted_set_by_menu_entry(context, line, trial)
-    kept = unwrap_known(boot_sets.load_kept_boot_set(context.host, Fingerprint(fingerprint)))
-    detail, runs = unwrap_known(read_kept_boot_detail(context, kept)), context.kernel
+    kept = value_or_raise_host_error(
+        boot_sets.load_kept_boot_set(context.host, Fingerprint(fingerprint))
+    )
+    detail, runs = (
+        value_or_raise_host_error(read_kept_boot_set_details(context, kept)),
+        context.kernel,
+    )
     if kept.release != runs.release:
         raise HostError(f"{runs.release} runs with the command line of the kept {kept.release}")
     if detail.build and detail.build != parse_kernel_build_string(runs.version):
@@ -146,43 +153,45 @@ def _booted_entry_command_line(context: NextBootContext) -> str:
     line = context.kernel.command_line
     if not context.kernel.by_kexec:
         return line
-    if not unwrap_known(KexecCarrier(context.host).has_started_kernel_by_kexec(context.kernel)):
+    if not value_or_raise_host_error(
+        KexecCarrier(context.host).was_kernel_started_by_our_kexec(context.kernel)
+    ):
         raise HostError("it was started by kexec, not by the boot loader: no trial")
     return without_argument(line, KEXEC_WORD)
 
 
 def _find_booted_set_by_menu_entry(context: NextBootContext, line: str, trial: Trial) -> BootedSet:
-    if found := _find_candidate_if_boot_unmounted(context, line, trial):
+    if found := _booted_candidate_if_boot_unmounted(context, line, trial):
         return found
     menu_entry = _entry_for_command_line(context, line)
-    entry, detail = menu_entry.id, read_boot_detail(context, menu_entry)
+    entry, detail = menu_entry.id, read_boot_set_details(context, menu_entry)
     if isinstance(detail, Unknown):
-        return _find_booted_candidate(context, entry, trial) or unwrap_known(detail)
+        return _find_booted_candidate(context, entry, trial) or value_or_raise_host_error(detail)
     if why := _describe_file_changed_since_boot(context, menu_entry, detail):
         return (
             _find_booted_candidate(context, entry, trial)
             or _find_provisional_boot_set(
                 context, trial, entry, detail, why.removesuffix(_UNTIL_REBOOT)
             )
-            or unwrap_known(Unknown(why))
+            or value_or_raise_host_error(Unknown(why))
         )
     return _make_booted_set(context, entry, detail)
 
 
 def _entry_for_command_line(context: NextBootContext, line: str) -> MenuEntry:
     """Return the menu entry with this command line. Raises `HostError`."""
-    menu = unwrap_known(context.menu)
-    entry = unwrap_known(find_booted_entry(menu, line))
+    menu = value_or_raise_host_error(context.menu)
+    entry = value_or_raise_host_error(find_booted_entry(menu, line))
     return next(each for each in menu.entries if each.id == entry)
 
 
-def _find_candidate_if_boot_unmounted(
+def _booted_candidate_if_boot_unmounted(
     context: NextBootContext, line: str, trial: Trial
 ) -> BootedSet | None:
     """Return the armed candidate if it was due to boot and a boot partition is not mounted."""
     if trial.candidate is None or not find_unmounted_boot_partition(context.host):
         return None
-    foretold = read_boot_prediction(context.host, context.kernel.boot)
+    foretold = read_predicted_boot_entry(context.host, context.kernel.boot)
     is_alike = normalize_command_line(line) == trial.candidate.boot_set.command_line
     if foretold is None or not foretold.once or not is_alike:
         return None
@@ -201,7 +210,7 @@ def _find_booted_candidate(
         return None
     if candidate.boot_set.release != context.kernel.release:
         return None
-    detail = read_kept_boot_detail(context, candidate.boot_set)
+    detail = read_kept_boot_set_details(context, candidate.boot_set)
     return None if isinstance(detail, Unknown) else _make_booted_set(context, entry, detail)
 
 

@@ -15,8 +15,8 @@ from trialboot.host.door import Host
 from trialboot.host.files import free_bytes
 from trialboot.host.hashes import cached_sha256, hash_tree, is_kernel_module_path
 from trialboot.loaders import own_entry
-from trialboot.nextboot.detail import NextBootContext, read_kept_boot_detail
-from trialboot.nextboot.read_errors import try_read, unwrap_known
+from trialboot.nextboot.detail import NextBootContext, read_kept_boot_set_details
+from trialboot.nextboot.read_errors import try_read, value_or_raise_host_error
 from trialboot.nextboot.way_back import find_unmounted_boot_partition
 from trialboot.writers.vault import (
     fips,
@@ -41,7 +41,7 @@ def find_known_good_damage(
     if good is None or not trial.pinned or find_unmounted_boot_partition(context.host):
         return ()
     if good != trial.known_good:
-        base = read_kept_boot_detail(context, good)
+        base = read_kept_boot_set_details(context, good)
     return tuple(
         why
         for why in (
@@ -56,7 +56,9 @@ def find_known_good_damage(
     )
 
 
-def detect_full_boot_partition(context: NextBootContext, trial: Trial) -> BootPartitionFull | None:
+def detect_previous_set_crowded_out(
+    context: NextBootContext, trial: Trial
+) -> BootPartitionFull | None:
     """Return an event if the previous known-good uses space that package runs need.
 
     Also if it was already deleted to make space for a candidate, so that nothing returns to it.
@@ -68,7 +70,7 @@ def detect_full_boot_partition(context: NextBootContext, trial: Trial) -> BootPa
         parts.kept_boot_files_folder(context.host, kept.fingerprint) for kept in (good, before)
     ]
     has_good, has_before = (try_read(folder.exists) for folder in folders)
-    why = try_read(lambda: room.why_no_space_for_updates(*folders))
+    why = try_read(lambda: room.why_old_boot_set_takes_needed_space(*folders))
     if has_good is True and has_before is False:
         why = "its files are gone from the vault"
     if isinstance(why, Unknown) or not why:
@@ -121,7 +123,7 @@ def _find_initrd_damage(context: NextBootContext, good: BootSet) -> Iterator[str
 def _why_hmac_file_damaged(host: Host, good: BootSet) -> str:
     why = try_read(
         lambda: fips.why_fips_boot_would_halt(
-            host, unwrap_known(parts.read_manifest(host, good.fingerprint))
+            host, value_or_raise_host_error(parts.read_manifest(host, good.fingerprint))
         )
     )
     return "" if isinstance(why, Unknown) else why
@@ -180,5 +182,5 @@ def _find_menu_entry_damage(context: NextBootContext, good: BootSet) -> tuple[st
         kept = parts.boot_files(context.host, good.fingerprint)
     except VaultError:
         return default  # reported by `_find_boot_file_damage`
-    edits = try_read(lambda: own_entry.find_foreign_edits(context.host, menu, kept))
+    edits = try_read(lambda: own_entry.find_foreign_edits_to_known_good(context.host, menu, kept))
     return default if isinstance(edits, Unknown) else (*edits, *default)

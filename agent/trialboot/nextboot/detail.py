@@ -15,9 +15,9 @@ from trialboot.core.nextboot.snapshot import BootDetail, Snapshot
 from trialboot.host.bind_mounts import MODULES
 from trialboot.host.door import Host
 from trialboot.host.hashes import MODULE_ENDINGS, Cache, Links, cached_sha256, hash_tree
-from trialboot.host.module_links import resolve_external_module_links
+from trialboot.host.module_links import resolve_symlinks_leaving_module_tree
 from trialboot.loaders import menu_files as bootmenu
-from trialboot.nextboot.read_errors import try_read, unwrap_known
+from trialboot.nextboot.read_errors import try_read, value_or_raise_host_error
 from trialboot.readers import firmware_files, initrd, kernel, kernel_files, modules
 from trialboot.writers.vault import boot_sets, layout, linked_modules, parts
 
@@ -55,13 +55,13 @@ class _EntryContents:
     boot_set: BootSet
 
 
-def read_boot_detail(context: NextBootContext, entry: MenuEntry) -> BootDetail | Unknown:
+def read_boot_set_details(context: NextBootContext, entry: MenuEntry) -> BootDetail | Unknown:
     """Read and hash the files that a menu entry would load now."""
-    return try_read(lambda: _read_boot_detail_or_raise(context, entry))
+    return try_read(lambda: _read_boot_set_details_or_raise(context, entry))
 
 
-def _read_boot_detail_or_raise(context: NextBootContext, entry: MenuEntry) -> BootDetail:
-    firmware = unwrap_known(context.snapshot.firmware)
+def _read_boot_set_details_or_raise(context: NextBootContext, entry: MenuEntry) -> BootDetail:
+    firmware = value_or_raise_host_error(context.snapshot.firmware)
     loaded = _read_entry_contents(context, entry, firmware, context.kernel.release)
     release, initrds = loaded.boot_set.release, () if entry.image else loaded.files[1:]
     damages = (initrd.why_initrd_damaged(context.host, file, context.cache) for file in initrds)
@@ -89,12 +89,12 @@ def read_boot_set(source: HashingContext, entry: MenuEntry) -> BootSet | Unknown
     return try_read(read)
 
 
-def read_kept_boot_detail(context: NextBootContext, kept: BootSet) -> BootDetail | Unknown:
+def read_kept_boot_set_details(context: NextBootContext, kept: BootSet) -> BootDetail | Unknown:
     """Read a boot set from the vault."""
-    return try_read(lambda: _read_kept_boot_detail_or_raise(context, kept))
+    return try_read(lambda: _read_kept_set_details_or_raise(context, kept))
 
 
-def _read_kept_boot_detail_or_raise(context: NextBootContext, kept: BootSet) -> BootDetail:
+def _read_kept_set_details_or_raise(context: NextBootContext, kept: BootSet) -> BootDetail:
     folder = context.host.path(layout.kept_firmware_path(kept.fingerprint))
     modules_kept = layout.kept_modules_path(kept)
     if not context.host.exists(modules_kept):  # an old version kept it without modules
@@ -107,7 +107,7 @@ def _read_kept_boot_detail_or_raise(context: NextBootContext, kept: BootSet) -> 
         firmware=hash_tree(folder, cache=context.cache, links=context.links),
         modules=_read_module_tree(context, kept.release, modules_kept),
         options=kernel_files.read_kernel_config_options(context.host, kept.release),
-        microcode=try_read(lambda: _read_microcode(context, unwrap_known(initrds))),
+        microcode=try_read(lambda: _read_microcode(context, value_or_raise_host_error(initrds))),
         build="" if isinstance(banner, Unknown) else kernel.parse_kernel_build_string(banner),
     )
 
@@ -128,18 +128,20 @@ def _read_entry_contents(
     else:
         hashes = [hash_file(file) for file in files]
     offset = entry.image.linux.offset if entry.image else 0
-    banner = unwrap_known(
+    banner = value_or_raise_host_error(
         kernel_files.read_version_banner(
             source.host.path(files[0]), offset, hashes[0], source.cache
         )
     )
     release = banner.split(" ", 1)[0]
     folder = f"{MODULES}/{release}"
-    if running not in {"", release} and _are_kernel_modules_missing(source.host, release, folder):
+    if running not in {"", release} and _is_whole_module_tree_missing(
+        source.host, release, folder
+    ):
         modules = hash_file_tree(Tree(files=()))
     else:
         modules = _compute_module_tree_identity(source, release, folder)
-    device_tree = entry.devicetree and unwrap_known(
+    device_tree = entry.devicetree and value_or_raise_host_error(
         bootmenu.menu_path_to_host_path(source.host, entry.devicetree)
     )
     boot_set = BootSet(
@@ -161,13 +163,13 @@ def entry_file_paths(host: Host, entry: MenuEntry) -> list[str]:
     starts the kernel anyway. An initrd is known to be missing only if its path is in the kernel's
     folder.
     """
-    files = [unwrap_known(bootmenu.menu_path_to_host_path(host, entry.kernel))]
+    files = [value_or_raise_host_error(bootmenu.menu_path_to_host_path(host, entry.kernel))]
     for path in entry.initrds:
         place = bootmenu.menu_path_to_host_path(host, path)
         is_beside = path.rpartition("/")[0] == entry.kernel.rpartition("/")[0]
         if isinstance(place, Unknown) and is_beside:
             return files[:1]
-        files.append(unwrap_known(place))
+        files.append(value_or_raise_host_error(place))
     return files
 
 
@@ -177,7 +179,7 @@ def hash_module_files(source: HashingContext, release: str) -> Tree:
     Raises `OSError`.
     """
     folder = f"{MODULES}/{release}"
-    return resolve_external_module_links(
+    return resolve_symlinks_leaving_module_tree(
         source.host, folder, _hash_modules_in_folder(source, folder), source.cache
     )
 
@@ -189,7 +191,7 @@ def _hash_modules_in_folder(source: HashingContext, folder: str) -> Tree:
 
 def _compute_module_tree_identity(source: HashingContext, release: str, folder: str) -> str:
     tree = _hash_modules_in_folder(source, folder)
-    whole = resolve_external_module_links(source.host, folder, tree, source.cache)
+    whole = resolve_symlinks_leaving_module_tree(source.host, folder, tree, source.cache)
     if whole is tree:
         return hash_file_tree(tree)
     kept = boot_sets.list_kept_fingerprints(source.host)
@@ -210,11 +212,11 @@ def _treat_empty_firmware_as_unchanged(context: NextBootContext, firmware: Tree)
 
 
 def _read_module_tree(context: NextBootContext, release: str, folder: str) -> ModuleTree:
-    if release != context.kernel.release and _are_kernel_modules_missing(
+    if release != context.kernel.release and _is_whole_module_tree_missing(
         context.host, release, folder
     ):
         return ModuleTree(release=release, names=(), builtin=())
-    return unwrap_known(
+    return value_or_raise_host_error(
         modules.read_module_tree(
             context.host,
             release,
@@ -226,7 +228,7 @@ def _read_module_tree(context: NextBootContext, release: str, folder: str) -> Mo
     )
 
 
-def _are_kernel_modules_missing(host: Host, release: str, folder: str) -> bool:
+def _is_whole_module_tree_missing(host: Host, release: str, folder: str) -> bool:
     """Return whether a kernel was built with modules, and none of them are installed."""
     if host.exists(folder):
         return False
@@ -240,5 +242,8 @@ def _read_microcode(
     """Read the microcode of all initrds. Of two files with one name the kernel uses the first."""
     files: dict[str, str] = {}
     for path in initrds:
-        files = {**dict(unwrap_known(initrd.read_microcode_hashes(context.host, path))), **files}
+        files = {
+            **dict(value_or_raise_host_error(initrd.read_microcode_hashes(context.host, path))),
+            **files,
+        }
     return tuple(sorted(files.items()))

@@ -7,16 +7,16 @@ from trialboot.core.kernel import Kernel
 from trialboot.core.loaders.menu import INSTEAD_WORD, Menu
 from trialboot.core.trial.events import FALLBACK, PICKED
 from trialboot.core.trial.marks import (
-    find_other_job_that_needed_boot,
+    find_evidence_of_other_boot_menu,
+    find_other_job_that_used_a_boot,
     has_candidate_booted,
-    why_loader_uses_other_menu,
     why_one_shot_skipped,
 )
-from trialboot.core.trial.values import Trial, probation_guard_one_shot
+from trialboot.core.trial.values import Trial, one_shot_for_probation
 from trialboot.core.words import Phase
 from trialboot.host.door import Host
 from trialboot.loaders.one_shots.carriers import why_one_shot_may_be_lost
-from trialboot.nextboot.boot_marks import read_boot_prediction, read_marks
+from trialboot.nextboot.boot_marks import read_marks, read_predicted_boot_entry
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -29,7 +29,7 @@ class LastBootFacts:
     misled: str = ""
 
 
-def read_last_boot_facts(
+def read_how_this_boot_started(
     host: Host, kernel: Kernel, menu: Menu | Unknown, trial: Trial
 ) -> LastBootFacts:
     """Return what the boot marks, the boot loader and the last shutdown recorded.
@@ -41,22 +41,24 @@ def read_last_boot_facts(
     marks = read_marks(host, kernel.boot)
     reason = get_argument_value(kernel.command_line, INSTEAD_WORD)
     reason = reason if isinstance(reason, str) else why_one_shot_skipped(marks)
-    foretold = None if kernel.by_kexec else read_boot_prediction(host, kernel.boot)
+    foretold = None if kernel.by_kexec else read_predicted_boot_entry(host, kernel.boot)
     unproven = misled = ""
     if isinstance(menu, Menu):
         candidate = (
-            trial.candidate if trial.phase is Phase.ARMED else probation_guard_one_shot(trial)
+            trial.candidate if trial.phase is Phase.ARMED else one_shot_for_probation(trial)
         )
         if candidate and not has_candidate_booted(marks, candidate.boot_set):
             unproven = why_one_shot_may_be_lost(host, menu, candidate.entry)
             if foretold and foretold.entry != candidate.entry:
                 unproven = f"the next boot was «{foretold.entry}» when the machine went down"
         misled = (
-            why_loader_uses_other_menu(foretold, menu, kernel.command_line) if foretold else ""
+            find_evidence_of_other_boot_menu(foretold, menu, kernel.command_line)
+            if foretold
+            else ""
         )
     return LastBootFacts(
         instead=reason if reason in {PICKED, FALLBACK} else "",
         unproven=unproven,
-        needed_by=find_other_job_that_needed_boot(marks),
+        needed_by=find_other_job_that_used_a_boot(marks),
         misled=misled,
     )

@@ -29,9 +29,12 @@ from trialboot.core.trial.values import Choice, Trial
 from trialboot.features.fleet.candidate import read_candidate_parts_and_cohort
 from trialboot.features.rehearsal.last_result import (
     RehearsedChanges,
-    read_changes_with_rehearsal_result,
+    add_rehearsal_result_to_changes,
 )
-from trialboot.host.bind_mounts import did_trialboot_run_in_initrd, list_unmounted_kept_trees
+from trialboot.host.bind_mounts import (
+    did_trialboot_run_in_initrd,
+    list_kept_trees_not_bind_mounted,
+)
 from trialboot.host.door import Host
 from trialboot.host.hashes import Cache, Links
 from trialboot.loaders import menu_files as bootmenu
@@ -41,17 +44,21 @@ from trialboot.nextboot import snapshot
 from trialboot.nextboot.booted import read_booted_set
 from trialboot.nextboot.contract import why_trial_must_wait_for_contract
 from trialboot.nextboot.damage import (
-    detect_full_boot_partition,
+    detect_previous_set_crowded_out,
     find_known_good_damage,
     vault_space_obstacles,
 )
-from trialboot.nextboot.detail import NextBootContext, read_boot_detail, read_kept_boot_detail
+from trialboot.nextboot.detail import (
+    NextBootContext,
+    read_boot_set_details,
+    read_kept_boot_set_details,
+)
 from trialboot.nextboot.kept_boots import read_known_good_boot_history
-from trialboot.nextboot.last_start import read_last_boot_facts
-from trialboot.nextboot.read_errors import try_read, unwrap_known
+from trialboot.nextboot.last_start import read_how_this_boot_started
+from trialboot.nextboot.read_errors import try_read, value_or_raise_host_error
 from trialboot.nextboot.started_programs import (
-    read_boot_programs_of_this_boot,
     read_kernel_signing_status,
+    read_loader_programs_of_this_boot,
 )
 from trialboot.nextboot.used_modules import read_used_modules
 from trialboot.nextboot.waiting import is_candidate_waiting
@@ -76,27 +83,29 @@ def read_outlook(
     if isinstance(taken.kernel, Unknown):
         raise HostError(f"the running kernel cannot be read: {taken.kernel.why}")
     used = read_used_modules(host, taken, remember=remember)
-    context = _build_context(
+    context = _build_next_boot_context(
         host, taken.kernel, taken, cache, {} if links is None else links, used=used
     )
     booted = read_booted_set(context, trial, remember=remember)
-    started = read_boot_programs_of_this_boot(context, remember=remember)
+    started = read_loader_programs_of_this_boot(context, remember=remember)
     runs = booted if isinstance(booted, Unknown) else booted.detail
     loader = loader_for_menu(host, context.menu)
     protection = try_read(
-        lambda: unwrap_known(loader).assess_host_protection(unwrap_known(context.menu))
+        lambda: value_or_raise_host_error(loader).assess_host_protection(
+            value_or_raise_host_error(context.menu)
+        )
     )
     wanted = try_read(lambda: _read_wanted_boot(context))
     after = wanted if isinstance(wanted, Unknown) else wanted.detail
     # The next boot is compared with the known-good, or without one, with what runs.
     good = trial.known_good if trial.pinned else None
-    base = read_kept_boot_detail(context, good) if good else runs
+    base = read_kept_boot_set_details(context, good) if good else runs
     rows = try_read(
         lambda: _list_next_boot_changes(
             context,
             trial,
-            unwrap_known(base),
-            unwrap_known(wanted),
+            value_or_raise_host_error(base),
+            value_or_raise_host_error(wanted),
             booted=booted,
             started=started,
         )
@@ -105,7 +114,7 @@ def read_outlook(
     tried = RehearsedChanges(rows)
     if rows and not isinstance(rows, Unknown) and not isinstance(after, Unknown):
         now = None if isinstance(runs, Unknown) else runs.boot_set.fingerprint
-        tried = read_changes_with_rehearsal_result(
+        tried = add_rehearsal_result_to_changes(
             host, after.boot_set.fingerprint, rows, candidate, runs=now
         )
     rows = tried.rows
@@ -116,7 +125,7 @@ def read_outlook(
     else:
         text = NOTHING_SEEN if unseen and not rows else summarize_changes(rows)
     waiting = trial.candidate if is_candidate_waiting(host, trial) else None
-    start = read_last_boot_facts(host, context.kernel, context.menu, trial)
+    start = read_how_this_boot_started(host, context.kernel, context.menu, trial)
     return Outlook(
         taken_at=taken.taken_at,
         boot=context.kernel.boot,
@@ -133,7 +142,11 @@ def read_outlook(
             obstacles=_collect_obstacles(context, trial, protection, wanted, rows),
         ),
         next_entry=try_read(
-            lambda: unwrap_known(resolve_next_boot_entry(unwrap_known(context.menu))).entry.id
+            lambda: (
+                value_or_raise_host_error(
+                    resolve_next_boot_entry(value_or_raise_host_error(context.menu))
+                ).entry.id
+            )
         ),
         once_pending=waiting is not None
         or (isinstance(context.menu, Menu) and may_have_one_shot(context.menu)),
@@ -149,7 +162,7 @@ def read_outlook(
         needed_by=start.needed_by,
         misled=start.misled,
         damage=find_known_good_damage(context, trial, base),
-        crowded=detect_full_boot_partition(context, trial),
+        crowded=detect_previous_set_crowded_out(context, trial),
         not_seen=unseen,
         parts=candidate.parts if candidate else (),
         like=candidate.like if candidate else "",
@@ -169,7 +182,7 @@ def take_snapshot_and_read_outlook(host: Host, trial: Trial) -> Outlook:
     return read_outlook(host, trial, taken, cache, links, remember=False)
 
 
-def _build_context(
+def _build_next_boot_context(
     host: Host, runs: Kernel, taken: Snapshot, cache: Cache, links: Links, *, used: tuple[str, ...]
 ) -> NextBootContext:
     loaded = () if isinstance(taken.modules, Unknown) else taken.modules
@@ -199,11 +212,13 @@ class _WantedBoot:
 
 def _read_wanted_boot(context: NextBootContext) -> _WantedBoot:
     """Return what the host itself would boot next. Raises `HostError`."""
-    resolved = unwrap_known(resolve_wanted_entry(unwrap_known(context.menu)))
+    resolved = value_or_raise_host_error(
+        resolve_wanted_entry(value_or_raise_host_error(context.menu))
+    )
     lost = resolved.fell_back and resolved.spec
     return _WantedBoot(
         entry=resolved.entry,
-        detail=unwrap_known(read_boot_detail(context, resolved.entry)),
+        detail=value_or_raise_host_error(read_boot_set_details(context, resolved.entry)),
         fell_back=resolved.why if lost else "",
     )
 
@@ -218,15 +233,18 @@ def _one_shot_or_waiting_candidate(
     """
 
     def read_one_shot() -> Choice | None:
-        menu = unwrap_known(context.menu)
-        once, found = unwrap_known(resolve_one_shot_entry_id(menu)), resolve_next_boot_entry(menu)
+        menu = value_or_raise_host_error(context.menu)
+        once, found = (
+            value_or_raise_host_error(resolve_one_shot_entry_id(menu)),
+            resolve_next_boot_entry(menu),
+        )
         if once is None:
             return None
         if isinstance(found, Unknown):
             return Choice(entry=once, boot_set=UNREAD)
         if isinstance(wanted, _WantedBoot) and wanted.entry == found.entry:
             return Choice(entry=once, boot_set=wanted.detail.boot_set)
-        detail = read_boot_detail(context, found.entry)
+        detail = read_boot_set_details(context, found.entry)
         boot_set = UNREAD if isinstance(detail, Unknown) else detail.boot_set
         return Choice(entry=once, boot_set=boot_set)
 
@@ -387,7 +405,7 @@ def _missing_bind_mount_warnings(context: NextBootContext) -> tuple[str, ...]:
         why = "some may be the packages' own (dmesg | grep trialboot)"
         return tuple(
             f"{kind} of the known-good that runs: {why}"
-            for kind in list_unmounted_kept_trees(context.host)
+            for kind in list_kept_trees_not_bind_mounted(context.host)
         )
     why = "its initrd runs no hook of initramfs-tools or dracut, so they may be the packages' own"
     return (f"firmware and modules of the known-good that runs: {why}",)

@@ -19,7 +19,7 @@ def try_read(read: Callable[[], _T]) -> _T | Unknown:
         return Unknown(str(error))
 
 
-def unwrap_known(value: _T | Unknown) -> _T:
+def value_or_raise_host_error(value: _T | Unknown) -> _T:
     """Return a value. Raises `HostError` with the reason if it is unknown, for `try_read`."""
     if isinstance(value, Unknown):
         raise HostError(value.why)

@@ -55,5 +55,5 @@ def take_snapshot(host: Host, cache: Cache, links: Links | None = None) -> Snaps
         settings=settings.read_boot_time_settings(host),
         boot_next=efi.describe_efi_boot_next(host),
         programs=read_programs(host, cache),
-        evidence=evidence.read_reboot_and_cmdline_hints(host),
+        evidence=evidence.describe_reboot_flags_and_stray_args(host),
     )

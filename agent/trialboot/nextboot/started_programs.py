@@ -22,7 +22,7 @@ from trialboot.writers import store
 _RECORD: Final = Record(f"{store.STATE}/started.json", StartedPrograms)
 
 
-def read_boot_programs_of_this_boot(
+def read_loader_programs_of_this_boot(
     context: NextBootContext, *, remember: bool
 ) -> BootPrograms | Unknown:
     """Return what started before this boot's kernel, and store it if `remember` is set."""

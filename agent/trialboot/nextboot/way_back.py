@@ -20,9 +20,9 @@ from trialboot.loaders import own_entry
 from trialboot.loaders.boot_files import list_file_names
 from trialboot.loaders.choice import read_writable_loader_and_menu
 from trialboot.loaders.menu_files import find_path_on_menu_file_system, kept_boot_sets_dir
-from trialboot.loaders.systemd_boot_files import why_variables_block_known_good
-from trialboot.nextboot.boot_marks import FORETOLD, list_marked_boot_ids, read_boot_prediction
-from trialboot.nextboot.read_errors import try_read, unwrap_known
+from trialboot.loaders.systemd_boot_files import why_efi_vars_select_other_entry
+from trialboot.nextboot.boot_marks import FORETOLD, list_marked_boot_ids, read_predicted_boot_entry
+from trialboot.nextboot.read_errors import try_read, value_or_raise_host_error
 from trialboot.readers.efi import describe_efi_boot_next
 from trialboot.writers import hash_cache
 from trialboot.writers.vault import boot_sets as vault
@@ -69,19 +69,19 @@ def fallback_fingerprint_if_intact(
         return None
     return (
         good.fingerprint
-        if try_read(lambda: _default_boots_intact_set(host, menu, good)) is True
+        if try_read(lambda: _is_default_an_intact_known_good(host, menu, good)) is True
         else None
     )
 
 
-def _default_boots_intact_set(host: Host, menu: Menu, good: BootSet) -> bool:
+def _is_default_an_intact_known_good(host: Host, menu: Menu, good: BootSet) -> bool:
     """Return whether the default boots a kept boot set. Cached hashes are trusted."""
     try:
         kept = parts.boot_files(host, good.fingerprint)
     except VaultError:
         return False
     files, cache = (
-        unwrap_known(parts.read_expected_boot_file_hashes(host, good.fingerprint)),
+        value_or_raise_host_error(parts.read_expected_boot_file_hashes(host, good.fingerprint)),
         hash_cache.load(host),
     )
     if any(cached_sha256(host.path(path), cache) != sha256 for path, sha256 in files):
@@ -118,7 +118,7 @@ def why_rollback_unsafe_without_menu(host: Host, good: BootSet | None) -> str:
         return next_by_firmware.why
     if next_by_firmware:
         return f"{next_by_firmware} is to be booted once"
-    foretold = read_boot_prediction(host, boot)
-    return marks.why_rollback_unconfirmed(
+    foretold = read_predicted_boot_entry(host, boot)
+    return marks.why_default_unconfirmed_at_shutdown(
         foretold, good, boot, list_marked_boot_ids(host)
-    ) or why_variables_block_known_good(host)
+    ) or why_efi_vars_select_other_entry(host)

@@ -17,7 +17,7 @@ def is_boot_counting_active(host: Host) -> bool:
     return host.exists(_COUNTED)
 
 
-def recordfail_needs_boot_complete(host: Host) -> bool:
+def is_recordfail_tied_to_boot_complete(host: Host) -> bool:
     """Return whether GRUB's service that clears `recordfail` requires boot-complete.target."""
     try:
         lines = host.read_text(_RECORDFAIL).splitlines()

@@ -53,7 +53,7 @@ def read_esp_programs(host: Host, cache: Cache) -> BootPrograms | Unknown:
             host.architecture.grub,
             "core.efi",
             cache,
-            grub_image.hash_grub_kernel_in_efi_image,
+            grub_image.hash_grub_core_code_in_efi_image,
         )
         modules = _read_grub_modules(*grub) if programs else None
         level = efi_variables.read(host, "SbatLevelRT", _SHIM) or b""
@@ -117,15 +117,15 @@ def _read_efi_program(host: Host, place: str, cache: Cache, *, is_verified: bool
     loads_modules = not headers.is_signed and size < _MONOLITHIC_BYTES
 
     def read_build_hash() -> str:
-        return grub_image.hash_grub_kernel_in_efi_image(path.read_bytes())
+        return grub_image.hash_grub_core_code_in_efi_image(path.read_bytes())
 
     return BootProgram(
         place=place,
         content=content,
-        version=sbat.parse_version(about),
-        build=_cached_grub_build(content, cache, read_build_hash) if loads_modules else "",
+        version=sbat.parse_program_version(about),
+        build=_cached_grub_build_hash(content, cache, read_build_hash) if loads_modules else "",
         generations=sbat.parse_sbat_generations(about),
-        revokes="" if has_policy else sbat.parse_shim_automatic_level(level),
+        revokes="" if has_policy else sbat.parse_sbat_level_set_by_shim(level),
     )
 
 
@@ -155,7 +155,7 @@ def read_bios_grub_programs(host: Host, cache: Cache) -> BootPrograms | Unknown:
         return mount
     try:
         modules = _read_grub_modules(
-            host, "i386-pc", "core.img", cache, grub_image.hash_grub_kernel_in_bios_image
+            host, "i386-pc", "core.img", cache, grub_image.hash_grub_core_code_in_bios_image
         )
         disks = list_underlying_disks(host, mount) if modules else ()
         found = [
@@ -177,8 +177,8 @@ def _read_grub_on_disk(host: Host, disk: str, cache: Cache) -> BootProgram | Non
     if not image:
         return None
     content = hashlib.sha256(image).hexdigest()
-    build = _cached_grub_build(
-        content, cache, lambda: grub_image.hash_grub_kernel_in_bios_image(image)
+    build = _cached_grub_build_hash(
+        content, cache, lambda: grub_image.hash_grub_core_code_in_bios_image(image)
     )
     return BootProgram(place=disk, content=content, build=build)
 
@@ -203,11 +203,11 @@ def _read_grub_modules(
         with place.open("rb") as file:
             return build_of(file.read(_MAX_IMAGE))
 
-    made = _cached_grub_build(cached_sha256(place, cache), cache, read_build_hash)
+    made = _cached_grub_build_hash(cached_sha256(place, cache), cache, read_build_hash)
     return GrubModules(folder=folder, content=content, build=made)
 
 
-def _cached_grub_build(content: str, cache: Cache, build: Callable[[], str]) -> str:
+def _cached_grub_build_hash(content: str, cache: Cache, build: Callable[[], str]) -> str:
     """Return the GRUB build of the image with this hash; cached, because unpacking is slow."""
     key = f"grub:{content}"
     if key not in cache:

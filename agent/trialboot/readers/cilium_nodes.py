@@ -21,14 +21,14 @@ _KEYS: Final = frozenset({"Name", "IPAddresses", "Type", "IP", "IPv4HealthIP", "
 def read_cilium_nodes(host: Host) -> tuple[Peer, ...] | Unknown:
     """Read all nodes, including this one; empty on a host without the file."""
     try:
-        return parse_nodes(read_with_size_limit(host.path(PATH), _MAX_BYTES))
+        return parse_cilium_nodes_json(read_with_size_limit(host.path(PATH), _MAX_BYTES))
     except FileNotFoundError:
         return ()
     except OSError as error:
         return Unknown(f"{PATH}: {error.strerror}")
 
 
-def parse_nodes(raw: bytes) -> tuple[Peer, ...] | Unknown:
+def parse_cilium_nodes_json(raw: bytes) -> tuple[Peer, ...] | Unknown:
     """Return each node with the addresses of its `cilium_host` and of its health endpoint."""
     try:
         nodes = json.loads(raw, object_hook=lambda one: {k: one[k] for k in _KEYS & one.keys()})

@@ -29,7 +29,7 @@ _RPM_LOCKS: Final = ("/var/lib/rpm/.rpm.lock", "/usr/lib/sysimage/rpm/.rpm.lock"
 """librpm holds one of these locks while it installs, whichever program uses it."""
 
 
-def find_running_critical_work(host: Host) -> str | Unknown:
+def find_work_unsafe_to_interrupt(host: Host) -> str | Unknown:
     """Return the work in progress, such as `a file system check (e2fsck)`; empty if none."""
     if any(is_file_locked(host.path(lock)) for lock in _RPM_LOCKS):
         return f"{_PACKAGES} (rpm)"

@@ -19,7 +19,7 @@ _FLAGS: Final = ("/run/reboot-required", "/var/run/reboot-required")
 _MAX_BYTES: Final = 64 << 10
 
 
-def read_reboot_and_cmdline_hints(host: Host) -> tuple[str, ...]:
+def describe_reboot_flags_and_stray_args(host: Host) -> tuple[str, ...]:
     """Return a sentence per file that asks for a reboot or has the known-good's parameters."""
     return (*_describe_reboot_required_files(host), *collect_inherited_argument_warnings(host))
 

@@ -40,7 +40,7 @@ def read_version_banner(image: Path, offset: int, content: str, cache: Cache) ->
             head = file.read(kernel_image.HEAD)
             packed = kernel_image.find_compressed_kernel(head)
             if packed is None and not kernel_image.is_uncompressed_kernel(head):
-                return kernel_image.parse_x86_banner(head)
+                return kernel_image.parse_x86_version_banner(head)
             key = f"banner:{content}"
             if key not in cache:
                 banner = _search_for_version_banner(file, offset, packed)

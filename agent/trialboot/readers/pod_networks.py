@@ -19,7 +19,11 @@ from trialboot.core.verify.cni import NODE_DEVICES, classify_pod_link
 from trialboot.core.verify.proof import Means, Way
 from trialboot.host.door import Host
 from trialboot.host.netlink import send_and_receive
-from trialboot.host.netns import Namespace, own_namespace_inode, read_process_network_namespace
+from trialboot.host.netns import (
+    Namespace,
+    own_network_namespace_inode,
+    read_process_network_namespace,
+)
 from trialboot.host.processes import list_pids
 from trialboot.host.rtnetlink import LinkEntry, read_links, read_network_namespace_id
 
@@ -62,7 +66,7 @@ class PodNetworkEndpoint:
 def read_pod_network_endpoints(host: Host) -> tuple[PodNetworkEndpoint, ...] | Unknown:
     """Read the pods; a CNI's own endpoint comes first, because no network policy applies to it."""
     try:
-        ends = parse_host_side_pod_links(read_links(send_and_receive, host.sleep))
+        ends = find_host_ends_of_pod_links(read_links(send_and_receive, host.sleep))
         namespaces = _group_processes_by_netns(host) if ends else {}
         readings = (
             _read_pod_network_endpoint(host, processes, ends) for processes in namespaces.values()
@@ -75,7 +79,7 @@ def read_pod_network_endpoints(host: Host) -> tuple[PodNetworkEndpoint, ...] | U
     return tuple(sorted(pods, key=lambda pod: (pod.link not in NODE_DEVICES, pod.link)))
 
 
-def parse_host_side_pod_links(links: Iterable[LinkEntry]) -> HostEnds:
+def find_host_ends_of_pod_links(links: Iterable[LinkEntry]) -> HostEnds:
     """Return the host's ends of the links whose other end is in the namespace of a pod."""
     return {
         link.peer_namespace: (link.name, link.peer)
@@ -155,7 +159,7 @@ def _group_processes_by_netns(host: Host) -> dict[int, list[Namespace]]:
         with suppress(FileNotFoundError, ProcessLookupError):  # the process has ended
             namespace = read_process_network_namespace(host, pid)
             namespaces.setdefault(namespace.inode, []).append(namespace)
-    namespaces.pop(own_namespace_inode(host), None)
+    namespaces.pop(own_network_namespace_inode(host), None)
     return namespaces
 
 

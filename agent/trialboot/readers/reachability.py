@@ -15,7 +15,7 @@ from itertools import chain
 from typing import Final
 
 from trialboot.core.dataclass import dataclass
-from trialboot.core.formats.dns import build_ptr_query, find_response_error
+from trialboot.core.formats.dns import build_ptr_query, check_dns_response
 from trialboot.core.verify.proof import Means, Way
 from trialboot.host.door import Host
 from trialboot.host.sockets import open_socket
@@ -133,7 +133,7 @@ def _send_dns_query(way: Way, sockets: ExitStack) -> _PendingProbe:
 
 def _read_dns_reply(sock: socket.socket, number: int) -> str | None:
     try:
-        return find_response_error(sock.recv(_MAX_PACKET), number)
+        return check_dns_response(sock.recv(_MAX_PACKET), number)
     except BlockingIOError:  # a datagram with a wrong checksum
         return None
     except OSError as error:

@@ -67,7 +67,7 @@ def read_boot_time_settings(host: Host) -> tuple[Setting, ...] | Unknown:
         return Unknown(f"{error.filename}: {error.strerror}")
 
 
-def find_systemd_conf_drop_in(host: Host, key: str) -> str:
+def find_systemd_drop_in_that_sets(host: Host, key: str) -> str:
     """Return the drop-in that sets one of systemd's own settings; empty if none does.
 
     The last file by name wins, whatever its folder (systemd-system.conf(5)). Raises

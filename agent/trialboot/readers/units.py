@@ -35,7 +35,9 @@ def _read_unit(host: Host, name: str) -> Unit:
     )
 
 
-def read_refusals_from_journal(host: Host, names: Sequence[str], signs: Any) -> tuple[str, ...]:
+def read_kernel_refusals_from_journal(
+    host: Host, names: Sequence[str], signs: Any
+) -> tuple[str, ...]:
     """Quote the refusals in this boot's log lines of these services that match `signs`.
 
     They only explain or hasten a failure, so an unreadable journal counts as empty.

@@ -6,7 +6,7 @@ from typing import Any
 from trialboot.core.words import SHARED, Control
 
 
-def last_rollback_comparison_result(state: Mapping[str, Any]) -> str | None:
+def shared_fault_status_of_last_failure(state: Mapping[str, Any]) -> str | None:
     """Return what the known-good showed about the last failed trial; None if nothing."""
     return state["condemned"][-1].get("control") if state["condemned"] else None
 

@@ -6,7 +6,7 @@ from typing import Any
 from trialboot.core.timestamp import NEVER, Timestamp, to_timestamp
 from trialboot.core.trial.boot_end import BootEnd, Ends
 from trialboot.core.trial.probation import why_crashes_block_fleet
-from trialboot.core.trial.values import Trial, probation_guard_one_shot
+from trialboot.core.trial.values import Trial, one_shot_for_probation
 
 
 def probation_to_json(trial: Trial, seconds: float) -> dict[str, Any] | None:
@@ -17,7 +17,7 @@ def probation_to_json(trial: Trial, seconds: float) -> dict[str, Any] | None:
     return {
         "since": probation.since,
         "until": _add_seconds(probation.since, seconds),
-        "guarded": probation_guard_one_shot(trial) is not None,
+        "guarded": one_shot_for_probation(trial) is not None,
         "crashes": probation.crashes,
         "abrupt_ends": probation.abrupt_ends,
         "holds_fleet": why_crashes_block_fleet(trial),

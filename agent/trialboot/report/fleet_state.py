@@ -32,7 +32,7 @@ def fleet_answer_to_json(asked: Asked | None, *, is_member: bool = False) -> dic
         "changes": list(candidate.parts) if candidate else [],
         "like": candidate.like if candidate else "",
         "counts": {str(said): counts[said] for said in _WORST_FIRST},
-        "trying_since": _fleet_result_awaited_since(asked),
+        "trying_since": _start_of_wait_for_other_nodes(asked),
         "entries": [_board_entry_to_json(entry, asked) for entry in entries[:MAX_ENTRIES]],
         "mistakes": list(asked.mistakes),
         "return_waits": turn.why if turn and not turn.is_granted else "",
@@ -59,7 +59,7 @@ def _board_entry_to_json(entry: Entry, asked: Asked) -> dict[str, Any]:
     }
 
 
-def _fleet_result_awaited_since(asked: Asked) -> str | None:
+def _start_of_wait_for_other_nodes(asked: Asked) -> str | None:
     """Return since when a result for our waiting candidate has been awaited; None if none is.
 
     That is the start of the oldest running trial, or the end of a soak that is not confirmed.

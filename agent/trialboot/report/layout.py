@@ -116,7 +116,7 @@ def dimmed_text(text: str) -> ColoredText:
     return ColoredText(Tone.FAINT, text)
 
 
-def with_line_limit(cell: Cell, most: int) -> ColoredText:
+def cell_with_max_lines(cell: Cell, most: int) -> ColoredText:
     """Return a cell that is cut after `most` lines; with 0 it stays whole."""
     return _as_colored_text(cell)._replace(most=most)
 

@@ -153,7 +153,7 @@ def _fleet_answer_samples(state: _State) -> _Samples:
     )
 
 
-def _seconds_awaiting_fleet_result(state: _State) -> float | None:
+def _seconds_waiting_for_other_nodes(state: _State) -> float | None:
     since = _get_nested(state, "fleet", "trying_since")  # that node may have ended its trial since
     return max(0.0, seconds_between(since, state["fleet"]["at"])) if since else None
 
@@ -270,7 +270,7 @@ METRICS: Final = (
         "trialboot_fleet_silent_seconds",
         "For how long another node had been trying what waits here when the fleet was asked "
         "last; absent if none did",
-        _seconds_awaiting_fleet_result,
+        _seconds_waiting_for_other_nodes,
     ),
     Metric(
         "trialboot_last_package_transaction",

@@ -49,7 +49,7 @@ class _Client:
         self._request = b""
         self._response = b""
 
-    def continue_io(self, page: Callable[[], bytes]) -> int:
+    def read_or_write_once(self, page: Callable[[], bytes]) -> int:
         """Read or write without blocking; return the event to wait for next, or 0 when done."""
         try:
             if not self._response:
@@ -86,7 +86,7 @@ def serve_metrics_forever(listener: socket.socket, page: Callable[[], bytes]) ->
                 client: _Client | None = key.data
                 if client is None:
                     _accept_client(listener, selector, clients)
-                elif event := client.continue_io(page):
+                elif event := client.read_or_write_once(page):
                     selector.modify(client.connection, event, client)
                 else:
                     close_client(client)

@@ -36,7 +36,7 @@ def is_same_boot_set(one: Mapping[str, Any] | None, other: Mapping[str, Any] | N
 
 def describe_next_boot(state: Mapping[str, Any]) -> str:
     """Return what the next boot loads or changes, in one sentence."""
-    good = _explain_why_known_good_boots_next(state)
+    good = _describe_known_good_as_next_boot(state)
     first = find_override_of_default_entry(state)
     if good and first:
         return _FIRST[first["subject"]].format(first["after"])
@@ -54,7 +54,7 @@ def needs_reboot_to_identify_boot_set(state: Mapping[str, Any]) -> bool:
 def is_change_held_back(state: Mapping[str, Any]) -> bool:
     """Return whether this host wants another boot set than the known-good, which boots."""
     return bool(why_known_good_boots_next(state)) or (
-        is_default_boot_set_orphaned(state) and bool(state["next"]["changes"])
+        is_pinned_but_record_lost(state) and bool(state["next"]["changes"])
     )
 
 
@@ -73,7 +73,7 @@ def is_reboot_safe_but_not_a_trial(state: Mapping[str, Any]) -> bool:
     return bool(held_back) and state["may_reboot"]["reasons"] == [held_back]
 
 
-def is_waiting_for_foreign_one_shot(state: Mapping[str, Any]) -> bool:
+def is_delayed_by_foreign_one_shot(state: Mapping[str, Any]) -> bool:
     """Return whether the change is tried as soon as a foreign one-shot has booted."""
     outlook, refused = state["next"], state["refused"]
     if not outlook or not refused or not outlook["once"]:
@@ -90,11 +90,11 @@ def describe_wait_for_contract(state: Mapping[str, Any]) -> str:
     return str(why).removeprefix("it ") if why.startswith(WAITS_FOR_CONTRACT) else ""
 
 
-def _explain_why_known_good_boots_next(state: Mapping[str, Any]) -> str:
+def _describe_known_good_as_next_boot(state: Mapping[str, Any]) -> str:
     """Return why the known-good boots next; empty if it does not, or that needs no mention."""
     good, running = state["known_good"], state["running"]
     why, damage = why_known_good_boots_next(state), state["next"]["damage"]
-    if is_default_boot_set_orphaned(state):
+    if is_pinned_but_record_lost(state):
         return "The next boot stays on the kept boot set: it is still the boot loader's default."
     if state["next"]["loads"] is None:
         return ""  # the boot loader's menu is not understood, or another menu is in effect
@@ -121,7 +121,7 @@ def _explain_why_known_good_boots_next(state: Mapping[str, Any]) -> str:
     )
 
 
-def is_default_boot_set_orphaned(state: Mapping[str, Any]) -> bool:
+def is_pinned_but_record_lost(state: Mapping[str, Any]) -> bool:
     """Return whether a kept boot set is still the default, though the record of it was lost."""
     return bool(state["report_only"]) and state["next"]["loads"] == KNOWN_GOOD
 

@@ -22,7 +22,7 @@ from trialboot.report.next_boot import (
     describe_wait_for_contract,
     find_override_of_default_entry,
     is_change_held_back,
-    is_default_boot_set_orphaned,
+    is_pinned_but_record_lost,
     is_same_boot_set,
     is_waiting_for_fleet,
     why_known_good_boots_next,
@@ -33,8 +33,8 @@ from trialboot.report.rows import (
     Row,
     boot_set_display_name,
     labeled_rows,
+    rows_on_why_change_is_not_tried,
     truncate_value_list,
-    untried_change_reason_rows,
 )
 from trialboot.report.screens import Screen
 from trialboot.report.situation import NEEDS_YOU, most_urgent_situation
@@ -85,11 +85,11 @@ def summarize_next_boot(state: Mapping[str, Any]) -> NextBootSummary:
         boots, why = _OVERRIDES[first["subject"]]
         title = first["after"].replace("«", "").replace("»", "")  # so that it can be wrapped
         return NextBootSummary(Tone.WARNING, "OVERRIDDEN", boots.format(title), why)
-    if is_default_boot_set_orphaned(state):
+    if is_pinned_but_record_lost(state):
         return NextBootSummary(
             Tone.WARNING, "HELD BACK", "the kept boot set", "it is still the default"
         )
-    if outlook["loads"] is not None and (found := _summarize_known_good_boot(state)):
+    if outlook["loads"] is not None and (found := _summarize_if_known_good_boots_next(state)):
         return found
     if outlook["changes"] is None:
         why = outlook["sentence"].partition("is not known: ")[2].removesuffix(".")
@@ -101,7 +101,7 @@ def _summarize_unknown_next_boot(why: str) -> NextBootSummary:
     return NextBootSummary(Tone.WARNING, "UNKNOWN", "not known", why)
 
 
-def _summarize_known_good_boot(state: Mapping[str, Any]) -> NextBootSummary | None:
+def _summarize_if_known_good_boots_next(state: Mapping[str, Any]) -> NextBootSummary | None:
     """Return the known-good if it boots in place of what is wanted or running, or is damaged."""
     outlook, good = state["next"], state["known_good"]
     if not good or not state["pinned"]:
@@ -163,7 +163,7 @@ def build_next_boot_screen(state: Mapping[str, Any], *, verbose: bool = False) -
     changes = [*_change_rows(_pending_changes(state), told, verbose=verbose)]
     more = [
         *_upcoming_trial_rows(state),
-        *_unknown_fact_and_hint_rows(outlook, told, verbose=verbose),
+        *_rows_for_unknowns_and_reboot_hints(outlook, told, verbose=verbose),
     ]
     width = max((len(_cell_text(label)) for label, _ in (*facts, *changes, *more)), default=0)
     above, diff, below = (
@@ -196,7 +196,7 @@ def _reason_and_problem_rows(
         yield warning_text("outdated"), outlook["outdated"]
     if following.why:
         yield "reason", following.why
-    yield from untried_change_reason_rows(state, verbose=verbose, lines=0)
+    yield from rows_on_why_change_is_not_tried(state, verbose=verbose, lines=0)
     yield from labeled_rows(
         error_text("damage"), (f"the known-good: {why}" for why in outlook["damage"])
     )
@@ -227,7 +227,7 @@ def _is_unprotected_due_to_observe_mode(state: Mapping[str, Any]) -> bool:
     return state["mode"] == "observe" and not state["pinned"] and bool(areas - _OUTSIDE)
 
 
-def _unknown_fact_and_hint_rows(
+def _rows_for_unknowns_and_reboot_hints(
     outlook: Mapping[str, Any], told: str, *, verbose: bool
 ) -> Iterator[Row]:
     unknown = [why for why in (*outlook["unknown"], *outlook["not_seen"]) if why not in told]
@@ -273,7 +273,7 @@ def _change_rows(
             cell
             for row in rows
             if verbose or not _is_minor_change(row)
-            for cell in _format_change_cells(row, told)
+            for cell in _cells_for_change(row, told)
         ]
         if area != Area.COMMAND_LINE:
             cells = truncate_value_list(cells, _MAX_ROWS, verbose=verbose, lines=0)
@@ -283,10 +283,10 @@ def _change_rows(
 
 
 def _is_minor_change(change: Mapping[str, str]) -> bool:
-    return change["risk"] == Risk.NOTICE or bool(_module_change_kind(change))
+    return change["risk"] == Risk.NOTICE or bool(_module_renamed_or_rebuilt_label(change))
 
 
-def _module_change_kind(change: Mapping[str, str]) -> str:
+def _module_renamed_or_rebuilt_label(change: Mapping[str, str]) -> str:
     """Return what has happened to a module that is still there; empty for any other change."""
     if change["area"] != Area.MODULES:
         return ""
@@ -300,24 +300,24 @@ def _summarize_minor_changes(area: str, changes: Sequence[Mapping[str, str]]) ->
     counts: Counter[str] = Counter()
     for change in changes:
         rest = _NOT_LISTED.fullmatch(change["subject"])
-        counts[_module_change_kind(change) or other] += int(rest[1]) if rest else 1
+        counts[_module_renamed_or_rebuilt_label(change) or other] += int(rest[1]) if rest else 1
     text = ", ".join(f"{count} {kind}" for kind, count in counts.items())
     return [dimmed_text(f"{text} (--verbose)")] if changes else []
 
 
-def _format_change_cells(change: Mapping[str, str], told: str) -> list[Cell]:
+def _cells_for_change(change: Mapping[str, str], told: str) -> list[Cell]:
     """Return a change with its reason, unless the rows above already give the reason."""
     if change["area"] == Area.COMMAND_LINE:
         return [*_diff_kernel_arguments(change["before"], change["after"])]
     why = f" ({change['why']})" if change["why"] and change["why"] not in told else ""
     text = (
-        f"{_format_change_subject_prefix(change)}"
+        f"{_prefix_naming_what_changed(change)}"
         f"{_format_before_after(change['before'], change['after'])}{why}"
     )
     return [error_text("DANGER", f" {text}") if change["risk"] == Risk.DANGER else text]
 
 
-def _format_change_subject_prefix(change: Mapping[str, str]) -> str:
+def _prefix_naming_what_changed(change: Mapping[str, str]) -> str:
     subject = change["subject"]
     if subject == "release" or change["area"] == Area.INITRD:
         return ""

@@ -9,8 +9,8 @@ from trialboot.report.next_boot import (
     describe_next_boot,
     describe_wait_for_contract,
     format_boot_set,
+    is_delayed_by_foreign_one_shot,
     is_waiting_for_fleet,
-    is_waiting_for_foreign_one_shot,
 )
 from trialboot.report.summary import is_verdict_worse
 from trialboot.report.wrapping import WIDTH, wrap_text
@@ -78,14 +78,16 @@ def _notices_by_urgency(state: Mapping[str, Any]) -> Iterator[str]:
     outlook, refused = state["next"], state["refused"]
     is_calm = state["phase"] in {Phase.STEADY, Phase.ARMED}
     yield from (f"No reboot yet: {row['what']}." for row in state.get("half_installed", ()))
-    yield from _notices_when_steady_or_armed(state) if is_calm else _trial_notices(state)
+    yield from (
+        _notices_when_steady_or_armed(state) if is_calm else _notices_during_or_after_trial(state)
+    )
     if outlook and (outlook["changes"] != [] or outlook["damage"]) and (is_calm or refused):
         yield describe_next_boot(state)
     yield from _known_good_damage_lines(state)
     yield from _previous_failure_lines(state) if state["phase"] == Phase.ARMED else ()
     if (
         refused
-        and not is_waiting_for_foreign_one_shot(state)
+        and not is_delayed_by_foreign_one_shot(state)
         and not describe_wait_for_contract(state)
     ):
         head = "It is not tried" if state["pinned"] or refused["obstacles"] else _UNPINNED
@@ -102,7 +104,7 @@ def _notices_when_steady_or_armed(state: Mapping[str, Any]) -> Iterator[str]:
         yield f"this node is worse than before: {first}{more}"
 
 
-def _trial_notices(state: Mapping[str, Any]) -> Iterator[str]:
+def _notices_during_or_after_trial(state: Mapping[str, Any]) -> Iterator[str]:
     yield f"{phase_display_name(state['phase'])}: {state['meaning']}"
     if state["phase"] == Phase.TRIAL:
         yield (

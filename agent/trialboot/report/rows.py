@@ -8,16 +8,16 @@ from trialboot.core.words import Outcome, Phase
 from trialboot.report.layout import (
     Cell,
     ColoredText,
+    cell_with_max_lines,
     dimmed_text,
     error_text,
     success_text,
     warning_text,
-    with_line_limit,
 )
 from trialboot.report.next_boot import (
     describe_wait_for_contract,
+    is_delayed_by_foreign_one_shot,
     is_same_boot_set,
-    is_waiting_for_foreign_one_shot,
 )
 
 Row: TypeAlias = tuple[Cell, ...]
@@ -76,7 +76,7 @@ def truncate_value_list(
         return [*values]
     left = len(values) - most
     more = [dimmed_text(f"… and {left} more (--verbose)")] if left > 0 else []
-    return [*(with_line_limit(value, lines) for value in values[:most]), *more]
+    return [*(cell_with_max_lines(value, lines) for value in values[:most]), *more]
 
 
 def sort_kernel_refusals_first(reasons: Iterable[str]) -> list[str]:
@@ -94,7 +94,7 @@ def last_trial_start_or_end_event(state: Mapping[str, Any]) -> Mapping[str, str]
     return next((each for each in moments if each["text"].startswith(_TURNING_POINTS)), None)
 
 
-def last_failed_boot_set(state: Mapping[str, Any]) -> Mapping[str, Any] | None:
+def boot_set_if_last_trial_failed(state: Mapping[str, Any]) -> Mapping[str, Any] | None:
     """Return the failed boot set if the last trial is the one that failed, or it was recalled."""
     if not state["condemned"]:
         return None
@@ -122,7 +122,7 @@ def verdict_reasons_and_evidence(verdict: Mapping[str, Any] | None) -> list[str]
     return sort_kernel_refusals_first([*verdict["reasons"], *verdict["evidence"]])
 
 
-def untried_change_reason_rows(
+def rows_on_why_change_is_not_tried(
     state: Mapping[str, Any], *, verbose: bool, lines: int = 3
 ) -> Iterator[Row]:
     """Yield why a change is not tried, unless it only waits."""
@@ -130,7 +130,7 @@ def untried_change_reason_rows(
     if (
         refused
         and not describe_wait_for_contract(state)
-        and not is_waiting_for_foreign_one_shot(state)
+        and not is_delayed_by_foreign_one_shot(state)
     ):
         reasons = [*refused["obstacles"], *refused["objections"]]
         label = "not tried" if state["pinned"] else "pre-check"

@@ -9,18 +9,18 @@ from typing import Any, Final, NamedTuple
 from trialboot.core.gate.armed import IN_VAIN
 from trialboot.core.protection import FIRST_REBOOT
 from trialboot.core.words import Answer, Control, Outcome, Phase, Said
-from trialboot.report.blame import last_rollback_comparison_result
+from trialboot.report.blame import shared_fault_status_of_last_failure
 from trialboot.report.layout import Block, ColoredText, Command, Headline, Tone, success_text
 from trialboot.report.next_boot import (
     describe_wait_for_contract,
+    is_delayed_by_foreign_one_shot,
     is_same_boot_set,
     is_waiting_for_fleet,
-    is_waiting_for_foreign_one_shot,
     needs_reboot_to_identify_boot_set,
 )
 from trialboot.report.progress import VerifyProgress
 from trialboot.report.rows import AT_REST, boot_set_display_name, format_mm_ss
-from trialboot.report.summary import has_crashed_on_probation, is_verdict_worse
+from trialboot.report.summary import has_excess_crashes_on_probation, is_verdict_worse
 
 OK, READY, OBSERVING = "OK", "READY", "OBSERVING"
 WAITING, HELD, ON_TRIAL, RECOVERED = "WAITING", "HELD", "ON TRIAL", "RECOVERED"
@@ -145,7 +145,10 @@ def _unsure_trial_situation(state: Mapping[str, Any]) -> Situation:
 
 
 def _failed_trial_situation(state: Mapping[str, Any]) -> Situation:
-    back, ended = boot_set_display_name(state, state["known_good"]), _describe_trial_end(state)
+    back, ended = (
+        boot_set_display_name(state, state["known_good"]),
+        _describe_as_failed_or_in_doubt(state),
+    )
     if not state["known_good"]:
         return Situation(NEEDS_YOU, f"{ended}, and there is no known-good", "repair this boot")
     if not is_same_boot_set(state["known_good"], state["running"]):
@@ -162,24 +165,24 @@ def _failed_trial_situation(state: Mapping[str, Any]) -> Situation:
     )
 
 
-def _describe_trial_end(state: Mapping[str, Any]) -> str:
+def _describe_as_failed_or_in_doubt(state: Mapping[str, Any]) -> str:
     """Return how the last trial ended, without blaming a change that may be innocent."""
     new = boot_set_display_name(
         state, state["condemned"][-1] if state["condemned"] else state["candidate"]
     )
     return (
         f"{new} is in doubt"
-        if last_rollback_comparison_result(state) == Control.DOUBTED
+        if shared_fault_status_of_last_failure(state) == Control.DOUBTED
         else f"{new} failed"
     )
 
 
 def _stranded_situation(state: Mapping[str, Any]) -> Situation:
-    if last_rollback_comparison_result(state) == Control.NODE:
+    if shared_fault_status_of_last_failure(state) == Control.NODE:
         return Situation(
             NEEDS_YOU,
             "the known-good has the same fault; the node stays cordoned",
-            f"look for the cause on this node{_other_packages_suffix(state)}; a device may "
+            f"look for the cause on this node{_other_packages_hint(state)}; a device may "
             "need a power "
             "cycle. Passing checks uncordon the node",
             WHY,
@@ -197,7 +200,7 @@ def _stranded_situation(state: Mapping[str, Any]) -> Situation:
     return Situation(NEEDS_YOU, text, f"look at this node by hand, then «{_RETRY}»", WHY)
 
 
-def _other_packages_suffix(state: Mapping[str, Any]) -> str:
+def _other_packages_hint(state: Mapping[str, Any]) -> str:
     others = state.get("other_packages")  # not in older states
     return ", or in the other packages" if others and others["count"] != 0 else ""
 
@@ -233,10 +236,10 @@ def _broken_node_situations(state: Mapping[str, Any]) -> Iterator[Situation]:
         yield Situation(ROLLING_BACK, state["drill"]["text"], f"{NOTHING}: it reboots by itself")
     elif (
         state["phase"] == Phase.RECOVERED
-        and last_rollback_comparison_result(state) == Control.ELSEWHERE
+        and shared_fault_status_of_last_failure(state) == Control.ELSEWHERE
     ):
         text = "the known-good has the same fault, which may lie outside this node"
-        todo = f"look for the cause in the cluster{_other_packages_suffix(state)}, then «{_RETRY}»"
+        todo = f"look for the cause in the cluster{_other_packages_hint(state)}, then «{_RETRY}»"
         yield Situation(NEEDS_YOU, text, todo, WHY)
     elif state["phase"] == Phase.ARMED:
         todo = "repair it before the reboot, or the change may be blamed"
@@ -250,14 +253,14 @@ def _probation_situations(state: Mapping[str, Any]) -> Iterator[Situation]:
     if state.get("wants_reboot") and state["phase"] != Phase.ARMED:  # not in older states
         todo = f"reboot into {back}, unless a reboot daemon does that"
         yield Situation(ATTENTION, state["wants_reboot"], todo, _REBOOT_IN_TURN)
-    if has_crashed_on_probation(state) and state["phase"] == Phase.STEADY:
+    if has_excess_crashes_on_probation(state) and state["phase"] == Phase.STEADY:
         todo = f"roll back if the change caused it. If not, run «{_RETRY}»"
         yield Situation(ATTENTION, f"{back} has crashed on probation", todo, _ROLL_BACK)
 
 
 def _refused_change_situation(state: Mapping[str, Any]) -> Situation:
     new = boot_set_display_name(state, state["refused"])
-    if is_waiting_for_foreign_one_shot(state):
+    if is_delayed_by_foreign_one_shot(state):
         return Situation(WAITING, f"{new} is tried after somebody's one-shot", NOTHING, _NEXT)
     if describe_wait_for_contract(state):
         return Situation(WAITING, f"{new} is tried once there is a contract", NOTHING, _NEXT)
@@ -308,7 +311,7 @@ def _no_pending_change_situation(state: Mapping[str, Any]) -> Situation:
 def _recovered_situation(state: Mapping[str, Any]) -> Situation:
     back, control = (
         boot_set_display_name(state, state["known_good"]),
-        last_rollback_comparison_result(state),
+        shared_fault_status_of_last_failure(state),
     )
     if control in {Control.OVER, Control.NODE, Control.ELSEWHERE}:
         text = (
@@ -322,7 +325,9 @@ def _recovered_situation(state: Mapping[str, Any]) -> Situation:
     todo, command = brought.get("advice", "install a newer version of what failed"), WHY
     if f"«{brought.get('undo')}»" in todo:
         todo, command = todo.replace(f"«{brought['undo']}»", "this command"), brought["undo"]
-    return Situation(RECOVERED, f"{_describe_trial_end(state)}; back on {back}", todo, command)
+    return Situation(
+        RECOVERED, f"{_describe_as_failed_or_in_doubt(state)}; back on {back}", todo, command
+    )
 
 
 def _armed_situation(state: Mapping[str, Any]) -> Situation:

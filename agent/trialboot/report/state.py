@@ -41,7 +41,7 @@ from trialboot.core.verify.verdict import CheckAnswer, Verdict, is_check_idle
 from trialboot.core.words import Control, Outcome, Phase
 from trialboot.report.crashes import crashes_to_json, probation_to_json
 from trialboot.report.fleet_state import fleet_answer_to_json
-from trialboot.report.state_file import FORMAT, to_untagged_json
+from trialboot.report.state_file import FORMAT, to_json_without_type_tags
 from trialboot.writers.store import Delivered
 
 MAX_TRANSACTIONS: Final = 10
@@ -125,21 +125,21 @@ def build_state_json(view: StateSources) -> dict[str, Any]:
         "trouble": list(view.trouble),
         "pinned": trial.pinned and not view.being_kept,
         "known_good": _boot_set_to_json(trial.known_good),
-        "kept_entry": _known_good_entry_history_to_json(view),
+        "kept_entry": _known_good_booted_flags_to_json(view),
         "previous": _boot_set_to_json(trial.previous),
         "probation": probation_to_json(trial, view.probation_seconds),
         "crashes": crashes_to_json(view.ends),
         "wants_reboot": trial.wants_reboot,
-        "hold": to_untagged_json(trial.hold) if trial.hold else None,
+        "hold": to_json_without_type_tags(trial.hold) if trial.hold else None,
         "drill": _drill_to_json(view),
-        "drilled": to_untagged_json(trial.drilled) if trial.drilled else None,
+        "drilled": to_json_without_type_tags(trial.drilled) if trial.drilled else None,
         "running": _boot_choice_to_json(trial.running),
         "candidate": _boot_choice_to_json(trial.candidate),
         "failed_before": _why_candidate_failed_before(trial),
         "condemned": [_failed_boot_set_to_json(item) for item in trial.condemned],
         "brought": _blamed_package_run_to_json(view),
         "other_packages": _other_package_changes_to_json(view),
-        "refused": to_untagged_json(trial.refused) if trial.refused else None,
+        "refused": to_json_without_type_tags(trial.refused) if trial.refused else None,
         "verdict": _verdict_to_json(trial.judged),
         "verifying": view.verifying,
         "next": _next_boot_to_json(view),
@@ -148,13 +148,13 @@ def build_state_json(view: StateSources) -> dict[str, Any]:
             "reasons": list(view.against_reboot),
         },
         "half_installed": [
-            to_untagged_json(row)
+            to_json_without_type_tags(row)
             for row in current_half_installed_packages(view.outlook, view.outdated)
         ],
         "transactions": [
             _package_transaction_to_json(item) for item in view.transactions[-MAX_TRANSACTIONS:]
         ],
-        "story": [to_untagged_json(moment) for moment in trial.story],
+        "story": [to_json_without_type_tags(moment) for moment in trial.story],
         "cluster": {
             "cordon_wished": view.desires_cordon,
             "cordoned": view.delivered.cordoned if view.delivered else None,
@@ -184,7 +184,7 @@ def _describe_phase(view: StateSources) -> str:
     return _COMPARED.get((trial.phase, control), meaning)
 
 
-def _known_good_entry_history_to_json(view: StateSources) -> dict[str, bool] | None:
+def _known_good_booted_flags_to_json(view: StateSources) -> dict[str, bool] | None:
     """Return whether our menu entry has booted what it holds now, and anything at all."""
     good = pinned_boot_set(view.trial)
     if good is None or not view.trial.pinned or view.being_kept or view.outlook is None:
@@ -217,7 +217,7 @@ def _why_candidate_failed_before(trial: Trial) -> str:
 
 
 def _failed_boot_set_to_json(failed: Condemned) -> dict[str, Any]:
-    row = to_untagged_json(replace(failed, comparison=None))
+    row = to_json_without_type_tags(replace(failed, comparison=None))
     return {
         **row,
         "control": str(failed.control) if failed.control else None,
@@ -238,7 +238,7 @@ def _other_package_changes_to_json(view: StateSources) -> dict[str, Any] | None:
     rows = non_boot_package_changes(view.transactions, view.last_sound_start, failed.at)
     if isinstance(rows, Unknown):
         return {"count": None, "changes": [], "unknown": rows.why}
-    changes = [to_untagged_json(row) for row in rows[:MAX_PACKAGES]]
+    changes = [to_json_without_type_tags(row) for row in rows[:MAX_PACKAGES]]
     return {"count": len(rows), "changes": changes, "unknown": ""}
 
 
@@ -301,7 +301,7 @@ def _verdict_to_json(verdict: Verdict | None) -> dict[str, Any] | None:
         "reasons": list(verdict.reasons),
         "notes": list(verdict.notes),
         "evidence": list(verdict.evidence),
-        "headroom": [to_untagged_json(size) for size in verdict.headroom],
+        "headroom": [to_json_without_type_tags(size) for size in verdict.headroom],
         "checks": {check.name: str(check.answer) for check in verdict.checks},
         "undecided": {
             check.name: list(check.reasons)

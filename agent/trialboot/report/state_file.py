@@ -29,7 +29,7 @@ NOTICE: Final = f"{RUN}/notice"
 """packaging/dpkg/package-notice prints this file at the end of a package run."""
 
 
-def to_untagged_json(value: Any) -> Any:
+def to_json_without_type_tags(value: Any) -> Any:
     """Return a value as plain JSON values, without the names of its classes."""
 
     def strip_type_tags(found: Any) -> Any:

@@ -9,11 +9,11 @@ from trialboot.report.layout import (
     Block,
     Cell,
     Table,
+    cell_with_max_lines,
     dimmed_text,
     error_text,
     success_text,
     warning_text,
-    with_line_limit,
 )
 from trialboot.report.next_boot import format_boot_set, is_same_boot_set
 from trialboot.report.next_screen import summarize_next_boot
@@ -23,14 +23,14 @@ from trialboot.report.rows import (
     AT_REST,
     Row,
     boot_set_display_name,
+    boot_set_if_last_trial_failed,
     describe_cordon,
     failure_reasons,
     format_month_day_time,
     labeled_rows,
-    last_failed_boot_set,
     probation_rows,
+    rows_on_why_change_is_not_tried,
     truncate_value_list,
-    untried_change_reason_rows,
     verdict_reasons_and_evidence,
 )
 from trialboot.report.screens import Screen
@@ -159,14 +159,17 @@ def _check_result_rows(
     for answer, word in {**ANSWERS, **early}.items():
         for name, (said, reason) in checks.items():
             if said == answer and name not in folded:
-                yield f"{name:<10}", word, with_line_limit(reason, 0 if verbose else 2)
+                yield f"{name:<10}", word, cell_with_max_lines(reason, 0 if verbose else 2)
     if folded:
-        yield f"{len(folded)} others", ANSWERS["pass"], with_line_limit(", ".join(folded), 1)
+        yield f"{len(folded)} others", ANSWERS["pass"], cell_with_max_lines(", ".join(folded), 1)
 
 
 def _failed_boot_set_rows(state: Mapping[str, Any], *, verbose: bool) -> Iterator[Row]:
     """Yield the boot set of the last trial if it failed; with `verbose`, earlier ones too."""
-    last, reasons = last_failed_boot_set(state), verdict_reasons_and_evidence(state["verdict"])
+    last, reasons = (
+        boot_set_if_last_trial_failed(state),
+        verdict_reasons_and_evidence(state["verdict"]),
+    )
     for failed in state["condemned"] if verbose else filter(None, [last]):
         label = "failed" if is_change_to_blame(failed) else "not proven"
         yield (
@@ -175,11 +178,11 @@ def _failed_boot_set_rows(state: Mapping[str, Any], *, verbose: bool) -> Iterato
         )
         cause = failure_reasons(failed)[0]
         if cause not in reasons and failed["why"] != state.get("wants_reboot"):
-            yield "", with_line_limit(cause, 0 if verbose else 2)
+            yield "", cell_with_max_lines(cause, 0 if verbose else 2)
     if why := state.get("failed_before"):  # not in older states
         yield (
             "retry",
-            with_line_limit(
+            cell_with_max_lines(
                 warning_text("it has failed here before", f": {why}"), 2 * (not verbose)
             ),
         )
@@ -189,14 +192,14 @@ def _next_boot_and_obstacle_rows(state: Mapping[str, Any], *, verbose: bool) -> 
     """Yield the next boot, and what keeps a change from being tried."""
     following = summarize_next_boot(state)
     # These reasons are in the headline, or have a row of their own.
-    is_told = last_failed_boot_set(state) or state["refused"] or state.get("hold")
+    is_told = boot_set_if_last_trial_failed(state) or state["refused"] or state.get("hold")
     is_plain = state["phase"] == Phase.TRIAL or (is_told and following.is_held_back)
     yield "next boot", following.boots
     if following.why and not is_plain:
-        yield "", with_line_limit(following.why, 3 * (not verbose))
+        yield "", cell_with_max_lines(following.why, 3 * (not verbose))
     if outdated := (state["next"] or {}).get("outdated"):  # not in older states
         yield "", warning_text("not up to date", f": {outdated}")
-    yield from untried_change_reason_rows(state, verbose=verbose)
+    yield from rows_on_why_change_is_not_tried(state, verbose=verbose)
     if hold := state.get("hold"):  # not in older states
         until = f"until {format_month_day_time(hold['until'])} UTC: " if hold["until"] else ""
         yield "hold", f"{until}{hold['why']}"

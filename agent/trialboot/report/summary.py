@@ -17,7 +17,7 @@ def is_verdict_worse(state: Mapping[str, Any]) -> bool:
     return bool(state["verdict"]) and state["verdict"]["outcome"] == Outcome.WORSE
 
 
-def has_crashed_on_probation(state: Mapping[str, Any]) -> bool:
+def has_excess_crashes_on_probation(state: Mapping[str, Any]) -> bool:
     """Return whether the known-good crashes more than usual on probation."""
     return bool((state.get("probation") or {}).get("holds_fleet"))  # not in older states
 
@@ -29,7 +29,9 @@ def monitoring_exit_code(state: Mapping[str, Any]) -> int:
         return BAD
     waits = (state["phase"] == Phase.RECOVERED, state["refused"], state["report_only"])
     needs_look = any((*waits, state["trouble"], state.get("half_installed")))
-    needs_look = needs_look or has_crashed_on_probation(state) or bool(state.get("wants_reboot"))
+    needs_look = (
+        needs_look or has_excess_crashes_on_probation(state) or bool(state.get("wants_reboot"))
+    )
     is_unsure = bool(state["verdict"]) and state["verdict"]["outcome"] == Outcome.UNSURE
     return LOOK if needs_look or is_unsure else FINE
 

@@ -14,27 +14,27 @@ from trialboot.report.layout import (
     ColoredText,
     Table,
     Tone,
+    cell_with_max_lines,
     dimmed_text,
     error_text,
     success_text,
     warning_text,
-    with_line_limit,
 )
 from trialboot.report.next_boot import is_same_boot_set
 from trialboot.report.progress import VerifyProgress
 from trialboot.report.rows import (
     Row,
     boot_set_display_name,
+    boot_set_if_last_trial_failed,
     describe_cordon,
     failure_reasons,
     format_mm_ss,
     format_month_day_time,
     labeled_rows,
-    last_failed_boot_set,
     last_trial_start_or_end_event,
     probation_rows,
+    rows_on_why_change_is_not_tried,
     truncate_value_list,
-    untried_change_reason_rows,
     verdict_reasons_and_evidence,
 )
 from trialboot.report.screens import Screen
@@ -88,7 +88,7 @@ def build_why_screen(
     """Return the result of the last trial, its cause and what to do, and then its timeline."""
     situation, failed, turn = (
         most_urgent_situation(state, progress),
-        last_failed_boot_set(state),
+        boot_set_if_last_trial_failed(state),
         last_trial_start_or_end_event(state),
     )
     rows: list[Row] = []
@@ -103,7 +103,7 @@ def build_why_screen(
         )
         rows += _passed_trial_rows(state, turn, verbose=verbose)
     else:
-        rows += _cause_and_finding_rows(
+        rows += _main_cause_and_other_reason_rows(
             verdict_reasons_and_evidence(state["verdict"]), verbose=verbose
         )
     rows += [
@@ -120,7 +120,7 @@ def build_why_screen(
             )
         )
     rows += [
-        *untried_change_reason_rows(state, verbose=verbose),
+        *rows_on_why_change_is_not_tried(state, verbose=verbose),
         *trouble_rows(state, verbose=verbose),
     ]
     advice = [*situation.advice_blocks("trialboot why")]
@@ -155,7 +155,7 @@ def _failed_trial_rows(
     state: Mapping[str, Any], failed: Mapping[str, Any], *, verbose: bool
 ) -> Iterator[Row]:
     reasons = failure_reasons(failed)
-    yield from _cause_and_finding_rows(reasons, verbose=verbose)
+    yield from _main_cause_and_other_reason_rows(reasons, verbose=verbose)
     yield "result", _describe_rollback_result(state)
     if compared := _COMPARED.get(failed.get("control")):
         yield "compared", compared
@@ -165,7 +165,7 @@ def _failed_trial_rows(
     yield from _package_change_rows(state, verbose=verbose)
 
 
-def _cause_and_finding_rows(reasons: list[str], *, verbose: bool) -> Iterator[Row]:
+def _main_cause_and_other_reason_rows(reasons: list[str], *, verbose: bool) -> Iterator[Row]:
     """Yield the cause, which is never cut, and the first of the other findings."""
     yield from labeled_rows(ColoredText(Tone.STRONG, "cause"), reasons[:1])
     yield from labeled_rows("also", truncate_value_list(reasons[1:], 1, verbose=verbose, lines=1))
@@ -199,7 +199,7 @@ def _package_change_rows(state: Mapping[str, Any], *, verbose: bool) -> Iterator
         run = brought["command"] or brought["manager"]
         yield (
             "came with",
-            with_line_limit(
+            cell_with_max_lines(
                 f"{run}{by}, {format_month_day_time(brought['time'])} UTC", 2 * (not verbose)
             ),
         )

@@ -40,15 +40,15 @@ def parse_contract_amendments(document: Document) -> tuple[Amendments, list[Mist
     """Return the amendments in a file, and its mistakes, which list the valid forms."""
     values, mistakes = read_settings(Amendments, document)
     for line in values.get("add", ()):
-        if why := _why_line_invalid(_normalize_promise_kind_prefix(line)):
+        if why := _why_line_invalid(_lowercase_prefix_before_colon(line)):
             mistakes.append(Mistake(document.find_line_number(("add",), line), why))
     lines = {
-        key: tuple(map(_normalize_promise_kind_prefix, value)) for key, value in values.items()
+        key: tuple(map(_lowercase_prefix_before_colon, value)) for key, value in values.items()
     }
     return Amendments(**lines), sorted([*document.mistakes, *mistakes])
 
 
-def _normalize_promise_kind_prefix(text: str) -> str:
+def _lowercase_prefix_before_colon(text: str) -> str:
     kind = _KIND.match(text)
     return f"{kind[1].lower()}: {text[kind.end() :]}" if kind else text
 

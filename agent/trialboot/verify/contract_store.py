@@ -10,9 +10,9 @@ from trialboot.core.verify.cluster_view import ClusterView
 from trialboot.core.verify.contract import (
     Amendments,
     Contract,
+    cni_promise_if_agents_stable,
     learn_contract,
     renew_contract,
-    stable_cni_promise,
     with_non_network_promises,
 )
 from trialboot.core.verify.facts import Cni, Observation
@@ -54,7 +54,7 @@ def load_newest_contract(host: Host) -> Contract | Unknown | None:
     return kept[0] if kept else None
 
 
-def is_contract_for_replaced_cni(
+def is_contract_outdated_by_new_cni(
     contract: Contract | Unknown | None, cni: Cni, amendments: Amendments
 ) -> bool:
     """Return whether the contract's CNI has been replaced, and the operator has pinned nothing."""
@@ -72,9 +72,9 @@ def repair_contract_records(host: Host) -> None:
                 print_error(text)
     found = load_contracts(host)
     if isinstance(found, Unknown):
-        record_repair.save_lost_record_note(host, CONTRACTS, LOST.format(why=found.why))
+        record_repair.save_note_about_lost_record(host, CONTRACTS, LOST.format(why=found.why))
     else:
-        record_repair.delete_lost_record_note(host, CONTRACTS)
+        record_repair.delete_note_about_lost_record(host, CONTRACTS)
 
 
 def learn_and_store_contract(
@@ -92,7 +92,7 @@ def learn_and_store_contract(
         return kept  # this boot was compared with nothing
     older = kept or ()
     fresh = with_non_network_promises(fresh, seen, older[0] if older else None)
-    is_first = not older or is_contract_for_replaced_cni(older[0], seen.cni, amendments)
+    is_first = not older or is_contract_outdated_by_new_cni(older[0], seen.cni, amendments)
     contract = fresh if is_first else renew_contract(older[0], fresh, amendments.pin)
     CONTRACTS.save(host, (contract, *older)[:CONTRACTS_KEPT])
     return contract
@@ -103,7 +103,7 @@ def _learn_contract_from_this_boot(
 ) -> Contract | Unknown:
     if why := _why_contract_cannot_be_learned(host, judgement, seen):
         return Unknown(why)
-    running, cni = kernel.read_running_kernel_info(host), stable_cni_promise(seen.cni)
+    running, cni = kernel.read_running_kernel_info(host), cni_promise_if_agents_stable(seen.cni)
     if isinstance(running, Unknown):
         return running
     if isinstance(cni, Unknown):
@@ -134,7 +134,7 @@ def _why_contract_cannot_be_learned(host: Host, judgement: Judgement, seen: Obse
     return _NOT_READY if is_unready else ""
 
 
-def store_reason_for_no_contract(
+def store_why_no_contract_was_learned(
     host: Host, learned: Contract | Unknown, seen: Observation
 ) -> None:
     """Store why nothing was learned from a sample. No change is tried without a contract."""
@@ -146,7 +146,7 @@ def store_reason_for_no_contract(
         store.UNLEARNED.remove(host)
 
 
-def store_proof_if_sound(host: Host, judgement: Judgement) -> None:
+def store_reached_targets_if_sound(host: Host, judgement: Judgement) -> None:
     """Store what a sound boot reached from its pods: later boots are compared with it."""
     proof = proving.RECORD.load(host)
     if judgement.verdict.outcome is Outcome.SOUND and isinstance(proof, Proof):

@@ -11,7 +11,7 @@ from trialboot.core.errors import HostError
 from trialboot.core.facts import Unknown
 from trialboot.core.verify.proof import Way
 from trialboot.host.door import Host
-from trialboot.host.netns import Namespace, enter_namespace, own_namespace_inode
+from trialboot.host.netns import Namespace, enter_namespace, own_network_namespace_inode
 from trialboot.host.records import Record
 from trialboot.readers.pod_networks import parse_api_service_from_environ
 from trialboot.readers.reachability import SILENCE, Door, probe_addresses
@@ -82,7 +82,7 @@ def probe_requested_addresses(host: Host, environment: BinaryIO) -> None:
     asked = _ASKED.load(host)
     if not isinstance(asked, PacketOrder):
         raise HostError(asked.why if asked else "nothing is asked")
-    if own_namespace_inode(host) != asked.inode:
+    if own_network_namespace_inode(host) != asked.inode:
         raise HostError("its process has ended, and this is another network")
     errors = probe_addresses(host, asked.ways, asked.door, asked.seconds)
     silent = [way for way in asked.ways if errors[way]]  # an answer may be lost once

@@ -26,8 +26,8 @@ from trialboot.core.verify.proof import (
     Reach,
     Target,
     Way,
+    fill_in_service_address,
     parse_target,
-    resolve_service_target,
     update_reachability_baseline,
 )
 from trialboot.host import systemd
@@ -118,7 +118,7 @@ def _send_pings(
     order = ORDER.load(host) or PingOrder()
     if isinstance(order, Unknown):
         raise HostError(order.why)
-    plan = plan_pings(order, _read_inputs_for_ping_plan(host, pods))
+    plan = plan_pings(order, _read_topology_for_pings(host, pods))
     seconds = min(config.prove.seconds, _MAX_PING_SECONDS)
     endpoints = {pod.link: pod.namespace for pod in pods}
     errors: dict[tuple[str, Way], str] = {}
@@ -134,7 +134,7 @@ def _send_pings(
     return collect_ping_results(plan, errors)
 
 
-def _read_inputs_for_ping_plan(host: Host, pods: Sequence[PodNetworkEndpoint]) -> LocalTopology:
+def _read_topology_for_pings(host: Host, pods: Sequence[PodNetworkEndpoint]) -> LocalTopology:
     nodes = read_cilium_nodes(host)
     if isinstance(nodes, Unknown):
         print_line(f"Cilium's other nodes are not pinged: {nodes.why}")
@@ -167,7 +167,7 @@ def _probe_targets_from_pods(
     targets = tuple(map(parse_target, config.prove.targets))
     if any(way.means is Means.SERVICE for target in targets for way in target.ways):
         service = _find_api_server_service(host, pods)
-        targets = tuple(resolve_service_target(target, service) for target in targets)
+        targets = tuple(fill_in_service_address(target, service) for target in targets)
     errors = dict.fromkeys(targets, SILENCE)
     untried: list[str] = []
     for pod in pods:

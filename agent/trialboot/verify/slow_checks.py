@@ -16,7 +16,7 @@ from trialboot.core.verify.ping_plan import (
     describe_untried_ping_groups,
     is_waiting_for_dns_pods,
 )
-from trialboot.core.verify.pings import Group, ping_group_subjects
+from trialboot.core.verify.pings import Group, subjects_for_ping_groups
 from trialboot.core.verify.proof import TARGETS, Proof, check_active_proof, judge_each_traffic_kind
 from trialboot.core.verify.verdict import NOT_TRIED, Check, CheckAnswer, Verdict
 from trialboot.host.door import Host
@@ -50,7 +50,7 @@ class SlowChecks:
             for check in checks
             if check.name == CheckName.PROOF
             for kind in check.broken
-            if kind in {TARGETS, *ping_group_subjects(*Group)}
+            if kind in {TARGETS, *subjects_for_ping_groups(*Group)}
             and not line_matches_any_pattern(kind, self._ignore)
         }
         """Kinds of traffic that failed in this boot, and have not succeeded since."""
@@ -81,14 +81,14 @@ class SlowChecks:
         self._order = build_ping_request(cluster, self._ignore)
         proof = proving.run_proof_via_systemd_service(self._host, self._config, self._order)
         before = proving.load_reached_targets(self._host)
-        check = _with_skipped_probe_notes(
+        check = _add_note_if_proof_skipped(
             check_active_proof(proof, before), proof, self._config.prove
         )
         if proof is None:
             return check
         if isinstance(cluster, ClusterView) and not self._order.dns:
             # Its pods were going away. They may be unable to start until this node is uncordoned.
-            self._silent -= set(ping_group_subjects(Group.DNS))
+            self._silent -= set(subjects_for_ping_groups(Group.DNS))
         if isinstance(proof, Unknown):
             return self._mark_undecided_if_failed_earlier(check, {})
         check = self._mark_undecided_if_failed_earlier(
@@ -130,7 +130,7 @@ def _is_waiting_for_pods_or_agent(check: Check) -> bool:
     return check.waits or (check.may_recover and check.answer is CheckAnswer.NO_VERDICT)
 
 
-def _with_skipped_probe_notes(
+def _add_note_if_proof_skipped(
     check: Check, proof: Proof | Unknown | None, asked: ProveConfig
 ) -> Check:
     """Add to the check what the active proof should have sent but did not."""

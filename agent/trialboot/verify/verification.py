@@ -17,7 +17,7 @@ from trialboot.core.verify.checks import (
     compare_with_contract,
     find_missing_network_modules,
 )
-from trialboot.core.verify.cluster_checks import mark_unmet_checks_as_waiting
+from trialboot.core.verify.cluster_checks import mark_pods_and_resources_as_awaited
 from trialboot.core.verify.cluster_view import ClusterView
 from trialboot.core.verify.cni import REFUSAL
 from trialboot.core.verify.comparison import has_cni_changed
@@ -35,8 +35,8 @@ from trialboot.core.verify.learning import has_pod_network
 from trialboot.core.verify.reach import (
     check_api_server,
     excuse_control_plane_outage,
-    mark_if_cause_is_external,
-    mark_unexplained_packet_loss_certain,
+    mark_if_cause_may_be_external,
+    mark_ping_loss_as_clear_failure,
 )
 from trialboot.core.verify.running import (
     check_agents_without_contract,
@@ -58,11 +58,11 @@ from trialboot.features.load_test.rules.result import (
 from trialboot.host.door import Host
 from trialboot.readers import units
 from trialboot.readers.cni.inventory import read_cni_inventory
-from trialboot.readers.cni.logs import read_verifier_kernel_warnings
+from trialboot.readers.cni.logs import read_bpf_verifier_warnings_in_dmesg
 from trialboot.readers.network import trigger_gateway_mac_resolution
 from trialboot.verify.amendments import read_contract_amendments
 from trialboot.verify.cluster_poll import ClusterPoller
-from trialboot.verify.contract_store import is_contract_for_replaced_cni, load_newest_contract
+from trialboot.verify.contract_store import is_contract_outdated_by_new_cni, load_newest_contract
 from trialboot.verify.sample import take_host_sample
 from trialboot.verify.slow_checks import SlowChecks
 from trialboot.writers import store
@@ -124,7 +124,7 @@ def read_verification_baseline(host: Host, config: Config) -> Baseline:
     )
     is_candidate = trial.phase is Phase.TRIAL
     contract, amendments = load_newest_contract(host), read_contract_amendments(host)
-    if not on_trial and is_contract_for_replaced_cni(
+    if not on_trial and is_contract_outdated_by_new_cni(
         contract, read_cni_inventory(host), amendments
     ):
         contract = None
@@ -137,13 +137,13 @@ def read_verification_baseline(host: Host, config: Config) -> Baseline:
         on_trial=on_trial,
         is_candidate=is_candidate,
         asks_cluster=delivered is not None
-        and (is_candidate or _did_candidate_fail_cluster_check(trial)),
+        and (is_candidate or _was_api_unreachable_in_failed_trial(trial)),
         answered_before=answered_before,
         before=trial.judged if trial.boot == host.boot_id() else None,
     )
 
 
-def _did_candidate_fail_cluster_check(trial: Trial) -> bool:
+def _was_api_unreachable_in_failed_trial(trial: Trial) -> bool:
     """Return whether this boot is compared with a candidate that never reached the API server."""
     return trial.phase is Phase.CONDEMNED and CheckName.CLUSTER in last_candidate_faults(trial)
 
@@ -162,9 +162,9 @@ def verify_this_boot(
     verdict, seen = _sample_until_verdict(host, config, baseline, progress, look)
     contract = baseline.contract
     if isinstance(contract, Contract):
-        server = _load_api_server_status(host, baseline, seen)
+        server = _load_api_server_reachability(host, baseline, seen)
         verdict = excuse_control_plane_outage(verdict, server, contract, seen)
-        verdict = mark_if_cause_is_external(verdict, server, contract, seen)
+        verdict = mark_if_cause_may_be_external(verdict, server, contract, seen)
     verdict = mark_untested_checks(verdict)
     if verdict.outcome is not Outcome.SOUND:
         gone = (
@@ -173,7 +173,9 @@ def verify_this_boot(
             else ()
         )
         modules = (f"module {name} was loaded and is not" for name in gone)
-        splats = (f"the kernel wrote: {line}" for line in read_verifier_kernel_warnings(host))
+        splats = (
+            f"the kernel wrote: {line}" for line in read_bpf_verifier_warnings_in_dmesg(host)
+        )
         logged = find_unreported_refusals(seen.cni, verdict.reasons)
         verdict = replace(verdict, evidence=(*verdict.evidence, *logged, *modules, *splats))
     if verdict.outcome is Outcome.WORSE:
@@ -191,7 +193,7 @@ def _identify_refused_cni_programs(host: Host, verdict: Verdict) -> str:
     return manifest.seen if is_conclusive and isinstance(manifest, Manifest) else ""
 
 
-def _load_api_server_status(
+def _load_api_server_reachability(
     host: Host, baseline: Baseline, seen: Observation
 ) -> ApiServer | Unknown | None:
     """Return whether the API server has answered in this boot; None if that is no question."""
@@ -233,9 +235,9 @@ def _sample_until_verdict(
         seen = replace(seen, cluster=view, young=frozenset(links - known if known else ()))
         known |= links
         checks, failures = run_checks_on_sample(host, config, baseline, seen, failures)
-        checks += mark_unexplained_packet_loss_certain(
-            slow_checks.run_if_due(mark_unmet_checks_as_waiting(checks), view),
-            mark_unmet_checks_as_waiting(checks),
+        checks += mark_ping_loss_as_clear_failure(
+            slow_checks.run_if_due(mark_pods_and_resources_as_awaited(checks), view),
+            mark_pods_and_resources_as_awaited(checks),
         )
         refusals = find_refusals_of_missing_programs(checks, seen.cni)
         samples.append(Sample(at=at, checks=checks, refusals=refusals))
@@ -276,7 +278,7 @@ def run_checks_on_sample(
     contract, load = baseline.contract, load_test.judge_stored_load_test(host)
     running = _check_units_and_processes(host, config)
     if baseline.asks_cluster:
-        server = _load_api_server_status(host, baseline, seen)
+        server = _load_api_server_reachability(host, baseline, seen)
         running = (check_api_server(server, answered_before=baseline.answered_before), *running)
     if not isinstance(contract, Contract):
         # There is nothing to compare with, but an agent that has run in this boot must stay up.
@@ -314,12 +316,14 @@ def _check_units_and_processes(host: Host, config: Config) -> tuple[Check, ...]:
     # Only the logs of failing services are read, because each read starts a process.
     ill = [unit.name for unit in empty_if_unknown(services) if is_unit_unhealthy(unit)]
     return (
-        check_units_running(services, units.read_refusals_from_journal(host, ill, REFUSAL)),
+        check_units_running(services, units.read_kernel_refusals_from_journal(host, ill, REFUSAL)),
         check_processes_running(units.count_processes_by_name(host, config.verify.processes)),
     )
 
 
-def with_verifier_limit_notes(judgement: Judgement, objects: BpfObjects | Unknown) -> Judgement:
+def add_notes_on_bpf_verifier_limit(
+    judgement: Judgement, objects: BpfObjects | Unknown
+) -> Judgement:
     """Return the judgement with notes on how near programs are to the verifier's limit."""
     if isinstance(objects, Unknown):
         return judgement

@@ -10,7 +10,10 @@ from trialboot.core.errors import HostError
 from trialboot.core.trial.events import Judgement
 from trialboot.core.words import Outcome
 from trialboot.host.door import Host
-from trialboot.readers.boot_counting import is_boot_counting_active, recordfail_needs_boot_complete
+from trialboot.readers.boot_counting import (
+    is_boot_counting_active,
+    is_recordfail_tied_to_boot_complete,
+)
 from trialboot.workers import service
 from trialboot.writers import store
 
@@ -25,7 +28,7 @@ def work(host: Host) -> None:
     """
     if read_config(host).mode is Mode.OBSERVE:
         return
-    if recordfail_needs_boot_complete(host) and not is_boot_counting_active(host):
+    if is_recordfail_tied_to_boot_complete(host) and not is_boot_counting_active(host):
         return
     boot = host.boot_id()
     while True:

@@ -91,7 +91,7 @@ def _read_drill_facts(
         trial=trial,
         order=order,
         kernel=running,
-        reset=safety_facts.read_reset_facts(
+        reset=safety_facts.read_reboot_on_failure_facts(
             host, running if isinstance(running, Unknown) else running.command_line
         ),
         menu=read_menu_if_loader_writable(host),

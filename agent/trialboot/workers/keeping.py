@@ -28,7 +28,7 @@ from trialboot.writers.vault.boot_sets import BootSetSources
 _UNPACKED: Final = f"{store.STATE}/unpacked"
 
 
-def store_entry_boot_set_in_vault(
+def store_menu_entry_files_in_vault(
     host: Host, loader: Loader, choice: Choice, cache: Cache
 ) -> None:
     """Keep what a menu entry boots. Raises `VaultError`."""
@@ -40,12 +40,15 @@ def store_entry_boot_set_in_vault(
     entry = next((each for each in loader.state().entries if each.id == choice.entry), None)
     if entry is None:
         raise VaultError(f"the boot menu has no entry «{choice.entry}» any more: nothing to keep")
-    with reraise_oserror_as(VaultError), _provide_kernel_and_initrd_files(host, entry) as files:
+    with (
+        reraise_oserror_as(VaultError),
+        _locate_or_unpack_kernel_and_initrds(host, entry) as files,
+    ):
         sources = _locate_boot_set_parts_on_host(host, entry, files, boot_set.release)
-        _store_boot_set_evicting_others(host, loader, boot_set, sources, cache)
+        _store_boot_set_evicting_if_full(host, loader, boot_set, sources, cache)
 
 
-def _store_boot_set_evicting_others(
+def _store_boot_set_evicting_if_full(
     host: Host, loader: Loader, boot_set: BootSet, sources: BootSetSources, cache: Cache
 ) -> None:
     """Keep a boot set. If space runs out, delete others, but never the one the menu boots."""
@@ -59,11 +62,11 @@ def _store_boot_set_evicting_others(
             raise
         print_error(f"{error}; deleting the boot set {short_fingerprint(other)}")
         boot_sets.delete_boot_set(host, other, cache)
-        _store_boot_set_evicting_others(host, loader, boot_set, sources, cache)
+        _store_boot_set_evicting_if_full(host, loader, boot_set, sources, cache)
 
 
 @contextmanager
-def _provide_kernel_and_initrd_files(host: Host, entry: MenuEntry) -> Iterator[list[str]]:
+def _locate_or_unpack_kernel_and_initrds(host: Host, entry: MenuEntry) -> Iterator[list[str]]:
     """Yield the paths of an entry's kernel and initrds. Those of a unified image are unpacked.
 
     Boot sets are compared by content, so the unpacked files are still the same boot set.
@@ -144,7 +147,7 @@ def _rebuild_from_intact_parts(
     with ExitStack() as stack:
         try:
             files = (
-                stack.enter_context(_provide_kernel_and_initrd_files(host, entry))
+                stack.enter_context(_locate_or_unpack_kernel_and_initrds(host, entry))
                 if entry
                 else [""]
             )
@@ -154,8 +157,8 @@ def _rebuild_from_intact_parts(
             remains.locate_boot_set_parts_in_vault(host, boot_set),
             _locate_boot_set_parts_on_host(host, entry, files, boot_set.release),
         )
-        sources = remains.find_intact_sources(host, boot_set, places, hashes)
+        sources = remains.find_intact_copy_of_each_part(host, boot_set, places, hashes)
         if isinstance(sources, Unknown):
             return sources.why
-        _store_boot_set_evicting_others(host, loader, boot_set, sources, hashes)
+        _store_boot_set_evicting_if_full(host, loader, boot_set, sources, hashes)
     return ""

@@ -14,7 +14,7 @@ from typing import Final
 from urllib.parse import urlsplit
 
 from trialboot.cluster.api import SOCKET_SECONDS, Api
-from trialboot.cluster.drain import DrainProgress, PodsSeen, poll_pods_for_drain
+from trialboot.cluster.drain import DrainProgress, PodsSeen, check_pods_for_signs_of_drain
 from trialboot.cluster.node import (
     NodeUpdate,
     reconcile_node,
@@ -35,7 +35,7 @@ from trialboot.core.trial.downtime import Absence, update_downtime
 from trialboot.core.trial.node import DesiredState
 from trialboot.core.trial.outlook import Outlook
 from trialboot.core.trial.reboot_cordon import AFTER_BOOT, AHEAD, OBSERVING
-from trialboot.features.fleet.rules.reservation import why_no_more_reboot_requests
+from trialboot.features.fleet.rules.reservation import why_stop_requesting_reboots
 from trialboot.features.fleet.rules.summary import NodeSummary, build_node_summary
 from trialboot.features.fleet.stored_state import read_reservation
 from trialboot.host.door import Host
@@ -80,7 +80,7 @@ def work(host: Host, *, timeout: float = SOCKET_SECONDS) -> None:
             name,
             desired,
             boot=boot,
-            done=_refused_event_keys(before, desired).union(sent),
+            done=_keys_of_events_not_to_resend(before, desired).union(sent),
             drain=cache(lambda: _poll_drain_progress(host, api, name)),
             summary=summary,
             has_left=summary is None,
@@ -134,7 +134,7 @@ def _read_node_summary(host: Host, config: Config, desired: DesiredState) -> Nod
         outlook if isinstance(outlook, Outlook) else None,
         late=config.fleet.late_seconds,
         has_lock=bool(config.fleet.lock),
-        in_vain=why_no_more_reboot_requests(read_reservation(host, trial)),
+        in_vain=why_stop_requesting_reboots(read_reservation(host, trial)),
     )
 
 
@@ -192,7 +192,7 @@ def _poll_drain_progress(host: Host, api: Api, name: str) -> DrainProgress:
     if isinstance(absence, Absence) and absence.seconds is None:
         since = absence.since  # it was cordoned before the reboot
     try:
-        seen = poll_pods_for_drain(
+        seen = check_pods_for_signs_of_drain(
             api, name, before if isinstance(before, PodsSeen) else None, since
         )
     except ClusterAwayError:
@@ -209,7 +209,7 @@ def _poll_drain_progress(host: Host, api: Api, name: str) -> DrainProgress:
     )
 
 
-def _refused_event_keys(before: object, desired: DesiredState) -> frozenset[str]:
+def _keys_of_events_not_to_resend(before: object, desired: DesiredState) -> frozenset[str]:
     """Return the Events not to retry: the desired state was delivered, so they were refused.
 
     They are sent again with the next desired state.

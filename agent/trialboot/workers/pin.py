@@ -40,7 +40,7 @@ from trialboot.host.door import Host
 from trialboot.host.hashes import Cache
 from trialboot.host.output import print_error
 from trialboot.loaders import inherited, own_entry
-from trialboot.loaders.choice import NO_ENTRY, find_loader_to_unpin, loader_for_menu
+from trialboot.loaders.choice import NO_ENTRY, find_loader_even_if_menu_unreadable, loader_for_menu
 from trialboot.loaders.entries import require_bootable_entry
 from trialboot.loaders.errors import raise_if_unknown
 from trialboot.loaders.interface import Loader
@@ -48,11 +48,11 @@ from trialboot.loaders.menu_files import read_menu
 from trialboot.nextboot import way_back
 from trialboot.nextboot.boot_marks import disable_boot_marks, reset_boot_marks
 from trialboot.nextboot.waiting import needs_fleet_permission
-from trialboot.readers.critical_work import find_running_critical_work
+from trialboot.readers.critical_work import find_work_unsafe_to_interrupt
 from trialboot.workers import service
 from trialboot.workers.keeping import (
     repair_kept_boot_set,
-    store_entry_boot_set_in_vault,
+    store_menu_entry_files_in_vault,
     why_entry_file_missing,
 )
 from trialboot.writers import apt_protection, hash_cache, store
@@ -74,10 +74,10 @@ def work(host: Host) -> None:
         raise StoreError(decision.why if decision else "there is no record of what to do")
     actions = pinning.next_pin_worker_batch(decision)
     if partition := way_back.find_unmounted_boot_partition(host):
-        _perform_actions_with_boot_unmounted(host, partition, decision.trial, actions)
+        _handle_actions_if_boot_not_mounted(host, partition, decision.trial, actions)
         return
     gives_back = pinning.has_unpin_action(actions)
-    find = find_loader_to_unpin if gives_back else loader_for_menu
+    find = find_loader_even_if_menu_unreadable if gives_back else loader_for_menu
     loader = find(host, read_menu(host))
     if isinstance(loader, Unknown):
         raise (NotGivenBackError if gives_back else LoaderError)(loader.why)
@@ -85,11 +85,11 @@ def work(host: Host) -> None:
     loaded = dict(cache)
     _remove_inherited_kernel_arguments(host)
     with suppress(OSError):  # a vault that cannot be read is reported when it is needed
-        _copy_hard_linked_kept_initrds(host, decision.trial)
+        _break_hard_links_of_kept_initrds(host, decision.trial)
     if not one_shot.should_keep_waiting_record(decision.trial):
-        _delete_waiting_one_shot_record(host)
+        _delete_record_of_waiting_one_shot(host)
     for action in actions:
-        _perform_action_with_fallback(host, loader, decision.trial, action, cache)
+        _perform_action_with_safeguards(host, loader, decision.trial, action, cache)
     with suppress(OSError):  # the next run tries again
         _delete_unneeded_boot_sets(host, decision.trial, cache)
     if cache != loaded:
@@ -97,7 +97,7 @@ def work(host: Host) -> None:
             hash_cache.save(host, cache)
 
 
-def _perform_actions_with_boot_unmounted(
+def _handle_actions_if_boot_not_mounted(
     host: Host, partition: str, trial: Trial, actions: Sequence[Action]
 ) -> None:
     """Perform actions although the boot loader's files are not mounted."""
@@ -108,7 +108,9 @@ def _perform_actions_with_boot_unmounted(
         if isinstance(action, Secure):
             _raise_if_critical_work_running(host)
         if why := way_back.why_rollback_unsafe_without_menu(host, trial.known_good):
-            raise LoaderError(f"{lost}, and {rollback_check.uncertain_restart_message(why)}")
+            raise LoaderError(
+                f"{lost}, and {rollback_check.format_uncertain_rollback_message(why)}"
+            )
         print_error(f"{lost}: a restart ends on the known-good, as the last shutdown saw")
 
 
@@ -124,19 +126,19 @@ def _remove_inherited_kernel_arguments(host: Host) -> None:
         print_error(f"it still has arguments inherited from the known-good: {error}")
 
 
-def _copy_hard_linked_kept_initrds(host: Host, trial: Trial) -> None:
+def _break_hard_links_of_kept_initrds(host: Host, trial: Trial) -> None:
     """Copy kept initrds that are hard links, if dracut is new here and would write into them."""
     for fingerprint in pinning.sort_known_good_first(
         boot_sets.list_kept_fingerprints(host), trial
     ):
         with suppress(VaultError):  # a damaged boot set is reported when it is needed
-            own_files.copy_hard_linked_initrds(host, fingerprint)
+            own_files.break_hard_links_of_initrds(host, fingerprint)
 
 
 def _delete_unneeded_boot_sets(host: Host, trial: Trial, cache: Cache) -> None:
     """Delete the boot sets that the trial no longer needs."""
     needed = pinning.boot_sets_to_keep(trial)
-    for fingerprint in boot_sets.list_fingerprints_with_any_files(host):
+    for fingerprint in boot_sets.list_kept_and_leftover_fingerprints(host):
         if fingerprint not in needed:
             with suppress(VaultError):  # the next run tries again
                 boot_sets.delete_boot_set(host, fingerprint, cache)
@@ -144,7 +146,7 @@ def _delete_unneeded_boot_sets(host: Host, trial: Trial, cache: Cache) -> None:
         boot_sets.clean_up_after_interruption(host)
 
 
-def _perform_action_with_fallback(
+def _perform_action_with_safeguards(
     host: Host, loader: Loader, trial: Trial, action: Action, cache: Cache
 ) -> None:
     """Perform an action. If the known-good cannot be repaired, give the host's default back."""
@@ -155,7 +157,7 @@ def _perform_action_with_fallback(
             reset_boot_marks(host)
             print_error(f"somebody has set «{other}» to boot once meanwhile: our one-shot waits")
             return
-        if waiting := one_shot.waiting_record_if_needs_permission(
+        if waiting := one_shot.waiting_record_instead_of_one_shot(
             trial, asks=needs_fleet_permission(host)
         ):
             loader.clear_one_shot()  # like a one-shot that is set at once, it replaces any other
@@ -169,7 +171,7 @@ def _perform_action_with_fallback(
         raise VaultError(f"{error}{_unpin_if_default_is_broken(host, loader, trial)}") from error
 
 
-def _delete_waiting_one_shot_record(host: Host) -> None:
+def _delete_record_of_waiting_one_shot(host: Host) -> None:
     """Delete the waiting one-shot. A failure is harmless: a reboot only tries what is armed."""
     service.save_if_possible(lambda: store.WAITING.remove(host))
 
@@ -178,7 +180,7 @@ def perform_action(host: Host, loader: Loader, action: Action, cache: Cache) -> 
     """Perform one action, which may be done twice. Hashes of files are added to the cache."""
     match action:
         case Keep(boot_set, entry):
-            store_entry_boot_set_in_vault(
+            store_menu_entry_files_in_vault(
                 host, loader, Choice(entry=entry, boot_set=boot_set), cache
             )
         case PinKnownGood(boot_set):
@@ -204,7 +206,7 @@ def _perform_loader_action(host: Host, loader: Loader, action: Action) -> None:
         case ForgetOnce(spent=True):
             _clear_used_one_shot(loader)
         case ForgetOnce():
-            _delete_waiting_one_shot_record(host)
+            _delete_record_of_waiting_one_shot(host)
             loader.clear_one_shot()
         case Unpin():
             _unpin_boot_loader(host, loader)
@@ -241,9 +243,9 @@ def _repair_known_good(host: Host, loader: Loader, boot_set: BootSet, cache: Cac
     with ExitStack() as stack:
         # All five steps run even if one fails: without its modules it still has its initrd.
         stack.callback(_pin_kept_boot_set, host, loader, boot_set)
-        stack.callback(own_files.copy_hard_linked_initrds, host, boot_set.fingerprint)
+        stack.callback(own_files.break_hard_links_of_initrds, host, boot_set.fingerprint)
         stack.callback(linked_modules.add_symlinked_modules_to_vault, host, boot_set, cache)
-        stack.callback(second_initrd.compress_if_misaligned, host, boot_set.fingerprint)
+        stack.callback(second_initrd.compress_initrd_if_misaligned, host, boot_set.fingerprint)
         restored = module_trees.restore_missing_modules(host, boot_set, cache)
         if restored:
             print_error(restored)
@@ -269,14 +271,14 @@ def _unpin_if_default_is_broken(host: Host, loader: Loader, trial: Trial) -> str
 
 def _find_missing_known_good_file(host: Host, menu: Menu) -> str:
     """Return which file of our entry is missing, if that entry boots next; or an empty string."""
-    ours = pinning.known_good_entry_if_boots_next(menu)
+    ours = pinning.next_entry_if_it_is_known_good(menu)
     return why_entry_file_missing(host, ours) if ours else ""
 
 
 def _clear_used_one_shot(loader: Loader) -> None:
     """Delete the remains of a one-shot that has booted."""
     try:
-        if one_shot.may_clean_up_one_shot(loader.state()):
+        if one_shot.may_clean_up_consumed_one_shot(loader.state()):
             loader.clear_one_shot()
     except LoaderError as error:
         # This must not delay the verdict: the remains boot the default, and the next one-shot
@@ -294,11 +296,11 @@ def _ensure_known_good_boots_next(host: Host, loader: Loader, boot_set: BootSet)
     if pinning.is_menu_empty(
         loader.state()
     ):  # not a VaultError, which would end all rollback attempts
-        raise LoaderError(rollback_check.uncertain_restart_message(NO_ENTRY))
+        raise LoaderError(rollback_check.format_uncertain_rollback_message(NO_ENTRY))
     boot_sets.verify_kept_boot_set(host, boot_set.fingerprint)
     boot_kept: Callable[[], None] = partial(_pin_kept_boot_set, host, loader, boot_set)
     failed = dict.fromkeys(
-        filter(None, map(_try_loader_write, (loader.clear_one_shot, boot_kept)))
+        filter(None, map(_try_writing_boot_loader, (loader.clear_one_shot, boot_kept)))
     )
     for why in failed:
         print_error(f"before the rollback: {why}")
@@ -306,17 +308,17 @@ def _ensure_known_good_boots_next(host: Host, loader: Loader, boot_set: BootSet)
     kept = parts.boot_files(host, boot_set.fingerprint)
     edits = own_entry.find_foreign_edits_in_menu(host, menu, kept) if failed else ()
     faults = (_find_missing_known_good_file(host, menu), *edits)
-    if why := rollback_check.why_restart_may_not_load_boot_set(menu, boot_set, faults):
+    if why := rollback_check.why_reboot_may_not_load_known_good(menu, boot_set, faults):
         raise LoaderError(why)
 
 
 def _raise_if_critical_work_running(host: Host) -> None:
     """Raise `HostError` if a reset would interrupt other work."""
-    if why := rollback_check.why_rollback_waits(find_running_critical_work(host)):
+    if why := rollback_check.why_rollback_waits(find_work_unsafe_to_interrupt(host)):
         raise HostError(why)
 
 
-def _try_loader_write(write: Callable[[], None]) -> str:
+def _try_writing_boot_loader(write: Callable[[], None]) -> str:
     """Write to the boot loader; return why that failed, or an empty string."""
     try:
         write()

@@ -5,7 +5,10 @@ from trialboot.core.facts import Unknown
 from trialboot.core.loaders.menu import Menu
 from trialboot.core.trial import removal
 from trialboot.host.door import Host
-from trialboot.loaders.choice import can_trialboot_write_loader, find_loader_to_unpin
+from trialboot.loaders.choice import (
+    can_trialboot_write_loader,
+    find_loader_even_if_menu_unreadable,
+)
 from trialboot.loaders.known_good_file import KNOWN_GOOD_FILE
 from trialboot.loaders.menu_files import read_menu
 from trialboot.workers import service
@@ -16,7 +19,7 @@ def restore_host_configuration(host: Host) -> None:
     """Delete our one-shot, our menu entry, our default and our apt configuration."""
     try:
         _restore_boot_loader(host)
-        service.save_if_possible(lambda: _request_repin_after_reinstall(host))
+        service.save_if_possible(lambda: _schedule_pin_for_next_install(host))
     except LoaderError:
         if _was_ever_armed(host):
             raise
@@ -24,7 +27,7 @@ def restore_host_configuration(host: Host) -> None:
         apt_protection.unprotect_kernel_packages(host)
 
 
-def _request_repin_after_reinstall(host: Host) -> None:
+def _schedule_pin_for_next_install(host: Host) -> None:
     """Record that a reinstalled trialboot must first make the known-good the default again."""
     if decision := removal.decision_for_reinstall(store.read_decision(host)):
         store.save_decision(host, decision)
@@ -34,7 +37,7 @@ def _restore_boot_loader(host: Host) -> None:
     menu = read_menu(host)
     if isinstance(menu, Menu) and not can_trialboot_write_loader(menu):
         return  # we have only read this loader
-    loader = find_loader_to_unpin(host, menu)
+    loader = find_loader_even_if_menu_unreadable(host, menu)
     if isinstance(loader, Unknown):
         raise LoaderError(loader.why)
     try:

@@ -12,7 +12,7 @@ from trialboot.host.door import Host
 from trialboot.host.hashes import Links
 from trialboot.host.records import Record
 from trialboot.nextboot import snapshot
-from trialboot.nextboot.boot_ends import store_boot_ends
+from trialboot.nextboot.boot_ends import record_how_earlier_boots_ended
 from trialboot.nextboot.outlook import read_outlook
 from trialboot.workers import service
 from trialboot.writers import hash_cache, store
@@ -23,7 +23,7 @@ SNAPSHOT = Record(f"{store.STATE}/snapshot.json", Snapshot, is_large=True)
 def work(host: Host) -> None:
     """Store the outlook for the daemon, and the whole snapshot for people."""
     trial = store.read_trial(host)
-    service.save_if_possible(lambda: store_boot_ends(host, trial))
+    service.save_if_possible(lambda: record_how_earlier_boots_ended(host, trial))
     cache = hash_cache.load(host)
     links: Links = {}
     try:

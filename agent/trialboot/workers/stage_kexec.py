@@ -34,7 +34,7 @@ _FIRMWARE_SETUP: Final = 0x1
 
 def work(
     host: Host,
-    stage: Callable[[Path, Sequence[Path], str], None] = kexec_load.stage_kernel,
+    stage: Callable[[Path, Sequence[Path], str], None] = kexec_load.stage_kernel_for_kexec,
     unstage: Callable[[], None] = kexec_load.unstage_kernel,
 ) -> None:
     """Stage the candidate that is to be booted once, or print why this is an ordinary reboot."""
@@ -62,11 +62,11 @@ def _read_kexec_facts(host: Host) -> KexecFacts:
         taken=isinstance(running, Unknown) or running.kexec_staged,
         trial=decision.trial if isinstance(decision, Decision) else decision,
         menu=read_menu(host),
-        boot_next=_read_firmware_next_boot(host),
+        boot_next=_read_firmware_boot_override(host),
     )
 
 
-def _read_firmware_next_boot(host: Host) -> str | Unknown:
+def _read_firmware_boot_override(host: Host) -> str | Unknown:
     """Return what the firmware would start after a reset instead of the boot loader, or empty."""
     try:
         indications = efi_variables.read(host, "OsIndications") or b""

@@ -19,7 +19,7 @@ from trialboot.host.door import Host
 from trialboot.loaders.one_shots.kexec import KexecCarrier
 from trialboot.nextboot import way_back
 from trialboot.readers import efi, kernel, startup
-from trialboot.readers.critical_work import find_running_critical_work
+from trialboot.readers.critical_work import find_work_unsafe_to_interrupt
 from trialboot.workers import service
 from trialboot.writers import power, store
 
@@ -80,14 +80,14 @@ def _describe_running_critical_work(host: Host) -> str | Unknown:
     updating = startup.is_offline_update_boot(host)
     if isinstance(updating, Unknown):
         return updating
-    return "an offline update" if updating else find_running_critical_work(host)
+    return "an offline update" if updating else find_work_unsafe_to_interrupt(host)
 
 
 def _is_foreign_kexec_boot(host: Host, running: Kernel | Unknown) -> bool | Unknown:
     """Return whether a kexec that is not ours started this boot."""
     if isinstance(running, Unknown):
         return running
-    is_ours = KexecCarrier(host).has_started_kernel_by_kexec(running)
+    is_ours = KexecCarrier(host).was_kernel_started_by_our_kexec(running)
     return is_ours if isinstance(is_ours, Unknown) else running.by_kexec and not is_ours
 
 

@@ -29,9 +29,9 @@ from trialboot.loaders.interface import Loader
 from trialboot.nextboot import way_back
 from trialboot.nextboot.boot_marks import (
     FORETOLD,
-    read_boot_prediction,
+    read_predicted_boot_entry,
     reset_boot_marks,
-    save_boot_prediction,
+    save_predicted_boot_entry,
 )
 from trialboot.nextboot.detail import HashingContext, read_boot_set
 from trialboot.nextboot.waiting import is_candidate_waiting, needs_fleet_permission
@@ -51,7 +51,7 @@ def work(host: Host) -> None:
     found = read_writable_loader_and_menu(host)
     if isinstance(found, Unknown):
         asks, waits = needs_fleet_permission(host), is_candidate_waiting(host, decision.trial)
-        if shutdown.must_loader_be_readable(decision, asks=asks, waits=waits):
+        if shutdown.is_unreadable_loader_an_error(decision, asks=asks, waits=waits):
             raise LoaderError(f"what this reboot boots is not known: {found.why}")
         return
     loader, menu = found
@@ -87,7 +87,9 @@ def ensure_known_good_is_default(host: Host, loader: Loader, menu: Menu, trial: 
 def _clear_guard_if_entry_changed(host: Host, loader: Loader, menu: Menu, trial: Trial) -> Menu:
     """Delete the one-shot of a probation if packages have changed what its entry boots."""
     entry = shutdown.find_guard_one_shot_entry(trial, menu)
-    if entry is None or shutdown.is_guard_intact(trial, _read_boot_set(host, entry)):
+    if entry is None or shutdown.does_guard_still_load_known_good(
+        trial, _read_boot_set(host, entry)
+    ):
         return menu
     loader.clear_one_shot()
     service.print_to_journal_and_console(
@@ -111,11 +113,11 @@ def _update_candidate_one_shot(
             decision=decision,
             answer=answer,
             once=resolve_one_shot_entry_id(menu),
-            against_default=shutdown.why_default_may_not_be_known_good(
+            against_default=shutdown.why_default_may_boot_something_else(
                 menu, decision.trial.known_good
             ),
             loads=_candidate_entry_fingerprint(host, menu, candidate, answer),
-            needed_by=_why_next_boot_is_reserved(host),
+            needed_by=_other_task_needing_next_boot(host),
             learned=decision.trial.boot == host.boot_id(),
         )
     )
@@ -125,7 +127,7 @@ def _update_candidate_one_shot(
     return menu if turn.move is OneShotAction.STAY else loader.state()
 
 
-def _why_next_boot_is_reserved(host: Host) -> str:
+def _other_task_needing_next_boot(host: Host) -> str:
     """Return what needs the next boot for other work; empty if nothing does."""
     by_firmware = describe_efi_boot_next(host)
     if isinstance(by_firmware, str) and by_firmware:
@@ -136,7 +138,7 @@ def _why_next_boot_is_reserved(host: Host) -> str:
 def _record_expected_next_boot(host: Host, menu: Menu, trial: Trial) -> None:
     """Store which entry should boot next, if that is known."""
     boot = host.boot_id()
-    before = read_boot_prediction(host, boot)
+    before = read_predicted_boot_entry(host, boot)
     if shutdown.should_keep_boot_prediction(trial, boot, before):
         return
     foretold = shutdown.predict_next_entry(menu, trial, boot, before)
@@ -144,7 +146,7 @@ def _record_expected_next_boot(host: Host, menu: Menu, trial: Trial) -> None:
         FORETOLD.remove(host)
         return
     behind = way_back.fallback_fingerprint_if_intact(host, menu, trial.known_good)
-    save_boot_prediction(
+    save_predicted_boot_entry(
         host,
         replace(
             foretold, behind=behind, partitions=way_back.list_boot_partition_mount_points(host)

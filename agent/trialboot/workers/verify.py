@@ -55,12 +55,14 @@ def work(host: Host) -> None:
     if mistake and judgement.verdict.outcome is not Outcome.WORSE:
         raise mistake
     objects = read_bpf_objects(host)
-    with_headroom = verification.with_verifier_limit_notes(judgement, objects)
+    with_headroom = verification.add_notes_on_bpf_verifier_limit(judgement, objects)
     store.JUDGEMENT.save(host, with_headroom)
     service.save_if_possible(
-        lambda: _learn_contract_or_record_reason(host, judgement, observation)
+        lambda: _learn_contract_or_store_why_not(host, judgement, observation)
     )
-    service.save_if_possible(lambda: contract_store.store_proof_if_sound(host, judgement))
+    service.save_if_possible(
+        lambda: contract_store.store_reached_targets_if_sound(host, judgement)
+    )
     service.save_if_possible(lambda: NETWORK.save(host, observation))
     service.save_if_possible(lambda: EBPF.save(host, objects))
 
@@ -81,13 +83,13 @@ def report_progress(host: Host, pending: verification.PendingVerdict) -> None:
         write_verification_progress(host, VerifyProgress(sample.at, deadline, checks))
 
 
-def _learn_contract_or_record_reason(
+def _learn_contract_or_store_why_not(
     host: Host, judgement: Judgement, observation: Observation
 ) -> None:
     contract = contract_store.learn_and_store_contract(host, judgement, observation)
     if isinstance(contract, Unknown):
         print_line(f"nothing was learned from this boot: {contract.why}")
-    contract_store.store_reason_for_no_contract(host, contract, observation)
+    contract_store.store_why_no_contract_was_learned(host, contract, observation)
 
 
 if __name__ == "__main__":

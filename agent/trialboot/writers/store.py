@@ -124,7 +124,7 @@ def save_decision(host: Host, decision: Decision) -> None:
     host.path(_VOLATILE_DECISION).unlink(missing_ok=True)
 
 
-def save_volatile_decision(host: Host, decision: Decision) -> None:
+def save_decision_until_reboot(host: Host, decision: Decision) -> None:
     """Store a decision until the next boot, because the disk cannot be written."""
     _VOLATILE_DECISION.save(host, decision)
 
@@ -138,7 +138,7 @@ def read_decision(host: Host) -> Decision | Unknown | None:
     held = _VOLATILE_DECISION.load(host)
     if isinstance(held, Decision):
         return held
-    return records.load_record_without_backup(host.path(_DECISION), Decision, _DECISION)
+    return records.load_record_ignoring_backup(host.path(_DECISION), Decision, _DECISION)
 
 
 def load_boot_ends(host: Host) -> Ends | None:
@@ -159,7 +159,7 @@ def load_or_recover_decision(host: Host) -> Decision:
     if not isinstance(decision, Decision):
         decision = _DECISION.load(host)
     if isinstance(decision, Decision):
-        return _recover_set_aside_decision(host, decision)
+        return _recover_decision_after_downgrade(host, decision)
     if decision is None:
         return Decision(trial=Trial())
     try:
@@ -174,7 +174,7 @@ def load_or_recover_decision(host: Host) -> Decision:
     return report_only
 
 
-def _recover_set_aside_decision(host: Host, decision: Decision) -> Decision:
+def _recover_decision_after_downgrade(host: Host, decision: Decision) -> Decision:
     """Return the decision that was set aside for this one, if it has become readable.
 
     An older release sets aside a record that a newer one wrote, and names the file. No other file
@@ -184,7 +184,7 @@ def _recover_set_aside_decision(host: Host, decision: Decision) -> Decision:
     named = _SET_ASIDE.search(decision.trial.report_only)
     if not named or not is_placeholder_record(decision.trial):
         return decision
-    older = records.load_record_without_backup(host.path(named[1]), Decision, named[1])
+    older = records.load_record_ignoring_backup(host.path(named[1]), Decision, named[1])
     if not isinstance(older, Decision):
         return decision
     again = restore_pre_downgrade_decision(older, host.timestamp(), host.boot_id())
@@ -266,7 +266,7 @@ def load_fleet_membership(host: Host) -> Membership:
     return membership or Membership()
 
 
-def commit_package_baseline(host: Host) -> None:
+def promote_package_list_to_baseline(host: Host) -> None:
     """Make the package list of the last snapshot the one that later lists are compared with."""
     seen = host.path(PACKAGES_SEEN)
     with reraise_oserror_as(StoreError, PACKAGES), suppress(FileNotFoundError):
@@ -281,7 +281,7 @@ def clear_worker_trouble(host: Host, worker: str) -> None:
 
 
 @reraise_oserror_as(StoreError)
-def delete_judgement(host: Host) -> None:
+def delete_stored_verdict(host: Host) -> None:
     """Delete the stored judgement."""
     host.path(JUDGEMENT).unlink(missing_ok=True)
 

@@ -38,15 +38,15 @@ _EQUIVALENT = {
     "module_trees._try_hard_link_file: above.is_relative_to(used) -> True": (
         "the folders above the tree exist, so none of them is created"
     ),
-    "remains.find_intact_sources: without ''": _FOR_MYPY,
-    "remains.find_intact_sources: without ()": _FOR_MYPY,
-    "remains.find_intact_sources: without '' (the 2th)": _FOR_MYPY,
+    "remains.find_intact_copy_of_each_part: without ''": _FOR_MYPY,
+    "remains.find_intact_copy_of_each_part: without ()": _FOR_MYPY,
+    "remains.find_intact_copy_of_each_part: without '' (the 2th)": _FOR_MYPY,
     "remains._file_has_hash: return False -> pass": _FALSE,
     "remains._is_firmware_intact: without folder": _ROOT,
     "remains._is_firmware_intact: folder -> True": _ROOT,
     "remains._are_modules_intact: without bool(folder)": _ROOT,
     "remains._are_modules_intact: return False -> pass": _FALSE,
-    "second_initrd.compress_if_misaligned: without isinstance(kept, Unknown)": (
+    "second_initrd.compress_initrd_if_misaligned: without isinstance(kept, Unknown)": (
         "without a manifest nothing is misaligned; it only narrows a type for mypy"
     ),
 }

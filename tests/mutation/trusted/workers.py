@@ -53,10 +53,12 @@ EQUIVALENT = {
         "an entry that was written has been read back"
     ),
     (
-        "workers.keeping.store_entry_boot_set_in_vault: boot_set.fingerprint in "
+        "workers.keeping.store_menu_entry_files_in_vault: boot_set.fingerprint in "
         "boot_sets.list_kept_fingerprints(host) -> True"
     ): ("verify refuses a boot set that is not kept, and that error is suppressed"),
-    "workers.keeping._provide_kernel_and_initrd_files: isinstance(path, str) -> True": _CHECKED,
+    (
+        "workers.keeping._locate_or_unpack_kernel_and_initrds: isinstance(path, str) -> True"
+    ): _CHECKED,
     (
         "workers.keeping._locate_boot_set_parts_on_host: isinstance(devicetree, str) -> True"
     ): _CHECKED,
@@ -69,7 +71,7 @@ EQUIVALENT = {
     "workers.drill.work: without not isinstance(trial, Trial)": _NARROWS,
     "workers.drill.work: without not trial.drill": _NARROWS,
     "workers.drill.work: without not isinstance(order, Order)": _NARROWS,
-    "nextboot.way_back._default_boots_intact_set: return False -> pass": (
+    "nextboot.way_back._is_default_an_intact_known_good: return False -> pass": (
         "boot_parts reads the same manifest next, and its error leads to the same result"
     ),
     "nextboot.waiting.is_candidate_waiting: trial.phase is not Phase.ARMED -> False": (

@@ -14,7 +14,9 @@ DELAYS = (10, 35)
 
 @pytest.mark.parametrize("kind", churn.KINDS, ids=lambda kind: kind.__name__)
 @pytest.mark.parametrize("delay", DELAYS)
-def test_healthy_kernel_is_blessed_despite_churn(cluster: Cluster, kind, delay: float) -> None:
+def test_healthy_kernel_is_blessed_although_cluster_changes_during_trial(
+    cluster: Cluster, kind, delay: float
+) -> None:
     trials = arm(cluster, dict.fromkeys(TRYING, faults.NONE))
     with kind(cluster, delay) as meanwhile:
         follow(cluster, trials, meanwhile)

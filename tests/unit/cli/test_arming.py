@@ -128,7 +128,7 @@ def test_arm_writes_no_config_if_drop_in_already_sets_armed(node: Shell) -> None
     assert node.asked == ["Reload"]
 
 
-def test_accept_protection_option_fails_if_drop_in_overrides_the_setting(node: Shell) -> None:
+def test_arm_cannot_lower_minimum_protection_that_a_drop_in_sets(node: Shell) -> None:
     node.write(DROP_IN, '[boot]\nleast_protection = "full"\n')
     assert node.run("arm", "--accept-protection", "panic-only") == 74
     assert 'write boot.least_protection = "panic-only" there' in node.err
@@ -371,7 +371,7 @@ def test_disarm_reloads_daemon_and_lists_remaining_settings_made_by_doctor(
         ('boot.least_protection = "panic-only"\n', 'boot.least_protection = "full"\n'),
     ],
 )
-def test_least_protection_setting_is_written_to_boot_section(text: str, changed: str) -> None:
+def test_minimum_protection_is_written_to_boot_section_of_config(text: str, changed: str) -> None:
     assert set_key_in_config_text(text, LEAST, MinimumProtection.FULL) == changed
 
 

@@ -80,7 +80,7 @@ def test_read_only_commands_print_output_without_dbus_calls(
     assert (shell.err, shell.calls) == ("", [])
 
 
-def test_status_does_not_show_checking_again_if_daemon_is_stopped(shell: Shell) -> None:
+def test_status_shows_no_verification_in_progress_if_daemon_is_stopped(shell: Shell) -> None:
     shell.knows(state(trial(Phase.STEADY, judged=PROVEN), verifying=True))
     assert shell.run("status") == 0
     assert "sound: 1 check passed; checking again\n" in shell.out
@@ -180,7 +180,7 @@ def test_verify_json_prints_verdict_and_writes_no_state(shell: Shell) -> None:
 
 
 @pytest.mark.host
-def test_run_once_leaves_host_unchanged(shell: Shell) -> None:
+def test_run_command_with_once_option_leaves_host_unchanged(shell: Shell) -> None:
     host = debian(shell.root)
     shell.configure(AT_ONCE)
     before = contents(shell.root / "boot")
@@ -199,7 +199,7 @@ def contents(folder: Path) -> dict[Path, bytes]:
 
 
 @pytest.mark.host
-def test_run_once_reports_unreadable_running_kernel(shell: Shell) -> None:
+def test_run_command_reports_if_running_kernel_cannot_be_read(shell: Shell) -> None:
     host = debian(shell.root)
     (shell.root / "proc/version").unlink()
     shell.configure(AT_ONCE)
@@ -435,7 +435,7 @@ def test_unhandled_exception_exits_70(
     assert capsys.readouterr().err.splitlines()[-1] == r"ZeroDivisionError: a\x1b[31m"
 
 
-def test_contract_forget_option_also_clears_reached_targets(shell: Shell) -> None:
+def test_forgetting_the_contract_also_forgets_which_targets_were_reached(shell: Shell) -> None:
     store.save(shell.host, CONTRACTS, (contract(),))
     store.save(shell.host, store.REACHED, ("gateway",))
     assert shell.run("contract", "--forget") == 0

@@ -45,7 +45,7 @@ def test_showing_invalid_configuration_raises_config_error(tmp_path):
         config_command(host_with(tmp_path, {PATH: "x = 1"}), check=None, as_json=False)
 
 
-def test_check_option_validates_file_at_any_path(tmp_path, capsys):
+def test_config_check_validates_file_at_any_path(tmp_path, capsys):
     host = host_with(tmp_path, {"/tmp/a b": 'Mode = "armed"\n[verify]\nsettle_seconds = "3"\n'})
     assert config_command(host, check="/tmp/a b", as_json=False) == 78
     said = capsys.readouterr()
@@ -66,12 +66,12 @@ def test_check_option_validates_file_at_any_path(tmp_path, capsys):
         ("/tmp/contract.toml", 'pins = ["x"]', "1: unknown key: pins; write pin"),
     ],
 )
-def test_check_recognizes_and_validates_contract_file(tmp_path, capsys, path, text, told):
+def test_config_check_recognizes_and_validates_contract_file(tmp_path, capsys, path, text, told):
     assert config_command(host_with(tmp_path, {path: text}), check=path, as_json=False) == 78
     assert capsys.readouterr().err.startswith(f"{path}:{told}")
 
 
-def test_check_without_path_validates_all_config_files(tmp_path, capsys):
+def test_config_check_without_path_validates_all_config_files(tmp_path, capsys):
     files = {PATH: "", DROP_IN: "x = 1", CONTRACT: "y = 1"}
     host = host_with(tmp_path, files)
     assert config_command(host, check=True, as_json=True) == 78
@@ -81,7 +81,7 @@ def test_check_without_path_validates_all_config_files(tmp_path, capsys):
     }  # fmt: skip
 
 
-def test_check_of_valid_configuration_reports_success(tmp_path, capsys):
+def test_config_check_reports_success_for_valid_configuration(tmp_path, capsys):
     assert config_command(folder_host(tmp_path), check=True, as_json=False) == 0
     assert capsys.readouterr().out == "no file: each key has its default\n"
     host = host_with(tmp_path, {PATH: "", DROP_IN: ""})
@@ -99,7 +99,7 @@ def test_check_of_valid_configuration_reports_success(tmp_path, capsys):
         ((0, 0), 0o044, 78),
     ],
 )
-def test_check_reports_file_unreadable_by_daemon(tmp_path, capsys, owner, mode, code):
+def test_config_check_reports_file_unreadable_by_daemon(tmp_path, capsys, owner, mode, code):
     host = host_with(tmp_path, {PATH: ""})
     os.chown(host.path(PATH), *owner)
     host.path(PATH).chmod(mode)
@@ -107,7 +107,7 @@ def test_check_reports_file_unreadable_by_daemon(tmp_path, capsys, owner, mode, 
     assert ("trialbootd may not read this file" in capsys.readouterr().err) is bool(code)
 
 
-def test_check_reports_dangling_or_inaccessible_symlink(tmp_path, capsys):
+def test_config_check_reports_dangling_or_inaccessible_symlink(tmp_path, capsys):
     host = host_with(tmp_path, {"/root/mine.toml": "", DROP_IN: ""})
     host.path(PATH).symlink_to(tmp_path / "root/mine.toml")
     assert config_command(host, check=True, as_json=False) == 78
@@ -118,12 +118,12 @@ def test_check_reports_dangling_or_inaccessible_symlink(tmp_path, capsys):
     assert capsys.readouterr().err == f"{PATH}:1: No such file or directory\n"
 
 
-def test_check_fails_if_drop_in_path_is_not_a_directory(tmp_path):
+def test_config_check_fails_if_drop_in_path_is_not_a_directory(tmp_path):
     with pytest.raises(ConfigError, match="Not a directory"):
         config_command(host_with(tmp_path, {DROP_INS: ""}), check=True, as_json=False)
 
 
-def test_check_reports_operator_script_with_windows_line_endings(tmp_path, capsys):
+def test_config_check_reports_operator_script_with_windows_line_endings(tmp_path, capsys):
     check, notifier = "/etc/trialboot/checks.d/required.d/10-a", "/etc/trialboot/notify.d/10-b"
     host = host_with(tmp_path, {check: "#!/bin/sh\r\n", notifier: "#!/bin/sh\n"})
     for path in (check, notifier):

@@ -17,7 +17,7 @@ from trialboot.core.trial.events import Held
 from trialboot.core.trial.values import Hold
 from trialboot.core.verify.verdict import Verdict
 from trialboot.core.words import Phase
-from trialboot.daemon.requests import request_to_event
+from trialboot.daemon.requests import convert_request_to_event
 from trialboot.host.door import Host
 
 NOW = datetime(2026, 12, 21, 13, 0, 0, tzinfo=timezone.utc)
@@ -53,7 +53,9 @@ def test_reason_is_escaped_and_truncated_to_one_line(shell: Shell) -> None:
     (call,) = shell.calls
     assert call[4].startswith(r"caf\xe9 is closedclosed")
     assert len(call[4]) < 1100
-    hold = request_to_event(("hold", "x" * 2_000_000, ""), "2026-12-21T13:00:00Z", BootId("b"))
+    hold = convert_request_to_event(
+        ("hold", "x" * 2_000_000, ""), "2026-12-21T13:00:00Z", BootId("b")
+    )
     assert isinstance(hold, Held)
     assert len(hold.why) < 1100
 

@@ -33,7 +33,7 @@ def test_verbose_verdict_lists_each_check_with_reasons_and_notes() -> None:
     assert "note: new y" not in lines_of(render_verdict_screen(verdict))
 
 
-def test_general_verdict_reason_is_shown_before_checks() -> None:
+def test_reason_that_belongs_to_no_check_is_shown_above_the_checks() -> None:
     verdict = Verdict(
         outcome=Outcome.UNSURE, reasons=("not the same long enough",), checks=(RULES,)
     )

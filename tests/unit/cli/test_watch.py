@@ -46,7 +46,7 @@ def test_watch_redraws_terminal_until_verdict(
     assert "--watch" not in screen.getvalue()
 
 
-def test_piped_watch_output_is_not_repeated_when_only_countdown_changes(node: Shell) -> None:
+def test_watch_in_pipe_does_not_reprint_when_only_countdown_changes(node: Shell) -> None:
     assert node.run("status", "--watch") == 0
     assert (node.out.count("FAILING: "), node.out.count("OK: ")) == (1, 1)
     assert "\x1b" not in node.out

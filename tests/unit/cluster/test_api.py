@@ -165,7 +165,7 @@ def test_rotated_certificate_is_loaded_before_server_returns_401(
     assert [request.status for request in server.log] == [200, 200]
 
 
-def test_certificate_expiring_on_open_connection_is_reloaded(
+def test_client_certificate_is_reloaded_if_it_expires_while_connected(
     host: Host, keys: PKI, server: ApiServer
 ) -> None:
     kubelet.rotate(host, keys, name="brief")
@@ -215,7 +215,7 @@ def test_persistent_http_429_gives_up_within_20_seconds(
     ("error", "status"),
     [*((ClusterAwayError, s) for s in (500, 503, 504)), *((RefusedError, s) for s in (403, 422))],
 )
-def test_http_5xx_raises_cluster_away_error_and_4xx_raises_refused_error(
+def test_http_5xx_counts_as_server_unavailable_and_4xx_as_refusal(
     api: Api, server: ApiServer, error: type[ClusterError], status: int
 ) -> None:
     server.fail_next(status)
@@ -230,7 +230,7 @@ def test_stale_resource_version_raises_conflict_error(api: Api) -> None:
         api.patch(NODE, stale, MERGE)
 
 
-def test_unregistered_node_raises_cluster_away_error(host: Host, keys: PKI) -> None:
+def test_request_for_unregistered_node_raises_retryable_error(host: Host, keys: PKI) -> None:
     kubelet.rotate(host, keys, name="ghost")
     with Api(host) as api, pytest.raises(ClusterAwayError, match="not registered yet"):
         api.get("/api/v1/nodes/node-ghost")

@@ -104,7 +104,7 @@ def test_credentials_writable_by_microk8s_group_are_trusted(microk8s: Host, grou
 
 @pytest.mark.skipif(os.geteuid() != 0, reason="only root can give a file to a group")
 @pytest.mark.parametrize("change", ["group", "mode", "place", "plugin"])
-def test_microk8s_credential_is_untrusted_with_wrong_group_mode_path_or_plugin(
+def test_microk8s_kubeconfig_is_untrusted_if_its_setup_is_not_standard(
     microk8s: Host, change: str
 ) -> None:
     path = PurePosixPath("/var/snap/microk8s/current/credentials/kubelet.config")
@@ -130,13 +130,13 @@ def test_multiple_kubeconfigs_raise_error_that_names_the_setting(bare: Host) -> 
         find_kubeconfig(bare)
 
 
-def test_missing_kubeconfig_error_lists_searched_paths(bare: Host) -> None:
+def test_error_lists_searched_paths_if_no_kubeconfig_is_found(bare: Host) -> None:
     with pytest.raises(ClusterError, match="no kubelet credential found; looked in /etc/kuber"):
         find_kubeconfig(bare)
 
 
 @pytest.mark.parametrize("configured", ["/nowhere.conf", "relative.conf", "/etc"])
-def test_kubeconfig_path_is_rejected_if_missing_relative_or_a_directory(
+def test_configured_kubeconfig_must_be_absolute_path_of_existing_file(
     bare: Host, configured: str
 ) -> None:
     bare.path("/etc").mkdir()
@@ -164,7 +164,7 @@ def test_relative_paths_resolve_against_kubeconfig_directory() -> None:
     )
 
 
-def test_inline_data_wins_over_paths() -> None:
+def test_inline_certificates_take_precedence_over_certificate_files() -> None:
     data = "UEVN\n"  # PEM, with an end of line as «base64» writes it
     cluster = CLUSTER | {"certificate-authority-data": data, "tls-server-name": "kubernetes"}
     user = USER | {"client-certificate-data": data, "client-key-data": data}

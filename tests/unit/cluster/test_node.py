@@ -21,7 +21,7 @@ from trialboot.cluster.node import (
     resolve_node_name,
 )
 from trialboot.core.errors import ClusterAwayError, ClusterError, RefusedError
-from trialboot.core.trial.node import DesiredState, next_desired_state
+from trialboot.core.trial.node import DesiredState, merge_with_previous_desired_state
 from trialboot.host.door import Host
 
 pytestmark = pytest.mark.usefixtures("compared")
@@ -49,7 +49,7 @@ def test_node_name_comes_from_the_credential(api: Api) -> None:
     assert resolve_node_name(api, "node-a") == "node-a"
 
 
-def test_configured_name_differing_from_credential_is_rejected(api: Api) -> None:
+def test_configured_node_name_is_rejected_if_credential_names_other_node(api: Api) -> None:
     with pytest.raises(ClusterError, match="'node-b', but the credential is that of 'node-a'"):
         resolve_node_name(api, "node-b")
 
@@ -114,7 +114,7 @@ def test_readiness_comes_from_ready_condition(
 # The whole delivery
 
 
-def test_trial_cordons_node_sets_condition_and_creates_event(api: Api, server: ApiServer) -> None:
+def test_trial_sets_cordon_and_condition_and_creates_event(api: Api, server: ApiServer) -> None:
     delivered = _send(api, replace(TRIAL, notices=(NOTICE,)))
     assert delivered == NodeUpdate(cordoned=True, ready=True, notices=frozenset({NOTICE.key}))
     cordoned, ownership = _node(server)
@@ -141,11 +141,13 @@ def test_repeated_sync_of_same_desired_state_writes_nothing(
     api: Api, server: ApiServer, desired: DesiredState
 ) -> None:
     notice = replace(NOTICE, reason=desired.reason)
-    told = next_desired_state(None, replace(desired, notices=(notice,)))
+    told = merge_with_previous_desired_state(None, replace(desired, notices=(notice,)))
     first = _send(api, told)
     server.log.clear()
     at = "2026-11-23T00:00:00Z"
-    later = next_desired_state(told, replace(desired, notices=(replace(notice, at=at),), at=at))
+    later = merge_with_previous_desired_state(
+        told, replace(desired, notices=(replace(notice, at=at),), at=at)
+    )
     second = _send(api, later, first.notices)
     assert server.writes == []
     assert second == replace(first, notices=NOBODY)
@@ -213,7 +215,7 @@ def test_trialboot_cordon_is_removed_after_sound_verdict(api: Api, server: ApiSe
     assert _node(server) == (False, None)
 
 
-def test_trialboot_cordon_is_removed_even_if_operator_cordoned_again(
+def test_kubectl_cordon_during_trial_does_not_prevent_uncordon(
     api: Api, server: ApiServer
 ) -> None:
     _send(api, TRIAL)
@@ -221,7 +223,9 @@ def test_trialboot_cordon_is_removed_even_if_operator_cordoned_again(
     assert not _send(api, PROVEN).cordoned
 
 
-def test_only_annotation_is_removed_after_manual_uncordon(api: Api, server: ApiServer) -> None:
+def test_only_ownership_annotation_is_removed_if_node_is_already_uncordoned(
+    api: Api, server: ApiServer
+) -> None:
     _send(api, TRIAL)
     server.uncordon_as("kubectl-uncordon")
     server.log.clear()
@@ -266,14 +270,16 @@ def test_node_stays_uncordoned_across_reboots_after_third_manual_uncordon(
     api: Api, server: ApiServer
 ) -> None:
     """Not through other reasons, a boot into the known-good, or a cordon of his own."""
-    trial = next_desired_state(None, TRIAL)
+    trial = merge_with_previous_desired_state(None, TRIAL)
     _send(api, trial)
     _take_off(api, server, trial, times=3)
-    unsure = next_desired_state(
+    unsure = merge_with_previous_desired_state(
         trial, replace(TRIAL, reason="TrialUnsure", at="2026-11-22T12:05:00Z")
     )
-    failed = next_desired_state(unsure, replace(FAILED, boot="back"))
-    stranded = next_desired_state(failed, replace(FAILED, boot="back", reason="Stranded"))
+    failed = merge_with_previous_desired_state(unsure, replace(FAILED, boot="back"))
+    stranded = merge_with_previous_desired_state(
+        failed, replace(FAILED, boot="back", reason="Stranded")
+    )
     for desired, boot in ((unsure, trial.boot), (unsure, "back"), (failed, "back")):
         assert not _send(api, desired, boot=boot).cordoned
     server.cordon_as("kubectl-cordon")
@@ -288,15 +294,17 @@ def test_node_stays_uncordoned_across_reboots_after_third_manual_uncordon(
 def test_new_trial_cordons_again_after_repeated_manual_uncordons(
     api: Api, server: ApiServer, *, frees: bool
 ) -> None:
-    trial = next_desired_state(None, TRIAL)
+    trial = merge_with_previous_desired_state(None, TRIAL)
     _send(api, trial)
     _take_off(api, server, trial, times=3)
     before = trial
     if frees:
-        before = next_desired_state(trial, PROVEN)
+        before = merge_with_previous_desired_state(trial, PROVEN)
         _send(api, before)
         assert _node(server) == (False, None)
-    later = next_desired_state(before, replace(TRIAL, boot="next", at="2026-11-23T12:00:00Z"))
+    later = merge_with_previous_desired_state(
+        before, replace(TRIAL, boot="next", at="2026-11-23T12:00:00Z")
+    )
     assert _send(api, later, boot="next").cordoned
     _take_off(api, server, later, times=2)
     assert _node(server)[0]
@@ -304,8 +312,8 @@ def test_new_trial_cordons_again_after_repeated_manual_uncordons(
 
 def test_uncordon_count_is_reset_on_each_boot(api: Api, server: ApiServer) -> None:
     """Every boot may bring an uncordon by kured, and one by the system upgrade controller."""
-    trial = next_desired_state(None, TRIAL)
-    failed = next_desired_state(trial, FAILED)
+    trial = merge_with_previous_desired_state(None, TRIAL)
+    failed = merge_with_previous_desired_state(trial, FAILED)
     _send(api, trial)
     for boot in (TRIAL.boot, "back", "again"):
         for _ in range(2):
@@ -321,7 +329,7 @@ def test_trialboot_cordons_node_after_kured_uncordons_it(api: Api, server: ApiSe
     assert "again" not in json.loads(_node(server)[1] or "")
 
 
-def test_cordon_condition_and_event_are_resent_if_node_is_recreated(
+def test_recreated_node_gets_its_cordon_and_condition_and_event(
     api: Api, server: ApiServer
 ) -> None:
     first = _send(api, TRIAL)
@@ -349,9 +357,9 @@ def test_first_sync_sends_four_requests_and_second_sync_sends_one(
 
 
 def test_changed_reason_updates_annotation_of_existing_cordon(api: Api, server: ApiServer) -> None:
-    trial = next_desired_state(None, TRIAL)
+    trial = merge_with_previous_desired_state(None, TRIAL)
     _send(api, trial)
-    _send(api, next_desired_state(trial, replace(FAILED, boot="back")), boot="back")
+    _send(api, merge_with_previous_desired_state(trial, replace(FAILED, boot="back")), boot="back")
     cordoned, ownership = _node(server)
     assert (cordoned, json.loads(ownership or "")) == (
         True,
@@ -393,7 +401,9 @@ def test_timed_out_patch_is_retried_once_if_server_did_not_apply_it(
         _send(api, PROVEN)
 
 
-def test_non_node_response_raises_cluster_away_error(api: Api, server: ApiServer) -> None:
+def test_response_that_is_not_a_node_object_raises_retryable_error(
+    api: Api, server: ApiServer
+) -> None:
     server.fail_next(200, answer=Refused(200, {"kind": "Status", "metadata": {}}))
     with pytest.raises(ClusterAwayError, match="sent no Node"):
         _send(api, TRIAL)

@@ -59,7 +59,7 @@ def _object(ownership: str | None, cordoned: object, *owners: str) -> dict[str, 
         (_object(OURS, False), PROVEN, MARK_ONLY),
     ],
 )
-def test_cordon_patch_follows_desired_state_and_ownership(
+def test_patch_depends_on_desired_state_and_on_who_owns_the_cordon(
     node: Any, desired: DesiredState, patch: Any
 ) -> None:
     assert decide_cordon_patch(node, desired, "6f1c") == patch

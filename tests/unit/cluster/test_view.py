@@ -8,7 +8,7 @@ from tests.fakes.apiserver import ApiServer
 from trialboot.cluster.api import Api, Body
 from trialboot.cluster.view import (
     parse_node,
-    parse_pods,
+    parse_pods_that_should_run,
     parse_service,
     read_cluster_view,
     with_backends,
@@ -106,13 +106,13 @@ def pod(metadata: Body | None = None, spec: Body | None = None, **status: object
 
 
 def parsed(one: Body) -> NodePod | None:
-    return next(iter(parse_pods({"items": [one]}, "node-a")), None)
+    return next(iter(parse_pods_that_should_run({"items": [one]}, "node-a")), None)
 
 
 DAEMON = {"ownerReferences": [{"kind": "DaemonSet", "name": "csi"}]}
 
 
-def test_static_pod_is_identified_by_mirror_hash_and_name_without_node() -> None:
+def test_static_pod_uses_mirror_hash_as_uid_and_drops_node_name_suffix() -> None:
     found = parsed(pod({"annotations": {"kubernetes.io/config.mirror": "hash"}}))
     assert (found.uid, found.workload) == ("hash", "static ns/etcd")
 
@@ -134,9 +134,7 @@ def test_pod_revision_depends_on_image_and_template_not_pod_identity() -> None:
         (pod(DAEMON, phase="Failed"), True),
     ],
 )
-def test_pod_is_skipped_if_terminating_one_off_or_failed_outside_daemonset(
-    one: Body, counts: bool
-) -> None:
+def test_pods_that_are_not_expected_to_keep_running_are_ignored(one: Body, counts: bool) -> None:
     assert (parsed(one) is not None) is counts
 
 
@@ -180,7 +178,9 @@ def test_crash_looping_container_reports_last_termination_message() -> None:
     ("name", "address", "port"),
     [("dns", "None", 53), ("dns", "10.96.0.10", 9153), ("../secrets", "10.96.0.10", 53)],
 )
-def test_service_unusable_for_dns_is_skipped(name: str, address: str, port: int) -> None:
+def test_dns_service_with_invalid_name_or_address_or_port_is_ignored(
+    name: str, address: str, port: int
+) -> None:
     spec = {"clusterIP": address, "ports": [{"port": port}]}
     assert parse_service({"metadata": {"name": name}, "spec": spec}, 53) is None
 
@@ -198,6 +198,6 @@ JSON = st.recursive(
 @given(st.dictionaries(KEYS, JSON))
 def test_arbitrary_json_is_parsed_without_error(body: Body) -> None:
     assert parse_node(body, BOOT).unready
-    assert len(parse_pods({"items": [body]}, "node-a")) <= 1
+    assert len(parse_pods_that_should_run({"items": [body]}, "node-a")) <= 1
     assert parse_service(body) is None or parse_service(body).address
     assert with_backends(Service(address="10.96.0.1", port=443), body).port == 443

@@ -41,7 +41,7 @@ def test_desired_state_from_another_boot_is_not_sent(host: Host, server: ApiServ
     assert not store.is_desired_state_delivered(host)
 
 
-def test_api_server_stays_recorded_as_having_answered_after_outage(
+def test_outage_does_not_erase_record_that_api_server_once_answered(
     host: Host, server: ApiServer
 ) -> None:
     node.work(host)
@@ -225,7 +225,7 @@ def test_drain_blocked_by_disruption_budget_keeps_the_cordon(
     assert OWNERSHIP not in server.nodes["node-a"]["metadata"]["annotations"]
 
 
-def test_node_is_uncordoned_after_timeout_if_only_one_pod_was_evicted(
+def test_node_is_uncordoned_after_timeout_if_drain_makes_no_progress(
     host: Host, server: ApiServer, cordoned: Pods
 ) -> None:
     _hold_up_drain(host, cordoned)
@@ -279,7 +279,7 @@ def test_pod_exit_without_eviction_is_not_treated_as_drain(
     assert not _prove(host, server)[0]
 
 
-def test_expired_pod_watch_is_logged_and_node_is_uncordoned(
+def test_node_is_uncordoned_and_error_logged_if_watch_on_pods_has_expired(
     host: Host, server: ApiServer, cordoned: Pods, capsys: pytest.CaptureFixture[str]
 ) -> None:
     cordoned.evict("web")
@@ -322,9 +322,7 @@ def _at(server: ApiServer, minute: int) -> None:
     server.date = f"Tue, 22 Dec 2026 12:{minute:02}:00 GMT"
 
 
-def test_time_out_of_service_is_measured_by_api_server_clock(
-    host: Host, server: ApiServer
-) -> None:
+def test_node_downtime_is_measured_by_api_server_clock(host: Host, server: ApiServer) -> None:
     """This host's own clock is never asked: it may be wrong after the start."""
     host.path("/proc/uptime").write_text("1030.00 0.00\n")
     store.save(host, store.ORDERED, 1000.0)

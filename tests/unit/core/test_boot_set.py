@@ -33,12 +33,12 @@ def test_record_omits_devicetree_key_when_unset() -> None:
         assert parse_record(BootSet, to_json_value(each)) == each
 
 
-def test_named_files_pairs_each_path_with_its_bls_key() -> None:
+def test_each_file_of_kept_boot_set_is_paired_with_its_bls_key() -> None:
     kept = KeptBoot(boot_set=boot_set(), kernel="/k", initrds=("/a", "/b"), devicetree="/d")
-    assert kept.files_with_bls_keys == (
+    assert kept.bls_key_path_pairs == (
         ("linux", "/k"), ("initrd", "/a"), ("initrd", "/b"), ("devicetree", "/d"),
     )  # fmt: skip
-    assert replace(kept, initrds=(), devicetree="").files_with_bls_keys == (("linux", "/k"),)
+    assert replace(kept, initrds=(), devicetree="").bls_key_path_pairs == (("linux", "/k"),)
 
 
 def test_fingerprints_differ_even_if_concatenated_parts_are_equal() -> None:

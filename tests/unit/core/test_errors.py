@@ -3,7 +3,7 @@
 from trialboot.core.errors import VaultRoomError
 
 
-def test_vault_room_error_stores_path_and_number_of_missing_bytes() -> None:
+def test_error_for_full_vault_carries_path_and_number_of_missing_bytes() -> None:
     told = VaultRoomError("no room", "/boot/trialboot", 7)
     assert (str(told), told.place, told.lacks) == ("no room", "/boot/trialboot", 7)
     assert (VaultRoomError("no room").place, VaultRoomError("no room").lacks) == ("", 0)

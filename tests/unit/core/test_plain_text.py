@@ -37,7 +37,7 @@ def test_allowed_control_characters_are_not_escaped():
     assert escape_unprintable(f"a\n\tb{RED}", kept="\n\t") == "a\n\tb\\x1b[31m"
 
 
-def test_user_reason_is_flattened_and_truncated_to_1000_characters():
+def test_reason_given_by_user_is_cut_to_one_line_of_1000_characters():
     assert sanitize_user_reason("the disk is\nfull") == "the disk is full"
     assert sanitize_user_reason("x" * 1000) == "x" * 1000
     assert sanitize_user_reason("x" * 2_000_000) == f"{'x' * 1000} ..."

@@ -53,7 +53,7 @@ def test_learned_contract_round_trips_through_json() -> None:
     assert parse_record(Network, through_json(NETWORK)) == NETWORK
 
 
-def test_unknown_keys_are_ignored_in_contract_but_rejected_in_its_links() -> None:
+def test_unknown_keys_are_ignored_in_contract_but_rejected_in_its_network_links() -> None:
     record = through_json(contract())
     record["queues"] = [{"is": "Queue", "link": "eth0"}]
     record["cni"]["mode"] = "native"
@@ -115,7 +115,7 @@ class Series:
     numbers: tuple[float, ...] = ()
 
 
-def test_error_names_index_of_invalid_list_item() -> None:
+def test_parse_error_includes_index_of_invalid_list_item() -> None:
     right = Series(pairs=(("a", "b"), ("c", "d")), numbers=(0.5, 1.0))
     assert parse_record(Series, {"pairs": [["a", "b"], ["c", "d"]], "numbers": [0.5, 1]}) == right
     assert refused(Series, {"numbers": [0.5, 1, True, 2]}).startswith("record.numbers[2]: ")
@@ -170,7 +170,7 @@ BROKEN: dict[str, tuple[object, str]] = {
 
 
 @pytest.mark.parametrize(("value", "told"), BROKEN.values(), ids=BROKEN)
-def test_parse_error_names_problem_and_field_path(value: object, told: str) -> None:
+def test_parse_error_includes_problem_and_path_of_field(value: object, told: str) -> None:
     assert refused(Decision, value).startswith(told)
 
 

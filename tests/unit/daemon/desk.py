@@ -41,7 +41,9 @@ class Desk:
         """Start the daemon, as after an upgrade."""
         view = StateSources(at=to_timestamp(NOON), mode="armed", trial=Trial(), outlook=None)
         self.loop = Loop(self.host)
-        self.publisher = StatePublisher(self.host, self.loop.timer(lambda: None), lambda: view)
+        self.publisher = StatePublisher(
+            self.host, self.loop.create_timer(lambda: None), lambda: view
+        )
         jobs = SimpleNamespace(
             start=lambda _unit: self.start(), run=lambda _unit, limit: self.run(limit)
         )

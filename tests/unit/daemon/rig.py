@@ -73,7 +73,7 @@ class FakeBus:
     def has_startup_finished(self) -> bool:
         return not self.starting
 
-    def seconds_before_kernel(self) -> float:
+    def firmware_and_loader_seconds(self) -> float:
         if self.before_kernel is None:
             raise HostError("systemd does not answer")
         return self.before_kernel
@@ -136,7 +136,7 @@ class Rig:
         decision = Decision(trial=trial, todo=todo)
         store.save_decision(host, decision)
         self.loop = loop = Loop(host)
-        self.publisher = StatePublisher(host, loop.timer(lambda: None), self._view)
+        self.publisher = StatePublisher(host, loop.create_timer(lambda: None), self._view)
         self.settings = CurrentConfig(host, self.publisher)
         bus: Any = self.bus
         tools = DaemonContext(host, loop, self.publisher, Jobs(host, bus, loop, self.publisher))
@@ -149,7 +149,7 @@ class Rig:
             lambda: self.stopping,
             observer=self.observer,
             decision=decision,
-            reload=loop.timer(self.reload),
+            reload=loop.create_timer(self.reload),
         )
         self.judging = VerdictHandler(tools, bus, self.snapshots, self.runner, self.settings)
 

@@ -171,7 +171,11 @@ class Machine:
         return self.reboots > 0
 
     def __getattr__(self, name: str) -> Callable[..., object]:
-        answers = {"has_startup_finished": True, "seconds_before_kernel": 1.0, "unit_job_path": ""}
+        answers = {
+            "has_startup_finished": True,
+            "firmware_and_loader_seconds": 1.0,
+            "unit_job_path": "",
+        }
         return lambda *_: answers.get(name)
 
 

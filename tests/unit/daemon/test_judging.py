@@ -46,7 +46,7 @@ def verify(rig: Rig, verdict: Verdict | None, result: str = "done") -> None:
     end(rig, verdict, result)
 
 
-def test_state_shows_verifying_only_while_verification_runs(start) -> None:
+def test_verifying_flag_in_state_is_set_only_while_verification_runs(start) -> None:
     rig = start(STEADY)
     begin(rig)
     assert rig.state["verifying"]
@@ -69,7 +69,7 @@ def test_worse_verdict_at_rest_triggers_only_a_snapshot(start) -> None:
     assert (rig.trial.judged, rig.snapshots.stale, rig.later()) == (WORSE, False, ["snapshot"])
 
 
-def test_pending_contract_learning_schedules_earlier_verification(start) -> None:
+def test_next_verification_comes_earlier_if_contract_could_not_be_learned_yet(start) -> None:
     rig = start(STEADY)
     store.UNLEARNED.save(rig.host, Unlearned(why="the agent is young", seconds=200))
     verify(rig, SOUND)
@@ -145,7 +145,7 @@ def test_corrupt_judgement_record_gives_unsure_verdict(start) -> None:
     assert rig.trial.judged.outcome is Outcome.UNSURE
 
 
-def test_second_consecutive_cancellation_gives_unsure_verdict(start) -> None:
+def test_verdict_is_unsure_if_verification_is_cancelled_twice_in_a_row(start) -> None:
     rig, outcomes = start(replace(STEADY, judged=SOUND)), []
     for result in (CANCELED, "done", CANCELED, CANCELED):
         rig.later()
@@ -154,7 +154,7 @@ def test_second_consecutive_cancellation_gives_unsure_verdict(start) -> None:
     assert outcomes == [Outcome.SOUND, Outcome.SOUND, Outcome.SOUND, Outcome.UNSURE]
 
 
-def test_first_cancellation_after_worker_failure_does_not_produce_verdict(start) -> None:
+def test_one_failed_and_one_cancelled_verification_give_no_verdict_yet(start) -> None:
     rig = start(TRYING)
     for result in ("failed", CANCELED):
         verify(rig, None, result)

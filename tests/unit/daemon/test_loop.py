@@ -38,7 +38,7 @@ def run_due(loop: Loop) -> list[object]:
 
 
 def test_timer_fires_once_after_its_delay(loop: Loop, clock: Clock) -> None:
-    first, second = loop.timer(lambda: "a"), loop.timer(lambda: "b")
+    first, second = loop.create_timer(lambda: "a"), loop.create_timer(lambda: "b")
     first.set(5)
     second.set(10)
     assert run_due(loop) == []
@@ -53,12 +53,12 @@ def test_timer_fires_once_after_its_delay(loop: Loop, clock: Clock) -> None:
 def test_rescheduled_timer_fires_later_and_cancelled_timer_never_fires(
     loop: Loop, clock: Clock
 ) -> None:
-    first, second = loop.timer(lambda: "a"), loop.timer(lambda: "b")
+    first, second = loop.create_timer(lambda: "a"), loop.create_timer(lambda: "b")
     first.set(5)
     second.set(5)
     first.set(10)
     second.cancel()
-    loop.timer(lambda: "never set").cancel()
+    loop.create_timer(lambda: "never set").cancel()
     clock.now += 7
     assert run_due(loop) == []
     clock.now += 7
@@ -66,7 +66,7 @@ def test_rescheduled_timer_fires_later_and_cancelled_timer_never_fires(
 
 
 def test_due_timers_run_in_order_of_first_scheduling(loop: Loop, clock: Clock) -> None:
-    first, second = loop.timer(lambda: "a"), loop.timer(lambda: "b")
+    first, second = loop.create_timer(lambda: "a"), loop.create_timer(lambda: "b")
     second.set(300)
     first.set(0)
     second.set(5)
@@ -75,7 +75,7 @@ def test_due_timers_run_in_order_of_first_scheduling(loop: Loop, clock: Clock) -
 
 
 def test_timers_with_the_same_task_are_independent(loop: Loop) -> None:
-    first, second = loop.timer(str), loop.timer(str)
+    first, second = loop.create_timer(str), loop.create_timer(str)
     first.set(0)
     second.set(0)
     first.cancel()
@@ -83,7 +83,7 @@ def test_timers_with_the_same_task_are_independent(loop: Loop) -> None:
 
 
 def test_event_burst_postpones_timer_only_up_to_a_limit(loop: Loop, clock: Clock) -> None:
-    timer = loop.timer(lambda: "a")
+    timer = loop.create_timer(lambda: "a")
     for _ in range(2):
         timer.set(300)
         for _ in range(int(LONGEST_BURST)):
@@ -96,7 +96,7 @@ def test_event_burst_postpones_timer_only_up_to_a_limit(loop: Loop, clock: Clock
 
 
 def test_cancelling_timer_resets_its_debounce_limit(loop: Loop, clock: Clock) -> None:
-    timer = loop.timer(print)
+    timer = loop.create_timer(print)
     timer.debounce(5)
     timer.cancel()
     clock.now += LONGEST_BURST
@@ -105,16 +105,16 @@ def test_cancelling_timer_resets_its_debounce_limit(loop: Loop, clock: Clock) ->
 
 
 def test_loop_sleeps_only_until_next_timer(loop: Loop) -> None:
-    loop.timer(print).set(0.05)
-    loop.timer(print).set(60)
+    loop.create_timer(print).set(0.05)
+    loop.create_timer(print).set(60)
     started = time.monotonic()
-    loop.sleep()
+    loop.wait_for_event_or_timer()
     loop.wait(0.0)
     assert 0.04 < time.monotonic() - started < 5
 
 
-def test_overdue_timer_does_not_shorten_explicit_wait(loop: Loop) -> None:
-    loop.timer(print).set(0)
+def test_wait_lasts_its_full_timeout_even_if_a_timer_is_overdue(loop: Loop) -> None:
+    loop.create_timer(print).set(0)
     started = time.monotonic()
     loop.wait(0.05)
     assert time.monotonic() - started > 0.04
@@ -150,11 +150,13 @@ def test_drained_descriptor_wakes_loop_only_once(loop: Loop) -> None:
         os.close(descriptor)
 
 
-def test_signal_handler_can_set_timer_during_timer_scan(loop: Loop, clock: Clock) -> None:
+def test_signal_handler_can_set_timer_while_loop_iterates_over_timers(
+    loop: Loop, clock: Clock
+) -> None:
     by_signals: list[Timer] = []
 
     def handle_signal() -> None:
-        by_signals.append(loop.timer(print))
+        by_signals.append(loop.create_timer(print))
         by_signals[-1].set(5)
 
     class Interrupted(float):
@@ -168,9 +170,9 @@ def test_signal_handler_can_set_timer_during_timer_scan(loop: Loop, clock: Clock
             handle_signal()
             return other - float(self)
 
-    loop.timer(lambda: "due").set(0)
+    loop.create_timer(lambda: "due").set(0)
     clock.now = Interrupted(clock.now)
-    loop.sleep()
+    loop.wait_for_event_or_timer()
     assert run_due(loop) == ["due"]
     assert by_signals[0].is_set
 

@@ -130,7 +130,7 @@ def test_retry_request_is_consumed_once(desk: NodeDesk) -> None:
     assert [desk.node.consume_retry_request() for _ in range(2)] == [True, False]
 
 
-def test_cordon_set_by_someone_else_is_polled_until_removed(desk: NodeDesk) -> None:
+def test_node_cordoned_by_someone_else_is_polled_until_uncordoned(desk: NodeDesk) -> None:
     desk.cordoned = True
     desk.node.set_desired_state(FREE)
     assert desk.later(2 * SOON + 1) == 3

@@ -14,7 +14,7 @@ from trialboot.core.facts import BootId, Unknown
 from trialboot.core.packages.change import PackageChange
 from trialboot.core.packages.transaction import State
 from trialboot.daemon.package_runs import JOURNAL, MAX_BYTES, PackageRuns
-from trialboot.host.record_repair import read_lost_record_messages
+from trialboot.host.record_repair import read_notes_about_lost_records
 from trialboot.readers.spool import FOLDER
 from trialboot.writers import store
 
@@ -60,12 +60,12 @@ def place(tmp_path: Path) -> Place:
     return Place(tmp_path)
 
 
-def test_no_journal_is_written_without_hook_notes(place: Place) -> None:
+def test_package_journal_is_not_written_if_hooks_left_no_notes(place: Place) -> None:
     assert place.runs().import_hook_notes() == ()
     assert not (place.root / JOURNAL.lstrip("/")).exists()
 
 
-def test_package_run_is_active_between_begin_and_end_notes(place: Place) -> None:
+def test_package_run_is_active_from_its_begin_hook_to_its_end_hook(place: Place) -> None:
     runs = place.runs()
     place.note(300, "begin", KERNEL)
     assert runs.import_hook_notes()
@@ -76,7 +76,7 @@ def test_package_run_is_active_between_begin_and_end_notes(place: Place) -> None
     assert (runs.last_run_affects_boot, runs.active_package_manager) == (True, "")
 
 
-def test_run_of_unrelated_packages_is_not_marked_as_affecting_boot(place: Place) -> None:
+def test_installing_unrelated_package_is_not_marked_as_affecting_boot(place: Place) -> None:
     runs = place.runs()
     place.note(300, "begin", "vim - - none < 9 amd64 none /vim.deb")
     place.note(310, "end")
@@ -90,7 +90,7 @@ def test_package_journal_survives_daemon_restart(place: Place) -> None:
     assert place.runs().active_package_manager == "apt"
 
 
-def test_hook_notes_are_kept_while_package_journal_is_unwritable(place: Place) -> None:
+def test_notes_from_hooks_are_kept_while_package_journal_is_unwritable(place: Place) -> None:
     runs = place.runs()
     place.note(300, "begin", KERNEL)
     (place.root / JOURNAL.lstrip("/")).mkdir()
@@ -102,7 +102,7 @@ def test_hook_notes_are_kept_while_package_journal_is_unwritable(place: Place) -
     assert place.notes() == []
 
 
-def test_run_is_marked_interrupted_when_apt_process_dies(place: Place) -> None:
+def test_package_run_is_marked_interrupted_when_apt_process_dies(place: Place) -> None:
     runs = place.runs()
     place.note(300, "begin", KERNEL)
     runs.import_hook_notes()
@@ -112,7 +112,7 @@ def test_run_is_marked_interrupted_when_apt_process_dies(place: Place) -> None:
     assert runs.journal[-1].state is State.INTERRUPTED
 
 
-def test_run_without_known_process_ends_after_ten_idle_minutes(place: Place) -> None:
+def test_package_run_without_known_process_ends_after_ten_idle_minutes(place: Place) -> None:
     runs = place.runs()
     place.note(300, "begin", KERNEL, chain="")
     runs.import_hook_notes()
@@ -128,7 +128,7 @@ def test_run_without_known_process_ends_after_ten_idle_minutes(place: Place) -> 
 DPKG = "var/lib/dpkg/lock"
 
 
-def test_run_of_killed_apt_stays_active_while_dpkg_lock_is_held(place: Place) -> None:
+def test_package_run_of_killed_apt_stays_active_while_dpkg_lock_is_held(place: Place) -> None:
     runs = place.runs()
     place.note(300, "begin", KERNEL)
     runs.import_hook_notes()
@@ -141,7 +141,7 @@ def test_run_of_killed_apt_stays_active_while_dpkg_lock_is_held(place: Place) ->
     assert runs.journal[-1].why.endswith("is gone and never reported its end")
 
 
-def test_idle_run_ends_once_dpkg_lock_is_free_even_if_apt_is_alive(place: Place) -> None:
+def test_idle_package_run_ends_once_dpkg_lock_is_free_even_if_apt_is_alive(place: Place) -> None:
     runs = place.runs()
     place.note(300, "begin", KERNEL)
     runs.import_hook_notes()
@@ -152,7 +152,7 @@ def test_idle_run_ends_once_dpkg_lock_is_free_even_if_apt_is_alive(place: Place)
     assert (runs.active_package_manager, runs.journal[-1].why) == ("", "it never reported its end")
 
 
-def test_reconcile_closes_run_and_stores_new_package_list(place: Place) -> None:
+def test_snapshot_closes_finished_package_run_and_stores_new_package_list(place: Place) -> None:
     runs = place.runs()
     place.note(300, "begin", KERNEL)
     place.note(310, "end")
@@ -192,30 +192,30 @@ def test_first_package_list_becomes_the_baseline(place: Place, before: str | Non
     assert place.host.read_text(store.PACKAGES) == "first"
 
 
-def test_oversized_journal_is_moved_aside(place: Place) -> None:
+def test_oversized_package_journal_is_moved_aside(place: Place) -> None:
     store.save(place.host, JOURNAL, ())
     path = place.root / JOURNAL.lstrip("/")
     path.write_bytes(path.read_bytes().ljust(MAX_BYTES))
     place.runs()
-    assert read_lost_record_messages(place.host) == ()
+    assert read_notes_about_lost_records(place.host) == ()
     path.write_bytes(path.read_bytes() + b" ")
     place.runs()
-    assert f"has {MAX_BYTES + 1} bytes" in read_lost_record_messages(place.host)[0]
+    assert f"has {MAX_BYTES + 1} bytes" in read_notes_about_lost_records(place.host)[0]
     assert not path.exists()
 
 
-def test_unreadable_journal_is_moved_aside(place: Place) -> None:
+def test_unreadable_package_journal_is_moved_aside(place: Place) -> None:
     place.write(JOURNAL, json.dumps({"format": 9}))
     runs = place.runs()
     assert runs.journal == ()
-    assert "it was set aside as" in read_lost_record_messages(place.host)[0]
+    assert "it was set aside as" in read_notes_about_lost_records(place.host)[0]
     assert list((place.root / "var/lib/trialboot").glob("transactions.json.unreadable-*"))
 
 
-def test_failure_to_move_corrupt_journal_aside_does_not_crash(place: Place) -> None:
+def test_corrupt_package_journal_that_cannot_be_moved_aside_causes_no_crash(place: Place) -> None:
     place.write(JOURNAL, json.dumps({"format": 9}))
     stamp = place.host.now().strftime("%Y%m%dT%H%M%SZ")
     place.write(f"{JOURNAL}.unreadable-{stamp}/in-its-way", "")
     runs = place.runs()
     assert runs.journal == ()
-    assert f"{JOURNAL} cannot be set aside: " in read_lost_record_messages(place.host)[0]
+    assert f"{JOURNAL} cannot be set aside: " in read_notes_about_lost_records(place.host)[0]

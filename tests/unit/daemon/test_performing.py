@@ -417,7 +417,7 @@ def test_no_reboot_if_persistent_and_volatile_storage_both_fail() -> None:
     assert world.reboots == []
 
 
-def test_consumed_one_shot_is_not_set_again_if_disk_is_full() -> None:
+def test_consumed_one_shot_is_not_set_again_even_if_disk_is_full() -> None:
     case = next(c for c in CASES if BootOnce in map(type, c.todo))
     world = case.world(power=len(case.todo) + 1)  # all is done, and its rest not yet stored
     with pytest.raises(PowerCutError):

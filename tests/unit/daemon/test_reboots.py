@@ -16,7 +16,7 @@ CHECK_LOCKS, SKIP_LOCKS = 1, 16
 """The flags of logind's RebootWithFlags."""
 
 
-def test_worse_verdict_triggers_known_good_check_notification_and_reboot_in_order(
+def test_after_worse_verdict_daemon_checks_known_good_then_notifies_then_reboots(
     start, caplog
 ) -> None:
     rig = start(TRYING)
@@ -40,7 +40,7 @@ def test_cancelled_reboot_is_retried_after_rechecking_known_good(start) -> None:
     assert rig.bus.reboots == [CHECK_LOCKS, CHECK_LOCKS]
 
 
-def test_external_shutdown_triggers_known_good_check_but_no_reboot_request(start) -> None:
+def test_rollback_during_shutdown_checks_known_good_but_requests_no_reboot(start) -> None:
     rig = start(LEAVING, *ROLLBACK)
     rig.bus.leaving = True
     rig.runner.finish_pending_actions()
@@ -74,7 +74,7 @@ def test_sigterm_during_reboot_preparation_keeps_reboot_pending(start) -> None:
     assert "trialbootd is being stopped" in rig.troubles["decision"]
 
 
-def test_stored_reboot_is_dropped_in_observe_mode(start, caplog) -> None:
+def test_pending_reboot_is_dropped_in_observe_mode(start, caplog) -> None:
     rig = start(LEAVING, *ROLLBACK, mode="observe")
     rig.runner.finish_pending_actions()
     assert (rig.pinned, rig.bus.reboots, rig.stored.todo) == ([], [], ())
@@ -89,7 +89,7 @@ def test_broken_configuration_does_not_stop_a_rollback(start) -> None:
     assert rig.bus.reboots == [CHECK_LOCKS]
 
 
-def test_failed_known_good_check_prevents_reboot(start) -> None:
+def test_rollback_does_not_reboot_if_known_good_is_not_confirmed_as_default(start) -> None:
     rig = start(LEAVING, *ROLLBACK)
     rig.pin_errors = [HostError("the default is another entry")]
     rig.runner.finish_pending_actions()
@@ -108,7 +108,7 @@ def test_inhibitor_lock_delays_the_reboot_until_the_timeout(start) -> None:
     assert rig.bus.reboots == [SKIP_LOCKS]
 
 
-def test_cancelled_reboot_does_not_count_towards_the_lock_timeout(start) -> None:
+def test_timeout_for_inhibitor_locks_starts_again_after_cancelled_reboot(start) -> None:
     rig = start(LEAVING)
     rig.bus.locks = [BACKUP]
     with pytest.raises(RebootDelayedError):

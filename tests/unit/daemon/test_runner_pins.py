@@ -61,7 +61,7 @@ def test_no_op_event_starts_no_worker_and_logs_nothing(start, caplog) -> None:
     assert (rig.later(), caplog.messages) == ([], [])
 
 
-def test_trial_state_change_schedules_node_label_update(start) -> None:
+def test_change_of_trial_state_schedules_update_of_node_labels(start) -> None:
     rig = start(STEADY)
     rig.runner.process_event(judged(SOUND))
     rig.later()
@@ -69,14 +69,14 @@ def test_trial_state_change_schedules_node_label_update(start) -> None:
     assert rig.runner.node.start_worker in rig.loop.pop_due_timers()
 
 
-def test_stored_one_shot_is_not_set_in_observe_mode(start, caplog) -> None:
+def test_unfinished_arming_is_dropped_in_observe_mode(start, caplog) -> None:
     rig = start(WAITING, *ARMING, mode="observe")
     rig.runner.finish_pending_actions()
     assert ("pin" in rig.later(), rig.stored.todo) == (False, ())
     assert "not pinning, because the operator chose to observe meanwhile" in caplog.messages
 
 
-def test_guard_one_shot_is_still_deleted_in_observe_mode(start) -> None:
+def test_one_shot_of_probation_guard_is_deleted_even_in_observe_mode(start) -> None:
     rig = start(STEADY, ForgetOnce(), PinKnownGood(GOOD.boot_set), mode="observe")
     rig.runner.finish_pending_actions()
     assert (rig.pinned, rig.stored.todo) == (["ForgetOnce"], ())
@@ -103,7 +103,7 @@ def test_kexec_script_is_masked_only_when_setting_one_shot(start, todo, masked) 
     assert rig.bus.masked == masked
 
 
-def test_drill_order_is_stored_on_disk(start) -> None:
+def test_requested_drill_is_stored_on_disk(start) -> None:
     rig = start(replace(STEADY, judged=SOUND))
     rig.runner.process_event(DrillWanted(at=AT, boot=HERE, failure=Failure.PANIC))
     assert drill.read_drill_order(rig.host, rig.trial) is not None
@@ -224,7 +224,7 @@ def test_reaching_vault_size_limit_is_not_recorded_as_lack_of_disk_space(start) 
     assert (rig.trial.phase, rig.trial.lack) == (Phase.STEADY, None)
 
 
-def test_failed_candidate_withdrawal_is_retried(start) -> None:
+def test_withdrawing_a_candidate_is_retried_after_an_error(start) -> None:
     rig = start(WAITING, *ARMING)
     rig.pin_errors = [VaultError("its initrd has changed"), REFUSED]
     rig.runner.finish_pending_actions()

@@ -111,7 +111,7 @@ def test_crash_of_previous_boot_counts_against_probation(start) -> None:
     assert rig.runner.probation_seconds == 7 * 86400
 
 
-def test_boot_of_network_drill_is_recorded_as_having_no_network(start) -> None:
+def test_drill_records_the_boot_in_which_it_cut_off_the_network(start) -> None:
     wanted = Drill(failure=Failure.NETWORK, at=AT, boot=LATER, entry=GOOD.entry)
     rig = start(of_last_boot(replace(STEADY, drill=wanted)))
     drill.ORDER.save(rig.host, Order(at=AT, boot=LATER, failed_at=AT, failed=HERE))
@@ -204,7 +204,7 @@ def test_loader_is_unpinned_after_one_day_of_unknown_next_boot(start) -> None:
     assert not rig.trial.pinned
 
 
-def test_known_next_boot_resets_unpin_timer(start) -> None:
+def test_countdown_to_unpin_is_reset_once_next_boot_is_known_again(start) -> None:
     rig = start(STEADY)
     rig.runner.handle_wanted_boot_set(UNKNOWN)
     rig.runner.handle_wanted_boot_set(UNCHANGED)
@@ -267,7 +267,7 @@ def test_retry_request_from_node_object_clears_failure_and_triggers_snapshot(sta
     assert (rig.trial.condemned, rig.snapshots.stale, rig.later()) == ((), True, ["snapshot"])
 
 
-def test_node_worker_failure_is_reported_and_observer_is_notified(start) -> None:
+def test_failure_of_node_worker_is_reported_and_decision_is_still_published(start) -> None:
     rig = start(RECOVERED)
     rig.leave_trouble("node", HostError("no route"))
     rig.runner.on_node_worker_ended("failed")

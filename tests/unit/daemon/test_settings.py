@@ -19,7 +19,9 @@ from trialboot.report.state import StateSources
 def test_change_of_mode_is_logged_once(tmp_path: Path, caplog: pytest.LogCaptureFixture) -> None:
     host = folder_host(tmp_path)
     view = StateSources(at=host.timestamp(), mode="observe", trial=Trial(), outlook=None)
-    settings = CurrentConfig(host, StatePublisher(host, Loop(host).timer(print), lambda: view))
+    settings = CurrentConfig(
+        host, StatePublisher(host, Loop(host).create_timer(print), lambda: view)
+    )
     with caplog.at_level(logging.INFO, "trialboot"):
         for mode in ("observe", "armed", "armed", "observe"):
             write(tmp_path, PATH, f'mode = "{mode}"\n')

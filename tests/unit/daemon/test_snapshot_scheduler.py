@@ -5,7 +5,7 @@ import shutil
 from tests.unit.core.trial.samples import STEADY
 
 
-def test_snapshot_taken_during_package_run_is_marked_disturbed_until_retaken(start) -> None:
+def test_snapshot_that_overlaps_a_package_run_is_flagged_until_retaken(start) -> None:
     rig = start(STEADY)
     snapshots = rig.snapshots
     snapshots.start()

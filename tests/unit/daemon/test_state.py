@@ -29,7 +29,7 @@ def test_worker_timeout_or_failure_is_reported_with_its_cause(
 
     host = folder_host(tmp_path, call=call)
     view = StateSources(at="2026-01-01T00:00:00Z", mode="armed", trial=Trial(), outlook=None)
-    publisher = StatePublisher(host, Loop(host).timer(print), lambda: view)
+    publisher = StatePublisher(host, Loop(host).create_timer(print), lambda: view)
     assert publisher.add_worker_trouble("snapshot", result, None) == told
     store.save(
         host, store.worker_trouble_record("snapshot"), store.Trouble(kind="x", why="no /boot")

@@ -52,7 +52,7 @@ def since(machine: Machine) -> object:
     return store.load(machine.host, store.UNKNOWN_SINCE, str)
 
 
-def test_elapsed_time_is_counted_across_restarts_and_reboots(tmp_path: Path) -> None:
+def test_time_with_unknown_boot_set_is_counted_across_restarts_and_reboots(tmp_path: Path) -> None:
     machine = Machine(tmp_path)
     first = UnknownBootSetTimer(machine.host)
     assert first.elapsed_seconds() == 0

@@ -88,7 +88,7 @@ def test_network_restart_before_first_verification_adds_no_extra_run(
     assert desk.starts == [1040.0]
 
 
-def test_requests_during_a_run_cause_one_follow_up_run(desk: VerifyDesk) -> None:
+def test_several_requests_during_a_verification_cause_only_one_more(desk: VerifyDesk) -> None:
     desk.verifications.start()
     for _ in range(3):
         desk.verifications.request()
@@ -146,7 +146,9 @@ def test_burst_of_service_restarts_causes_one_verification_after_it_ends(desk: V
     assert len(desk.starts) == 1
 
 
-def test_starting_verification_cancels_run_scheduled_by_service_restart(desk: VerifyDesk) -> None:
+def test_verification_scheduled_by_service_restart_is_dropped_if_another_starts(
+    desk: VerifyDesk,
+) -> None:
     desk.hear(NETWORKD)
     desk.verifications.start()
     desk.verifications.record_end(PAUSE)
@@ -165,7 +167,7 @@ def test_continuous_service_restarts_do_not_postpone_verification_forever(
 
 
 @pytest.mark.parametrize("every", [1, 5, 11, 45])
-def test_crash_looping_service_triggers_at_most_one_run_per_minute(
+def test_crash_looping_service_triggers_at_most_one_verification_per_minute(
     desk: VerifyDesk, every: int
 ) -> None:
     took = 30

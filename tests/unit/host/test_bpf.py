@@ -54,17 +54,17 @@ def test_listing_ids_without_privilege_raises_permission_error() -> None:
 
 
 @pytest.mark.parametrize("kind", KINDS)
-def test_read_info_returns_none_for_removed_object(kind: bpf.ObjectKind) -> None:
+def test_object_info_is_none_if_object_was_removed(kind: bpf.ObjectKind) -> None:
     assert bpf.read_object_info_by_id(KINDS[kind].syscall, kind, 8) is None
 
 
-def test_read_info_returns_none_for_link_still_being_created() -> None:
+def test_object_info_is_none_for_link_still_being_created() -> None:
     kernel = FakeKernel(bpf_links={7: b"7"}, refused={-bpf.LINKS.open: errno.EAGAIN})
 
     assert bpf.read_object_info_by_id(kernel.syscall, bpf.LINKS, 7) is None
 
 
-def test_read_info_returns_info_and_closes_descriptor() -> None:
+def test_descriptor_is_closed_after_object_info_is_read() -> None:
     kernel = FakeKernel({2: "in"})
 
     info = bpf.read_object_info_by_id(kernel.syscall, bpf.PROGRAMS, 2)
@@ -75,7 +75,7 @@ def test_read_info_returns_info_and_closes_descriptor() -> None:
         os.fstat(kernel.descriptors[0])
 
 
-def test_descriptor_is_closed_when_read_info_fails() -> None:
+def test_descriptor_is_closed_if_reading_object_info_fails() -> None:
     kernel = FakeKernel({2: "in"}, refused={-bpf.OBJ_GET_INFO_BY_FD: errno.EPERM})
 
     with pytest.raises(PermissionError):
@@ -96,7 +96,7 @@ def test_descriptor_is_closed_when_read_info_fails() -> None:
         (b"\xff\x01", "\ufffd\x01"),
     ],
 )
-def test_map_name_strips_numeric_suffix(told: bytes, base: str) -> None:
+def test_numeric_suffix_is_stripped_from_map_name(told: bytes, base: str) -> None:
     assert (
         bpf.read_map_name_without_numeric_suffix(bytes(24) + told.ljust(16, b"\0") + bytes(48))
         == base
@@ -118,7 +118,7 @@ def _open() -> int:
     return os.open("/dev/null", os.O_RDONLY | os.O_CLOEXEC)
 
 
-def test_rejected_program_error_includes_verifier_log() -> None:
+def test_error_includes_verifier_log_if_kernel_refuses_program() -> None:
     def kernel(command: int, attributes: bpf.Attributes) -> int:
         assert command == bpf.PROG_LOAD
         kind, count, _, _, level, size, log = struct.unpack_from("=IIQQIIQ", attributes)

@@ -24,7 +24,7 @@ def test_read_text_replaces_invalid_utf8(tmp_path: Path) -> None:
     assert Host(root=tmp_path).read_text("/a") == "café \ufffd"
 
 
-def test_read_error_names_path_without_root_prefix(tmp_path: Path) -> None:
+def test_read_error_shows_path_without_the_fake_root(tmp_path: Path) -> None:
     with pytest.raises(HostError, match=r"^/proc/none: No such file or directory$") as error:
         Host(root=tmp_path).read_text("/proc/none")
     assert error.value.exit_code == 74

@@ -95,7 +95,7 @@ def test_fsync_and_read_errors_include_file_name(
 # --- folders ------------------------------------------------------------------------------------
 
 
-def test_remove_if_empty_removes_only_empty_folders(tmp_path: Path) -> None:
+def test_folder_is_removed_only_if_empty_and_not_a_symlink(tmp_path: Path) -> None:
     empty, full, link = (tmp_path / name for name in ("parent/empty", "full", "link"))
     for _ in range(2):
         make_folder(empty)

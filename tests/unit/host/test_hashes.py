@@ -16,7 +16,7 @@ def sha(text: str) -> str:
     return hashlib.sha256(text.encode()).hexdigest()
 
 
-def test_hash_tree_hashes_files_and_symlinks(tmp_path: Path) -> None:
+def test_files_and_symlinks_in_a_tree_are_hashed(tmp_path: Path) -> None:
     make_tree(tmp_path)
     tree = hash_tree(tmp_path)
     assert tree.files == (("a", sha("2")), ("b/c/one.ko.xz", sha("1")), ("z", sha("-> b")))
@@ -52,7 +52,7 @@ def test_cached_hash_is_used_until_file_changes(tmp_path: Path) -> None:
     assert after["a"] == file_sha256(tmp_path / "a") != dict(before.files)["a"]
 
 
-def test_hashes_cached_for_hard_linked_files_match_uncached_hashes(tmp_path: Path) -> None:
+def test_reusing_stat_results_of_hard_linked_files_gives_same_hashes(tmp_path: Path) -> None:
     (tmp_path / "one").mkdir()
     (tmp_path / "one/alone").write_text("1", encoding="utf-8")
     (tmp_path / "one/shared").write_text("2", encoding="utf-8")

@@ -26,12 +26,14 @@ def test_invalid_kernel_raises_error_naming_the_syscall(tmp_path: Path, initrds:
     kernel = write(tmp_path, "vmlinuz", b"no kernel")
     files = [write(tmp_path, f"initrd{n}", b"x") for n in range(initrds)]
     with pytest.raises(OSError, match="kexec_file_load") as error:
-        kexec_load.stage_kernel(kernel, files, "ro")
+        kexec_load.stage_kernel_for_kexec(kernel, files, "ro")
     assert error.value.errno
 
 
 def test_missing_kernel_or_initrd_raises_file_not_found(tmp_path: Path) -> None:
     with pytest.raises(FileNotFoundError):
-        kexec_load.stage_kernel(tmp_path / "vmlinuz", [], "ro")
+        kexec_load.stage_kernel_for_kexec(tmp_path / "vmlinuz", [], "ro")
     with pytest.raises(FileNotFoundError):
-        kexec_load.stage_kernel(write(tmp_path, "vmlinuz", b"x"), [tmp_path / "initrd"], "ro")
+        kexec_load.stage_kernel_for_kexec(
+            write(tmp_path, "vmlinuz", b"x"), [tmp_path / "initrd"], "ro"
+        )

@@ -234,7 +234,7 @@ def test_missing_symbol_index_raises_libkmod_error(tree: Path) -> None:
         resolve_module_aliases(tree, ("both",))
 
 
-def test_libkmod_writes_nothing_to_the_journal(tree: Path) -> None:
+def test_libkmod_prints_nothing_to_stdout_or_stderr_on_error(tree: Path) -> None:
     (tree / "modules.symbols.bin").unlink()
     words = (
         "import sys; from pathlib import Path; from trialboot.host.kmod import "

@@ -6,7 +6,10 @@ import pytest
 
 from tests.fakes.folder import folder_host, write
 from trialboot.host.hashes import MODULE_ENDINGS, file_sha256, hash_tree
-from trialboot.host.module_links import find_external_module_links, resolve_external_module_links
+from trialboot.host.module_links import (
+    find_symlinks_leaving_module_tree,
+    resolve_symlinks_leaving_module_tree,
+)
 
 TREE = "/lib/modules/6.2"
 
@@ -35,9 +38,9 @@ def test_symlink_out_of_module_tree_is_hashed_as_its_target(
     tree = hash_tree(tmp_path / TREE.lstrip("/"), endings=MODULE_ENDINGS)
     host = folder_host(tmp_path)
     place = tmp_path / module if module else None
-    found = find_external_module_links(host, TREE, tree)["weak-updates/nic.ko"]
+    found = find_symlinks_leaving_module_tree(host, TREE, tree)["weak-updates/nic.ko"]
     assert (found and found.resolve()) == place
-    whole = resolve_external_module_links(host, TREE, tree, {})
+    whole = resolve_symlinks_leaving_module_tree(host, TREE, tree, {})
     linked = [("weak-updates/nic.ko", file_sha256(place))] if place else []
     own = ("kernel/a.ko", file_sha256(tmp_path / "lib/modules/6.2/kernel/a.ko"))
     assert whole.files == (own, *linked)
@@ -56,7 +59,7 @@ def test_tree_hash_is_unchanged_if_no_module_symlink_points_outside_tree(tmp_pat
         (tmp_path / "lib/modules/6.2" / name).symlink_to(target)
     tree = hash_tree(tmp_path / "lib/modules/6.2")
     assert len(tree.files) == 5
-    assert resolve_external_module_links(folder_host(tmp_path), TREE, tree, {}) is tree
+    assert resolve_symlinks_leaving_module_tree(folder_host(tmp_path), TREE, tree, {}) is tree
 
 
 def test_newer_symlink_target_advances_tree_change_time(tmp_path: Path) -> None:
@@ -66,5 +69,5 @@ def test_newer_symlink_target_advances_tree_change_time(tmp_path: Path) -> None:
     old = hash_tree(tmp_path / "lib/modules/6.2")
     while int(module.stat().st_ctime) <= old.newest_change:
         module.touch()
-    whole = resolve_external_module_links(folder_host(tmp_path), TREE, old, {})
+    whole = resolve_symlinks_leaving_module_tree(folder_host(tmp_path), TREE, old, {})
     assert whole.newest_change == int(module.stat().st_ctime)

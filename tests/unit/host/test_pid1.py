@@ -8,7 +8,7 @@ import pytest
 
 
 @pytest.mark.parametrize("function", ["mount_essential_file_systems", "power_off"])
-def test_call_is_refused_unless_process_is_pid_1(function: str) -> None:
+def test_mounting_and_power_off_are_refused_unless_process_is_pid_1(function: str) -> None:
     # In a user namespace both system calls fail, so a missing check cannot harm this machine.
     script = f"from trialboot.host import pid1\npid1.{function}()"
     run = subprocess.run(

@@ -85,7 +85,7 @@ def is_alive(pid: int) -> bool:
         ("seq 100000; echo end; exit 2", 2, b"end\n"),
     ],
 )
-def test_check_program_result_has_exit_code_and_output_tail(
+def test_result_of_check_program_has_exit_code_and_end_of_output(
     script: str, code: int, output: bytes
 ) -> None:
     ran = checked(script)

@@ -76,8 +76,8 @@ def test_missing_or_corrupt_record_is_restored_from_copy(host: Host, damage: str
 
     text = record_repair.repair_record(host, REACHED, WORDS)
     assert text.endswith("; its copy took its place")
-    assert records.load_record_without_backup(file_of(host), WORDS, "") == ("a", "b")
-    (told,) = record_repair.read_lost_record_messages(host)
+    assert records.load_record_ignoring_backup(file_of(host), WORDS, "") == ("a", "b")
+    (told,) = record_repair.read_notes_about_lost_records(host)
     assert told == f"{text}. Nothing else is lost: look for errors of this disk"
     aside = [path.read_text() for path in records.list_set_aside_files(host, REACHED)]
     assert aside == ([] if damage is None else [damage]), "what could not be read is kept"
@@ -88,7 +88,7 @@ def test_stale_copy_is_refreshed_from_intact_record(host: Host) -> None:
     file_of(host).write_bytes(records.serialize_record(("older release",)))
     assert record_repair.repair_record(host, REACHED, WORDS) == ""
     assert copy_of(host).read_bytes() == file_of(host).read_bytes()
-    assert record_repair.read_lost_record_messages(host) == ()
+    assert record_repair.read_notes_about_lost_records(host) == ()
 
 
 def test_unreadable_backup_copy_is_rewritten_from_record(host: Host) -> None:
@@ -121,7 +121,7 @@ def test_missing_record_with_corrupt_copy_loads_as_unknown(host: Host) -> None:
     assert records.load(host, REACHED, WORDS) is None
 
 
-def test_record_without_backup_is_restored_from_newest_valid_quarantined_file(host: Host) -> None:
+def test_record_without_backup_is_restored_from_newest_valid_file_moved_aside(host: Host) -> None:
     for time, words in (("20260101", ("old",)), ("20260301", ("new",))):
         records.save(host, f"{REACHED}.unreadable-{time}T000000Z", words)
     newest = file_of(host, f"{REACHED}.unreadable-20260401T000000Z")
@@ -134,7 +134,7 @@ def test_record_without_backup_is_restored_from_newest_valid_quarantined_file(ho
     assert len(records.list_set_aside_files(host, REACHED)) == 3
 
 
-def test_existing_record_takes_precedence_over_quarantined_file(host: Host) -> None:
+def test_existing_record_is_preferred_to_a_file_that_was_moved_aside(host: Host) -> None:
     records.save(host, f"{REACHED}.unreadable-20990101T000000Z", ("set aside",))
     records.save(host, REACHED, ("present",))
     assert record_repair.repair_record(host, REACHED, WORDS, from_older=True) == ""
@@ -166,24 +166,24 @@ def test_failed_restore_raises_error_and_record_still_loads_from_backup(host: Ho
 # --- what is told -------------------------------------------------------------------------------
 
 
-def test_repair_notice_expires_but_loss_notice_stays_until_cleared(
+def test_note_about_repaired_record_expires_but_note_about_lost_record_stays(
     host: Host, tmp_path: Path
 ) -> None:
-    record_repair.save_lost_record_note(host, REACHED, "repaired", is_repaired=True)
-    record_repair.save_lost_record_note(host, CONTRACTS, "lost")
-    assert record_repair.read_lost_record_messages(host) == ("lost", "repaired")
+    record_repair.save_note_about_lost_record(host, REACHED, "repaired", is_repaired=True)
+    record_repair.save_note_about_lost_record(host, CONTRACTS, "lost")
+    assert record_repair.read_notes_about_lost_records(host) == ("lost", "repaired")
     up(tmp_path, 100 + record_repair.SHOWN + 1)
-    assert record_repair.read_lost_record_messages(host) == ("lost",)
-    record_repair.delete_lost_record_note(host, CONTRACTS)
-    assert record_repair.read_lost_record_messages(host) == ()
+    assert record_repair.read_notes_about_lost_records(host) == ("lost",)
+    record_repair.delete_note_about_lost_record(host, CONTRACTS)
+    assert record_repair.read_notes_about_lost_records(host) == ()
 
 
-def test_deleting_loss_note_keeps_repair_notice(host: Host) -> None:
-    record_repair.save_lost_record_note(host, REACHED, "repaired", is_repaired=True)
-    record_repair.delete_lost_record_note(host, REACHED)
-    assert record_repair.read_lost_record_messages(host) == ("repaired",)
+def test_note_about_repaired_record_is_not_deleted_like_note_about_lost_record(host: Host) -> None:
+    record_repair.save_note_about_lost_record(host, REACHED, "repaired", is_repaired=True)
+    record_repair.delete_note_about_lost_record(host, REACHED)
+    assert record_repair.read_notes_about_lost_records(host) == ("repaired",)
 
 
-def test_record_loss_note_is_not_stored_if_uptime_is_unavailable(tmp_path: Path) -> None:
-    record_repair.save_lost_record_note(folder_host(tmp_path), REACHED, "without an uptime")
+def test_note_about_lost_record_is_not_stored_if_uptime_is_unavailable(tmp_path: Path) -> None:
+    record_repair.save_note_about_lost_record(folder_host(tmp_path), REACHED, "without an uptime")
     assert list(tmp_path.iterdir()) == []

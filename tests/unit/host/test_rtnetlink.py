@@ -44,7 +44,7 @@ def test_links_are_requested_without_counters() -> None:
 @pytest.mark.parametrize(("family", "address"), [(2, "10.0.0.1"), (10, "fe80::1")])
 def test_resolving_a_neighbour_sets_neither_state_nor_mac(family: int, address: str) -> None:
     kernel = Kernel()
-    rtnetlink.resolve_neighbour(kernel, 7, address)
+    rtnetlink.trigger_neighbour_mac_lookup(kernel, 7, address)
     head = struct.pack("=B3xiHBB", family, 7, 0, 1, 0)  # no state, NTF_USE
     assert kernel.requests == [head + attribute(1, socket.inet_pton(family, address))]
 

@@ -53,7 +53,9 @@ class Systemd:
 
 
 @pytest.mark.parametrize(("lasts", "result"), [(0, "success"), (9, "exit-code"), (30, "timeout")])
-def test_run_unit_waits_for_job_and_returns_result(lasts: float, result: str) -> None:
+def test_running_a_oneshot_service_waits_for_its_end_and_returns_result(
+    lasts: float, result: str
+) -> None:
     systemd = Systemd(lasts=lasts, result=result)
     assert run_oneshot_service(systemd.host, UNIT, 60) == result
     assert lasts <= systemd.clock <= lasts + 1
@@ -69,7 +71,7 @@ def test_service_is_stopped_on_timeout() -> None:
     assert 60 <= systemd.clock <= 61
 
 
-def test_start_unit_error_is_propagated() -> None:
+def test_error_is_propagated_if_systemd_refuses_to_start_unit() -> None:
     def refuse(*_: Any) -> Any:
         raise HostError("org.freedesktop.systemd1 StartUnit: Unit not found.")
 

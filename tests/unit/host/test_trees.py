@@ -59,7 +59,7 @@ def test_cached_hash_is_dropped_for_file_modified_before_linking(tmp_path: Path)
 
 
 @pytest.mark.skipif(not Path("/dev/shm").is_dir(), reason="no second file system at hand")
-def test_hard_link_tree_returns_unlinkable_files_if_file_systems_differ(tmp_path: Path) -> None:
+def test_files_that_cannot_be_hard_linked_across_file_systems_are_returned(tmp_path: Path) -> None:
     far = Path(f"/dev/shm/trialboot-content-{os.getpid()}")
     if far.parent.stat().st_dev == tmp_path.stat().st_dev:
         pytest.skip("no second file system at hand")

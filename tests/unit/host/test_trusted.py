@@ -5,7 +5,7 @@ from pathlib import Path
 
 import pytest
 
-from trialboot.host.trusted import find_path_part_writable_by_non_root
+from trialboot.host.trusted import find_unsafe_path_component
 
 
 @pytest.fixture
@@ -17,11 +17,8 @@ def file(tmp_path: Path) -> Path:
 
 
 def test_path_writable_only_by_root_is_safe(tmp_path: Path, file: Path) -> None:
-    assert find_path_part_writable_by_non_root(tmp_path, file) is None
-    assert (
-        find_path_part_writable_by_non_root(tmp_path, tmp_path / "a" / ".." / "a" / "b" / "file")
-        is None
-    )
+    assert find_unsafe_path_component(tmp_path, file) is None
+    assert find_unsafe_path_component(tmp_path, tmp_path / "a" / ".." / "a" / "b" / "file") is None
 
 
 @pytest.mark.parametrize("part", [".", "a", "a/b", "a/b/file"])
@@ -30,12 +27,12 @@ def test_any_world_writable_path_component_is_unsafe(
 ) -> None:
     unsafe = tmp_path / part
     unsafe.chmod(0o777)
-    assert find_path_part_writable_by_non_root(tmp_path, file) == unsafe
+    assert find_unsafe_path_component(tmp_path, file) == unsafe
 
 
 def test_world_writable_sticky_folder_is_safe(tmp_path: Path, file: Path) -> None:
     file.parent.chmod(0o1777)
-    assert find_path_part_writable_by_non_root(tmp_path, file) is None
+    assert find_unsafe_path_component(tmp_path, file) is None
 
 
 def test_intermediate_symlink_in_world_writable_folder_is_unsafe(
@@ -47,21 +44,21 @@ def test_intermediate_symlink_in_world_writable_folder_is_unsafe(
     (loose / "second").symlink_to(file)
     first = tmp_path / "first"
     first.symlink_to("loose/second")
-    assert find_path_part_writable_by_non_root(tmp_path, first) is None
+    assert find_unsafe_path_component(tmp_path, first) is None
     loose.chmod(0o777)
-    assert find_path_part_writable_by_non_root(tmp_path, first) == loose
+    assert find_unsafe_path_component(tmp_path, first) == loose
 
 
 def test_symlink_loop_raises_error(tmp_path: Path) -> None:
     (tmp_path / "a").symlink_to("b")
     (tmp_path / "b").symlink_to("a")
     with pytest.raises(OSError, match="Too many levels"):
-        find_path_part_writable_by_non_root(tmp_path, tmp_path / "a")
+        find_unsafe_path_component(tmp_path, tmp_path / "a")
 
 
 def test_missing_file_raises_file_not_found(tmp_path: Path) -> None:
     with pytest.raises(FileNotFoundError):
-        find_path_part_writable_by_non_root(tmp_path, tmp_path / "a")
+        find_unsafe_path_component(tmp_path, tmp_path / "a")
 
 
 @pytest.mark.skipif(os.geteuid() != 0, reason="only root can give a file away")
@@ -70,12 +67,12 @@ def test_path_is_unsafe_if_not_owned_by_root_or_writable_by_untrusted_group(
 ) -> None:
     file.chmod(0o664)
     os.chown(file, 0, 998)
-    assert find_path_part_writable_by_non_root(tmp_path, file) == file
-    assert find_path_part_writable_by_non_root(tmp_path, file, [998]) is None
+    assert find_unsafe_path_component(tmp_path, file) == file
+    assert find_unsafe_path_component(tmp_path, file, [998]) is None
     os.chown(file, 65534, 998)
-    assert find_path_part_writable_by_non_root(tmp_path, file, [998]) == file
+    assert find_unsafe_path_component(tmp_path, file, [998]) == file
     os.chown(file, 0, 0)
     link = tmp_path / "link"
     link.symlink_to(file)
     os.chown(link, 65534, 65534, follow_symlinks=False)
-    assert find_path_part_writable_by_non_root(tmp_path, link) == link
+    assert find_unsafe_path_component(tmp_path, link) == link

@@ -53,7 +53,7 @@ def test_no_warning_if_next_boot_option_is_same_loader(host):
 
 
 @pytest.mark.parametrize("other", [OTHER, DISK, replace(COPY, partition=replace(ESP, number=2))])
-def test_warning_names_different_next_boot_option(host, other):
+def test_warning_is_given_if_next_boot_option_is_another_loader(host, other):
     start(host, LOADER, other, COPY)
     assert told(host) == (
         f"may go on with «{other.description}»: put a second entry of systemd-boot behind the "
@@ -91,7 +91,7 @@ def test_unreadable_efi_variables_make_next_boot_option_unknown(host, name, valu
     ("setting", "reboots"),
     [("", False), ("auto", False), ("no", False), ("YES", True), ("yes\nreboot-on-error x", True)],
 )
-def test_reboot_on_error_option_is_advised_on_systemd_boot_258_if_not_set(
+def test_warning_advises_enabling_reboot_on_error_since_systemd_boot_258(
     host, setting, *, reboots
 ):
     host.efi(LoaderInfo=NEWER)

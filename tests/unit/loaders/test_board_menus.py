@@ -120,7 +120,7 @@ def test_os_prefix_applies_only_if_kernel_exists_there(board):
     assert entry.arguments == "ro other"
 
 
-def test_older_pi_layout_with_files_in_boot_is_read(board):
+def test_older_raspberry_pi_layout_without_firmware_folder_is_read(board):
     pi(board, "auto_initramfs=1\n", folder="/boot")
     board.write("/boot/kernel8.img", gzip_image(OLD))
     board.write("/boot/initramfs8", "initrd")
@@ -128,7 +128,7 @@ def test_older_pi_layout_with_files_in_boot_is_read(board):
     assert (entry.kernel, entry.initrds) == ("/boot/kernel8.img", ("/boot/initramfs8",))
 
 
-def test_booted_entry_is_unknown_after_tryboot(board):
+def test_booted_entry_is_unknown_if_raspberry_pi_was_started_by_tryboot_txt(board):
     pi(board)
     board.write("/proc/device-tree/chosen/bootloader/tryboot", b"\0\0\0\1")
     found = find_booted_entry(menu_of(board), LINE)

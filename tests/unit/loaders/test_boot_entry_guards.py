@@ -118,7 +118,7 @@ def test_host_default_is_backed_up_even_if_trialboot_folder_is_missing(tmp_path)
     assert not (tmp_path / BEFORE).parent.exists()
 
 
-def test_preferred_entry_is_restored_after_repeated_pins(tmp_path):
+def test_removal_restores_preferred_entry_of_host_even_after_pinning_twice(tmp_path):
     machine = systemd_boot(tmp_path)
     features = (0x3FFF | ENTRY_PREFERRED).to_bytes(8, "little")
     variable_file(tmp_path, "LoaderFeatures").write_bytes(b"\7\0\0\0" + features)
@@ -130,7 +130,7 @@ def test_preferred_entry_is_restored_after_repeated_pins(tmp_path):
     assert variable(machine.host, "LoaderEntryPreferred") == machine.old
 
 
-def test_efi_variables_set_by_others_survive_loader_removal(tmp_path):
+def test_efi_variables_set_by_others_survive_removal_of_known_good_entry(tmp_path):
     machine, names = systemd_boot(tmp_path), ("LoaderEntryLastBooted", "LoaderEntryPreferred")
     BootHost(tmp_path).efi(LoaderEntryLastBooted=machine.old)
     loader = machine.pin()

@@ -169,7 +169,7 @@ def test_known_good_boots_after_power_cut_during_cleanup(tmp_path, cut):
     assert firmware.order() == (0, 1, 2, 1)
 
 
-def test_next_entry_in_unwritable_grubenv_is_ignored(tmp_path):
+def test_one_shot_in_grubenv_is_ignored_if_grub_cannot_write_that_file(tmp_path):
     node, _, grub = armed(tmp_path)
     EnvironmentBlock(node.host).set(OLD)
     assert reached(node) == SIMPLE
@@ -208,7 +208,7 @@ def test_grub_is_copied_from_original_folder_even_during_trial_boot(tmp_path):
     assert block(node) == {"trialboot_once": OLD, "trialboot_source": "EFI/debian"}
 
 
-def test_protection_notes_name_bootnext_as_one_shot_carrier(tmp_path):
+def test_protection_notes_say_that_bootnext_carries_the_one_shot(tmp_path):
     _, _, grub = armed(tmp_path)
     found = protection_of(grub)
     assert found.level is not Level.NONE
@@ -223,9 +223,9 @@ def test_grubenv_is_carrier_when_grub_can_write_it(tmp_path):
     carrier = choose_carrier(node.host)
     assert isinstance(carrier, EnvironmentBlock)
     carrier.set(OLD)
-    assert (carrier.values(), carrier.menu_script_variables()) == ({"next_entry": OLD}, {})
+    assert (carrier.read_variables(), carrier.menu_script_variables()) == ({"next_entry": OLD}, {})
     carrier.clear_one_shot()
-    assert carrier.values() == {}
+    assert carrier.read_variables() == {}
 
 
 def drop(path):
@@ -295,7 +295,7 @@ def test_esp_without_space_for_grub_copy_is_rejected(tmp_path):
     assert "no room for a copy of GRUB" in why
 
 
-def test_trial_env_of_wrong_size_is_rejected(tmp_path):
+def test_environment_block_of_wrong_size_is_rejected(tmp_path):
     node, firmware = boot_next_node(tmp_path)
     node.write(f"/{FOLDER}/trial.env", "x" * 1025)
     carrier = BootNext(node.host, "/boot/efi")
@@ -308,7 +308,7 @@ def test_trial_env_of_wrong_size_is_rejected(tmp_path):
         carrier.read_one_shot_entry_or_raise()
 
 
-def test_garbage_in_trial_env_is_treated_as_empty_and_overwritten(tmp_path):
+def test_corrupt_environment_block_is_treated_as_empty_and_overwritten(tmp_path):
     node, _, grub = armed(tmp_path)
     node.write(f"/{FOLDER}/trial.env", "garbage")
     assert reached(node) == KNOWN_GOOD
@@ -316,14 +316,14 @@ def test_garbage_in_trial_env_is_treated_as_empty_and_overwritten(tmp_path):
     assert reached(node) == SIMPLE
 
 
-def test_symlinked_trial_env_makes_menu_unknown(tmp_path):
+def test_menu_is_unknown_if_environment_block_is_a_symlink(tmp_path):
     node, _, _ = armed(tmp_path)
     (tmp_path / FOLDER / "trial.env").unlink()
     (tmp_path / FOLDER / "trial.env").symlink_to("/etc/passwd")
     assert "trial.env" in why_not(read_menu(node.host))
 
 
-def test_efi_variable_write_dropped_by_firmware_raises_error(tmp_path, monkeypatch):
+def test_error_is_raised_if_firmware_silently_ignores_write_to_efi_variable(tmp_path, monkeypatch):
     node, _ = boot_next_node(tmp_path)
     monkeypatch.setattr(os, "write", lambda _, content: len(content))
     with pytest.raises(OSError, match="did not accept"):

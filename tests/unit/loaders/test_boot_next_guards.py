@@ -34,7 +34,7 @@ def our_name(firmware):
     return name
 
 
-def test_description_names_the_disks_of_a_mirrored_esp(tmp_path):
+def test_carrier_description_lists_all_partitions_of_a_mirrored_esp(tmp_path):
     carrier = BootNext(mirrored(tmp_path)[0].host, "/boot/efi")
     assert carrier.description.endswith("reads from /dev/sda1 or /dev/sdb1")
 
@@ -127,7 +127,7 @@ def test_one_shot_is_not_pending_if_grub_copy_differs_from_source(tmp_path, harm
 
 
 @pytest.mark.parametrize(("make", "pending"), [(uefi_node, OLD), (boot_next_node, "")])
-def test_trial_entry_on_other_partition_invalidates_one_shot_only_with_twin_esps(
+def test_efi_entry_on_other_partition_voids_one_shot_only_if_esp_has_a_clone(
     tmp_path, make, pending
 ):
     _, firmware, carrier = armed(make, tmp_path)
@@ -141,7 +141,7 @@ def test_one_shot_stays_pending_if_mounted_esp_cannot_be_identified(tmp_path):
     assert carrier.read_one_shot_entry_or_raise() == OLD
 
 
-def test_one_shot_is_lost_if_bootnext_is_gone_but_trial_env_is_set(tmp_path):
+def test_one_shot_is_lost_if_bootnext_is_gone_but_environment_block_is_still_set(tmp_path):
     _, firmware, carrier = armed(uefi_node, tmp_path)
     assert not carrier.has_lost_one_shot()
     firmware.start()

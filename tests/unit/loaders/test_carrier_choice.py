@@ -74,7 +74,7 @@ def test_after_a_lost_one_shot_the_next_carrier_is_used(tmp_path, is_forgotten):
     assert used == [ON_ESP, BY_FIRMWARE, ON_ESP]
 
 
-def test_only_available_carrier_is_reused_after_lost_one_shot(tmp_path):
+def test_carrier_that_lost_a_one_shot_is_reused_if_there_is_no_other(tmp_path):
     node, firmware = boot_next_node(tmp_path)
     grub = arm(node)
     reboot_past_the_one_shot(node, firmware)
@@ -106,7 +106,7 @@ def test_lost_one_shot_is_cleared_even_if_loss_cannot_be_recorded(tmp_path):
     assert reached(node) == KNOWN_GOOD
 
 
-def test_missing_trial_env_marks_one_shot_as_possibly_lost(tmp_path):
+def test_one_shot_may_be_lost_if_its_environment_block_is_missing(tmp_path):
     node, _ = uefi_node(tmp_path)
     grub = arm(node)
     (tmp_path / ESP_BLOCK).unlink()
@@ -115,7 +115,7 @@ def test_missing_trial_env_marks_one_shot_as_possibly_lost(tmp_path):
     )
 
 
-def test_removed_raid_member_marks_one_shot_as_possibly_lost(tmp_path):
+def test_one_shot_may_be_lost_if_its_disk_has_left_the_raid(tmp_path):
     node, firmware = uefi_node(tmp_path)
     put_on_raid(node)
     grub = arm(node)

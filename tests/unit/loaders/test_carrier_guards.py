@@ -39,7 +39,7 @@ def menu_of(carrier):
     return Menu(entries=(), default_spec="saved", carrier=carrier)
 
 
-def test_extra_carriers_are_detected_from_menu_and_leftover_files(tmp_path):
+def test_alternative_carriers_are_detected_from_menu_and_leftover_files(tmp_path):
     folders = (PLAIN, "/efi", "/srv")
     lines = (f"2{n} 1 8:1 / {folder} rw - ext2 /dev/sda1 rw\n" for n, folder in enumerate(folders))
     node = raid_node(tmp_path, "".join(lines))
@@ -96,7 +96,7 @@ def test_pinned_default_is_removed_even_without_usable_grubenv_backup(tmp_path, 
     environment = EnvironmentBlock(node.host)
     with suppress(LoaderError):  # a folder in the copy's place cannot be deleted
         environment.restore_host_block()
-    assert environment.values() == {}
+    assert environment.read_variables() == {}
 
 
 @pytest.mark.parametrize("boot", ["", "boot-1"])
@@ -118,7 +118,9 @@ def with_second_block(root, **values):
 
 
 def forget_second(host):
-    second_block.clear_second_block_one_shot(host, "/boot/grub2/grub.cfg", {"env_block": "1+2"})
+    second_block.clear_one_shot_in_second_env_block(
+        host, "/boot/grub2/grub.cfg", {"env_block": "1+2"}
+    )
 
 
 def test_clearing_second_env_block_writes_nothing_if_it_has_no_one_shot(tmp_path):
@@ -136,7 +138,7 @@ def test_silently_dropped_write_to_second_env_block_raises_loader_error(tmp_path
         forget_second(host)
 
 
-def test_second_env_block_lookup_ignores_other_btrfs_and_fails_without_mountinfo(tmp_path):
+def test_second_env_block_needs_mountinfo_and_is_unaffected_by_unrelated_btrfs(tmp_path):
     host, _ = with_second_block(tmp_path)
     for disk in ("sdb", "sdc"):
         write(tmp_path, f"/sys/fs/btrfs/other/devices/{disk}")
@@ -213,7 +215,7 @@ def test_unreadable_raid_member_stays_a_carrier_until_marked_faulty(tmp_path):
 # --- kexec --------------------------------------------------------------------------------------
 
 
-def test_kexec_carrier_neither_sets_nor_clears_one_shot_marker(tmp_path):
+def test_kexec_carrier_neither_creates_nor_deletes_marker_file_in_run(tmp_path):
     kexec = KexecCarrier(allowed(tmp_path).host)
     kexec.set(OLD)
     assert not kexec.host.exists(SET_IN_THIS_BOOT)
@@ -226,10 +228,10 @@ def test_kexec_carrier_neither_sets_nor_clears_one_shot_marker(tmp_path):
 def test_boot_without_kexec_token_is_not_a_trial_even_if_trial_env_is_unreadable(tmp_path):
     make_unreadable(tmp_path / BLOCK)
     kernel = Kernel(release="6.12", version="", command_line="ro", boot="b", by_kexec=True)
-    assert KexecCarrier(folder_host(tmp_path)).has_started_kernel_by_kexec(kernel) is False
+    assert KexecCarrier(folder_host(tmp_path)).was_kernel_started_by_our_kexec(kernel) is False
 
 
-def test_last_load_kexec_assignment_in_kexec_tools_config_takes_effect(tmp_path):
+def test_last_setting_of_load_kexec_decides_whether_kexec_tools_conflict(tmp_path):
     host = folder_host(tmp_path)
     write(tmp_path, "/etc/default/kexec", "LOAD_KEXEC=true\n")
     assert why_kexec_tools_conflict(host) == ""

@@ -15,7 +15,7 @@ from trialboot.core.loaders.menu import Menu
 from trialboot.core.loaders.systemd_boot import LOADER_VENDOR
 from trialboot.loaders.choice import (
     NO_ENTRY,
-    find_loader_to_unpin,
+    find_loader_even_if_menu_unreadable,
     loader_for_menu,
     read_writable_loader_and_menu,
 )
@@ -41,7 +41,7 @@ def test_loader_is_unknown_without_a_supported_menu(tmp_path):
     assert why_not(read_writable_loader_and_menu(host)) == NO_ENTRY
 
 
-def test_loader_supported_only_in_observe_mode_gives_unknown_with_reason(tmp_path):
+def test_observe_only_loader_is_reported_as_unknown_with_reason(tmp_path):
     host, menu = folder_host(tmp_path), Menu(entries=(), default_spec="", loader="extlinux")
     assert why_not(loader_for_menu(host, menu)).endswith("observe mode")
     assert why_not(loader_for_menu(host, replace(menu, untried="no one-shot"))).endswith(
@@ -51,20 +51,22 @@ def test_loader_supported_only_in_observe_mode_gives_unknown_with_reason(tmp_pat
 
 def test_loader_to_unpin_is_chosen_from_readable_menu(tmp_path):
     host = folder_host(tmp_path)
-    assert find_loader_to_unpin(host, Menu(entries=(), default_spec="")) == Grub(host)
+    assert find_loader_even_if_menu_unreadable(host, Menu(entries=(), default_spec="")) == Grub(
+        host
+    )
 
 
 def test_loader_to_unpin_is_chosen_from_files_if_menu_is_unreadable(tmp_path):
     host = folder_host(tmp_path)
-    assert find_loader_to_unpin(host, UNREADABLE) == UNREADABLE
+    assert find_loader_even_if_menu_unreadable(host, UNREADABLE) == UNREADABLE
     for file, loader in (
         ("/boot/grub2/grubenv", GrubBls),
         ("/boot/grub/grub.cfg", Grub),
         ("/boot/loader/entries/trialboot-known-good.conf", GrubBls),
     ):
         write(tmp_path, file)
-        assert type(find_loader_to_unpin(host, UNREADABLE)) is loader
+        assert type(find_loader_even_if_menu_unreadable(host, UNREADABLE)) is loader
     BootHost(tmp_path).efi(LoaderInfo="systemd-boot 257")
-    assert type(find_loader_to_unpin(host, UNREADABLE)) is SystemdBoot
+    assert type(find_loader_even_if_menu_unreadable(host, UNREADABLE)) is SystemdBoot
     make_unreadable(host.path(f"{EFIVARS}/LoaderInfo-{LOADER_VENDOR}"))
-    assert type(find_loader_to_unpin(host, UNREADABLE)) is GrubBls
+    assert type(find_loader_even_if_menu_unreadable(host, UNREADABLE)) is GrubBls

@@ -31,7 +31,7 @@ def disk(monkeypatch):
     return Disk(monkeypatch)
 
 
-def test_grubenv_is_synced_and_journal_checkpointed_after_each_change(tmp_path, disk):
+def test_each_grubenv_change_is_synced_and_filesystem_journal_is_flushed(tmp_path, disk):
     block, folder = EnvironmentBlock(make_node(tmp_path).host), tmp_path / "boot/grub"
     for change in (lambda: block.write(OURS), lambda: block.set(OLD), block.clear_one_shot):
         change()
@@ -49,13 +49,13 @@ def test_unchanged_grubenv_is_not_rewritten(tmp_path, disk):
     assert not (tmp_path / "boot/grub/grubenv").exists()
     block.write({"saved_entry": "1", "next_entry": ""})
     disk.syncs = 0
-    block.write(block.values())
+    block.write(block.read_variables())
     block.clear_one_shot()
     block.restore_host_block()
     assert disk.syncs == 0
 
 
-def test_new_menu_is_synced_and_journal_is_checkpointed(tmp_path, disk):
+def test_new_menu_is_synced_and_filesystem_journal_is_flushed(tmp_path, disk):
     node, folder = make_node(tmp_path), tmp_path / "boot/grub"
     (folder / "grub.cfg").chmod(0o400)
     grub = install(node)
@@ -68,7 +68,7 @@ def test_new_menu_is_synced_and_journal_is_checkpointed(tmp_path, disk):
     assert disk.is_checkpointed(tmp_path / "boot/trialboot")
 
 
-def test_journal_is_checkpointed_after_boot_entry_is_written_or_removed(tmp_path, disk):
+def test_filesystem_journal_is_flushed_after_boot_entry_is_written_or_removed(tmp_path, disk):
     machine = fedora(tmp_path)
     loader = machine.install()
     assert disk.is_checkpointed(machine.entry.parent)
@@ -109,7 +109,7 @@ def test_new_entry_file_is_deleted_durably_after_an_error(tmp_path, disk):
     assert disk.is_synced(tmp_path)
 
 
-def test_unchanged_entry_file_is_neither_written_nor_restored(tmp_path, disk):
+def test_identical_entry_file_is_not_written_even_by_undo_after_error(tmp_path, disk):
     (tmp_path / "a").write_bytes(b"x")
     with (
         pytest.raises(LoaderError, match="left unchanged"),
@@ -213,7 +213,7 @@ def test_entry_is_removed_if_kernel_disappears_during_install(tmp_path, disk, ma
 # --- drafts of grub.cfg -------------------------------------------------------------------------
 
 
-def test_lock_is_held_while_grub_cfg_is_generated(tmp_path):
+def test_grub_cfg_is_locked_while_it_is_being_generated(tmp_path):
     node, is_locked = make_node(tmp_path), []
 
     def try_lock(text, _words):

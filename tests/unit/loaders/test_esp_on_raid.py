@@ -64,7 +64,7 @@ def test_bootnext_uses_raid_member_that_firmware_booted_from(tmp_path):
     assert firmware.next_entry() == ON_SECOND
 
 
-def test_grub_to_copy_is_found_through_boot_entry_of_other_raid_member(tmp_path):
+def test_bootnext_locates_grub_even_if_boot_order_lists_only_other_raid_member(tmp_path):
     """In the trial itself, BootCurrent is ours, and BootOrder has an entry for one disk only."""
     node, firmware = mirrored(tmp_path)
     firmware.put("Boot0000", encode_load_option(ON_SECOND))

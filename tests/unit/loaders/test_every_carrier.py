@@ -34,7 +34,7 @@ def test_operations_are_idempotent_and_removal_restores_host(tmp_path, make):
 
 @pytest.mark.deep
 @pytest.mark.parametrize("make", MAKERS)
-def test_power_cut_while_setting_one_shot_leaves_host_bootable(tmp_path, make):
+def test_host_stays_bootable_if_power_fails_while_one_shot_is_being_set(tmp_path, make):
     for cut in every_cut(tmp_path):
         node = make(cut.root)
         before = tree(cut.root)

@@ -12,7 +12,7 @@ from trialboot.core.errors import LoaderError, VaultError
 from trialboot.core.loaders.kept_boot import KeptBoot
 from trialboot.core.loaders.menu import KNOWN_GOOD, resolve_wanted_entry
 from trialboot.loaders.choice import loader_for_menu
-from trialboot.loaders.entries import find_truncated_kernel_errors
+from trialboot.loaders.entries import check_for_truncated_kernel
 from trialboot.loaders.grub import Grub
 from trialboot.loaders.grub_bls import GrubBls
 from trialboot.loaders.known_good_file import KNOWN_GOOD_FILE
@@ -171,10 +171,10 @@ def test_one_shot_for_truncated_kernel_is_refused(tmp_path, make):
 def test_truncation_check_skips_missing_or_unreadable_kernel(tmp_path):
     machine = fedora(tmp_path)
     menu = machine.loader.state()
-    assert find_truncated_kernel_errors(machine.host, menu, "gone") == ()
+    assert check_for_truncated_kernel(machine.host, menu, "gone") == ()
     entry = replace(menu.entries[0], kernel="/loader")
     assert (
-        find_truncated_kernel_errors(machine.host, replace(menu, entries=(entry,)), entry.id) == ()
+        check_for_truncated_kernel(machine.host, replace(menu, entries=(entry,)), entry.id) == ()
     )
 
 
@@ -184,7 +184,7 @@ def test_truncation_check_skips_missing_or_unreadable_kernel(tmp_path):
 @pytest.mark.deep
 @every
 @pytest.mark.parametrize("has_own", [False, True])
-def test_power_cut_at_any_step_leaves_host_bootable(tmp_path, make, has_own):
+def test_host_stays_bootable_if_power_fails_at_any_step(tmp_path, make, has_own):
     for cut in every_cut(tmp_path):
         machine = with_own_default(make, cut.root) if has_own else make(cut.root)
         before = tree(cut.root)

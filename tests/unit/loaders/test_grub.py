@@ -51,7 +51,7 @@ def test_grub_cfg_is_not_regenerated_for_unchanged_known_good(tmp_path):
     assert node.mkconfig.ran == 2 * ["grub-mkconfig", "grub-script-check"]
 
 
-def test_grubenv_holds_both_saved_entry_and_next_entry(tmp_path):
+def test_one_shot_is_written_to_grubenv_without_changing_saved_default(tmp_path):
     node = make_node(tmp_path)
     grub = pinned(node)
     grub.boot_once(OLD)
@@ -76,7 +76,7 @@ OF_DEBIAN = (
 )
 
 
-def test_removal_after_reboot_does_not_restore_stale_one_shot_of_host(tmp_path):
+def test_removal_does_not_restore_one_shot_that_host_had_set_before_a_reboot(tmp_path):
     node = make_node(tmp_path)
     (tmp_path / "boot/grub/grubenv").write_bytes(
         (OF_DEBIAN + b"prev_saved_entry=1\nsaved_entry=0\n").ljust(1024, b"#")
@@ -137,7 +137,7 @@ def test_grubenv_of_wrong_size_is_not_written(tmp_path, size):
 
 
 @given(st.binary(max_size=1100))
-def test_arbitrary_grubenv_is_updated_correctly_or_left_unchanged(block):
+def test_grubenv_with_random_content_is_updated_correctly_or_left_unchanged(block):
     with tempfile.TemporaryDirectory() as folder:
         node = make_node(Path(folder), host_default="saved")
         place = Path(folder) / "boot/grub/grubenv"

@@ -46,7 +46,7 @@ def test_known_good_is_installed_as_bls_entry_and_saved_default(tmp_path):
 
 
 @pytest.mark.parametrize("length", range(16))
-def test_known_good_entry_avoids_lengths_that_grub_2_14_misreads(tmp_path, length):
+def test_known_good_entry_avoids_line_lengths_that_grub_2_14_misreads(tmp_path, length):
     host = controlled_fedora(tmp_path, saved_entry=NEW)
     kept = of_fedora(host).kept()
     longer = replace(kept, words=(f"a={'b' * length}", *kept.words))
@@ -133,7 +133,7 @@ def test_install_is_undone_if_known_good_is_shadowed_by_entry_with_same_id(tmp_p
 # --- protection ---------------------------------------------------------------------------------
 
 
-def test_protection_notes_warn_that_loader_is_untested_on_fedora_and_rhel(tmp_path):
+def test_protection_report_warns_that_loader_is_untested_on_fedora_and_rhel(tmp_path):
     found = protection_of(GrubBls(controlled_fedora(tmp_path).host))
     assert found.level is Level.USERSPACE_ONLY
     assert "not on Fedora, RHEL or Amazon Linux" in found.notes[0]

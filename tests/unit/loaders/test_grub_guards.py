@@ -26,7 +26,7 @@ from trialboot.loaders.grub_cfg import list_possible_menu_locales
 from trialboot.loaders.known_good_file import (
     KNOWN_GOOD_FILE,
     format_known_good_file_for_grub,
-    replace_carrier_variables,
+    with_new_carrier_variables,
 )
 from trialboot.loaders.one_shots.kexec import KexecCarrier
 
@@ -56,7 +56,7 @@ def test_one_shot_is_cleared_even_if_menu_is_unreadable(tmp_path):
     grub.boot_once(OLD)
     make_too_large(tmp_path / CFG)
     grub.clear_one_shot()
-    assert "next_entry" not in grub.block.values()
+    assert "next_entry" not in grub.grubenv_block.read_variables()
 
 
 def test_boot_once_clears_one_shot_of_other_carrier(tmp_path):
@@ -119,7 +119,7 @@ def test_one_shot_is_not_written_to_grubenv_on_raid(tmp_path):
     node.write(CFG, PLAIN)
     with pytest.raises(LoaderError, match="reads one-shots only from"):
         grub.boot_once(OLD)
-    assert "next_entry" not in grub.block.values()
+    assert "next_entry" not in grub.grubenv_block.read_variables()
 
 
 def test_unreadable_menu_is_regenerated_without_trying_other_locales(tmp_path):
@@ -183,9 +183,7 @@ def test_removal_accepts_extra_host_lines_in_regenerated_menu(tmp_path, line):
     assert (tmp_path / CFG).read_text() == PLAIN + line
 
 
-def test_protection_has_no_notes_unless_boot_folder_is_on_xfs_root_filesystem(
-    tmp_path, monkeypatch
-):
+def test_protection_report_has_note_only_if_boot_folder_is_on_xfs_root(tmp_path, monkeypatch):
     Disk(monkeypatch)
     node = make_node(tmp_path)
     grub = pinned(node)
@@ -198,8 +196,8 @@ def test_known_good_sh_omits_device_tree_and_carrier_when_they_are_unset(tmp_pat
     script = format_known_good_file_for_grub(kept(make_node(tmp_path)))
     assert b"DEVICETREE" not in script
     assert (
-        replace_carrier_variables(
-            replace_carrier_variables(script, {"CARRIER": "kexec:/boot/grub"}), {}
+        with_new_carrier_variables(
+            with_new_carrier_variables(script, {"CARRIER": "kexec:/boot/grub"}), {}
         )
         == script
     )

@@ -39,7 +39,7 @@ def test_inherited_trialboot_arguments_are_stripped_idempotently(tmp_path, make,
     assert strip_inherited_arguments(host.host) == ()
 
 
-def test_a_host_without_boot_entries_has_nothing_to_clean(tmp_path):
+def test_stripping_arguments_changes_nothing_on_host_without_bls_entries(tmp_path):
     assert strip_inherited_arguments(separate_boot(tmp_path).host) == ()
 
 

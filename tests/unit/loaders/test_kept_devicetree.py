@@ -10,7 +10,7 @@ from trialboot.core.errors import LoaderError, VaultError
 from trialboot.core.loaders.menu import KNOWN_GOOD
 from trialboot.host.hashes import file_sha256
 from trialboot.loaders.menu_files import menu_path_to_host_path
-from trialboot.loaders.own_entry import find_foreign_edits
+from trialboot.loaders.own_entry import find_foreign_edits_to_known_good
 from trialboot.writers.vault import boot_sets, remains
 
 TREE = "/boot/board.dtb"
@@ -38,7 +38,7 @@ def test_known_good_entry_loads_device_tree_from_vault(tmp_path, make):
     place = menu_path_to_host_path(machine.host, entry.devicetree)
     assert place == kept.devicetree
     assert machine.host.read_text(str(place)) == "tree"
-    assert find_foreign_edits(machine.host, menu, kept) == ()
+    assert find_foreign_edits_to_known_good(machine.host, menu, kept) == ()
     machine.host.path(kept.devicetree).unlink()
     with pytest.raises(LoaderError, match=r"devicetree\.dtb is not there"):
         machine.loader.install(kept)
@@ -53,12 +53,12 @@ def test_damaged_device_tree_is_detected_and_restored_from_host(tmp_path):
     with pytest.raises(VaultError, match=r"devicetree\.dtb is not what"):
         boot_sets.verify_kept_boot_set(host, boot_set.fingerprint)
     places = (remains.locate_boot_set_parts_in_vault(host, boot_set), machine.sources)
-    found = known(remains.find_intact_sources(host, boot_set, places, {}))
+    found = known(remains.find_intact_copy_of_each_part(host, boot_set, places, {}))
     assert found.devicetree == TREE
     boot_sets.store_boot_set_in_vault(host, boot_set, found)
     boot_sets.verify_kept_boot_set(host, boot_set.fingerprint)
     assert "device tree" in why_not(
-        remains.find_intact_sources(
+        remains.find_intact_copy_of_each_part(
             host, boot_set, [replace(machine.sources, devicetree="/gone")], {}
         )
     )

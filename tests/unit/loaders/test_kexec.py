@@ -45,15 +45,18 @@ def test_kexec_one_shot_is_consumed_and_trial_is_recognized_by_its_token(tmp_pat
     boot_once(grub)
     KexecCarrier(node.host).consume_one_shot(TRIAL)
     assert reached(node) == KNOWN_GOOD
-    assert KexecCarrier(node.host).has_started_kernel_by_kexec(started_by_kexec(TRIAL)) is True
+    assert KexecCarrier(node.host).was_kernel_started_by_our_kexec(started_by_kexec(TRIAL)) is True
     assert (
-        KexecCarrier(node.host).has_started_kernel_by_kexec(started_by_kexec("another")) is False
+        KexecCarrier(node.host).was_kernel_started_by_our_kexec(started_by_kexec("another"))
+        is False
     )
     # Forgetting what does not wait leaves the token of the trial that runs.
     grub.clear_one_shot()
-    assert KexecCarrier(node.host).has_started_kernel_by_kexec(started_by_kexec(TRIAL)) is True
+    assert KexecCarrier(node.host).was_kernel_started_by_our_kexec(started_by_kexec(TRIAL)) is True
     boot_once(grub)
-    assert KexecCarrier(node.host).has_started_kernel_by_kexec(started_by_kexec(TRIAL)) is False
+    assert (
+        KexecCarrier(node.host).was_kernel_started_by_our_kexec(started_by_kexec(TRIAL)) is False
+    )
 
 
 def test_boot_by_grub_or_manual_kexec_is_not_a_kexec_trial(tmp_path):
@@ -62,23 +65,23 @@ def test_boot_by_grub_or_manual_kexec_is_not_a_kexec_trial(tmp_path):
     told = started_by_kexec(TRIAL)
     by_grub = Kernel(release="6.12", version="", command_line=told.command_line, boot=told.boot)
     by_hand = Kernel(release="6.12", version="", command_line="ro", boot=told.boot, by_kexec=True)
-    assert KexecCarrier(node.host).has_started_kernel_by_kexec(by_grub) is False
-    assert KexecCarrier(node.host).has_started_kernel_by_kexec(by_hand) is False
+    assert KexecCarrier(node.host).was_kernel_started_by_our_kexec(by_grub) is False
+    assert KexecCarrier(node.host).was_kernel_started_by_our_kexec(by_hand) is False
 
 
-def test_unreadable_trial_env_gives_unknown(tmp_path):
+def test_kexec_trial_cannot_be_identified_if_trial_env_is_unreadable(tmp_path):
     node, _ = raid_alone(tmp_path)
     block = tmp_path / BLOCK
     block.parent.mkdir()
     block.mkdir()
     assert "not a file of 1024 bytes" in why_not(
-        KexecCarrier(node.host).has_started_kernel_by_kexec(started_by_kexec(TRIAL))
+        KexecCarrier(node.host).was_kernel_started_by_our_kexec(started_by_kexec(TRIAL))
     )
     block.rmdir()
     block.parent.rmdir()
     block.parent.symlink_to("trialboot")
     assert "levels of symbolic links" in why_not(
-        KexecCarrier(node.host).has_started_kernel_by_kexec(started_by_kexec(TRIAL))
+        KexecCarrier(node.host).was_kernel_started_by_our_kexec(started_by_kexec(TRIAL))
     )
 
 
@@ -94,7 +97,7 @@ def test_foreign_next_entry_in_unwritable_grubenv_is_ignored(tmp_path):
     assert (grub.state().once, reached(node)) == ("", KNOWN_GOOD)
 
 
-def test_protection_names_kexec_as_carrier(tmp_path):
+def test_protection_report_names_kexec_as_carrier(tmp_path):
     _, grub = raid_alone(tmp_path)
     found = protection_of(grub)
     assert (found.level, found.against_once) == (Level.PANIC_ONLY, ())
@@ -149,14 +152,14 @@ def test_unusable_kexec_gives_reason_and_refuses_one_shot(tmp_path, harm, why):
     assert reached(node) == KNOWN_GOOD
 
 
-def test_protection_suggests_enabling_kexec_if_no_other_carrier_works(tmp_path):
+def test_protection_report_suggests_enabling_kexec_if_no_other_carrier_works(tmp_path):
     node, grub = raid_alone(tmp_path)
     node.write(CONFIG, 'mode = "armed"\n')
     assert "so does boot.by_kexec = true in trialboot.toml" in protection_of(grub).reasons[1]
 
 
 @pytest.mark.deep
-def test_power_cut_while_setting_or_consuming_one_shot_keeps_host_bootable(tmp_path):
+def test_host_stays_bootable_if_power_fails_while_one_shot_is_set_or_consumed(tmp_path):
     for cut in every_cut(tmp_path):
         node, grub = raid_alone(cut.root)
         with cut.power():

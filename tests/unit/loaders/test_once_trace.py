@@ -48,7 +48,7 @@ def test_one_shot_is_reported_as_lost_after_nvram_reverts(tmp_path):
     assert perhaps_lost(host.host, NEW_ENTRY) == LOST
 
 
-def test_one_shot_is_reported_as_not_started_if_grub_copy_never_ran(tmp_path):
+def test_one_shot_is_reported_as_not_started_if_copy_of_grub_never_ran(tmp_path):
     node, firmware = boot_next_node(tmp_path)
     arm(node)
     firmware.start()
@@ -58,7 +58,7 @@ def test_one_shot_is_reported_as_not_started_if_grub_copy_never_ran(tmp_path):
     assert default.entry.id == KNOWN_GOOD, "nothing boots the candidate"
 
 
-def test_one_shot_cleared_by_grub_copy_is_not_reported_as_lost(tmp_path):
+def test_one_shot_is_not_reported_as_lost_if_copy_of_grub_has_cleared_it(tmp_path):
     node, firmware = boot_next_node(tmp_path)
     arm(node)
     grub_takes(node)

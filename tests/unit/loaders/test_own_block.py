@@ -50,7 +50,7 @@ def test_removal_keeps_foreign_files_in_carrier_directory(tmp_path):
     assert [path.name for path in (tmp_path / TRIAL).parent.iterdir()] == ["of-the-operator"]
 
 
-def test_menu_drops_carrier_when_grubenv_becomes_writable(tmp_path):
+def test_partition_carrier_is_abandoned_once_grub_can_write_grubenv(tmp_path):
     node, grub = on_raid(tmp_path)
     node.write("/proc/self/mountinfo", MOUNTS.replace("9:0", "8:1"))
     node.write("/run/udev/data/b8:1", "E:ID_FS_UUID=5f0c6b3e-1111-2222-3333-444455556666\n")
@@ -77,7 +77,7 @@ def test_partition_mounted_after_pinning_becomes_carrier_of_next_one_shot(tmp_pa
     assert reached(node) == SIMPLE
 
 
-def test_protection_and_obstacles_report_missing_plain_partition(tmp_path):
+def test_protection_is_none_if_raid_host_has_no_plain_partition_for_one_shot(tmp_path):
     node, grub = on_raid(tmp_path)
     assert protection_of(grub).level is not Level.NONE
     assert against(grub, SIMPLE) == ()
@@ -181,7 +181,7 @@ def grub_takes(grub):
 
 
 @pytest.mark.parametrize("clear", [grub_takes, Grub.clear_one_shot])
-def test_consumed_or_cleared_one_shot_does_not_need_mounted_carrier(tmp_path, clear):
+def test_unmounted_carrier_causes_no_error_once_one_shot_is_consumed_or_cleared(tmp_path, clear):
     """A candidate that lacks the driver of the partition is judged, and left, like any other."""
     node, grub = on_raid(tmp_path)
     grub.boot_once(SIMPLE)

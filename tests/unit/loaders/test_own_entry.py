@@ -12,7 +12,9 @@ from trialboot.loaders.known_good_file import KNOWN_GOOD_FILE
 
 
 def edits(machine):
-    return own_entry.find_foreign_edits(machine.host, machine.loader.state(), machine.files)
+    return own_entry.find_foreign_edits_to_known_good(
+        machine.host, machine.loader.state(), machine.files
+    )
 
 
 def change(file, before, after):
@@ -68,7 +70,7 @@ def raid(root):
 
 
 @pytest.mark.parametrize("make", [uefi_on_btrfs, raid])
-def test_known_good_edits_are_detected_on_btrfs_and_raid_layouts(tmp_path, make):
+def test_edits_to_known_good_entry_are_detected_on_btrfs_and_raid(tmp_path, make):
     machine = make(tmp_path)
     assert edits(machine) == ()
     change(machine.entry, " panic=10 trialboot", " panic=10 mem=64M trialboot")
@@ -111,7 +113,7 @@ menuentry 'mine' $menuentry_id_option 'trialboot-known-good' {
 """
 
 
-def test_earlier_entry_with_known_good_id_is_reported_and_removed(tmp_path):
+def test_entry_that_shadows_known_good_is_reported_and_removed(tmp_path):
     machine = armed(debian, tmp_path)
     change(machine.entry, "menuentry 'trialboot", f"{COPY}menuentry 'trialboot")
     assert edits(machine)[0] == "its boot entry now starts /vmlinuz-6.12.117-amd64"

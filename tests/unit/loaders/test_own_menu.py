@@ -113,7 +113,7 @@ def test_english_menu_on_text_console_stays_english(tmp_path):
     assert NEWEST not in (tmp_path / CFG).read_text()
 
 
-def test_locale_from_etc_environment_is_also_tried(tmp_path):
+def test_menu_locale_is_also_looked_up_in_etc_environment(tmp_path):
     """A login adds /etc/environment."""
     node = german_node(tmp_path, "LANG=en_US.UTF-8\n")
     node.write("/etc/environment", "PATH=/bin\nLC_ALL=de_DE.UTF-8\n")
@@ -186,7 +186,7 @@ def test_manual_additions_to_default_entry_are_reported_and_restored(
     assert read_dropped_args_and_initrds(node.host, answer.entry) == ()
 
 
-def test_removal_keeps_newer_generated_menu_and_retains_backup_of_manual_edits(tmp_path):
+def test_removal_installs_newer_menu_and_leaves_manual_edits_in_backup(tmp_path):
     """A kernel has come: the old menu does not have it. The edits are left in the copy."""
     node = make_node(tmp_path)
     edited = (PLAIN + EXTRA).encode()
@@ -200,7 +200,7 @@ def test_removal_keeps_newer_generated_menu_and_retains_backup_of_manual_edits(t
     assert (tmp_path / COPY).read_bytes() == edited
 
 
-def test_menu_generated_before_package_install_is_not_treated_as_edited(tmp_path):
+def test_menu_predating_trialboot_package_is_not_treated_as_edited(tmp_path):
     """Since then grub-mkconfig names our script, also while that writes nothing."""
     node, newer = make_node(tmp_path), ""
     named = "\n### BEGIN /etc/grub.d/09_trialboot ###\n### END /etc/grub.d/09_trialboot ###\n"

@@ -121,11 +121,11 @@ def test_xfs_adds_note_without_lowering_protection(tmp_path):
     assert protection_of(Grub(node_host(tmp_path / "b", file_system="vfat"))).notes == ()
 
 
-def test_failed_journal_checkpoint_returns_note():
+def test_failed_flush_of_filesystem_journal_returns_explanation():
     assert "could not be checkpointed" in checkpoint_file_system_journal(Host(), Path("/proc"))
 
 
-def test_journal_checkpoint_freezes_boot_folder_only_if_it_is_a_mount_point(tmp_path):
+def test_boot_folder_is_not_frozen_for_journal_flush_if_it_is_no_mount_point(tmp_path):
     host = folder_host(tmp_path)
     host.path("/boot").mkdir()
     host.path("/proc/self").mkdir(parents=True)
@@ -144,7 +144,7 @@ def test_infinite_watchdog_timeout_means_disabled_before_systemd_250(tmp_path, v
     assert read_watchdog_timeout(folder_host(tmp_path, call=call)) == seconds
 
 
-def test_initrd_watchdog_check_uses_main_initrd_not_extra_initrd(tmp_path):
+def test_only_main_initrd_decides_whether_watchdog_starts_early(tmp_path):
     host = node_host(tmp_path)
     menu = host.path("/boot/grub/grub.cfg")
     text = re.sub(r"(initrd\t\S+)", r"\1 /tuned-initrd.img", menu.read_text())

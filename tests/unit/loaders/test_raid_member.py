@@ -135,7 +135,7 @@ def test_one_shot_is_cleared_on_member_without_udev_data(tmp_path):
     assert reached(node) == KNOWN_GOOD
 
 
-def test_one_shot_is_set_on_remaining_member(tmp_path):
+def test_one_shot_is_set_on_remaining_member_after_first_is_removed(tmp_path):
     node, grub = on_raid(tmp_path)
     (tmp_path / "sys/devices/md0/md/dev-sda1/block").unlink()
     grub.boot_once(SIMPLE)
@@ -190,7 +190,7 @@ def test_missing_device_node_raises_loader_error(tmp_path):
             act()
 
 
-def test_array_read_error_is_not_mistaken_for_cleared_one_shot(tmp_path):
+def test_raid_read_error_is_not_mistaken_for_cleared_one_shot(tmp_path):
     node, grub = on_raid(tmp_path)
     seen = set()
     for _ in range(8):

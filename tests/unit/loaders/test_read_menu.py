@@ -145,7 +145,9 @@ def test_entry_of_another_installation_is_marked_uncertain(tmp_path, own, doubte
         ("2 1 8:3 / /boot rw - ext4 /dev/sda3 rw\n", "/boot/vmlinuz"),
     ],
 )
-def test_ambiguous_vmlinuz_path_resolves_on_filesystem_holding_boot(tmp_path, boot, kernel):
+def test_vmlinuz_in_both_root_and_boot_resolves_to_filesystem_that_holds_boot(
+    tmp_path, boot, kernel
+):
     """Ubuntu leaves an old /vmlinuz behind; an administrator's entry may name it."""
     host = host_with(tmp_path)
     (tmp_path / "proc/self").mkdir(parents=True)

@@ -158,7 +158,7 @@ def test_damaged_second_env_block_is_not_written(tmp_path):
     assert device.read_bytes() == before
 
 
-def test_busy_device_raises_loader_error(tmp_path):
+def test_clearing_second_env_block_on_busy_device_raises_loader_error(tmp_path):
     host = fedora(tmp_path, env_block="512+1")
     device = with_second(tmp_path, next_entry="x")
     busy = refused_below(device.parent, errno.EBUSY)

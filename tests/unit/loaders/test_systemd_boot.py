@@ -262,7 +262,7 @@ def test_leftover_grub_bls_entries_in_boot_are_ignored(tmp_path, mounted):
     )
 
 
-def test_mounted_esp_is_rejected_if_loader_started_from_other_partition(tmp_path):
+def test_mounted_esp_is_rejected_if_loader_was_started_from_another_esp(tmp_path):
     host = controlled_systemd_boot(tmp_path)
     loader = install(host)
     loader.make_default(KNOWN_GOOD)

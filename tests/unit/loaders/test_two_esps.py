@@ -19,7 +19,7 @@ from trialboot.core.loaders.efi import (
 from trialboot.core.loaders.grub import format_environment
 from trialboot.core.loaders.menu import KNOWN_GOOD
 from trialboot.features.doctor.rules.boot import check_efi_boot_order
-from trialboot.loaders.firmware_order import read_boot_order
+from trialboot.loaders.firmware_order import read_firmware_boot_alternatives
 from trialboot.loaders.one_shots.boot_next import BootNext
 from trialboot.loaders.one_shots.carriers import choose_carrier, why_one_shot_may_be_lost
 from trialboot.loaders.one_shots.raid_member import RaidMemberCarrier
@@ -92,7 +92,7 @@ def test_raid_member_is_carrier_regardless_of_which_esp_is_mounted(tmp_path, aft
 
 
 @pytest.mark.parametrize("mounted", ESPS)
-def test_bootnext_carrier_copies_the_grub_that_shim_fallback_would_start(tmp_path, mounted):
+def test_bootnext_carrier_copies_same_grub_as_shim_would_fall_back_to(tmp_path, mounted):
     server = Server(tmp_path, mounted, OLD_BYTES)
     arm(server.node)
     assert isinstance(choose_carrier(server.node.host), BootNext)
@@ -138,7 +138,7 @@ def test_cleared_trial_env_on_mounted_esp_proves_candidate_started(tmp_path):
     assert why_one_shot_may_be_lost(server.node.host, grub.state(), SIMPLE) == ""
 
 
-def test_boot_next_is_removed_from_the_firmware_while_the_other_esp_is_mounted(tmp_path):
+def test_changing_carrier_clears_bootnext_even_if_other_esp_is_mounted(tmp_path):
     server = Server(tmp_path, sectors=OLD_BYTES)
     grub = arm(server.node)
     server.mount("sdb1")
@@ -153,7 +153,7 @@ def test_boot_next_is_removed_from_the_firmware_while_the_other_esp_is_mounted(t
 
 
 def test_doctor_does_not_advise_reordering_when_network_boot_is_first(tmp_path):
-    order = read_boot_order(Server(tmp_path).node.host)
+    order = read_firmware_boot_alternatives(Server(tmp_path).node.host)
     assert order is not None
     row = check_efi_boot_order(order)
     assert row is not None
@@ -171,6 +171,6 @@ def test_doctor_accepts_boot_entry_added_by_shim_fallback(tmp_path, mounted, sta
     server.firmware.put("Boot0004", encode_load_option(added))
     server.firmware.put("BootOrder", encode_boot_order([4, 3, 2]))
     server.firmware.put("BootCurrent", encode_boot_number(started))
-    order = read_boot_order(server.node.host)
+    order = read_firmware_boot_alternatives(server.node.host)
     assert order is not None
     assert check_efi_boot_order(order) is None

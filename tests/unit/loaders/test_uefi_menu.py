@@ -83,7 +83,7 @@ def is_own(node):
         "configfile $cmdpath/grub.cfg\n",
     ],
 )
-def test_host_menu_is_used_if_esp_stub_points_to_it_or_is_unresolvable(tmp_path, on_esp):
+def test_host_menu_is_used_if_stub_on_esp_points_to_it_or_cannot_be_followed(tmp_path, on_esp):
     assert is_own(host(tmp_path, on_esp))
 
 
@@ -101,7 +101,7 @@ def test_unevaluable_menu_on_esp_is_reported_as_overriding_host_menu(tmp_path):
     assert f"GRUB reads {CFG}, of which it is not known what it boots (unevaluable" in found.found
 
 
-def test_esp_entry_without_kernel_is_reported_by_title(tmp_path):
+def test_overriding_menu_on_esp_is_described_by_entry_title_if_it_has_no_kernel(tmp_path):
     found = find_overriding_grub_menu(host(tmp_path, "menuentry 'Set-up' { fwsetup }\n").host)
     assert f"{CFG}, which boots «Set-up»," in found.found
 
@@ -110,7 +110,7 @@ def test_esp_stub_pointing_to_another_disk_is_reported(tmp_path):
     assert find_overriding_grub_menu(host(tmp_path, leads_to(OTHER)).host) == other_system(OTHER)
 
 
-def test_esp_stub_searching_by_uuid_is_followed(tmp_path):
+def test_stub_on_esp_is_followed_to_filesystem_that_it_selects_by_uuid(tmp_path):
     node = host(tmp_path, "search -u --set=root 7b07-0071\nconfigfile /EFI/own/grub.cfg\n")
     assert is_own(node)
     node.write("/boot/efi/EFI/own/grub.cfg", WHOLE)
@@ -120,7 +120,7 @@ def test_esp_stub_searching_by_uuid_is_followed(tmp_path):
     )
 
 
-def test_menu_shadowed_by_boot_mount_point_is_reported_as_foreign(tmp_path):
+def test_menu_hidden_under_boot_mount_is_reported_as_foreign(tmp_path):
     """update-grub was once run while /boot was not mounted."""
     found = find_overriding_grub_menu(host(tmp_path, leads_to(ROOT, "/boot/grub")).host)
     assert found == other_system(f"{ROOT}, below what is mounted there")
@@ -154,7 +154,7 @@ def test_grub_image_with_prefix_on_another_partition_is_reported(tmp_path):
     )
 
 
-def test_partition_number_in_prefix_is_ignored_when_boot_is_on_raid(tmp_path):
+def test_partition_number_in_grub_prefix_is_ignored_if_boot_is_on_raid(tmp_path):
     node = host(tmp_path, image=grub_image("(,gpt4)/boot/grub"))
     (tmp_path / "sys/devices/sda/sda2/md").mkdir()
     assert is_own(node)
@@ -201,7 +201,7 @@ def test_grub_cfg_in_efi_boot_folder_is_used_unless_shim_fallback_exists(tmp_pat
     assert is_own(node)
 
 
-def test_loader_is_found_in_bootorder_if_host_booted_through_trial_entry(tmp_path):
+def test_grub_is_located_through_boot_order_during_bootnext_trial(tmp_path):
     node, firmware = host(tmp_path, WHOLE), Firmware(tmp_path)
     ours = LoadOption(
         description="trialboot trial", partition=ESP, file="/EFI/trialboot/shimx64.efi"

@@ -30,7 +30,7 @@ def test_upgrade_to_gzip_compressed_kernel_is_detected(host: Debian) -> None:
     assert after.sentence == f"The next boot switches the kernel {OLD} → {NEW}."
 
 
-def test_same_change_on_other_architecture_belongs_to_different_cohort(
+def test_nodes_of_different_architecture_are_not_grouped_together_in_fleet(
     host: Debian, tmp_path: Path
 ) -> None:
     """Ubuntu's kernels have one release for all of them."""

@@ -11,7 +11,7 @@ from trialboot.core.facts import Keepers
 from trialboot.core.trial.boot_end import Ends
 from trialboot.core.trial.values import Trial
 from trialboot.features.history.command import format_abrupt_end_lines
-from trialboot.nextboot.boot_ends import UPTIMES, store_boot_ends
+from trialboot.nextboot.boot_ends import UPTIMES, record_how_earlier_boots_ended
 from trialboot.readers.crashes import read_crash_capture_support
 from trialboot.report.crashes import crashes_to_json
 from trialboot.writers import store
@@ -25,7 +25,7 @@ def boot(root: Path, name: str) -> Ends:
     write(root, "/proc/sys/kernel/random/boot_id", name)
     write(root, f"{UPTIMES}/{name}.up", "7.0\n")
     host = folder_host(root)
-    store_boot_ends(host, Trial())
+    record_how_earlier_boots_ended(host, Trial())
     ends = store.load_boot_ends(host)
     assert ends
     return ends
@@ -45,7 +45,7 @@ def boot(root: Path, name: str) -> Ends:
         ("/sys/class/watchdog/watchdog0/bootstatus", "", "unknown"),
     ],
 )
-def test_boot_end_is_classified_from_pstore_kdump_or_watchdog(
+def test_how_previous_boot_ended_is_read_from_pstore_kdump_or_watchdog(
     tmp_path: Path, path: str, content: str, how: str
 ) -> None:
     boot(tmp_path, "a")

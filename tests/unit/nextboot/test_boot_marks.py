@@ -13,10 +13,10 @@ from trialboot.nextboot.boot_marks import (
     FORETOLD,
     MARKS,
     disable_boot_marks,
-    read_boot_prediction,
     read_marks,
+    read_predicted_boot_entry,
     reset_boot_marks,
-    save_boot_prediction,
+    save_predicted_boot_entry,
 )
 
 NOW = 1_700_000_000
@@ -37,7 +37,7 @@ def boots(marks: tuple[Mark, ...]) -> list[str]:
 @pytest.fixture
 def host(tmp_path: Path) -> Host:
     made = folder_host(tmp_path)
-    save_boot_prediction(made, FORETOLD_BY_A)
+    save_predicted_boot_entry(made, FORETOLD_BY_A)
     return made
 
 
@@ -45,15 +45,17 @@ def test_marks_of_earlier_boots_are_read_oldest_first(host: Host) -> None:
     for boot, age in (("b", 10), ("c", 20), ("now", 0)):
         leave(host, boot, age)
     assert boots(read_marks(host, BootId("now"))) == ["c", "b"]
-    assert read_boot_prediction(host, BootId("now")) == FORETOLD_BY_A
-    assert read_boot_prediction(host, BootId("a")) is None, "it is about the boot after this one"
+    assert read_predicted_boot_entry(host, BootId("now")) == FORETOLD_BY_A
+    assert read_predicted_boot_entry(host, BootId("a")) is None, (
+        "it is about the boot after this one"
+    )
 
 
 def test_new_one_shot_clears_earlier_marks(host: Host) -> None:
     leave(host, "b")
     reset_boot_marks(host)
     assert read_marks(host, BootId("now")) == ()
-    assert read_boot_prediction(host, BootId("now")) is None
+    assert read_predicted_boot_entry(host, BootId("now")) is None
     assert host.exists(MARKS), "the next boots leave marks"
 
 

@@ -41,7 +41,9 @@ def test_kernel_upgrade_on_initrdless_host_is_tried_without_initrd(tmp_path: Pat
     assert after.wanted.objections == ()
 
 
-def test_running_boot_set_is_unknown_after_fallback_to_initrd(tmp_path: Path) -> None:
+def test_running_boot_set_is_unknown_if_initrdless_host_fell_back_to_initrd(
+    tmp_path: Path,
+) -> None:
     found = look(cloud_host(tmp_path, WITH))
     assert why(found.running) == why(found.changes) == NEEDS_INITRD
     assert not isinstance(found.wanted, Unknown)
@@ -64,7 +66,7 @@ def test_missing_firmware_tree_is_treated_as_empty_unless_a_module_needs_it(
         assert set_of(running).firmware == hash_file_tree(Tree(files=()))
 
 
-def test_switch_to_initrdless_boot_gives_objection_naming_grub_force_partuuid(
+def test_switch_to_initrdless_boot_is_an_objection_that_names_the_grub_setting(
     tmp_path: Path,
 ) -> None:
     """The setting of a cloud image came later than the boot that runs."""

@@ -63,7 +63,7 @@ def assert_first_reboot_is_a_trial(host: Node, trial: Trial) -> None:
     assert (armed.todo[0], armed.todo[-1]) == (PinKnownGood(keep.boot_set), BootOnce(wanted.entry))
 
 
-def test_new_kernel_is_tried_on_host_updated_before_trialboot_was_installed(
+def test_new_kernel_is_tried_even_if_host_was_updated_before_trialboot_install(
     tmp_path: Path,
 ) -> None:
     host = updated_before_installation(tmp_path).install_next()
@@ -71,7 +71,7 @@ def test_new_kernel_is_tried_on_host_updated_before_trialboot_was_installed(
     assert_first_reboot_is_a_trial(host, Trial())
 
 
-def test_new_kernel_is_tried_on_host_updated_in_observe_mode(tmp_path: Path) -> None:
+def test_new_kernel_is_tried_even_if_host_was_updated_in_observe_mode(tmp_path: Path) -> None:
     host = updated_while_observed(tmp_path).install_next()
     observed = host.look()
     assert not observed.provisional, "an observed host reports all that has changed since its boot"
@@ -90,7 +90,9 @@ def test_kernel_installed_between_arming_and_reboot_is_tried(tmp_path: Path) -> 
     assert_first_reboot_is_a_trial(host, step(Trial(), make_booted_event(before), ARMED).trial)
 
 
-def test_rebuilt_running_kernel_cannot_be_provisional_known_good(tmp_path: Path) -> None:
+def test_running_kernel_rebuilt_since_boot_cannot_be_provisional_known_good(
+    tmp_path: Path,
+) -> None:
     host = updated_before_installation(tmp_path).install_next()
     host.install_kernel(OLD, build="#2 SMP")
     assert isinstance(host.look().running, Unknown)

@@ -90,7 +90,7 @@ def test_dangling_module_symlink_is_reported_as_missing_module(
     assert (Kind.MODULE_MISSING, "loaded", "missing") in rows(made.look())
 
 
-def test_known_good_with_bare_module_symlink_is_repaired_without_trial(made: Node) -> None:
+def test_known_good_whose_module_is_only_a_symlink_is_repaired_without_trial(made: Node) -> None:
     """Its identity has the text of the link."""
     running = made.look().running
     assert isinstance(running, Choice)

@@ -94,7 +94,9 @@ def test_repair_compresses_firmware_cpio_if_systemd_boot_would_misalign_it(
 @pytest.mark.parametrize(
     ("make", "size"), [(controlled_systemd_boot, 4096), (controlled_fedora, 4097)]
 )
-def test_uncompressed_firmware_cpio_is_accepted_if_aligned(tmp_path: Path, make, size) -> None:
+def test_uncompressed_firmware_cpio_is_accepted_if_aligned_or_loaded_by_grub(
+    tmp_path: Path, make, size
+) -> None:
     host = make(tmp_path)
     trial, _ = kept_by_an_older_version(host, size)
     assert damage(host, trial) == ()

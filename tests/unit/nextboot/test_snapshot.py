@@ -58,7 +58,7 @@ from trialboot.host.hashes import file_sha256
 from trialboot.loaders import own_menu
 from trialboot.loaders.one_shots.kexec import KNOWN_BY
 from trialboot.nextboot import read_errors, snapshot
-from trialboot.nextboot.boot_marks import save_boot_prediction
+from trialboot.nextboot.boot_marks import save_predicted_boot_entry
 from trialboot.nextboot.outlook import read_outlook
 from trialboot.writers import store
 from trialboot.writers.contracts import CONTRACTS
@@ -143,7 +143,7 @@ def test_manually_booted_older_kernel_is_matched_to_its_menu_entry(host: Debian)
     assert rows(outlook) == [(Area.KERNEL, "release", OLD, NEW)]
 
 
-def test_one_shot_is_reported_and_does_not_change_wanted_boot_set(host: Debian) -> None:
+def test_pending_one_shot_is_reported_and_does_not_change_wanted_boot_set(host: Debian) -> None:
     upgrade(host)
     host.write("/boot/grub/grubenv", format_environment({"next_entry": ENTRY_OF_OLD}))
     outlook = look(host)
@@ -559,7 +559,7 @@ def test_kept_kernel_without_hmac_is_reported_as_damage_in_fips_mode(host: Debia
     assert "would halt in FIPS mode" in " ".join(look(host, trial).damage)
 
 
-def test_known_good_booted_without_trialboot_initrd_hook_is_reported(host: Debian) -> None:
+def test_outlook_warns_if_known_good_booted_without_running_our_initrd_hook(host: Debian) -> None:
     good, trial = pinned(host)
     words = parts.boot_files(host.host, good.fingerprint).command_line
     host.boots(OLD, boot=NEXT_BOOT, command_line=words)
@@ -649,7 +649,7 @@ def test_kept_initrd_hard_linked_to_dracut_output_is_reported_as_damage(
     host.write("/usr/bin/dracut", "")
     shared = "the kept initrd.img is hard-linked to a file that dracut overwrites"
     assert look(host, trial).damage == (shared, NO_ENTRY)
-    own_files.copy_hard_linked_initrds(host.host, good.fingerprint)
+    own_files.break_hard_links_of_initrds(host.host, good.fingerprint)
     assert look(host, trial).damage == (NO_ENTRY,)
 
 
@@ -757,7 +757,7 @@ def test_booted_candidate_is_recognized_even_if_its_files_changed(
     assert set_of(look(host, trial).running) == trial.candidate.boot_set
 
 
-def test_boot_failure_is_unproven_if_shutdown_predicted_another_entry(
+def test_candidate_is_not_blamed_if_another_entry_was_due_to_boot(
     host: Debian,
 ) -> None:
     trial = armed_and_booted(host)
@@ -765,12 +765,14 @@ def test_boot_failure_is_unproven_if_shutdown_predicted_another_entry(
     assert trial.candidate is not None
     boot_known_good(host, trial.known_good)
     for entry, told in ((trial.candidate.entry, ""), (EntryId("other"), "next boot was «other»")):
-        save_boot_prediction(host.host, Foretold(boot=BootId("before"), entry=entry, once=True))
+        save_predicted_boot_entry(
+            host.host, Foretold(boot=BootId("before"), entry=entry, once=True)
+        )
         unproven = look(host, trial).unproven
         assert (told in unproven, bool(unproven)) == (True, bool(told))
 
 
-def test_boot_is_not_attributed_to_unarmed_or_mismatching_candidate(host: Debian) -> None:
+def test_boot_is_not_taken_for_trial_unless_it_matches_armed_candidate(host: Debian) -> None:
     trial = armed_and_booted(host)
     assert trial.candidate is not None
     changed_early(host)

@@ -54,7 +54,7 @@ def test_mismatch_between_grub_core_and_modules_is_reported_until_next_boot(host
     assert kinds(host) == []
 
 
-def test_kexec_boot_keeps_boot_loader_record_of_previous_boot(host: Node) -> None:
+def test_record_of_boot_loader_programs_is_kept_across_kexec(host: Node) -> None:
     install(host, "2.04")
     before = store.load(host.host, RECORD, StartedPrograms)
     host.boots(OLD, boot=THIRD_BOOT)
@@ -64,7 +64,7 @@ def test_kexec_boot_keeps_boot_loader_record_of_previous_boot(host: Node) -> Non
     assert store.load(host.host, RECORD, StartedPrograms) == before
 
 
-def test_loader_replaced_before_first_snapshot_is_not_recorded_as_booted(host: Node) -> None:
+def test_boot_loader_replaced_since_boot_is_not_recorded_as_the_one_that_ran(host: Node) -> None:
     host.boots(OLD, boot=THIRD_BOOT, started=1_765_000_000)
     host.look()
     stored = store.load(host.host, RECORD, StartedPrograms)

@@ -38,7 +38,7 @@ def test_kernel_is_tried_if_its_missing_modules_are_unused_or_loaded_by_pods(nod
     assert node.decide(trial).phase is Phase.ARMED
 
 
-def test_kernel_is_refused_until_missing_in_use_module_is_installed(
+def test_kernel_is_refused_while_it_lacks_a_module_that_is_in_use(
     node: Node,
 ) -> None:
     trial = node.prove()
@@ -48,7 +48,7 @@ def test_kernel_is_refused_until_missing_in_use_module_is_installed(
 
 
 @pytest.mark.parametrize("is_loaded", [True, False])
-def test_kernel_missing_recently_used_module_is_refused_even_after_drain(
+def test_kernel_that_lacks_recently_used_module_is_refused_even_after_drain(
     node: Node, *, is_loaded: bool
 ) -> None:
     trial = node.prove()

@@ -6,7 +6,7 @@ import pytest
 
 from tests.unit.nextboot.snapshots import ENTRY_OF_OLD, boot_kept, boot_known_good, look, upgrade
 from tests.unit.workers.debian_host import NEW, NEXT_BOOT, debian
-from trialboot.core.gate.armed import to_fleet_candidate
+from trialboot.core.gate.armed import wanted_boot_set_as_fleet_candidate
 from trialboot.core.gate.board import Membership, Waiting
 from trialboot.core.loaders.grub import format_environment
 from trialboot.core.loaders.menu import INSTEAD_WORD, KNOWN_GOOD
@@ -49,7 +49,7 @@ def test_waiting_candidate_is_reported_as_pending_one_shot(host, trial):
     assert (gone.once, gone.once_pending) == (None, False)
 
 
-def test_foreign_one_shot_is_reported_only_after_current_boot_is_recorded(host, trial):
+def test_waiting_candidate_hides_foreign_one_shot_until_this_boot_is_identified(host, trial):
     host.write("/boot/grub/grubenv", format_environment({"next_entry": ENTRY_OF_OLD}))
     assert look(host, trial).once == trial.candidate
     assert look(host, learned(trial)).once.entry == ENTRY_OF_OLD
@@ -72,18 +72,18 @@ def test_grub_fallback_is_not_attributed_to_waiting_candidate(host, trial):
 # --- what others know it by ---------------------------------------------------------------------
 
 
-def test_like_setting_in_fleet_config_changes_cohort_but_not_candidate_parts(host, trial):
-    candidate = to_fleet_candidate(look(host, trial))
+def test_config_key_fleet_like_changes_group_of_node_but_not_its_candidate(host, trial):
+    candidate = wanted_boot_set_as_fleet_candidate(look(host, trial))
     assert candidate.parts == (f"kernel {NEW} #1 SMP",)
     host.write("/etc/trialboot/trialboot.toml", '[fleet]\nlike = "gpu"\n')
-    labelled = to_fleet_candidate(look(host, trial))
+    labelled = wanted_boot_set_as_fleet_candidate(look(host, trial))
     assert labelled.parts == candidate.parts
     assert labelled.like != candidate.like
 
 
-def test_cohort_is_empty_on_node_with_cni_but_no_contract(host, trial):
+def test_node_with_cni_but_no_contract_belongs_to_no_group_in_fleet(host, trial):
     host.write("/etc/cni/net.d/05-cilium.conflist", '{"plugins": [{"type": "cilium-cni"}]}')
-    candidate = to_fleet_candidate(look(host, trial))
+    candidate = wanted_boot_set_as_fleet_candidate(look(host, trial))
     assert candidate.parts
     assert candidate.like == ""
 
@@ -92,14 +92,16 @@ def test_cohort_is_empty_on_node_with_cni_but_no_contract(host, trial):
     ("path", "text"),
     [("/etc/trialboot/trialboot.toml", "[fleet\n"), (CONTRACTS, "half a record")],
 )
-def test_no_fleet_candidate_if_config_or_contract_is_unreadable(host, trial, path, text):
-    assert to_fleet_candidate(look(host, trial))
+def test_no_candidate_is_reported_to_fleet_if_config_or_contract_is_unreadable(
+    host, trial, path, text
+):
+    assert wanted_boot_set_as_fleet_candidate(look(host, trial))
     host.write(path, text)
-    assert to_fleet_candidate(look(host, trial)) is None
+    assert wanted_boot_set_as_fleet_candidate(look(host, trial)) is None
 
 
-def test_unchanged_host_has_no_fleet_candidate(host):
-    assert to_fleet_candidate(look(host)) is None
+def test_unchanged_host_reports_no_candidate_to_fleet(host):
+    assert wanted_boot_set_as_fleet_candidate(look(host)) is None
 
 
 # --- does a reboot need leave? ------------------------------------------------------------------

@@ -134,13 +134,13 @@ def test_each_node_fault_fires_only_the_matching_alert(tmp_path: Path, alert: st
     play(tmp_path, stories, quiet=BEFORE + after - 1, then=[f"{alert} worker-7"])
 
 
-def test_daemon_dead_alert_fires_if_metrics_are_an_hour_old(tmp_path: Path) -> None:
+def test_alert_for_dead_daemon_fires_if_metrics_are_an_hour_old(tmp_path: Path) -> None:
     stories = {"worker-7": [(5, HEALTHY), (90, STUCK)]}
     play(tmp_path, stories, quiet=4 + 60 + 10, then=["TrialbootDaemonDead worker-7"])
 
 
 @pytest.mark.parametrize("shown", [ARMED, ON_TRIAL])
-def test_node_lost_during_trial_fires_notback_alert_instead_of_gone_alert(
+def test_node_lost_during_trial_fires_different_alert_than_node_lost_at_rest(
     tmp_path: Path, shown: dict[str, Any]
 ) -> None:
     stories = {"worker-7": [(9, shown), (30, GONE)], "worker-8": [(9, HEALTHY), (30, GONE)]}
@@ -148,14 +148,16 @@ def test_node_lost_during_trial_fires_notback_alert_instead_of_gone_alert(
     play(tmp_path, stories, quiet=28, then=fired)
 
 
-def test_releasefails_alert_fires_only_after_two_nodes_have_failed(tmp_path: Path) -> None:
+def test_alert_for_bad_kernel_release_fires_only_after_two_nodes_have_failed(
+    tmp_path: Path,
+) -> None:
     once = {"worker-7": [(9, HEALTHY), (9, STATES["condemned"])], "worker-8": [(18, HEALTHY)]}
     play(tmp_path, once, quiet=15, then=[])
     twice = {**once, "worker-8": [(12, HEALTHY), (6, STATES["condemned"])]}
     play(tmp_path, twice, quiet=11, then=["TrialbootReleaseFails"])
 
 
-def test_releasefails_alert_does_not_fire_for_shared_faults(
+def test_alert_for_bad_kernel_release_does_not_fire_for_shared_faults(
     tmp_path: Path,
 ) -> None:
     doubts = compared(Phase.CONDEMNED, Control.DOUBTED)
@@ -167,20 +169,22 @@ def test_releasefails_alert_does_not_fire_for_shared_faults(
     play(tmp_path, stories, quiet=8, then=fired)
 
 
-def test_fleet_stopped_alert_fires_once_per_cluster(tmp_path: Path) -> None:
+def test_alert_for_stopped_fleet_fires_once_per_cluster(tmp_path: Path) -> None:
     story = [(10, HEALTHY), (20, STATES["stopped"])]
     stories = {"worker-7": story, "worker-8": story}
     play(tmp_path, stories, quiet=9, then=["TrialbootFleetStopped"])
 
 
-def test_fleetsilent_alert_fires_if_trial_has_no_result_for_an_hour(tmp_path: Path) -> None:
+def test_alert_fires_if_fleet_hears_no_trial_result_for_an_hour(tmp_path: Path) -> None:
     """The others know since when it tries, so that a look at one page is enough."""
     early = waits_for_fleet(Answer.WAIT, trying_since="2026-01-01T11:01:00Z")
     story = [(10, early), (20, STATES["silent"])]
     play(tmp_path, {"worker-7": story, "worker-8": story}, quiet=9, then=["TrialbootFleetSilent"])
 
 
-def test_fleetwaits_alert_fires_after_a_week_of_waiting_despite_reboots(tmp_path: Path) -> None:
+def test_alert_fires_after_node_has_waited_a_week_for_fleet_despite_reboots(
+    tmp_path: Path,
+) -> None:
     day = 24 * 60
     waits, away = (waits_for_fleet(answer) for answer in (Answer.WAIT, Answer.AWAY))
     not_asked = node(Phase.ARMED, is_member=True, no_permission="not asked yet")
@@ -190,7 +194,7 @@ def test_fleetwaits_alert_fires_after_a_week_of_waiting_despite_reboots(tmp_path
     play(tmp_path, stories, quiet=7 * day - 15, then=["TrialbootFleetWaits worker-7"], every=15)
 
 
-def test_onekernel_alert_fires_if_all_nodes_run_same_kernel_for_a_day(tmp_path: Path) -> None:
+def test_alert_fires_if_all_nodes_run_same_kernel_for_a_day(tmp_path: Path) -> None:
     day = 24 * 60
     stories = {f"worker-{number}": [(day + 6, HEALTHY)] for number in range(3)}
     play(tmp_path, stories, quiet=day - 5, then=["TrialbootOneKernel"], every=5)
@@ -198,7 +202,7 @@ def test_onekernel_alert_fires_if_all_nodes_run_same_kernel_for_a_day(tmp_path: 
     play(tmp_path, mixed, quiet=day, then=[], every=5)
 
 
-def test_nottried_alert_fires_once_per_cluster_if_check_is_untried_for_a_day(
+def test_alert_fires_once_per_cluster_if_a_check_cannot_be_tried_for_a_day(
     tmp_path: Path,
 ) -> None:
     day = 24 * 60

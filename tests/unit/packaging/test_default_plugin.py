@@ -47,7 +47,7 @@ def run_plugin(host: BootHost, verb: str = "add") -> None:
     assert run(DASH, "-uc", text, *words, PATH=path) == SILENT
 
 
-def test_installed_kernel_becomes_wanted_while_known_good_stays_default(
+def test_newly_installed_kernel_is_wanted_boot_set_but_known_good_stays_default(
     host: BootHost,
 ) -> None:
     loader = install(host)
@@ -63,7 +63,7 @@ def test_installed_kernel_becomes_wanted_while_known_good_stays_default(
     assert environment(host) == left, "the daemon has nothing to add"
 
 
-def test_final_plugin_resets_default_to_known_good_after_fedora_overwrites_it(
+def test_plugin_that_runs_last_restores_default_that_fedora_has_overwritten(
     host: BootHost,
 ) -> None:
     loader = install(host)

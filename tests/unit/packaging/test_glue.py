@@ -37,7 +37,7 @@ def apt_configuration(folder: Path) -> list[str]:
     return said.splitlines()
 
 
-def test_apt_config_registers_hook_and_notice_in_order(tmp_path: Path) -> None:
+def test_apt_is_configured_to_run_package_hook_before_notice_script(tmp_path: Path) -> None:
     dump = apt_configuration(tmp_path)
     assert f'DPkg::Pre-Install-Pkgs:: "{HOOK} begin 2>/dev/null || true";' in dump
     assert f'DPkg::Tools::Options::{HOOK}::Version "3";' in dump
@@ -60,7 +60,7 @@ def test_apt_hook_commands_start_with_program_path_and_tolerate_missing_program(
         assert run("/bin/sh", "-c", absent) == SILENT
 
 
-def test_apt_config_file_sorts_before_hook_files_of_other_packages() -> None:
+def test_our_apt_config_is_sorted_before_apt_hooks_of_other_packages() -> None:
     (name,) = (path.name for path in (ROOT / "packaging/apt").iterdir())
     assert all(name < other for other in ("05etckeeper", "20packagekit", "99needrestart"))
 
@@ -111,7 +111,7 @@ def furnish(place: Path, known_good: str = WHOLE, **contents: str) -> None:
         ("", {}, THEIRS),
     ],
 )
-def test_grub_defaults_are_overridden_only_if_known_good_is_complete(
+def test_grub_settings_are_overridden_only_if_all_known_good_files_exist(
     tmp_path: Path, known_good: str, contents: dict[str, str], settings: list[str]
 ) -> None:
     furnish(tmp_path, known_good, **contents)
@@ -197,7 +197,7 @@ def test_kernel_release_is_quoted_in_grub_entry(tmp_path: Path) -> None:
     ],
 )
 @pytest.mark.parametrize("name", ["debian/trialboot.postinst", "packaging/rpm/trialboot.spec"])
-def test_upgrade_starts_daemon_if_start_job_is_stuck(
+def test_package_upgrade_force_starts_daemon_if_its_start_job_is_stuck(
     tmp_path: Path,
     name: str,
     job: str,
@@ -242,7 +242,7 @@ KERNEL_HOOKS = {
 
 @pytest.mark.parametrize("told", KERNEL_HOOKS)
 @pytest.mark.parametrize("status", [0, 1, 77])
-def test_kernel_hook_passes_its_tag_to_package_hook_and_never_fails(
+def test_kernel_hook_forwards_its_event_to_package_hook_and_never_fails(
     tmp_path: Path, told: str, status: int
 ) -> None:
     said = tmp_path / "said"

@@ -78,7 +78,7 @@ def test_hook_syncs_only_the_initrd_copy_and_not_whole_filesystems(
     assert set((tmp_path / "said").read_text().split()) == {"-d"}
 
 
-def test_failed_copy_sync_or_rename_leaves_hard_link_intact(place: Place) -> None:
+def test_hard_link_stays_intact_if_cp_sync_or_mv_fails(place: Place) -> None:
     place.dracut.touch()
     for name in ("cp", "sync", "mv"):
         command = write_program(place.bin / name, "exit 1")

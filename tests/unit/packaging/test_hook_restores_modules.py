@@ -175,7 +175,9 @@ def test_nothing_is_restored_without_known_good(purged: Place) -> None:
 
 
 @pytest.mark.parametrize("event", ENDS)
-def test_removed_firmware_mount_point_is_recreated(place: Place, event: str) -> None:
+def test_firmware_folder_is_recreated_after_package_manager_removed_it(
+    place: Place, event: str
+) -> None:
     """dpkg removes it with the last package that has a file in it."""
     place.firmware.rmdir()
     place.run(event)
@@ -190,7 +192,7 @@ def test_modules_are_restored_at_startup_before_boot_partition_is_mounted(purged
     assert list(purged.spool.iterdir()) == []
 
 
-def test_modules_are_restored_and_event_is_spooled_even_if_marker_is_unwritable(
+def test_hook_restores_modules_and_spools_event_even_if_vault_is_unwritable(
     purged: Place,
 ) -> None:
     """Many hosts have /usr read-only again when the hook runs."""
@@ -237,7 +239,7 @@ STOPS = {
 
 
 @pytest.mark.parametrize("fails", STOPS)
-def test_restore_failing_on_full_disk_leaves_no_temp_tree(purged: Place, fails: str) -> None:
+def test_restore_leaves_no_temp_tree_if_disk_is_full(purged: Place, fails: str) -> None:
     for name in ("cp", "mv", "rm"):
         stop = STOPS[name] if name == fails else ""
         write_program(purged.bin / name, f'PATH=/usr/bin:/bin\n{stop}\nexec {name} "$@"')

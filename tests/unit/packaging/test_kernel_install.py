@@ -96,7 +96,7 @@ def test_unrelated_or_clean_entries_are_not_rewritten(
     assert (entry.read_text(), entry.stat().st_ino) == (text, before.st_ino)
 
 
-def test_only_the_script_in_second_initrd_reads_firmware_parameter() -> None:
+def test_only_our_initrd_script_reads_kernel_argument_for_kept_firmware() -> None:
     """It is loaded by the known-good's entry: in another one the words do nothing."""
     files = [path for path in (ROOT / "packaging").rglob("*") if path.is_file()]
     reading = {path for path in files if b"trialboot.firmware=" in path.read_bytes()}
@@ -124,7 +124,7 @@ def test_write_failure_leaves_entry_unchanged_and_exits_zero(tmp_path: Path) -> 
 
 @pytest.mark.skipif(not SYSTEMDS.exists(), reason="systemd's own plugin is not installed")
 @pytest.mark.parametrize("tries", ["", "3"])
-def test_parameters_copied_from_proc_cmdline_by_systemd_plugin_are_stripped(
+def test_our_arguments_are_stripped_from_entry_that_inherited_proc_cmdline(
     tmp_path: Path, tries: str
 ) -> None:
     boot = tmp_path / "boot"

@@ -14,7 +14,10 @@ from tests.unit.recorded import compare
 from trialboot.core.facts import BootId
 from trialboot.core.packages.change import BOOT_PACKAGES, has_boot_package
 from trialboot.core.packages.transaction import State
-from trialboot.core.packages.transactions import apply_notes_to_journal, list_possibly_dead_leaders
+from trialboot.core.packages.transactions import (
+    apply_notes_to_package_journal,
+    list_pids_to_check_for_exit,
+)
 from trialboot.host.door import Host
 from trialboot.readers.spool import FOLDER, find_live_pids, read_package_hook_notes
 
@@ -250,8 +253,10 @@ def test_repeated_hook_calls_of_one_apt_run_form_one_transaction(
     host = Host(root=tmp_path)
     notes = read_package_hook_notes(host).notes
     boot = BootId(notes[0].boot)
-    alive = find_live_pids(Host(), list_possibly_dead_leaders((), notes))
-    (only,) = apply_notes_to_journal((), notes, boot=boot, uptime=0.0, alive=alive, locked=False)
+    alive = find_live_pids(Host(), list_pids_to_check_for_exit((), notes))
+    (only,) = apply_notes_to_package_journal(
+        (), notes, boot=boot, uptime=0.0, alive=alive, locked=False
+    )
     assert (only.manager, only.leader.name, only.cycles) == ("apt", "apt-get", 3)
     assert (only.state, only.planned) == (State.CLOSED, ("libfoo1",))
 
@@ -304,7 +309,7 @@ def test_hook_and_daemon_use_same_boot_package_patterns() -> None:
         ),
     ],
 )
-def test_boot_flag_file_is_created_only_if_plan_has_boot_related_package(
+def test_flag_file_is_created_only_if_plan_has_boot_related_package(
     place: Place, name: str
 ) -> None:
     plan = f"{CONFIGURATION}{ACT}{name} 1 amd64 same < 2 amd64 same /l.deb\n{ACT}"
@@ -313,18 +318,18 @@ def test_boot_flag_file_is_created_only_if_plan_has_boot_related_package(
     assert len(place.note()) == 9 + 3 + 1
 
 
-def test_boot_flag_file_depends_on_package_name_not_deb_file_name(place: Place) -> None:
+def test_flag_file_depends_on_package_name_not_on_name_of_deb_file(place: Place) -> None:
     place.run("begin", f"{CONFIGURATION}libc6 1 amd64 same < 2 amd64 same /linux-image-6.1.deb\n")
     assert not place.mark.exists()
 
 
-def test_stale_boot_flag_file_is_removed_by_next_run(place: Place) -> None:
+def test_stale_flag_file_is_removed_by_next_package_run(place: Place) -> None:
     place.mark.touch()
     place.run("begin", CONFIGURATION + ACT)
     assert not place.mark.exists()
 
 
-def test_end_event_refreshes_mtime_of_existing_boot_flag_file(place: Place) -> None:
+def test_mtime_of_existing_flag_file_is_refreshed_when_apt_run_ends(place: Place) -> None:
     place.run("end")
     assert not place.mark.exists()
     place.mark.touch()

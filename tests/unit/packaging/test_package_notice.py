@@ -80,7 +80,9 @@ def test_nothing_is_printed_if_no_boot_package_changed(place: Place) -> None:
 
 
 @pytest.mark.parametrize("answer", [SAID, ""])
-def test_available_notice_is_printed_without_waiting(place: Place, answer: str) -> None:
+def test_notice_is_printed_at_once_if_daemon_has_already_written_it(
+    place: Place, answer: str
+) -> None:
     place.answer(answer)
     place.on_sleep("1010.05")
     assert place.run() == answer
@@ -114,7 +116,7 @@ def test_stale_notice_is_replaced_by_fallback_message(place: Place) -> None:
         ("1-end.ev", ["1010.05", "1010.24", "1010.25", "1010.35"], 3),
     ],
 )
-def test_wait_ends_after_1500_ms_or_sooner_if_spool_is_not_consumed(
+def test_wait_ends_after_1500_ms_or_earlier_if_daemon_does_not_read_spool(
     place: Place, spooled: str, clocks: list[str], turns: int
 ) -> None:
     place.mark.touch()
@@ -158,7 +160,7 @@ def test_notice_is_limited_to_five_lines_without_control_characters(
     assert place.run() == said
 
 
-def test_directory_in_place_of_notice_prints_nothing(place: Place) -> None:
+def test_nothing_is_printed_if_notice_file_is_a_directory(place: Place) -> None:
     place.answer()
     place.notice.unlink()
     place.notice.mkdir()

@@ -25,7 +25,7 @@ def fires(name: str, minute: int, summary: str = "", **labels: str) -> dict[str,
     return {"alertname": name, "eval_time": f"{minute}m", "exp_alerts": [alert] if summary else []}
 
 
-def test_gate_alerts_fire_for_not_ready_node_and_incomplete_daemonset(tmp_path: Path) -> None:
+def test_alerts_that_block_reboots_fire_for_unready_node_or_daemonset(tmp_path: Path) -> None:
     ready = {"condition": "Ready", "status": "true"}
     agents = {"namespace": "kube-system", "daemonset": "cilium"}
     node, daemon_set = "kube_node_status_condition", "kube_daemonset_status_number_unavailable"

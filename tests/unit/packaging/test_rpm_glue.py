@@ -66,7 +66,7 @@ def place(tmp_path: Path) -> Place:
 # --- dnf5 ----------------------------------------------------------------------------------------
 
 
-def test_dnf5_actions_use_only_options_of_oldest_actions_plugin() -> None:
+def test_dnf5_actions_file_works_with_oldest_version_of_actions_plugin() -> None:
     lines = (ROOT / "packaging/dnf/trialboot.actions").read_text().splitlines()
     actions = [line.split(":", 4) for line in lines if not line.startswith("#")]
     assert [[callback, command] for callback, *_, command in actions] == [
@@ -302,7 +302,7 @@ def test_dnf4_plugin_tolerates_malformed_transaction_items(place: Place) -> None
 
 
 @pytest.mark.parametrize(("name", "boots"), NAMES)
-def test_boot_flag_file_is_created_only_if_plan_has_boot_related_package(
+def test_flag_file_is_created_only_if_plan_has_boot_related_package(
     place: Place, name: str, boots: bool
 ) -> None:
     _dnf4(place, [("Install", "kubelet", 0, "1", "1", "x"), ("Install", name, 0, "1", "1", "x")])
@@ -315,7 +315,7 @@ def test_boot_flag_file_is_created_only_if_plan_has_boot_related_package(
 # --- rpm -----------------------------------------------------------------------------------------
 
 
-def test_rpm_triggers_watch_lib_and_usr_lib_and_never_fail() -> None:
+def test_rpm_file_triggers_cover_both_lib_and_usr_lib_and_never_fail() -> None:
     spec = (ROOT / "packaging/rpm/trialboot.spec").read_text()
     triggers = re.findall(
         r"^%transfiletrigger(\w+) -- (.+)\n((?:(?!^%).*\n)*)", spec, re.MULTILINE

@@ -90,7 +90,7 @@ def _analyze(*words: str) -> subprocess.CompletedProcess[str]:
 GUARDED = re.compile(r"^/bin/sh -c '(?:test|grep|! grep) [^|]+ \|\| exec (.*)'$")
 
 
-def test_every_service_has_security_exposure_limit() -> None:
+def test_every_service_has_a_maximum_score_for_systemd_analyze_security() -> None:
     assert list(EXPOSURE.keys() - set(SERVICES)) == []
     assert list(set(SERVICES) - EXPOSURE.keys()) == []
 
@@ -125,12 +125,12 @@ def _full_name(short: str) -> str:
     return name if "." in name else f"{name}.service"
 
 
-def test_manual_has_one_row_for_each_unit() -> None:
+def test_man_page_has_one_row_for_each_unit() -> None:
     assert sorted(_manual_rows()) == [path.name for path in UNITS]
 
 
 @pytest.mark.parametrize("name", SERVICES)
-def test_manual_lists_the_privileges_of_each_service(name: str) -> None:
+def test_man_page_lists_the_privileges_of_each_service(name: str) -> None:
     options = _options(name)
     capabilities = " ".join(options["CapabilityBoundingSet"]).lower().split()
     privileges = {capability.removeprefix("cap_") for capability in capabilities}
@@ -142,7 +142,7 @@ def test_manual_lists_the_privileges_of_each_service(name: str) -> None:
 
 @needs_systemd
 @pytest.mark.parametrize("name", SERVICES)
-def test_service_stays_within_security_exposure_limit(name: str) -> None:
+def test_systemd_analyze_security_scores_service_within_its_maximum(name: str) -> None:
     limit = f"--threshold={EXPOSURE[name]}"
     done = _analyze("security", "--offline=yes", "--no-pager", limit, str(SYSTEMD / name))
     assert done.returncode == 0, done.stdout
@@ -154,7 +154,7 @@ def test_early_boot_units_run_shell_scripts_not_python(name: str) -> None:
     assert _options(name)["ExecStart"] == [f"/bin/sh /usr/lib/trialboot/{SCRIPTS[name]}"]
 
 
-def test_uncover_unit_runs_in_host_mount_namespace_before_sysinit() -> None:
+def test_unit_that_unmounts_kept_trees_runs_in_host_namespace_before_sysinit() -> None:
     private = ("Private", "Protect", "Read", "Bind", "Temporary", "Inaccessible", "Proc")
     assert [key for key in _options(UNCOVER) if key.startswith(private)] == []
     assert "\nBefore=sysinit.target " in (SYSTEMD / UNCOVER).read_text()
@@ -273,13 +273,13 @@ def test_protectproc_stays_set_to_invisible_in_every_service(name: str) -> None:
     assert _options(name).get("ProtectProc", ["invisible"]) == ["invisible"]
 
 
-def test_standstill_unit_is_type_oneshot() -> None:
+def test_unit_that_reboots_stuck_trial_has_service_type_oneshot() -> None:
     """Where root has no password its shell starts the default target at once, if systemd can."""
     assert _options("trialboot-standstill.service")["Type"] == ["oneshot"]
 
 
 @pytest.mark.parametrize("name", ["trialboot-late-start.service", "trialboot-standstill.service"])
-def test_late_start_and_standstill_units_do_not_depend_on_base_system(name: str) -> None:
+def test_units_that_rescue_a_stuck_boot_do_not_depend_on_base_system(name: str) -> None:
     unit = configparser.ConfigParser(strict=False, interpolation=None)
     unit.read(SYSTEMD / name)
     assert unit["Unit"]["DefaultDependencies"] == "no"
@@ -298,13 +298,13 @@ def test_snapshot_and_pin_units_are_ordered_after_boot_mount_without_requiring_i
     assert not {"Requires", "RequiresMountsFor"} & set(unit["Unit"])
 
 
-def test_late_start_timer_fires_once_before_and_once_after_startup_time_limit() -> None:
+def test_timer_for_slow_boot_fires_once_before_and_once_after_startup_limit() -> None:
     timer = (SYSTEMD / "trialboot-late-start.timer").read_text()
     minutes = re.findall(r"^OnBootSec=(\d+)min$", timer, re.MULTILINE)
     assert [int(minute) * 60 > LONGEST_START for minute in minutes] == [False, True]
 
 
-def test_operator_checks_unit_kills_leftover_processes() -> None:
+def test_unit_running_custom_checks_kills_leftover_processes() -> None:
     options = _options("trialboot-operator-checks.service")
     assert options["KillMode"] == ["control-group"]
     assert options["KillSignal"] == ["SIGKILL"]

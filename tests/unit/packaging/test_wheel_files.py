@@ -82,7 +82,7 @@ def by_wheel(tmp_path: Path) -> set[tuple[str, str]]:
     host = folder_host(tmp_path, run=lambda *_, **__: "5.3.0")
     return {
         (str(path.relative_to(ROOT)), target[1:])
-        for place in local_files._iter_applicable_placements(host)
+        for place in local_files._iter_install_locations_for_host(host)
         for path, target in local_files._iter_source_and_target_paths(host, ROOT, place)
     }
 
@@ -107,7 +107,9 @@ def test_wheel_installs_only_packaged_files_and_removal_script(
     assert {source for source, _ in by_wheel} - packaged == ours
 
 
-def test_wheel_force_include_matches_installed_files(by_wheel: set[tuple[str, str]]) -> None:
+def test_pyproject_bundles_exactly_the_system_files_that_wheel_installs(
+    by_wheel: set[tuple[str, str]],
+) -> None:
     with (ROOT / "pyproject.toml").open("rb") as file:
         wheel = tomllib.load(file)["tool"]["hatch"]["build"]["targets"]["wheel"]
     included = wheel["force-include"]
@@ -129,6 +131,6 @@ def test_file_is_executable_exactly_when_it_has_shebang(by_wheel: set[tuple[str,
         assert bool((ROOT / source).stat().st_mode & 0o100) == is_run, source
 
 
-def test_deb_creates_operator_check_folders() -> None:
+def test_deb_creates_folders_for_custom_checks() -> None:
     dirs = (ROOT / "debian/trialboot.dirs").read_text().split()
     assert sorted(f"/{folder}" for folder in dirs) == sorted(CHECK_FOLDERS)

@@ -36,7 +36,7 @@ from trialboot.readers.cni.containers import (
     parse_cgroup_membership,
     parse_container_name_and_image,
 )
-from trialboot.readers.cni.logs import parse_refusals
+from trialboot.readers.cni.logs import parse_bpf_refusals
 from trialboot.readers.equipment import devices, interfaces
 from trialboot.readers.equipment.devlink import read_devlink_firmware_versions
 from trialboot.readers.network import routes
@@ -80,7 +80,7 @@ PARSERS: dict[str, tuple[Parse, bytes]] = {
     "dpkg's database": (packages.parse_dpkg_status, TEXT.encode()),
     "apt's history": (packages.parse_last_apt_history_record, RECORD.encode()),
     "a note of a hook": (text(spool.parse_package_hook_note), WHOLE.encode()),
-    "a kernel of x86": (kernelimage.parse_x86_banner, kernel_image("6.1")[:0x700]),
+    "a kernel of x86": (kernelimage.parse_x86_version_banner, kernel_image("6.1")[:0x700]),
     "another kernel": (kernelimage.find_version_banner, plain_image("6.1")[:0x2000]),
     "a packed kernel": (kernelimage.find_compressed_kernel, b"MZ\0\0zimg".ljust(64, b"\0")),
     "the version of a kernel": (text(kernel.parse_kernel_build_string), b"6.1.0 (a@b) #1 SMP"),
@@ -93,7 +93,7 @@ PARSERS: dict[str, tuple[Parse, bytes]] = {
     ),
     "an environment": (parse_api_service_from_environ, b"KUBERNETES_SERVICE_HOST=10.0.0.1\0"),
     "GRUB's menu": (
-        text(safeguards.find_earlier_grub_menu_scripts),
+        text(safeguards.find_grub_scripts_before_ours),
         b"### BEGIN /etc/grub.d/00 ###\n",
     ),
     "what asks for a reboot": (text(evidence.parse_reboot_required_packages), b"linux-base\n"),
@@ -119,7 +119,7 @@ PARSERS: dict[str, tuple[Parse, bytes]] = {
         WAITING,
     ),
     "control groups": (text(parse_cgroup_membership), b"0::/kubepods/pod" + CILIUM.encode()),
-    "a container's log": (text(partial(parse_refusals, boot=BOOT)), LOG),
+    "a container's log": (text(partial(parse_bpf_refusals, boot=BOOT)), LOG),
     "an object": (patch_object_for_libbpf, build("cilium")),
     "an object of iproute2": (parse_iproute2_object, build("iproute2")),
     "the loaded modules": (text(modules.parse_proc_modules), b"ext4 999424 2 a,b, Live 0x0\n"),

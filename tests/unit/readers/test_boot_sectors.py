@@ -6,7 +6,7 @@ from pathlib import Path
 from tests.fakes.boot_programs import SECTOR, boot_sector, core_image, first_sector, installed
 from tests.fakes.folder import write
 from trialboot.core.facts import Unknown
-from trialboot.core.loaders.grub_image import hash_grub_kernel_in_bios_image
+from trialboot.core.loaders.grub_image import hash_grub_core_code_in_bios_image
 from trialboot.core.nextboot.boot_programs import BootPrograms
 from trialboot.host.door import Host
 from trialboot.readers.boot_programs import read_bios_grub_programs
@@ -43,7 +43,7 @@ def test_grub_is_found_in_mbr_gap_or_partition_of_each_raid_disk(tmp_path: Path)
     assert [program.place for program in found.programs] == ["/dev/sda", "/dev/sdb"]
     assert {program.build for program in found.programs} == {
         found.modules.build,
-        hash_grub_kernel_in_bios_image(IMAGE),
+        hash_grub_core_code_in_bios_image(IMAGE),
     }
     assert not found.is_verified
 
@@ -54,7 +54,7 @@ def test_fragmented_core_image_is_reassembled(tmp_path: Path) -> None:
     disk = boot_sector() + first_sector((2, 10), (13, -(-len(rest) // SECTOR) - 10))
     disk += rest[: 10 * SECTOR] + b"licence".ljust(SECTOR, b"\0") + rest[10 * SECTOR :]
     (program,) = read(bios_host(tmp_path, sda=disk)).programs
-    assert program.build == hash_grub_kernel_in_bios_image(IMAGE)
+    assert program.build == hash_grub_core_code_in_bios_image(IMAGE)
 
 
 def test_disk_with_non_grub_boot_sector_is_skipped(tmp_path: Path) -> None:
@@ -75,7 +75,7 @@ def test_unreadable_disk_makes_result_unknown(tmp_path: Path) -> None:
     assert isinstance(read_bios_grub_programs(host, {}), Unknown)
 
 
-def test_host_without_grub_modules_yields_no_boot_programs(tmp_path: Path) -> None:
+def test_no_boot_loader_is_reported_on_host_without_grub_modules(tmp_path: Path) -> None:
     """systemd-boot, extlinux, or a kernel that comes from the hypervisor."""
     host = bios_host(tmp_path, sda=installed(IMAGE))
     (tmp_path / "boot/grub/i386-pc/normal.mod").unlink()
@@ -94,7 +94,9 @@ def test_core_image_build_identifier_is_cached(tmp_path: Path) -> None:
     cache: dict[str, str] = {}
     first = read(host, cache)
     cache.update({key: "from the cache" for key in cache if key.startswith("grub:")})
-    assert {program.build for program in first.programs} == {hash_grub_kernel_in_bios_image(IMAGE)}
+    assert {program.build for program in first.programs} == {
+        hash_grub_core_code_in_bios_image(IMAGE)
+    }
     assert {program.build for program in read(host, cache).programs} == {"from the cache"}
 
 

@@ -8,7 +8,7 @@ import pytest
 from tests.fakes.folder import folder_host, write
 from trialboot.core.facts import Unknown
 from trialboot.core.verify.peers import Peer
-from trialboot.readers.cilium_nodes import PATH, parse_nodes, read_cilium_nodes
+from trialboot.readers.cilium_nodes import PATH, parse_cilium_nodes_json, read_cilium_nodes
 
 
 def test_peer_addresses_include_router_and_health_ips_but_not_node_ip(tmp_path: Path) -> None:
@@ -47,4 +47,4 @@ def test_unreadable_node_list_is_unknown(tmp_path: Path) -> None:
     "raw", [b"", b"\xff", b"7", b"[7]", b"[{}]", b'[{"Name": "n", "IPAddresses": [7]}]']
 )
 def test_malformed_node_list_is_unknown(raw: bytes) -> None:
-    assert parse_nodes(raw) == Unknown(f"{PATH}: not a list of nodes")
+    assert parse_cilium_nodes_json(raw) == Unknown(f"{PATH}: not a list of nodes")

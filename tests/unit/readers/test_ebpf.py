@@ -140,7 +140,7 @@ def test_netkit_hooks_are_queried_only_on_netkit_devices(read: Read) -> None:
     assert asked == {(7, NETKIT_PRIMARY), (7, NETKIT_PEER)}
 
 
-def test_only_lsm_cgroup_query_sets_query_flags(read: Read) -> None:
+def test_bpf_query_flags_are_set_only_for_lsm_cgroup_hook(read: Read) -> None:
     kernel = FakeKernel({3: "lsm"}, attached={LSM_CGROUP: [3]})
 
     assert read(kernel) == (on("cgroup:root", "cgroup", "lsm_cgroup", "lsm", "cgroup"),)
@@ -199,7 +199,7 @@ def test_each_program_is_opened_once_and_closed(read: Read) -> None:
 
 
 @pytest.mark.parametrize("gone", [errno.ENODEV, errno.EINVAL, errno.ENOENT])
-def test_device_removed_during_read_yields_no_filters(read: Read, gone: int) -> None:
+def test_network_device_removed_while_reading_tc_filters_is_skipped(read: Read, gone: int) -> None:
     kernel = FakeKernel(qdiscs=[tc(2, "clsact")], refused={-FILTER: gone})
 
     assert read(kernel) == ()

@@ -72,7 +72,7 @@ def test_ten_largest_programs_with_distinct_names_are_returned(read: Read) -> No
     assert [one.verified_instructions for one in found.largest] == list(range(100, 90, -1))
 
 
-def test_verified_instructions_are_zero_on_old_kernel(read: Read) -> None:
+def test_instruction_count_is_zero_if_kernel_is_too_old_to_report_it(read: Read) -> None:
     assert read(FakeKernel({1: "one"})).largest == (
         ProgramSize(program="one", verified_instructions=0),
     )
@@ -112,7 +112,7 @@ def test_unreadable_bpffs_makes_result_unknown(tmp_path: Path) -> None:
     assert found == Unknown(f"{tmp_path}/sys/fs/bpf: Not a directory")
 
 
-def test_non_utf8_pin_name_is_decoded_with_replacement(read: Read, tmp_path: Path) -> None:
+def test_non_utf8_name_in_bpffs_is_decoded_with_replacement(read: Read, tmp_path: Path) -> None:
     folder = os.fsencode(tmp_path) + b"/sys/fs/bpf"
     Path(os.fsdecode(folder)).mkdir(parents=True)
     Path(os.fsdecode(folder + b"/\xff\x01")).touch()
@@ -159,5 +159,5 @@ def test_deeply_nested_bpffs_is_read(read: Read, tmp_path: Path) -> None:
         ("tc/globals/cali_v4_ct3", "tc/globals/cali_v*_ct*"),
     ],
 )  # fmt: skip
-def test_per_boot_ids_in_pin_path_become_wildcards(path: str, expected: str) -> None:
+def test_per_boot_ids_in_bpffs_paths_become_wildcards(path: str, expected: str) -> None:
     assert normalize_pin_path(path) == expected

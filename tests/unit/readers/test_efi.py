@@ -25,25 +25,27 @@ def number(value: int) -> bytes:
     return value.to_bytes(2, "little")
 
 
-def test_boot_next_is_empty_without_efi(tmp_path: Path) -> None:
+def test_bootnext_variable_reads_as_empty_on_non_efi_host(tmp_path: Path) -> None:
     assert describe_efi_boot_next(Host(root=tmp_path)) == ""
 
 
-def test_unset_boot_next_is_empty(tmp_path: Path) -> None:
+def test_unset_bootnext_variable_reads_as_empty(tmp_path: Path) -> None:
     assert describe_efi_boot_next(firmware(tmp_path, BootCurrent=number(1))) == ""
 
 
-def test_boot_next_of_other_loader_is_reported_with_its_description(tmp_path: Path) -> None:
+def test_bootnext_pointing_to_another_loader_is_reported_with_its_description(
+    tmp_path: Path,
+) -> None:
     host = firmware(tmp_path, BootNext=number(0x1A), BootCurrent=number(1), Boot001A=WINDOWS)
     assert describe_efi_boot_next(host) == "Boot001A «Windows Boot Manager»"
 
 
-def test_boot_next_equal_to_boot_current_is_ignored(tmp_path: Path) -> None:
+def test_bootnext_variable_is_ignored_if_it_equals_bootcurrent(tmp_path: Path) -> None:
     host = firmware(tmp_path, BootNext=number(3), BootCurrent=number(3), Boot0003=WINDOWS)
     assert describe_efi_boot_next(host) == ""
 
 
-def test_boot_next_is_reported_when_boot_current_is_missing(
+def test_bootnext_variable_is_reported_if_bootcurrent_is_missing(
     tmp_path: Path,
 ) -> None:
     host = firmware(tmp_path, BootNext=number(3), Boot0003=WINDOWS)
@@ -75,12 +77,12 @@ def test_boot_option_without_description_is_named_by_number(tmp_path: Path) -> N
         ),
     ],
 )
-def test_malformed_boot_next_or_boot_option_is_unknown(
+def test_malformed_bootnext_variable_or_boot_option_is_unknown(
     tmp_path: Path, variables: dict[str, bytes], why: str
 ) -> None:
     assert describe_efi_boot_next(firmware(tmp_path, **variables)) == Unknown(why)
 
 
-def test_unreadable_efi_variable_makes_boot_next_unknown(tmp_path: Path) -> None:
+def test_unreadable_bootnext_variable_is_unknown(tmp_path: Path) -> None:
     (tmp_path / f"sys/firmware/efi/efivars/BootNext-{GUID}").mkdir(parents=True)
     assert describe_efi_boot_next(Host(root=tmp_path)) == Unknown("EFI variables: Is a directory")

@@ -10,7 +10,7 @@ from tests.fakes.boot_programs import sbat, sbat_level, uefi_program
 from tests.unit.loaders.efi_host import DEBIAN, Firmware, uefi_node
 from trialboot.core.facts import Unknown
 from trialboot.core.loaders.efi import encode_load_option
-from trialboot.core.loaders.grub_image import hash_grub_kernel_in_efi_image
+from trialboot.core.loaders.grub_image import hash_grub_core_code_in_efi_image
 from trialboot.core.nextboot.boot_programs import BootPrograms
 from trialboot.host.door import Host
 from trialboot.readers.boot_programs import has_pe_signature, read_esp_programs
@@ -66,13 +66,15 @@ def test_shim_and_grub_versions_and_sbat_generations_are_read(tmp_path: Path) ->
     ]
 
 
-def test_unsigned_grub_build_id_matches_modules_in_boot_folder(tmp_path: Path) -> None:
+def test_unsigned_grub_has_same_build_id_as_its_modules_in_boot_folder(tmp_path: Path) -> None:
     host, _ = esp_host(tmp_path, grub=PLAIN)
     (tmp_path / "boot/grub/x86_64-efi").mkdir(parents=True)
     (tmp_path / "boot/grub/x86_64-efi/normal.mod").write_bytes(b"normal")
     (tmp_path / "boot/grub/x86_64-efi/core.efi").write_bytes(PLAIN)
     found = read(host)
-    assert found.programs[1].build == found.modules.build == hash_grub_kernel_in_efi_image(PLAIN)
+    assert (
+        found.programs[1].build == found.modules.build == hash_grub_core_code_in_efi_image(PLAIN)
+    )
 
 
 def test_monolithic_grub_has_empty_build_id(tmp_path: Path) -> None:

@@ -5,7 +5,7 @@ from pathlib import Path
 import pytest
 
 from trialboot.host.door import Host
-from trialboot.readers.evidence import read_reboot_and_cmdline_hints
+from trialboot.readers.evidence import describe_reboot_flags_and_stray_args
 
 
 def flag(root: Path, folder: str, packages: str | None = None) -> Host:
@@ -17,27 +17,27 @@ def flag(root: Path, folder: str, packages: str | None = None) -> Host:
 
 
 def test_missing_reboot_required_file_yields_no_hints(tmp_path: Path) -> None:
-    assert read_reboot_and_cmdline_hints(Host(root=tmp_path)) == ()
+    assert describe_reboot_flags_and_stray_args(Host(root=tmp_path)) == ()
 
 
 def test_reboot_required_is_reported_with_deduplicated_packages(tmp_path: Path) -> None:
     host = flag(tmp_path, "run", "linux-image-6.1.0-56-amd64\nlinux-\x1bbase\nlinux-base\n")
-    assert read_reboot_and_cmdline_hints(host) == (
+    assert describe_reboot_flags_and_stray_args(host) == (
         "/run/reboot-required is there: linux-image-6.1.0-56-amd64, linux-base",
     )
 
 
 @pytest.mark.parametrize("packages", [None, "", "\n\n"])
-def test_reboot_required_is_reported_without_package_list(
+def test_reboot_required_file_is_reported_even_if_no_packages_are_listed(
     tmp_path: Path, packages: str | None
 ) -> None:
-    assert read_reboot_and_cmdline_hints(flag(tmp_path, "run", packages)) == (
+    assert describe_reboot_flags_and_stray_args(flag(tmp_path, "run", packages)) == (
         "/run/reboot-required is there",
     )
 
 
 def test_reboot_required_is_found_if_var_run_is_a_separate_directory(tmp_path: Path) -> None:
-    assert read_reboot_and_cmdline_hints(flag(tmp_path, "var/run", "dbus\n")) == (
+    assert describe_reboot_flags_and_stray_args(flag(tmp_path, "var/run", "dbus\n")) == (
         "/var/run/reboot-required is there: dbus",
     )
 
@@ -46,19 +46,19 @@ def test_reboot_required_is_reported_once_if_var_run_is_symlink(tmp_path: Path) 
     host = flag(tmp_path, "run", "dbus\n")
     (tmp_path / "var").mkdir()
     (tmp_path / "var/run").symlink_to("../run")
-    assert read_reboot_and_cmdline_hints(host) == ("/run/reboot-required is there: dbus",)
+    assert describe_reboot_flags_and_stray_args(host) == ("/run/reboot-required is there: dbus",)
 
 
-def test_unreadable_reboot_required_pkgs_is_reported(tmp_path: Path) -> None:
+def test_unreadable_package_list_of_reboot_required_file_is_reported(tmp_path: Path) -> None:
     host = flag(tmp_path, "run")
     (tmp_path / "run/reboot-required.pkgs").mkdir()
-    assert read_reboot_and_cmdline_hints(host) == (
+    assert describe_reboot_flags_and_stray_args(host) == (
         "/run/reboot-required is there; which packages ask for it cannot be read: Is a directory",
     )
 
 
 def test_inaccessible_reboot_required_file_is_reported(tmp_path: Path) -> None:
     (tmp_path / "run").symlink_to("run")
-    assert read_reboot_and_cmdline_hints(Host(root=tmp_path)) == (
+    assert describe_reboot_flags_and_stray_args(Host(root=tmp_path)) == (
         "/run/reboot-required cannot be examined: Too many levels of symbolic links",
     )

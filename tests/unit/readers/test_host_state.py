@@ -120,7 +120,7 @@ def test_mounts_are_read_from_pid_1(tmp_path: Path) -> None:
     )
 
 
-def test_boot_mounts_include_only_units_pulled_in_by_a_target(tmp_path: Path) -> None:
+def test_mount_is_expected_at_boot_only_if_a_systemd_target_pulls_it_in(tmp_path: Path) -> None:
     files = {
         f"{GENERATED}/data.mount": "[Mount]\nWhere=/data\nOptions=ro,nofail",
         f"{GENERATED}/local-fs.target.wants/data.mount": f"-> {GENERATED}/data.mount",

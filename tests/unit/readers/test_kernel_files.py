@@ -75,7 +75,7 @@ def test_banner_of_compressed_image_is_cached_by_hash(tmp_path: Path) -> None:
         (b"", "not a kernel image in a known format"),
     ],
 )
-def test_unreadable_image_yields_reason_and_is_not_cached(
+def test_unparsable_kernel_image_yields_reason_and_is_not_cached(
     tmp_path: Path, image: bytes, why: str
 ) -> None:
     cache: Cache = {}

@@ -165,7 +165,7 @@ def test_loaded_modules_are_unknown_without_proc_modules(tmp_path: Path) -> None
 # --- what a tree has --------------------------------------------------------------------------
 
 
-def test_modules_dep_maps_module_names_to_files() -> None:
+def test_modules_dep_file_is_parsed_into_module_names_and_paths() -> None:
     assert modules.parse_modules_dep(DEPENDENCIES) == {
         "bnx2": "kernel/drivers/net/bnx2.ko.xz",
         "nf_tables": "kernel/net/nf-tables.ko.xz",
@@ -192,7 +192,7 @@ def test_modules_builtin_is_parsed_into_sorted_names() -> None:
         modules.parse_modules_builtin("kernel/fs/ext4/ext4.ko\nkernel/ne")
 
 
-def test_module_path_check_accepts_ko_files_but_not_depmod_output() -> None:
+def test_ko_files_count_as_modules_but_depmod_output_does_not() -> None:
     assert all(map(is_kernel_module_path, ("kernel/a.ko", "a.ko.xz", "a.ko.zst", "a.ko.gz")))
     assert not any(
         map(is_kernel_module_path, ("modules.dep", "modules.builtin.bin", "kernel/a.ko.sig"))
@@ -401,7 +401,7 @@ def test_drivers_are_looked_up_once_per_distinct_modalias(tmp_path: Path) -> Non
     )
 
 
-def test_missing_modules_dep_bin_makes_drivers_unknown_but_not_module_names(
+def test_without_binary_index_drivers_are_unknown_but_modules_are_still_listed(
     tmp_path: Path,
 ) -> None:
     install(tmp_path, OLD, {"kernel/ice.ko": ICE})

@@ -180,7 +180,7 @@ def test_link_has_carrier_only_if_operstate_is_up_or_unknown(state: int, carrier
 
 
 @pytest.mark.parametrize(("flags", "up"), [(0x1003, True), (0x1002, False)])
-def test_link_up_reflects_iff_up_flag(flags: int, up: bool) -> None:
+def test_link_is_reported_as_up_only_if_its_up_flag_is_set(flags: int, up: bool) -> None:
     assert read_link(link(2, b"eth0", flags=flags)).up is up
 
 
@@ -195,7 +195,7 @@ def test_link_up_reflects_iff_up_flag(flags: int, up: bool) -> None:
     ids=["the own end of a point-to-point address counts", "an IPv6 address has only the one",
          "its link went away", "a family that nobody asked for"],
 )  # fmt: skip
-def test_local_address_is_parsed_and_unknown_links_or_families_are_skipped(
+def test_ip_address_is_parsed_unless_its_link_or_family_is_unknown(
     body: bytes, expected: list[str]
 ) -> None:
     assert [one.address for one in read_with(ADDRESSES, body).addresses] == expected
@@ -398,7 +398,9 @@ def test_multicast_routing_rules_are_ignored() -> None:
     [(1, "lookup"), (2, "goto 300"), (3, "nop"), (6, "blackhole"), (7, "unreachable"),
      (8, "prohibit"), (42, "action 42")],
 )  # fmt: skip
-def test_rule_action_numbers_map_to_names(number: int, action: str) -> None:
+def test_numeric_action_of_routing_rule_is_translated_to_its_name(
+    number: int, action: str
+) -> None:
     assert parse_rule(rule({4: 300}, action=number), NAMES)[0].action == action
 
 
@@ -459,7 +461,7 @@ def read(netlink: FakeNetlink) -> facts.Network:
     return read_network(HOST, NO_ATTACHMENTS, exchange=netlink)
 
 
-def test_read_network_fills_all_fields_and_queries_links_last() -> None:
+def test_reading_the_network_fills_all_fields_and_dumps_links_last() -> None:
     netlink = FakeNetlink()
 
     network = read(netlink)
@@ -579,7 +581,7 @@ def test_netlink_timeout_makes_result_unknown() -> None:
     [("0\n", "permanent"), ("1\n", "random"), ("2\n", "stolen"), ("3\n", "set"), ("4\n", ""),
      ("", ""), (None, "")],
 )  # fmt: skip
-def test_addr_assign_type_maps_to_mac_origin_name(
+def test_origin_of_mac_address_is_read_from_sysfs(
     tmp_path: Path, content: str | None, origin: str
 ) -> None:
     place = tmp_path / "sys/class/net/eth0"
@@ -592,7 +594,7 @@ def test_addr_assign_type_maps_to_mac_origin_name(
     assert {one.name: one.mac_origin for one in links} == {"eth0": origin, "lo": ""}
 
 
-def test_unreadable_addr_assign_type_gives_empty_mac_origin(tmp_path: Path) -> None:
+def test_origin_of_mac_address_is_empty_if_sysfs_file_is_unreadable(tmp_path: Path) -> None:
     (tmp_path / "sys/class/net/eth0/addr_assign_type").mkdir(parents=True)
 
     links = read_network(Host(root=tmp_path), (), exchange=FakeNetlink()).links

@@ -115,7 +115,7 @@ def test_reading_50000_packages_stays_below_64_mib(tmp_path: Path) -> None:
 
 
 @pytest.mark.parametrize("path", [STATUS, UPDATES, HISTORY])
-def test_wrong_type_of_dpkg_file_makes_only_affected_field_unknown(
+def test_unreadable_dpkg_or_apt_file_makes_only_affected_field_unknown(
     tmp_path: Path, path: str
 ) -> None:
     host = dpkg(tmp_path, status=None)
@@ -155,7 +155,9 @@ def test_leftover_dpkg_journal_entries_are_listed(
 # --- apt's history ------------------------------------------------------------------------------
 
 
-def test_last_apt_history_record_yields_user_command_error_and_times(tmp_path: Path) -> None:
+def test_times_command_user_and_error_of_last_apt_run_are_read_from_history(
+    tmp_path: Path,
+) -> None:
     earlier = RECORD.replace("13:1", "12:1").replace("ann", "bob")
     assert read_dpkg_database(
         dpkg(tmp_path, history=earlier + RECORD)

@@ -8,11 +8,11 @@ from tests.fakes import netlink_messages
 from trialboot.core.verify.proof import Means, Way
 from trialboot.host.rtnetlink import LinkEntry, parse_link
 from trialboot.readers.pod_networks import (
+    find_host_ends_of_pod_links,
     parse_api_service_from_environ,
     parse_default_gateway,
     parse_first_global_ipv6_address,
     parse_first_ipv4_address,
-    parse_host_side_pod_links,
 )
 
 
@@ -32,7 +32,7 @@ def test_host_side_veths_of_pods_are_found_by_name_and_peer_netns() -> None:
         link("eth0", 4, 3),  # this node is a container itself
         link("lo", None, None),
     ]
-    assert parse_host_side_pod_links(links) == {
+    assert find_host_ends_of_pod_links(links) == {
         0: ("lxc1a2b", 2),
         1: ("lxc_health", 9),
         2: ("cali0a", 3),

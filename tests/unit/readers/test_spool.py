@@ -78,7 +78,7 @@ def test_invalid_time_or_pid_in_hook_note_defaults_to_zero(line: str) -> None:
 
 
 @pytest.mark.parametrize("chain", ["", "apt", ":", "x:apt -4:sh 0:init", "=:= 99999999999:y"])
-def test_malformed_process_chain_is_parsed_as_empty(chain: str) -> None:
+def test_malformed_list_of_parent_processes_is_parsed_as_empty(chain: str) -> None:
     assert spool.parse_package_hook_note(f"chain={chain}\nend\n").chain == ()
 
 

@@ -15,7 +15,7 @@ from trialboot.core.verify.facts import Unit, UnitState
 from trialboot.host.door import Host
 from trialboot.readers.units import (
     count_processes_by_name,
-    read_refusals_from_journal,
+    read_kernel_refusals_from_journal,
     read_unit_states,
 )
 
@@ -78,11 +78,11 @@ def test_dbus_error_makes_all_units_unknown() -> None:
 
 
 @pytest.mark.parametrize("state", UnitState)
-def test_every_active_state_is_parsed(state: UnitState) -> None:
+def test_every_systemd_unit_state_is_parsed(state: UnitState) -> None:
     assert read_unit_states(Host(call=Systemd({"a": str(state)})), ("a",)) == (unit("a", state),)
 
 
-def test_unrecognized_active_state_maps_to_maintenance() -> None:
+def test_unrecognized_unit_state_is_treated_as_maintenance() -> None:
     host = Host(call=Systemd({"a": "dreaming"}))
     assert read_unit_states(host, ("a",)) == (unit("a", UnitState.MAINTENANCE),)
 
@@ -101,7 +101,7 @@ class Journal:
 
 
 def refusals(names: Sequence[str], **logs: str) -> tuple[str, ...]:
-    return read_refusals_from_journal(Host(run=Journal(logs)), names, REFUSAL)
+    return read_kernel_refusals_from_journal(Host(run=Journal(logs)), names, REFUSAL)
 
 
 def test_only_matching_journal_lines_are_returned_newest_first() -> None:
@@ -127,7 +127,7 @@ def test_unreadable_unit_journal_is_skipped_and_others_are_read() -> None:
 
 def test_journal_query_is_limited_to_current_boot() -> None:
     journal = Journal({"a": ""})
-    read_refusals_from_journal(Host(run=journal), ["a"], REFUSAL)
+    read_kernel_refusals_from_journal(Host(run=journal), ["a"], REFUSAL)
     assert journal.asked[0][:3] == ["journalctl", "--boot", "--unit=a"]
 
 

@@ -37,7 +37,7 @@ def test_large_fleet_has_truncated_entry_list_but_complete_counts() -> None:
     assert state["entries"][0]["node"] == "worker-9"
 
 
-def test_trying_since_field_holds_start_of_oldest_trial_in_large_fleet() -> None:
+def test_start_of_oldest_running_trial_is_reported_even_in_large_fleet() -> None:
     failed = tuple(says(f"worker-{number}", Said.WORSE) for number in range(100, 130))
     trying = (says("worker-1", Said.TRYING, 5), says("worker-2", Said.TRYING, 2))
     state = fleet_answer_to_json(replace(ASKED, entries=(*failed, *trying)))
@@ -55,7 +55,7 @@ def test_fleet_member_before_first_poll_has_null_answer() -> None:
     assert (state["at"], state["answer"], state["entries"]) == (None, None, [])
 
 
-def test_soaking_node_is_reported_silent_once_soak_time_has_passed() -> None:
+def test_node_that_has_not_confirmed_by_end_of_its_soak_is_reported_as_silent() -> None:
     soaking = (replace(says("worker-1", Said.SOUND), soaking=True),)
     states = (
         fleet_answer_to_json(replace(ASKED, at=at(minute), soak=soak, entries=soaking))

@@ -74,7 +74,7 @@ def test_header_is_aligned_with_its_columns() -> None:
     ]
 
 
-def test_long_cell_is_truncated_at_line_limit() -> None:
+def test_long_cell_is_truncated_after_maximum_number_of_lines() -> None:
     table = Table([("why", "word " * 30)], most=1)
     assert render_blocks([table], Style(40)) == ["  why  word word word word word word …"]
 
@@ -96,7 +96,7 @@ def test_untrusted_text_is_escaped_in_every_block() -> None:
     assert all(line.isprintable() and "a\\x1b[2J b" in line for line in lines)
 
 
-def test_style_edit_callback_rewrites_commands_before_wrapping() -> None:
+def test_sudo_prefix_is_added_to_commands_before_lines_are_wrapped() -> None:
     style = Style(24, edit=lambda text: text.replace("«", "«sudo "))
     assert render_blocks(["then type «trialboot arm»", Command("trialboot arm")], style) == [
         "then type",

@@ -117,7 +117,7 @@ def condemned(*releases: str) -> tuple[Condemned, ...]:
     )
 
 
-def test_boot_set_info_lists_candidate_failed_and_refused_releases() -> None:
+def test_boot_set_metric_lists_the_candidate_and_failed_or_refused_kernels() -> None:
     candidate = Choice(entry=EntryId("c"), boot_set=boot_set("new"))
     refused = Refused(
         fingerprint=candidate.boot_set.fingerprint, release="6.3", objections=(), at=AT
@@ -132,7 +132,7 @@ def test_boot_set_info_lists_candidate_failed_and_refused_releases() -> None:
     assert of(samples(state()), "trialboot_boot_set_info") == {}
 
 
-def test_boot_set_info_lists_only_newest_failed_releases() -> None:
+def test_boot_set_metric_lists_only_newest_failed_kernels() -> None:
     trial = Trial(condemned=condemned(*(f"6.{minor}" for minor in range(30))))
     found = of(samples(state(trial)), "trialboot_boot_set_info")
     newest = range(30 - MAX_CONDEMNED, 30)
@@ -146,7 +146,7 @@ def test_unknown_next_boot_is_flagged_in_metrics_only_on_pinned_host() -> None:
         assert of(found, "trialboot_next_boot_unknown") == {"": pinned}
 
 
-def test_damage_refusal_and_reboot_safety_are_exported_as_metrics() -> None:
+def test_metrics_show_damaged_known_good_refused_candidate_and_reboot_safety() -> None:
     refused = Refused(
         fingerprint=GOOD.boot_set.fingerprint, release="6.1", objections=("ice",), at=AT
     )
@@ -161,7 +161,7 @@ def test_check_without_verdict_is_omitted_from_success_metric() -> None:
     assert of(samples(FULL), "trialboot_check_success") == {"roles": 0, "pods": 1}
 
 
-def test_undecided_check_sets_undecided_metric() -> None:
+def test_undecided_metric_is_one_only_for_undecided_checks() -> None:
     undecided = {"roles": 0, "pods": 0, "load": 1}
     assert of(samples(FULL), "trialboot_check_undecided") == undecided
     older = {**FULL, "verdict": {**FULL["verdict"]}}
@@ -250,7 +250,7 @@ def test_fleet_metric_is_all_zero_before_first_poll() -> None:
     assert set(of(samples(older), "trialboot_fleet").values()) == {0}
 
 
-def test_fleet_silence_metric_measures_time_up_to_last_poll() -> None:
+def test_time_spent_waiting_for_other_nodes_is_measured_up_to_last_poll() -> None:
     name = "trialboot_fleet_silent_seconds"
     silent = asked(board.Answer.WAIT, trying_since="2026-01-01T00:30:00Z")
     assert of(samples(silent), name) == {"": 5400}

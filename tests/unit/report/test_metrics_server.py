@@ -70,7 +70,9 @@ def test_head_request_gets_content_length_and_no_body() -> None:
         (b"DELETE / HTTP/1.1", "405 Method Not Allowed"),
     ],
 )
-def test_bad_request_path_or_method_gets_4xx(request_line: bytes, status: str) -> None:
+def test_malformed_request_or_wrong_path_or_method_gets_4xx(
+    request_line: bytes, status: str
+) -> None:
     assert parts(handle_http_request(request_line + b"\r\n\r\n", page))[0] == f"HTTP/1.0 {status}"
 
 
@@ -129,7 +131,7 @@ def test_consecutive_scrapes_are_all_answered(port: Port) -> None:
         assert ask(port, b"GET /metrics HTTP/1.1\r\n", b"Host: a\r\n\r\n").endswith(PAGE)
 
 
-def test_disconnecting_clients_do_not_affect_next_scrape(port: Port) -> None:
+def test_clients_that_hang_up_do_not_affect_next_scrape(port: Port) -> None:
     for _ in range(3):
         socket.create_connection(port).close()
     assert ask(port, b"GET /metrics HTTP/1.1\r\n\r\n").endswith(PAGE)

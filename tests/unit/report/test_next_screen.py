@@ -41,7 +41,7 @@ def test_next_boot_is_unknown_before_the_first_snapshot() -> None:
     ]
 
 
-def test_unpinned_host_with_failed_pre_check_shows_no_trial_headline() -> None:
+def test_failed_pre_check_on_unpinned_host_warns_of_booting_without_a_trial() -> None:
     lines = following(state(trial(Phase.STEADY, refused=REFUSED, pinned=False)))
     assert lines[:2] == [
         "NO TRIAL: the next boot is 6.1-new, without a trial",
@@ -137,7 +137,7 @@ def test_command_line_change_is_shown_as_word_diff(
         ("acpi:PNP0A08:PNP0A03:", "acpi:PNP0A08:PNP0A03:"),
     ],
 )
-def test_device_names_are_shown_in_lspci_format(alias: str, name: str) -> None:
+def test_devices_are_shown_by_vendor_and_product_id_as_in_lspci(alias: str, name: str) -> None:
     row = change(Area.DRIVERS, alias, "ice", "no driver")
     assert diff(row) == [f"drivers {name}: ice → no driver"]
 
@@ -186,7 +186,7 @@ def test_damaged_known_good_shows_danger_headline(made: Trial) -> None:
     assert lines[1] == "damage the known-good: /lib/modules/6.1-good is gone"
 
 
-def test_risk_row_omits_missing_panic_argument_of_running_kernel() -> None:
+def test_lack_of_panic_argument_in_current_boot_is_not_shown_as_risk_of_trial() -> None:
     reasons = ("panic= is not on the running command line: a panic waits for somebody",)
     seen = outlook(protection=Protection(level=Level.USERSPACE_ONLY, reasons=reasons))
     armed = trial(Phase.ARMED, candidate=NEW)
@@ -194,7 +194,7 @@ def test_risk_row_omits_missing_panic_argument_of_running_kernel() -> None:
     assert not any("panic" in line for line in following(state(armed, outlook=seen)))
 
 
-def test_waiting_change_is_distinguished_from_known_good_of_same_release() -> None:
+def test_candidate_with_same_release_as_known_good_is_labelled_changed() -> None:
     rebuilt = replace(NEW, boot_set=replace(NEW.boot_set, release=GOOD.boot_set.release))
     waiting = state(
         trial(Phase.ARMED, candidate=rebuilt),

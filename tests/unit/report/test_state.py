@@ -42,7 +42,7 @@ STAYS: Final = f"The next boot stays on the known-good {GOOD_SHOWN}"
 # --- notices ------------------------------------------------------------------------------------
 
 
-def test_login_notice_warns_that_failed_pre_check_cannot_stop_unpinned_host() -> None:
+def test_login_notice_warns_if_change_will_boot_despite_failed_pre_check() -> None:
     found = state(trial(Phase.STEADY, refused=REFUSED, pinned=False))
     assert build_login_notice_lines(found)[1] == (
         "trialboot: A pre-check failed, and nothing holds it back here: ice is missing"

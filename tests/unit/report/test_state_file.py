@@ -83,7 +83,7 @@ def test_state_from_previous_boot_gets_stale_warning(tmp_path: Path) -> None:
     assert stale_state_warning_lines(host, {**STATE, "boot": ""}) == []
 
 
-def test_login_message_is_copied_if_rpm_motd_file_exists(tmp_path: Path) -> None:
+def test_login_message_is_also_written_to_motd_file_installed_by_rpm(tmp_path: Path) -> None:
     host, copy = folder_host(tmp_path), write(tmp_path, COPY, "stale\n")
     messages = set()
     for state in samples.states():
@@ -93,14 +93,14 @@ def test_login_message_is_copied_if_rpm_motd_file_exists(tmp_path: Path) -> None
     assert len(messages) > 1
 
 
-def test_login_message_is_not_copied_without_rpm_motd_file(tmp_path: Path) -> None:
+def test_extra_motd_file_is_not_created_if_rpm_did_not_install_it(tmp_path: Path) -> None:
     host = folder_host(tmp_path)
     host.path(COPY).parent.mkdir(parents=True)
     write_state_and_login_message(host, next(iter(samples.states())))
     assert not host.exists(COPY)
 
 
-def test_write_state_succeeds_if_login_message_copy_fails(tmp_path: Path) -> None:
+def test_writing_state_succeeds_even_if_extra_motd_file_cannot_be_written(tmp_path: Path) -> None:
     host = folder_host(tmp_path)
     host.path(COPY).mkdir(parents=True)
     write_state_and_login_message(host, next(iter(samples.states())))

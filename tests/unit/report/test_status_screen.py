@@ -101,7 +101,7 @@ def test_status_advises_against_reboot_until_boot_loader_is_configured() -> None
         (trial(Phase.CONDEMNED, candidate=NEW, condemned=condemned("r")), "WAITING"),
     ],
 )
-def test_daemon_trouble_always_adds_to_do_line(made: Any, word: str) -> None:
+def test_status_always_shows_advice_if_daemon_has_trouble(made: Any, word: str) -> None:
     lines = status(state(made, trouble=("vault: the disk is full",)))
     assert lines[0].startswith(f"{word}: ")
     assert lines[-3:] == [
@@ -156,7 +156,7 @@ def test_fleet_answer_about_an_earlier_candidate_is_ignored() -> None:
     ],
     ids=["kernel", "undo", "state of 0.3.0"],
 )
-def test_status_after_rollback_shows_stored_or_default_advice(
+def test_status_after_rollback_shows_advice_on_package_run_or_generic_advice(
     advice: str | None, undo: str, end: list[str]
 ) -> None:
     found = state(trial(Phase.RECOVERED, condemned=condemned("r")))

@@ -38,7 +38,7 @@ def test_cause_is_shown_for_failure_recorded_by_older_trialboot() -> None:
     assert (lines[1], lines[-1]) == ("cause r", "01-01 00:00Z failed r")
 
 
-def test_undo_command_of_an_old_state_file_is_not_shown() -> None:
+def test_undo_command_is_hidden_if_state_was_written_by_older_trialboot() -> None:
     found = state(trial(Phase.RECOVERED, condemned=condemned("r"), story=told("failed: worse")))
     run = {"time": "2026-01-01T10:00:00Z", "manager": "apt", "command": "", "user": ""}
     found["brought"] = {**run, "undo": "apt-get remove a", "hold": ""}

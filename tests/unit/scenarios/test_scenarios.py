@@ -665,7 +665,7 @@ pytestmark = REQUIREMENTS
 
 
 @pytest.mark.parametrize("name", STORIES)
-def test_next_command_matches_recorded_output_and_exit_code(
+def test_trialboot_next_gives_recorded_output_and_matching_exit_code(
     name: str, tmp_path: Path, capsys: pytest.CaptureFixture[str]
 ) -> None:
     host = STORIES[name](tmp_path)

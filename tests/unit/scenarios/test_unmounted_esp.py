@@ -24,7 +24,7 @@ class _Path(type(Path())):  # type: ignore[misc]  # it is PosixPath here
         return super().stat(**options)  # type: ignore[no-any-return]
 
 
-def test_directory_watches_start_without_error_if_esp_is_unmountable(tmp_path: Path) -> None:
+def test_watching_boot_files_causes_no_error_if_esp_cannot_be_mounted(tmp_path: Path) -> None:
     desk = Desk(_Path(tmp_path))
     for path in ("/boot/grub/grub.cfg", "/var/lib/trialboot/spool/1.ev"):
         desk.write(path, "")
@@ -32,7 +32,7 @@ def test_directory_watches_start_without_error_if_esp_is_unmountable(tmp_path: P
     assert desk.publisher.trouble_lines == ()
 
 
-def test_running_boot_set_is_identified_if_esp_is_unmountable(tmp_path: Path) -> None:
+def test_running_boot_set_is_identified_even_if_esp_cannot_be_mounted(tmp_path: Path) -> None:
     assert isinstance(node(_Path(tmp_path)).look().running, Choice)
 
 

@@ -19,7 +19,11 @@ from tests.unit.scenarios.node import NEW, OLD, Node, furnish
 from trialboot.config import read_config
 from trialboot.core.errors import ConfigError, HostError, TrialbootError, VaultError
 from trialboot.core.facts import BootId, Unknown
-from trialboot.core.gate.armed import candidate_if_armed, to_fleet_candidate, why_no_permission
+from trialboot.core.gate.armed import (
+    candidate_if_armed,
+    wanted_boot_set_as_fleet_candidate,
+    why_no_permission,
+)
 from trialboot.core.gate.board import Asked, Board, Entry, Membership, Rules
 from trialboot.core.loaders.grub import format_environment
 from trialboot.core.packages.transaction import Journal
@@ -35,14 +39,14 @@ from trialboot.core.verify.verdict import Check, Verdict
 from trialboot.core.words import Said
 from trialboot.daemon import performing
 from trialboot.daemon.package_runs import PackageRuns
-from trialboot.daemon.requests import request_to_event
-from trialboot.features.fleet.rules.decision import is_entry_about_change_parts
+from trialboot.daemon.requests import convert_request_to_event
+from trialboot.features.fleet.rules.decision import is_entry_about_any_change_part
 from trialboot.features.fleet.rules.own_entry import ThisNode
 from trialboot.features.fleet.rules.poll import decide_entry_and_permission
-from trialboot.features.history.history_file import read_last_sound_boot_time
+from trialboot.features.history.history_file import read_last_sound_boot_time_if_needed
 from trialboot.features.history.recorder import HistoryRecorder
 from trialboot.host.door import Host
-from trialboot.nextboot.boot_ends import UPTIMES, store_boot_ends
+from trialboot.nextboot.boot_ends import UPTIMES, record_how_earlier_boots_ended
 from trialboot.report import state_file
 from trialboot.report.state import StateSources, build_state_json
 from trialboot.verify.verification import PendingVerdict
@@ -140,7 +144,7 @@ class Life(Node):
                 ".service files"
             )
         if words[3] == "WhyNot":
-            event = request_to_event(tuple(words[4]), self.host.timestamp(), self.boot)
+            event = convert_request_to_event(tuple(words[4]), self.host.timestamp(), self.boot)
             assert event
             return why_request_refused(
                 self.decision.trial, event, Policy(armed=self.mode == "armed")
@@ -201,7 +205,7 @@ class Life(Node):
         self.write("/run/trialboot/second-initrd-ran", "")
         self.going_down, self.outlook = False, None
         if crashed:
-            store_boot_ends(self.host, self.decision.trial)
+            record_how_earlier_boots_ended(self.host, self.decision.trial)
         self._look()
 
     def go_down(self) -> None:
@@ -214,7 +218,7 @@ class Life(Node):
         """End this boot with a panic whose log the next boot finds."""
         self.clock += 3600
         self.write(f"{UPTIMES}/{self.boot}.up", self.running_release())
-        store_boot_ends(self.host, self.decision.trial)
+        record_how_earlier_boots_ended(self.host, self.decision.trial)
         log = "".join(f"<0>[ {self.clock}] {line}\n" for line in lines)
         self.write(f"/var/lib/systemd/pstore/dmesg-ramoops-{self.boots_so_far}", log)
         self.restart(crashed=True)
@@ -238,7 +242,7 @@ class Life(Node):
         """Learn what another node says of the candidate that waits here."""
         assert self.board
         assert self.outlook
-        candidate = to_fleet_candidate(self.outlook)
+        candidate = wanted_boot_set_as_fleet_candidate(self.outlook)
         assert candidate
         candidate = replace(candidate, like=like or candidate.like)
         entry = Entry(node=node, said=said, at=self.host.timestamp(), candidate=candidate, why=why)
@@ -252,7 +256,9 @@ class Life(Node):
         if not self.board or not self.outlook:
             return None
         trial, now = self.decision.trial, self.host.timestamp()
-        wanted = to_fleet_candidate(self.outlook) if candidate_if_armed(trial) else None
+        wanted = (
+            wanted_boot_set_as_fleet_candidate(self.outlook) if candidate_if_armed(trial) else None
+        )
         known = wanted or Unknown("nothing is armed")
         member = ThisNode(node="worker-7", trial=trial, claim=None, wanted=known)
         parts = wanted.parts if wanted else ()
@@ -262,7 +268,9 @@ class Life(Node):
             fingerprint=trial.candidate.boot_set.fingerprint if trial.candidate else None,
             candidate=wanted,
             entries=tuple(
-                entry for entry in self.board.entries if is_entry_about_change_parts(entry, parts)
+                entry
+                for entry in self.board.entries
+                if is_entry_about_any_change_part(entry, parts)
             ),
         )
 
@@ -411,7 +419,7 @@ class Life(Node):
                 ends=store.load_boot_ends(self.host),
                 probation_seconds=self.probation_seconds,
                 transactions=self.journal,
-                last_sound_start=read_last_sound_boot_time(self.host, trial),
+                last_sound_start=read_last_sound_boot_time_if_needed(self.host, trial),
                 asked=asked,
                 is_member=self.board is not None,
                 no_permission=no_permission,

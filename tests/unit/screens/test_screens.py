@@ -635,7 +635,9 @@ def assert_fits(said: str, width: int = WIDTH) -> None:
 
 
 @pytest.mark.parametrize("name", STORIES)
-def test_screens_match_recorded_text_and_actual_next_boot(name: str, root: Path) -> None:
+def test_screens_match_recorded_text_and_predict_next_boot_correctly(
+    name: str, root: Path
+) -> None:
     node = STORIES[name](root)
     said, narrow = screens_of(node, COMMANDS), narrow_screens_of(node)
     compare(name, f"{said}\nAt {NARROW} columns:\n\n{narrow}")
@@ -770,7 +772,7 @@ CLAIMS: Final[Mapping[str, Callable[[Life, Load, re.Match[str]], bool]]] = {
 """What the first line of `next` can claim, and whether GRUB's files make it true."""
 
 
-def test_next_command_shows_same_fleet_answer_with_and_without_now_option(root: Path) -> None:
+def test_trialboot_next_shows_same_fleet_answer_with_or_without_the_now_flag(root: Path) -> None:
     node = armed_while_another_node_tries_it(root)
     store.save(node.host, store.ASKED, node.asked())
     now, daemon = (run(node, command).splitlines()[1:] for command in ("next --now", "next"))

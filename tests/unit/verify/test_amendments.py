@@ -24,7 +24,7 @@ def test_missing_file_gives_empty_amendments(tmp_path: Path) -> None:
     assert read_contract_amendments(Host(root=tmp_path)) == Amendments()
 
 
-def test_pin_ignore_and_add_lines_are_read_verbatim(tmp_path: Path) -> None:
+def test_amendments_file_yields_its_pin_ignore_and_add_lists_unchanged(tmp_path: Path) -> None:
     raw = b'pin = ["role: *"]\nignore = ["link: usb*"]\nadd = ["link: wg0"]\n'
     assert read_contract_amendments(host_with(tmp_path, raw)) == Amendments(
         pin=("role: *",), ignore=("link: usb*",), add=("link: wg0",)
@@ -62,7 +62,7 @@ def test_error_in_multiline_list_points_to_line_of_invalid_item() -> None:
     assert mistake.line == 3
 
 
-def test_bom_crlf_case_and_spacing_are_normalized(tmp_path: Path) -> None:
+def test_amendments_parse_despite_bom_crlf_upper_case_and_extra_spaces(tmp_path: Path) -> None:
     raw = b'\xef\xbb\xbfignore = [" Link:usb*"]\r\npin = ["*fd00::/8*", "Pod Bridges : x"]\r\n'
     assert read_contract_amendments(host_with(tmp_path, raw)) == Amendments(
         ignore=("link: usb*",), pin=("*fd00::/8*", "pod bridges: x")
@@ -70,7 +70,7 @@ def test_bom_crlf_case_and_spacing_are_normalized(tmp_path: Path) -> None:
 
 
 @given(st.binary())
-def test_arbitrary_bytes_parse_into_amendments_and_sorted_errors(raw: bytes) -> None:
+def test_parsing_arbitrary_bytes_never_raises_and_returns_errors_sorted(raw: bytes) -> None:
     amendments, mistakes = parse_contract_amendments(parse_document(raw))
     assert isinstance(amendments, Amendments)
     assert mistakes == sorted(mistakes)

@@ -70,7 +70,7 @@ def reboot_into(host: Host, server: ApiServer, trial: Trial, last_delivery: str)
     store.save(host, store.API_SERVER, facts.ApiServer(address=server.url, answered=False))
 
 
-def test_sound_verdict_adds_node_readiness_to_older_contract(host: Host) -> None:
+def test_sound_verdict_adds_node_readiness_to_contract_that_lacks_it(host: Host) -> None:
     assert not contract_store.load_newest_contract(host).node_ready
     assert verify(host).outcome is Outcome.SOUND
     assert contract_store.load_newest_contract(host).node_ready

@@ -63,7 +63,7 @@ def run(host: Host, seconds: float = 20.0) -> tuple[OperatorCheck, ...]:
         ),
     ],
 )
-def test_check_answer_and_reason_come_from_exit_status_and_output(
+def test_exit_status_and_output_of_a_check_give_its_answer_and_reason(
     host: Host, script: str | bytes, answer: CheckAnswer, why: str
 ) -> None:
     put(host, script)
@@ -126,7 +126,7 @@ def test_checks_share_a_total_time_limit(host: Host) -> None:
     assert results[2].why == "was not run: all together they took more than 240 s"
 
 
-def test_check_results_are_returned_and_stored_with_mode_600(host: Host) -> None:
+def test_results_of_checks_are_returned_and_stored_with_mode_600(host: Host) -> None:
     put(host, "echo away; exit 2")
     put(host, "echo poor; exit 2", "10-b", WANTED)
     found = operator_checks.run_checks_via_systemd_service(host)
@@ -159,7 +159,7 @@ def test_unreadable_checks_directory_gives_unknown(tmp_path: Path) -> None:
     assert found == Unknown("/etc/trialboot/checks.d/required.d: Not a directory")
 
 
-def test_running_checks_fails_without_boot_id(host: Host) -> None:
+def test_missing_boot_id_raises_error_when_checks_are_run(host: Host) -> None:
     put(host, "exit 0")
     host.path("/proc/sys/kernel/random/boot_id").unlink()
     with pytest.raises(HostError, match="boot_id"):

@@ -9,7 +9,7 @@ from trialboot.core.errors import HostError
 from trialboot.core.facts import Unknown
 from trialboot.core.verify.proof import Means, Way
 from trialboot.host.door import Host
-from trialboot.host.netns import Namespace, own_namespace_inode
+from trialboot.host.netns import Namespace, own_network_namespace_inode
 from trialboot.readers.reachability import Door
 from trialboot.verify.packets import Answered, probe_from_namespace, probe_requested_addresses
 
@@ -42,7 +42,7 @@ def host_that_reaches(root: Path, *, in_time: bool = True) -> Host:
 def test_probe_service_returns_results_from_pod_network_namespace(tmp_path: Path) -> None:
     host = host_that_reaches(tmp_path)
     found = probe_from_namespace(
-        host, Namespace(77, own_namespace_inode(host)), DOOR, [GATEWAY, GATEWAY], 1.0
+        host, Namespace(77, own_network_namespace_inode(host)), DOOR, [GATEWAY, GATEWAY], 1.0
     )
     assert found == Answered(
         errors=("the pod has no gateway",) * 2,
@@ -53,7 +53,7 @@ def test_probe_service_returns_results_from_pod_network_namespace(tmp_path: Path
 def test_result_is_unknown_if_probe_service_exits_without_one(tmp_path: Path) -> None:
     host = host_that_reaches(tmp_path, in_time=False)
     found = probe_from_namespace(
-        host, Namespace(77, own_namespace_inode(host)), DOOR, [GATEWAY], 1.0
+        host, Namespace(77, own_network_namespace_inode(host)), DOOR, [GATEWAY], 1.0
     )
     assert found == Unknown("trialboot-reach@77.service: no result, it ended with «exit-code»")
 
@@ -62,6 +62,8 @@ def test_probe_worker_fails_without_request_or_in_wrong_namespace(tmp_path: Path
     host = host_that_reaches(tmp_path, in_time=False)
     with pytest.raises(HostError, match="nothing is asked"):
         probe_requested_addresses(host, BytesIO())
-    probe_from_namespace(host, Namespace(77, own_namespace_inode(host) + 1), DOOR, [GATEWAY], 1.0)
+    probe_from_namespace(
+        host, Namespace(77, own_network_namespace_inode(host) + 1), DOOR, [GATEWAY], 1.0
+    )
     with pytest.raises(HostError, match="this is another network"):
         probe_requested_addresses(host, BytesIO())

@@ -56,7 +56,7 @@ def test_proof_check_does_not_fail_if_ping_service_cannot_start(tmp_path: Path) 
     assert check_active_proof(found, ("gateway",)).answer is CheckAnswer.PASS
 
 
-def test_stored_reached_targets_are_not_erased_by_proof_without_pods(tmp_path: Path) -> None:
+def test_proof_without_pods_does_not_erase_record_of_reached_targets(tmp_path: Path) -> None:
     host = Host(root=tmp_path)
     assert proving.load_reached_targets(host) is None
     proving.store_reached_targets(host, PROOF)

@@ -193,7 +193,7 @@ def test_proof_check_waits_for_dns_pod_starting_on_this_node(tmp_path: Path) -> 
     assert slow_checks.run_if_due((), CLUSTER)[1].answer is CheckAnswer.PASS
 
 
-def test_dns_failure_is_cleared_once_service_has_no_backends(tmp_path: Path) -> None:
+def test_dns_failure_is_dropped_once_dns_service_has_no_backends(tmp_path: Path) -> None:
     slow_checks = SlowChecks(host_with_services(tmp_path, (API, silent(DNS)), (API,)), Config())
     assert slow_checks.run_if_due((), CLUSTER)[1].answer is CheckAnswer.FAIL
     _, check = slow_checks.run_if_due((), NO_DNS_POD)

@@ -173,7 +173,7 @@ def test_unrecoverable_contract_is_reported_until_operator_runs_forget(
     for name in ("contracts.json", "copies/contracts.json"):
         (tmp_path / "var/lib/trialboot" / name).write_text("{")
     learning.repair_contract_records(host)
-    (told,) = record_repair.read_lost_record_messages(host)
+    (told,) = record_repair.read_notes_about_lost_records(host)
     assert "is lost, and there is no copy (/var/lib/trialboot/contracts.json: " in told
     for command in ("bless REASON", "roll-back REASON", "contract --forget"):
         assert f"«trialboot {command}»" in told
@@ -181,7 +181,7 @@ def test_unrecoverable_contract_is_reported_until_operator_runs_forget(
         host, judgement(), SEEN
     ) == learning.load_newest_contract(host)
     standalone.contract_command(host, as_json=False, forget=True)
-    assert record_repair.read_lost_record_messages(host) == ()
+    assert record_repair.read_notes_about_lost_records(host) == ()
 
 
 def test_backup_copy_is_used_if_contract_cannot_be_restored(tmp_path: Path, host: Host) -> None:
@@ -204,7 +204,9 @@ def ask(
     return {check.name: check for check in checks}
 
 
-def test_all_fast_checks_are_run_either_with_or_without_a_contract(tmp_path: Path) -> None:
+def test_every_fast_check_runs_in_at_least_one_case_with_or_without_contract(
+    tmp_path: Path,
+) -> None:
     host = debian(tmp_path)
     compared, first = ask(host, contract()), ask(host, None)
     slow = {CheckName.OPERATOR, CheckName.PROOF}
@@ -310,7 +312,7 @@ def test_no_contract_is_learned_if_node_readiness_record_is_corrupt(
     assert learned.why.startswith("it is not known whether this node is Ready: ")
 
 
-def test_trial_includes_cluster_check_if_delivered_state_is_corrupt(
+def test_trial_includes_cluster_check_if_record_of_last_api_update_is_corrupt(
     tmp_path: Path, host: Host
 ) -> None:
     store.save_decision(host, Decision(trial=Trial(phase=Phase.TRIAL)))
@@ -334,16 +336,16 @@ def test_reason_for_missing_contract_is_stored_until_contract_is_learned(host: H
     agent = Agent(name="cilium-agent", age=60.0, restarts=0, image="")
     seen = observation(cni=Cni(configuration=None, agents=(agent,)))
     why = "cilium-agent has run for less than 5 minutes"
-    learning.store_reason_for_no_contract(host, Unknown(why), seen)
+    learning.store_why_no_contract_was_learned(host, Unknown(why), seen)
     kept = store.load(host, store.UNLEARNED, Unlearned)
     assert isinstance(kept, Unlearned)
     assert (kept.why, kept.seconds) == (why, 240.0)
-    learning.store_reason_for_no_contract(host, contract(), seen)
+    learning.store_why_no_contract_was_learned(host, contract(), seen)
     assert store.load(host, store.UNLEARNED, Unlearned) is None
 
 
 def test_missing_contract_reason_is_not_stored_without_pod_network(host: Host) -> None:
-    learning.store_reason_for_no_contract(host, Unknown("modules: EPERM"), SEEN)
+    learning.store_why_no_contract_was_learned(host, Unknown("modules: EPERM"), SEEN)
     assert store.load(host, store.UNLEARNED, Unlearned) is None
 
 
@@ -547,7 +549,7 @@ def test_losing_learned_default_route_gives_worse_verdict_at_deadline(tmp_path: 
         (Phase.TRIAL, "", Outcome.WORSE),
     ],
 )
-def test_cni_change_is_accepted_only_outside_trial_if_no_pinned_route_is_lost(
+def test_route_lost_by_cni_change_is_tolerated_unless_pinned_or_during_a_trial(
     tmp_path: Path, phase: Phase, pinned: str, outcome: Outcome
 ) -> None:
     configuration = tmp_path / "etc/cni/net.d/10-a.conflist"
@@ -604,7 +606,7 @@ def test_broken_network_is_never_sound_even_if_contract_is_lost(tmp_path: Path) 
             found.append(
                 (
                     verdict,
-                    record_repair.read_lost_record_messages(host),
+                    record_repair.read_notes_about_lost_records(host),
                     learning.load_contracts(host) == learned,
                 )
             )
@@ -621,7 +623,7 @@ def test_broken_network_is_never_sound_even_if_contract_is_lost(tmp_path: Path) 
 
 
 @pytest.mark.host
-def test_verdict_is_unsure_after_failed_pod_is_deleted_until_new_pod_passes(
+def test_deleting_broken_pod_makes_verdict_unsure_until_a_new_pod_passes(
     tmp_path: Path,
 ) -> None:
     def flow(watched: Watched) -> list[Verdict]:

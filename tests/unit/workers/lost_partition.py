@@ -4,7 +4,7 @@ from tests.unit.loaders.host_folder import SIMPLE, Node
 from trialboot.core.boot_set import BootSet
 from trialboot.core.facts import BootId, EntryId
 from trialboot.core.trial.marks import Foretold
-from trialboot.nextboot.boot_marks import MARKS, save_boot_prediction
+from trialboot.nextboot.boot_marks import MARKS, save_predicted_boot_entry
 
 
 def lose_boot_partition(node: Node, good: BootSet) -> None:
@@ -16,6 +16,6 @@ def lose_boot_partition(node: Node, good: BootSet) -> None:
         behind=good.fingerprint,
         partitions=("/boot",),
     )
-    save_boot_prediction(node.host, foretold)
+    save_predicted_boot_entry(node.host, foretold)
     node.write("/proc/sys/kernel/random/boot_id", "b\n")
     node.write(f"{MARKS}/b.mark", "end\n")

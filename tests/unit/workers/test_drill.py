@@ -109,7 +109,7 @@ def test_hang_drill_is_skipped_without_active_systemd_watchdog(
 
 
 @pytest.mark.parametrize("damage", ["another entry", "the known-good", "its files", "the record"])
-def test_drill_is_skipped_if_wrong_entry_runs_or_rollback_data_is_damaged(
+def test_drill_is_skipped_if_wrong_entry_booted_or_vault_or_decision_is_damaged(
     tmp_path: Path, capsys: pytest.CaptureFixture[str], damage: str
 ) -> None:
     made = make(tmp_path, Failure.PANIC)

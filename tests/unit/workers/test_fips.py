@@ -180,7 +180,7 @@ def test_repair_adds_hmac_to_known_good_kept_by_older_trialboot(machine: Machine
     assert initrd_accepts(machine)
 
 
-def test_fips_with_systemd_boot_and_dracut_is_refused(tmp_path: Path) -> None:
+def test_pinning_is_refused_in_fips_mode_with_systemd_boot_and_dracut(tmp_path: Path) -> None:
     machine = with_fips(systemd_boot(tmp_path))
     write(tmp_path, "/proc/cmdline", "ro fips=1\n")
     loader = machine.loader

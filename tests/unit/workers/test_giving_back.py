@@ -14,7 +14,7 @@ from trialboot.core.loaders.menu import KNOWN_GOOD
 from trialboot.core.trial.actions import ForgetOnce, Unpin
 from trialboot.core.trial.values import Decision, Trial
 from trialboot.host.door import Host
-from trialboot.loaders.choice import find_loader_to_unpin
+from trialboot.loaders.choice import find_loader_even_if_menu_unreadable
 from trialboot.loaders.grub import Grub
 from trialboot.loaders.grub_bls import GrubBls
 from trialboot.loaders.menu_files import read_menu
@@ -125,11 +125,13 @@ def test_bls_known_good_entry_is_removed_even_with_unparsable_menu(tmp_path: Pat
     menu.write_text(f"{menu.read_text()}\nfor x in 1 2; do break; done\n")
     assert isinstance(read_menu(host.host), Unknown)
     for _ in range(2):
-        loader = find_loader_to_unpin(host.host, read_menu(host.host))
+        loader = find_loader_even_if_menu_unreadable(host.host, read_menu(host.host))
         assert loader == GrubBls(host.host)
         loader.remove()
         assert not entry.exists()
 
 
-def test_loader_lookup_for_unpinning_gives_unknown_without_boot_loader(tmp_path: Path) -> None:
-    assert isinstance(find_loader_to_unpin(Host(root=tmp_path), Unknown("")), Unknown)
+def test_finding_loader_to_unpin_gives_unknown_if_host_has_no_boot_loader(tmp_path: Path) -> None:
+    assert isinstance(
+        find_loader_even_if_menu_unreadable(Host(root=tmp_path), Unknown("")), Unknown
+    )

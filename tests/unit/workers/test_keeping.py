@@ -15,7 +15,7 @@ from trialboot.core.trial.values import Choice
 from trialboot.host.hashes import file_sha256, hash_tree
 from trialboot.loaders.grub import Grub
 from trialboot.loaders.systemd_boot import SystemdBoot
-from trialboot.workers.keeping import repair_kept_boot_set, store_entry_boot_set_in_vault
+from trialboot.workers.keeping import repair_kept_boot_set, store_menu_entry_files_in_vault
 from trialboot.writers import store
 from trialboot.writers.vault import boot_sets, parts
 
@@ -25,7 +25,7 @@ def test_device_tree_of_boot_entry_is_stored_in_vault(node):
     menu = node.host.read_text("/boot/grub/grub.cfg")
     node.write("/boot/grub/grub.cfg", menu.replace("initrd\t", "devicetree /board.dtb\ninitrd\t"))
     boot_set = replace(node.boot_set(), devicetree=file_sha256(tree))
-    store_entry_boot_set_in_vault(
+    store_menu_entry_files_in_vault(
         node.host, Grub(node.host), Choice(entry=EntryId(OLD), boot_set=boot_set), {}
     )
     kept = parts.boot_files(node.host, boot_set.fingerprint)
@@ -45,7 +45,7 @@ def test_uki_is_stored_in_vault_despite_leftover_unpacked_files(tmp_path):
         firmware=hash_file_tree(hash_tree(tmp_path / "lib/firmware")),
         command_line="ro",
     )
-    store_entry_boot_set_in_vault(
+    store_menu_entry_files_in_vault(
         made.host, SystemdBoot(made.host), Choice(entry=EntryId("a.efi"), boot_set=boot_set), {}
     )
     assert boot_sets.list_kept_fingerprints(made.host) == (boot_set.fingerprint,)
@@ -53,7 +53,7 @@ def test_uki_is_stored_in_vault_despite_leftover_unpacked_files(tmp_path):
 
 def test_repair_rebuilds_boot_set_from_vault_files_and_caches_hashes(node):
     boot_set, grub, cache = node.boot_set(), Grub(node.host), {}
-    store_entry_boot_set_in_vault(
+    store_menu_entry_files_in_vault(
         node.host, grub, Choice(entry=EntryId(OLD), boot_set=boot_set), {}
     )
     (parts.kept_boot_files_folder(node.host, boot_set.fingerprint) / parts.SECOND).unlink()
@@ -64,12 +64,12 @@ def test_repair_rebuilds_boot_set_from_vault_files_and_caches_hashes(node):
     assert hashlib.sha256(b"old firmware").hexdigest() in cache.values()
 
 
-def test_boot_set_is_evicted_only_on_out_of_space_error(node):
+def test_storing_boot_set_evicts_no_other_if_error_is_not_lack_of_space(node):
     other, changed = node.boot_set("6.12.117-amd64"), node.boot_set()
     boot_sets.store_boot_set_in_vault(node.host, other, node.sources(other.release))
     node.write(f"/boot/vmlinuz-{changed.release}", "replaced after the snapshot")
     with pytest.raises(VaultError, match="it changed"):
-        store_entry_boot_set_in_vault(
+        store_menu_entry_files_in_vault(
             node.host, Grub(node.host), Choice(entry=EntryId(OLD), boot_set=changed), {}
         )
     assert boot_sets.list_kept_fingerprints(node.host) == (other.fingerprint,)

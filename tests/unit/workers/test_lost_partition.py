@@ -18,7 +18,7 @@ from trialboot.core.trial.outlook import Outlook
 from trialboot.core.trial.values import Decision
 from trialboot.core.words import Phase
 from trialboot.loaders.one_shots.efi_variable import set_systemd_boot_variable
-from trialboot.nextboot.boot_marks import MARKS, read_boot_prediction
+from trialboot.nextboot.boot_marks import MARKS, read_predicted_boot_entry
 from trialboot.nextboot.way_back import (
     find_unmounted_boot_partition,
     list_boot_partition_mount_points,
@@ -87,7 +87,7 @@ def test_running_candidate_is_identified_without_boot_partition(node):
     assert isinstance(store.load(node.host, store.OUTLOOK, Outlook).running, Unknown)
 
 
-def test_rollback_relies_on_default_recorded_at_last_shutdown(node, capsys):
+def test_rollback_without_boot_partition_trusts_default_seen_at_last_shutdown(node, capsys):
     for _ in range(2):
         node.do("secure")
         assert "a restart ends on the known-good, as the last" in capsys.readouterr().err
@@ -107,10 +107,10 @@ def test_stalled_candidate_without_boot_partition_is_rebooted_only_once(node, ca
 
 def test_shutdown_without_boot_partition_preserves_earlier_boot_prediction(node, capsys):
     node.decide("secure")
-    before = read_boot_prediction(node.host, BootId("next"))
+    before = read_predicted_boot_entry(node.host, BootId("next"))
     take_turn.work(node.host)
     assert capsys.readouterr().out == ""
-    assert read_boot_prediction(node.host, BootId("next")) == before
+    assert read_predicted_boot_entry(node.host, BootId("next")) == before
 
 
 def test_pin_and_repair_fail_while_boot_partition_is_unmounted(node):
@@ -172,7 +172,9 @@ def has_an_edited_entry(node):
 
 @pytest.mark.parametrize("change", [has_lost_its_kernel, has_an_edited_entry, None])
 @pytest.mark.parametrize("make", PLACES)
-def test_rollback_is_refused_unless_last_shutdown_verified_known_good(tmp_path, make, change):
+def test_rollback_is_refused_unless_known_good_was_seen_intact_at_last_shutdown(
+    tmp_path, make, change
+):
     """Without a change the power went, and nobody looked."""
     node = armed(make, tmp_path)
     if change:
@@ -205,7 +207,7 @@ def test_rollback_proceeds_if_efivarfs_is_unavailable(tmp_path):
     node.do("secure")
 
 
-def test_boot_menu_and_vault_may_be_on_separate_partitions(tmp_path):
+def test_boot_partition_list_includes_esp_if_grub_menu_is_on_it(tmp_path):
     """With UEFI, RHEL 8 has it on the ESP."""
     node = armed(machines.fedora, tmp_path)
     assert list_boot_partition_mount_points(node.host) == ("/boot",)

@@ -42,7 +42,7 @@ TOLD = "this reboot tries|may boot without|is not known|cannot be read|may not b
 
 
 @pytest.mark.deep
-def test_next_boot_entry_is_old_or_intended_one_after_any_single_io_error(tmp_path, capsys):
+def test_single_io_error_leaves_next_boot_either_unchanged_or_as_intended(tmp_path, capsys):
     seen, wrong = set(), []
     for number, (make, (job, before, end)) in enumerate(CASES):
         root, copy = tmp_path / f"{number}", tmp_path / f"{number} as it was"

@@ -112,7 +112,7 @@ def keep(node: Node) -> Keep:
     return Keep(node.boot_set(), EntryId(OLD))
 
 
-def test_keep_action_stores_files_in_vault_and_needs_no_menu_when_repeated(
+def test_keep_action_stores_boot_set_and_can_be_repeated_without_boot_menu(
     node: Node,
 ) -> None:
     wanted = keep(node)
@@ -198,7 +198,9 @@ WISH = DesiredState(cordoned=True, reason="R", message="m", condition="False", b
 
 
 @pytest.mark.parametrize("action", [Tell(WISH), Reboot("worse", BootId("b"))])
-def test_pin_worker_rejects_cluster_and_reboot_actions(tmp_path: Path, action: Action) -> None:
+def test_pin_worker_rejects_actions_meant_for_other_workers(
+    tmp_path: Path, action: Action
+) -> None:
     with pytest.raises(LoaderError, match="is not the pin worker's"):
         perform(make_node(tmp_path), action)
 
@@ -278,7 +280,7 @@ class ReadOnly(Grub):
     """A GRUB whose environment block cannot be written."""
 
     @property
-    def block(self) -> EnvironmentBlock:
+    def grubenv_block(self) -> EnvironmentBlock:
         return ReadOnlyBlock(self.host)
 
 
@@ -351,7 +353,9 @@ def test_rollback_proceeds_only_if_edited_known_good_entry_can_be_rewritten(node
     assert menu.read_text() == whole
 
 
-def test_edited_known_good_script_does_not_block_rollback(node: Node) -> None:
+def test_edit_to_script_that_generates_known_good_entry_does_not_block_rollback(
+    node: Node,
+) -> None:
     good = pinned(node)
     script = node.root / "boot/trialboot/known-good.sh"
     script.write_text(script.read_text().replace("panic=10", "panic=10 mem=64M"))
@@ -489,7 +493,7 @@ def test_failed_repair_lists_all_unrecoverable_parts(node: Node) -> None:
         perform(node, Repair(wanted.boot_set))
 
 
-def test_deleting_boot_set_removes_restored_modules_even_after_second_repair(
+def test_modules_restored_by_earlier_repair_are_still_deleted_with_boot_set(
     node: Node,
 ) -> None:
     wanted = keep_with_modules(node)
@@ -603,7 +607,7 @@ def test_pin_worker_arms_trial_idempotently(node: Node) -> None:
     assert reached(node) == KNOWN_GOOD
 
 
-def test_inherited_trialboot_arguments_are_stripped_before_trial(
+def test_arguments_inherited_from_known_good_are_removed_from_candidate_entry(
     tmp_path: Path, capsys: pytest.CaptureFixture[str]
 ) -> None:
     host = controlled_systemd_boot(tmp_path)
@@ -625,7 +629,7 @@ def test_inherited_trialboot_arguments_are_stripped_before_trial(
     )
 
 
-def test_known_good_initrd_is_copied_before_others_when_space_is_low(
+def test_initrd_of_known_good_is_the_one_copied_if_there_is_room_for_only_one(
     node: Node, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     wanted, other = keep(node), Keep(node.boot_set(NEW), EntryId(SIMPLE))
@@ -646,7 +650,7 @@ def test_known_good_initrd_is_copied_before_others_when_space_is_low(
     assert len(own_files.find_hard_linked_initrds(node.host, first.fingerprint)) == 1
 
 
-def test_give_up_action_deletes_boot_set_unless_menu_still_uses_it(node: Node) -> None:
+def test_giving_up_a_boot_set_deletes_it_unless_menu_still_uses_it(node: Node) -> None:
     good, other = pinned(node), Keep(node.boot_set(NEW), EntryId(SIMPLE))
     perform(node, other)
     perform(node, GiveUp(good), GiveUp(other.boot_set), GiveUp(other.boot_set))
@@ -735,7 +739,7 @@ def test_bls_and_systemd_boot_restore_host_default_if_known_good_is_lost(
 
 
 @pytest.mark.parametrize("phase", [phase for phase in Phase if phase is not Phase.STEADY])
-def test_host_default_is_not_restored_during_trial_or_after_failure(
+def test_host_default_is_restored_only_if_steady_and_known_good_has_not_failed(
     node: Node, phase: Phase
 ) -> None:
     good = pinned(node)
@@ -816,7 +820,9 @@ def test_foreign_one_shot_set_after_snapshot_is_not_overwritten(
 # --- where reboots need leave -------------------------------------------------------------------
 
 
-def test_fleet_member_defers_one_shot_and_boots_known_good(tmp_path: Path) -> None:
+def test_arming_in_a_fleet_leaves_candidate_waiting_instead_of_setting_one_shot(
+    tmp_path: Path,
+) -> None:
     node = armed_node(tmp_path)
     EnvironmentBlock(node.host).set(EntryId(OLD))  # whatever was to be booted once before
     trial = node.arm(seen=True)
@@ -844,7 +850,7 @@ def test_node_without_fleet_sets_one_shot_immediately(tmp_path: Path) -> None:
         ([], Phase.CONDEMNED),
     ],
 )
-def test_waiting_record_is_deleted_when_trial_is_cancelled_or_ends(
+def test_record_of_waiting_candidate_is_deleted_when_trial_is_cancelled_or_ends(
     tmp_path: Path, todo: list[Action], phase: Phase
 ) -> None:
     node = armed_node(tmp_path)
@@ -855,7 +861,7 @@ def test_waiting_record_is_deleted_when_trial_is_cancelled_or_ends(
     assert node.waiting() is None
 
 
-def test_undeletable_waiting_record_does_not_block_rollback(
+def test_undeletable_record_of_waiting_candidate_does_not_block_rollback(
     tmp_path: Path, capsys: pytest.CaptureFixture[str]
 ) -> None:
     node = armed_node(tmp_path)
@@ -1019,7 +1025,7 @@ def test_reinstall_pins_the_earlier_known_good_again(node: Node) -> None:
     assert reached(node) == KNOWN_GOOD
 
 
-def test_uninstall_leaves_record_unchanged_if_nothing_is_pinned(node: Node) -> None:
+def test_uninstall_leaves_decision_record_unchanged_if_nothing_is_pinned(node: Node) -> None:
     record = Decision(trial=Trial(known_good=keep(node).boot_set))
     store.save_decision(node.host, record)
     uninstall.work(node.host)

@@ -52,7 +52,7 @@ def armed(tmp_path):
 @pytest.mark.parametrize(
     ("action", "error"), [(ForgetOnce(), LoaderError), (Unpin(), NotGivenBackError)]
 )
-def test_missing_boot_loader_raises_action_specific_error_type(node, action, error):
+def test_missing_boot_loader_raises_distinct_error_type_for_unpin(node, action, error):
     (node.root / "boot/grub/grub.cfg").unlink()
     with pytest.raises(error) as raised:
         run(node.host, Trial(), action)
@@ -124,7 +124,7 @@ def test_unpin_deletes_boot_marks_folder(armed):
     assert not node.host.exists(MARKS)
 
 
-def test_repair_while_armed_leaves_waiting_record_unchanged(tmp_path):
+def test_repair_leaves_record_of_waiting_candidate_unchanged(tmp_path):
     node = armed_node(tmp_path)
     trial = node.arm(seen=True)
     waiting = node.waiting()
@@ -174,10 +174,10 @@ def test_failed_pin_leaves_known_good_as_default(node):
     assert reached(node) == KNOWN_GOOD
 
 
-def test_repair_recovers_temporarily_renamed_tree_after_power_cut(armed):
+def test_repair_recovers_firmware_tree_left_under_temp_name_by_power_cut(armed):
     """It may hold the only copy of the known-good's firmware."""
     node, trial = armed
-    tree = parts.kept_trees_folder(node.host, trial.known_good.fingerprint)
+    tree = parts.kept_firmware_and_modules_folder(node.host, trial.known_good.fingerprint)
     tree.rename(tree.with_name(f".{tree.name}.damaged.draft"))
     (node.node.root / "lib/firmware/nic/fw.bin").unlink()
     run(node.host, trial, Repair(trial.known_good))

@@ -13,13 +13,13 @@ from trialboot.writers import store
 EXTLINUX = "default linux\nlabel linux\n  kernel /vmlinuz\n  append root=/dev/sda2\n"
 
 
-def test_restore_on_never_pinned_host_succeeds_without_boot_loader(tmp_path):
+def test_uninstall_on_never_pinned_host_succeeds_without_boot_loader(tmp_path):
     restore_host_configuration(folder_host(tmp_path))
     assert list(tmp_path.iterdir()) == []
 
 
 @pytest.mark.parametrize("evidence", ["the record", "our menu script"])
-def test_missing_boot_loader_is_an_error_on_a_pinned_host(node, evidence):
+def test_uninstall_on_pinned_host_fails_if_boot_loader_is_missing(node, evidence):
     if evidence == "the record":
         store.save_decision(node.host, Decision(trial=Trial(known_good=node.boot_set())))
     else:
@@ -29,7 +29,7 @@ def test_missing_boot_loader_is_an_error_on_a_pinned_host(node, evidence):
         restore_host_configuration(node.host)
 
 
-def test_restore_leaves_unsupported_extlinux_menu_unchanged(tmp_path):
+def test_uninstall_leaves_unsupported_extlinux_menu_unchanged(tmp_path):
     """Even a record that cannot be read is no evidence that this loader was written."""
     host = folder_host(tmp_path)
     menu = write(tmp_path, "/boot/extlinux/extlinux.conf", EXTLINUX)

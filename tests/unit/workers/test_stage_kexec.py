@@ -180,7 +180,7 @@ def test_reboot_to_firmware_setup_skips_kexec(
     assert down.marked
 
 
-def test_kernel_is_unstaged_if_marker_cannot_be_written(down: Down) -> None:
+def test_kernel_is_unstaged_if_kexec_marker_file_cannot_be_written(down: Down) -> None:
     shutil.rmtree(down.node.root / "run/trialboot")
     with pytest.raises(HostError, match="No such file"):
         down.goes()

@@ -21,8 +21,8 @@ from trialboot.loaders.one_shots.environment_block import EnvironmentBlock
 from trialboot.nextboot.boot_marks import (
     FORETOLD,
     MARKS,
-    read_boot_prediction,
-    save_boot_prediction,
+    read_predicted_boot_entry,
+    save_predicted_boot_entry,
 )
 from trialboot.nextboot.waiting import is_candidate_waiting
 from trialboot.workers import take_turn
@@ -38,7 +38,7 @@ def node(tmp_path):
     return made
 
 
-def test_permission_sets_one_shot_and_clears_waiting_record(node, capsys):
+def test_one_shot_is_set_and_candidate_stops_waiting_if_permission_is_granted(node, capsys):
     node.is_told(GO)
     take_turn.work(node.host)
     assert (node.boots(), node.waiting()) == (SIMPLE, None)
@@ -84,7 +84,7 @@ def test_reboot_right_after_hold_boots_the_known_good(tmp_path, capsys):
     assert is_candidate_waiting(node.host, trial), "it has not failed"
 
 
-def test_candidate_waits_even_if_waiting_record_cannot_be_written(tmp_path):
+def test_candidate_waits_even_if_that_cannot_be_recorded(tmp_path):
     node = armed_node(tmp_path)
     trial = node.arm(seen=False)
     store.save(node.host, store.MEMBERSHIP, Membership(seen=True))
@@ -173,7 +173,7 @@ def test_known_good_boots_if_boot_partition_is_full_or_read_only(node, code):
     assert isinstance(node.waiting(), Waiting)
 
 
-def test_candidate_is_not_booted_if_waiting_record_cannot_be_deleted(node):
+def test_known_good_boots_if_record_of_waiting_candidate_cannot_be_deleted(node):
     """Else it would be tried again after it has failed."""
     node.is_told(GO)
     waiting = node.host.path(store.WAITING)
@@ -253,14 +253,14 @@ def test_expected_boot_entry_is_recorded_at_shutdown(tmp_path):
     node = armed_node(tmp_path)
     good = node.arm(seen=False).known_good.fingerprint
     take_turn.work(node.host)
-    foretold = read_boot_prediction(node.host, BootId("next"))
+    foretold = read_predicted_boot_entry(node.host, BootId("next"))
     expected = Foretold(boot=node.host.boot_id(), entry=EntryId(SIMPLE), once=True, behind=good)
     assert foretold == expected
     assert node.host.exists(MARKS), "the next boot leaves a mark"
 
 
 @pytest.mark.parametrize("learns", [True, False])
-def test_early_reboot_after_fallback_still_records_that_candidate_was_booted(tmp_path, learns):
+def test_quick_reboot_after_fallback_keeps_evidence_that_candidate_was_started(tmp_path, learns):
     """Else one that has panicked would count as never started, and be tried again."""
     node = armed_node(tmp_path)
     trial = node.arm(seen=False)
@@ -270,27 +270,27 @@ def test_early_reboot_after_fallback_still_records_that_candidate_was_booted(tmp
     if learns:  # but not what it is
         store.save_decision(node.host, Decision(trial=replace(trial, boot="c", running=None)))
     take_turn.work(node.host)
-    assert read_boot_prediction(node.host, BootId("next")).entry == SIMPLE
+    assert read_predicted_boot_entry(node.host, BootId("next")).entry == SIMPLE
 
 
-def test_unexpected_boot_entry_increments_missed_prediction_count(tmp_path):
+def test_booting_another_entry_than_predicted_is_counted_as_a_miss(tmp_path):
     node = armed_node(tmp_path)
     trial = node.arm(seen=False)
     Grub(node.host).clear_one_shot()
     before = Foretold(boot=BootId("before"), entry=KNOWN_GOOD, once=False)
-    save_boot_prediction(node.host, before)
+    save_predicted_boot_entry(node.host, before)
     steady = replace(trial, phase=Phase.STEADY, candidate=None, running=node.candidate)
     store.save_decision(node.host, Decision(trial=steady))
     take_turn.work(node.host)
     expected = Foretold(boot=node.host.boot_id(), entry=KNOWN_GOOD, once=False, missed=1)
-    assert read_boot_prediction(node.host, BootId("next")) == expected
+    assert read_predicted_boot_entry(node.host, BootId("next")) == expected
 
 
 def test_shutdown_resets_changed_default_to_known_good(tmp_path, capsys):
     node = armed_node(tmp_path)
     node.arm(seen=False)
     Grub(node.host).clear_one_shot()
-    values = EnvironmentBlock(node.host).values()
+    values = EnvironmentBlock(node.host).read_variables()
     EnvironmentBlock(node.host).write({**values, "saved_entry": SIMPLE})
     assert node.boots() == SIMPLE
     take_turn.work(node.host)

@@ -16,7 +16,7 @@ from trialboot.core.trial.actions import Unpin
 from trialboot.core.trial.values import Decision, Probation, Trial
 from trialboot.loaders.grub import Grub
 from trialboot.loaders.one_shots.environment_block import EnvironmentBlock
-from trialboot.nextboot.boot_marks import FORETOLD, MARKS, read_boot_prediction
+from trialboot.nextboot.boot_marks import FORETOLD, MARKS, read_predicted_boot_entry
 from trialboot.workers import take_turn
 from trialboot.writers import store
 
@@ -27,7 +27,7 @@ def node(tmp_path):
 
 
 def predicted(node):
-    return read_boot_prediction(node.host, BootId("next")).entry
+    return read_predicted_boot_entry(node.host, BootId("next")).entry
 
 
 def test_default_is_not_reset_while_unpin_is_pending(node):
@@ -40,7 +40,7 @@ def test_default_is_not_reset_while_unpin_is_pending(node):
     assert node.boots() == SIMPLE
 
 
-def test_boot_prediction_names_one_shot_set_at_shutdown(node):
+def test_one_shot_set_at_shutdown_is_recorded_as_predicted_next_boot(node):
     node.arm(seen=True)
     node.is_told(GO)
     take_turn.work(node.host)
@@ -52,7 +52,7 @@ def test_prediction_is_deleted_if_the_next_entry_is_unknown(node):
     take_turn.work(node.host)
     assert node.host.exists(FORETOLD)
     block = EnvironmentBlock(node.host)
-    block.write({**block.values(), "next_entry": "1st"})
+    block.write({**block.read_variables(), "next_entry": "1st"})
     take_turn.work(node.host)
     assert not node.host.exists(FORETOLD)
 
@@ -86,7 +86,7 @@ def test_one_shot_stays_set_if_uefi_boot_next_is_unreadable(node):
     assert node.boots() == SIMPLE
 
 
-def test_offline_update_does_not_postpone_candidate_that_may_already_be_running(node):
+def test_offline_update_does_not_mark_possibly_running_candidate_as_waiting(node):
     """The candidate may be running, and must not wait again."""
     trial = node.arm(seen=False)
     Grub(node.host).clear_one_shot()

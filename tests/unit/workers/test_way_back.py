@@ -22,7 +22,7 @@ def test_missing_known_good_is_reported_as_damage(node, trial):
 
 
 @pytest.mark.parametrize("damaged", ["known_good", "previous"])
-def test_known_good_damage_check_ignores_previous_boot_set(node, damaged):
+def test_known_good_is_not_reported_as_damaged_if_only_previous_boot_set_is(node, damaged):
     kept = {"known_good": node.boot_set("6.12.117-amd64"), "previous": node.boot_set()}
     for boot_set in kept.values():
         boot_sets.store_boot_set_in_vault(node.host, boot_set, node.sources(boot_set.release))
@@ -45,7 +45,7 @@ def test_rollback_without_boot_partition_is_unsafe_if_uefi_boot_next_is_set(node
     assert way_back.why_rollback_unsafe_without_menu(node.host, node.boot_set()) == why
 
 
-def test_fallback_is_verified_only_if_known_good_is_in_vault_and_is_default(tmp_path):
+def test_fallback_counts_as_intact_only_if_known_good_is_in_vault_and_is_default(tmp_path):
     node = armed_node(tmp_path)
     good = node.arm(seen=False).known_good
     menu = Grub(node.host).state()

@@ -162,7 +162,7 @@ def test_boot_check_passes_immediately_in_observe_mode(tmp_path: Path) -> None:
     assert host.clock == 0
 
 
-def test_worse_boot_passes_boot_check_if_grub_depends_on_it_without_boot_counting(
+def test_worse_boot_passes_boot_check_if_grub_requires_it_and_boot_counting_is_off(
     tmp_path: Path,
 ) -> None:
     host = armed(tmp_path)
@@ -299,7 +299,7 @@ print(codes, os.path.exists(left))
 
 @pytest.mark.host
 @pytest.mark.skipif(os.geteuid() != 0, reason="needs root for a mount namespace")
-def test_worker_error_file_is_kept_until_next_run() -> None:
+def test_failed_worker_stores_its_error_and_next_run_deletes_it() -> None:
     done = subprocess.run(
         [sys.executable, "-c", CHILD, "no room in /boot"],
         env={**os.environ, "PYTHONPATH": os.pathsep.join(sys.path)},

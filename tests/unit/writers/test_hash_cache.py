@@ -62,7 +62,7 @@ def test_vault_verification_ignores_cached_hashes(tmp_path: Path) -> None:
     """A bad sector changes the content of a file, but not the inode by which it is cached."""
     node = make_node(tmp_path)
     fingerprint = kept(node).boot_set.fingerprint
-    file = parts.kept_trees_folder(node.host, fingerprint) / "firmware/nic/fw.bin"
+    file = parts.kept_firmware_and_modules_folder(node.host, fingerprint) / "firmware/nic/fw.bin"
     intact = file_sha256(file)
     file.write_text("bad firmware")
     hash_cache.save(node.host, {file_cache_key(file.stat()): intact})

@@ -14,7 +14,7 @@ from trialboot.core.boot_set import BootSet
 from trialboot.core.errors import VaultError
 from trialboot.core.file_tree import Tree, hash_file_tree
 from trialboot.host.hashes import MODULE_ENDINGS, hash_tree
-from trialboot.host.module_links import resolve_external_module_links
+from trialboot.host.module_links import resolve_symlinks_leaving_module_tree
 from trialboot.writers.vault import boot_sets, layout, linked_modules, module_trees, remains
 from trialboot.writers.vault.boot_sets import BootSetSources
 
@@ -34,7 +34,7 @@ class Host:
     def read(self) -> tuple[Tree, Tree]:
         """Return the module tree as it is on disk, and with the modules behind its links."""
         tree = hash_tree(self.node.root / TREE.lstrip("/"), endings=MODULE_ENDINGS)
-        return tree, resolve_external_module_links(self.node.host, TREE, tree, {})
+        return tree, resolve_symlinks_leaving_module_tree(self.node.host, TREE, tree, {})
 
     def boot_set(self) -> BootSet:
         return replace(self.node.boot_set(), modules=hash_file_tree(self.read()[1]))
@@ -92,7 +92,7 @@ def earlier(host: Host) -> BootSet:
     return boot_set
 
 
-def test_vault_stores_symlink_target_and_omits_dangling_symlink(host: Host) -> None:
+def test_vault_stores_target_of_symlinked_module_and_omits_dangling_symlink(host: Host) -> None:
     boot_set = host.boot_set()
     boot_sets.store_boot_set_in_vault(host.node.host, boot_set, host.sources())
     assert host.kept(boot_set).samefile(host.module)
@@ -104,7 +104,7 @@ def test_vault_stores_symlink_target_and_omits_dangling_symlink(host: Host) -> N
 
 
 @pytest.mark.skipif(not Path("/dev/shm").is_dir(), reason="no second file system at hand")
-def test_linked_module_on_other_filesystem_is_copied(host: Host) -> None:
+def test_symlinked_module_on_other_filesystem_is_copied(host: Host) -> None:
     with tempfile.TemporaryDirectory(dir="/dev/shm") as folder:
         if Path(folder).stat().st_dev == host.module.stat().st_dev:
             pytest.skip("/dev/shm is on the same file system")
@@ -116,14 +116,14 @@ def test_linked_module_on_other_filesystem_is_copied(host: Host) -> None:
     assert host.kept(boot_set).read_text() == "module nic 1"
 
 
-def test_linked_module_replaced_since_hashing_is_rejected(host: Host) -> None:
+def test_symlinked_module_replaced_since_hashing_is_rejected(host: Host) -> None:
     boot_set = host.boot_set()
     host.replace_module("module nic 2")
     with pytest.raises(VaultError, match="module tree"):
         boot_sets.store_boot_set_in_vault(host.node.host, boot_set, host.sources())
 
 
-def test_restoring_purged_tree_includes_linked_module(host: Host) -> None:
+def test_restoring_purged_tree_also_restores_symlinked_module(host: Host) -> None:
     boot_set = host.boot_set()
     boot_sets.store_boot_set_in_vault(host.node.host, boot_set, host.sources())
     shutil.rmtree(host.node.root / "lib/modules")
@@ -143,7 +143,7 @@ def test_repair_uses_intact_module_tree_from_host_or_vault(host: Host, lost: str
     else:
         host.replace_module("module nic 2")
     places = (remains.locate_boot_set_parts_in_vault(host.node.host, boot_set), host.sources())
-    sources = remains.find_intact_sources(host.node.host, boot_set, places, {})
+    sources = remains.find_intact_copy_of_each_part(host.node.host, boot_set, places, {})
     assert isinstance(sources, BootSetSources)
     assert (sources.modules == TREE) == (lost == "the vault's")
 
@@ -151,7 +151,7 @@ def test_repair_uses_intact_module_tree_from_host_or_vault(host: Host, lost: str
 # --- what earlier releases have kept ------------------------------------------------------------
 
 
-def test_legacy_boot_set_with_symlink_still_verifies_with_same_module_hash(
+def test_legacy_boot_set_with_symlinked_module_stays_valid_and_keeps_its_hash(
     host: Host, earlier: BootSet
 ) -> None:
     boot_sets.verify_kept_boot_set(host.node.host, earlier.fingerprint)
@@ -161,7 +161,7 @@ def test_legacy_boot_set_with_symlink_still_verifies_with_same_module_hash(
     assert host.identity() == earlier.modules
 
 
-def test_adding_linked_module_to_legacy_boot_set_keeps_fingerprint(
+def test_adding_symlinked_module_to_legacy_boot_set_keeps_fingerprint(
     host: Host, earlier: BootSet
 ) -> None:
     assert host.damage(earlier) == f"the kept {NIC} is only a link to a module of another kernel"
@@ -185,7 +185,7 @@ def test_legacy_boot_set_is_repaired_from_vault_or_unchanged_host_module(
     vault = remains.locate_boot_set_parts_in_vault(host.node.host, earlier)
 
     def left(*places: BootSetSources) -> object:
-        return remains.find_intact_sources(host.node.host, earlier, places, {})
+        return remains.find_intact_copy_of_each_part(host.node.host, earlier, places, {})
 
     assert left(host.sources()) == host.sources()
     host.replace_module("module nic 2")
@@ -199,7 +199,9 @@ def test_legacy_boot_set_is_repaired_from_vault_or_unchanged_host_module(
     assert host.kept(earlier).read_text() == "module nic 1"
 
 
-def test_loss_of_linked_module_added_to_vault_is_detected(host: Host, earlier: BootSet) -> None:
+def test_verification_fails_if_vault_copy_of_symlinked_module_is_lost(
+    host: Host, earlier: BootSet
+) -> None:
     linked_modules.add_symlinked_modules_to_vault(host.node.host, earlier, {})
     host.kept(earlier).unlink()
     assert host.damage(earlier) == "the kept modules have changed since they were kept"
@@ -217,7 +219,7 @@ def test_dangling_symlink_in_legacy_boot_set_is_left_unchanged(
     boot_sets.verify_kept_boot_set(host.node.host, earlier.fingerprint)
 
 
-def test_linked_modules_are_not_added_if_boot_set_or_tree_is_not_in_vault(
+def test_symlinked_modules_are_not_added_if_boot_set_or_tree_is_not_in_vault(
     host: Host, earlier: BootSet
 ) -> None:
     linked_modules.add_symlinked_modules_to_vault(host.node.host, host.boot_set(), {})
@@ -227,7 +229,7 @@ def test_linked_modules_are_not_added_if_boot_set_or_tree_is_not_in_vault(
 
 
 @pytest.mark.parametrize("effects", range(8))
-def test_vault_is_repairable_after_power_cut_while_adding_linked_module(
+def test_vault_is_repairable_after_power_cut_while_adding_symlinked_module(
     host: Host, earlier: BootSet, effects: int
 ) -> None:
     with suppress(PowerCutError), power_for(effects, host.node.root):

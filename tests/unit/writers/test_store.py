@@ -90,11 +90,11 @@ def test_volatile_decision_overrides_stored_decision_until_next_save(
         Decision(trial=Trial(phase=phase)) for phase in (Phase.ARMED, Phase.TRIAL, Phase.STEADY)
     )
     store.save_decision(host, first)
-    store.save_volatile_decision(host, held)
+    store.save_decision_until_reboot(host, held)
     assert store.load_or_recover_decision(host) == store.read_decision(host) == held
     store.save_decision(host, last)
     assert store.load_or_recover_decision(host) == last
-    store.save_volatile_decision(host, held)
+    store.save_decision_until_reboot(host, held)
     (host.root / "run/trialboot/decision.json").write_text("half")
     assert store.load_or_recover_decision(host) == last, "what is on disk still counts"
 
@@ -141,7 +141,7 @@ UNREADABLE: Final = {
 }
 
 
-def test_uncorrupted_fixture_record_loads(host: Host) -> None:
+def test_sample_record_loads_if_it_is_not_corrupted(host: Host) -> None:
     place(host.root, WHOLE)
     assert store.load_or_recover_decision(host) == Decision(trial=Trial())
 
@@ -199,7 +199,7 @@ def test_failure_to_move_decision_aside_is_reported_without_raising(
     assert file.read_bytes() == b"garbage"
 
 
-def test_read_trial_does_not_move_unreadable_decision(host: Host) -> None:
+def test_reading_the_trial_does_not_move_unreadable_decision_aside(host: Host) -> None:
     assert store.read_trial(host) == Trial()
     file = place(host.root, b"garbage")
     assert DECISION in store.read_trial(host).report_only
@@ -285,13 +285,13 @@ def test_decision_moved_aside_after_downgrade_is_restored_after_upgrade(host: Ho
     assert (host.root / OLDER.lstrip("/")).exists(), "nothing that was set aside is deleted"
 
 
-def test_old_decision_is_not_restored_if_a_newer_known_good_exists(host: Host) -> None:
+def test_pre_downgrade_decision_is_not_restored_if_a_newer_known_good_exists(host: Host) -> None:
     since = Trial(known_good=boot_set("new"), pinned=True)  # after «trialboot retry»
     downgrade(host, since)
     assert store.load_or_recover_decision(host).trial == since
 
 
-def test_old_decision_is_restored_only_from_file_named_in_current_record(host: Host) -> None:
+def test_pre_downgrade_decision_is_restored_only_from_its_recorded_path(host: Host) -> None:
     downgrade(host)
     (host.root / OLDER.lstrip("/")).rename((host.root / OLDER.lstrip("/")).with_suffix(".mine"))
     store.save(host, OLDER.replace("2025", "2019"), FULL)
@@ -364,7 +364,7 @@ def test_duplicate_event_is_stored_once_with_newer_message(
     ]
 
 
-def test_desired_state_is_delivered_only_if_state_and_all_events_were_sent(host: Host) -> None:
+def test_desired_state_counts_as_delivered_only_if_it_and_all_events_were_sent(host: Host) -> None:
     store.save_desired_state(host, wish_of("a"))
     assert not store.is_desired_state_delivered(host)
     store.save_delivered_state(host, delivered(wish_of(reason="BootProven"), "a"))
@@ -444,7 +444,9 @@ def test_fleet_membership_round_trips(host: Host) -> None:
     assert store.load_fleet_membership(host) == membership
 
 
-def test_unreadable_membership_falls_back_to_copy_then_to_assumed_membership(host: Host) -> None:
+def test_unreadable_membership_is_read_from_copy_or_node_is_assumed_a_fleet_member(
+    host: Host,
+) -> None:
     store.save(host, store.MEMBERSHIP, Membership(claim=CLAIM))
     place = host.path(store.MEMBERSHIP)
     place.unlink()

@@ -9,7 +9,7 @@ from trialboot.core.trial.values import Decision, Trial
 from trialboot.writers import store
 
 
-def test_corrupt_boot_ends_record_loads_as_none(host):
+def test_corrupt_record_of_how_boots_ended_loads_as_none(host):
     store.ENDS.save(host, Ends(boot="a"))
     assert store.load_boot_ends(host) == Ends(boot="a")
     write(host.root, store.ENDS, "half")
@@ -25,17 +25,17 @@ def test_downtime_is_returned_only_for_matching_boot_id(host):
     )
 
 
-def test_trial_is_empty_if_decision_is_missing_and_report_only_if_corrupt(host):
+def test_missing_decision_gives_empty_trial_and_corrupt_one_gives_report_only_mode(host):
     assert store.read_trial(host) == Trial()
     write(host.root, f"{store.STATE}/decision.json", "half")
     assert "decision.json" in store.read_trial(host).report_only
 
 
-def test_package_baseline_commit_is_durable_and_idempotent(host, monkeypatch):
+def test_saving_package_list_as_baseline_is_durable_and_idempotent(host, monkeypatch):
     disk = Disk(monkeypatch)
     store.PACKAGES_SEEN.save(host, ())
     for _ in range(2):
-        store.commit_package_baseline(host)
+        store.promote_package_list_to_baseline(host)
         assert (store.PACKAGES.load(host), store.PACKAGES_SEEN.load(host)) == ((), None)
     assert disk.is_synced(host.path(store.STATE))
 
@@ -46,11 +46,11 @@ def test_deleting_trouble_and_judgement_records_is_idempotent(host):
     ]
     for _ in range(2):
         store.clear_worker_trouble(host, "pin")
-        store.delete_judgement(host)
+        store.delete_stored_verdict(host)
     assert not any(file.exists() for file in files)
 
 
-def test_notices_are_not_recorded_before_a_first_delivery(host):
+def test_events_are_not_marked_as_sent_if_no_desired_state_was_ever_delivered(host):
     store.save_delivered_notices(host, ("a",))
     assert store.load_delivered_state(host) is None
 
@@ -61,7 +61,7 @@ def test_report_only_decision_loads_unchanged_if_no_file_was_moved_aside(host):
     assert store.load_or_recover_decision(host) == decision
 
 
-def test_decision_moved_aside_earlier_does_not_replace_current_known_good(host):
+def test_current_known_good_is_not_replaced_by_one_from_a_set_aside_decision(host):
     store.save(host, "/older", Decision(trial=Trial(known_good=boot_set("old"))))
     trial = Trial(known_good=boot_set("new"), report_only="it was set aside as /older")
     store.save_decision(host, Decision(trial=trial))

@@ -68,7 +68,7 @@ def test_boot_set_is_stored_as_hard_links_and_loads_back(node: Node) -> None:
     assert leftovers(node) == []
 
 
-def test_dracut_hook_is_packed_under_both_usr_lib_and_var_lib(node: Node) -> None:
+def test_second_initrd_contains_dracut_hook_under_both_usr_lib_and_var_lib(node: Node) -> None:
     archive = gzip.decompress((folder_of(node, kept(node)) / "firmware.cpio").read_bytes())
     for top in (b"usr", b"var"):
         assert archive.count(top + b"/lib/dracut/hooks/pre-pivot/99-trialboot.sh\0") == 1
@@ -115,12 +115,12 @@ def test_hard_linked_initrd_becomes_copy_if_stored_again_after_dracut_install(
     assert leftovers(node) == []
 
 
-def test_initrd_overwritten_by_dracut_is_not_copied(node: Node) -> None:
+def test_copying_hard_linked_initrd_fails_if_dracut_has_overwritten_it(node: Node) -> None:
     fingerprint = kept(node)
     node.write("usr/bin/dracut", "")
     run_dracut(node.root)
     with pytest.raises(VaultError, match=r"initrd\.img is not what .* holds: it changed"):
-        own_files.copy_hard_linked_initrds(node.host, fingerprint)
+        own_files.break_hard_links_of_initrds(node.host, fingerprint)
     assert len(own_files.find_hard_linked_initrds(node.host, fingerprint)) == 1
     assert leftovers(node) == []
 
@@ -134,7 +134,7 @@ def test_free_space_is_checked_before_copying_initrds(
     os.truncate(node.root / "boot/initrd.img-6.12.117-amd64", free)
     status = os.statvfs_result((4096, 1, free, free, free, 0, 0, 0, 0, 255))
     monkeypatch.setattr(os, "statvfs", lambda _: status)
-    own_files.copy_hard_linked_initrds(node.host, fingerprint)
+    own_files.break_hard_links_of_initrds(node.host, fingerprint)
     new = node.boot_set("6.12.117-amd64")
     with pytest.raises(VaultRoomError, match="the vault needs 3 MiB, /boot has 2 MiB free"):
         boot_sets.store_boot_set_in_vault(node.host, new, node.sources("6.12.117-amd64"))
@@ -144,7 +144,7 @@ def test_free_space_is_checked_before_copying_initrds(
     node.write("usr/bin/dracut", "")
     monkeypatch.setattr(os, "statvfs", lambda _: status)
     with pytest.raises(VaultRoomError, match="the vault needs 3 MiB"):
-        own_files.copy_hard_linked_initrds(node.host, new.fingerprint)
+        own_files.break_hard_links_of_initrds(node.host, new.fingerprint)
     boot_sets.verify_kept_boot_set(node.host, new.fingerprint)
 
 
@@ -357,7 +357,7 @@ def test_unlistable_vault_directory_is_replaced_without_error(node: Node, name: 
         other = replace(node.boot_set(), command_line="root=/dev/sda1")
         boot_sets.store_boot_set_in_vault(node.host, other, node.sources())
         boot_sets.delete_boot_set(node.host, other.fingerprint)
-        assert boot_sets.list_fingerprints_with_any_files(node.host) == (boot_set.fingerprint,)
+        assert boot_sets.list_kept_and_leftover_fingerprints(node.host) == (boot_set.fingerprint,)
     assert len(leftovers(node)) == 1
     boot_sets.clean_up_after_interruption(node.host)
     assert leftovers(node) == []
@@ -421,7 +421,7 @@ def test_legacy_manifest_without_modules_key_still_verifies(node: Node) -> None:
     assert boot_sets.load_kept_boot_set(node.host, fingerprint) == node.boot_set()
 
 
-def test_boot_set_without_firmware_still_boots_with_kept_modules(node: Node) -> None:
+def test_boot_set_without_firmware_still_gets_kernel_argument_for_kept_modules(node: Node) -> None:
     boot_set, sources = with_modules(node)
     boot_set = replace(boot_set, firmware="")
     boot_sets.store_boot_set_in_vault(node.host, boot_set, replace(sources, firmware=""))

@@ -97,7 +97,9 @@ def test_power_cut_while_storing_on_dracut_host_leaves_vault_consistent(tmp_path
     assert cut_everywhere(tmp_path, act) > 20
 
 
-def test_power_cut_while_copying_linked_initrds_leaves_boot_set_intact(tmp_path: Path) -> None:
+def test_power_cut_while_copying_hard_linked_initrds_leaves_boot_set_intact(
+    tmp_path: Path,
+) -> None:
     """What is kept is whole at every instant: it is what the menu boots."""
     for cut in every_cut(tmp_path):
         made = make(cut.root)
@@ -105,7 +107,7 @@ def test_power_cut_while_copying_linked_initrds_leaves_boot_set_intact(tmp_path:
         keep(made)
         node.write("/usr/bin/dracut", "")
         with cut.power():
-            own_files.copy_hard_linked_initrds(node.host, boot_set.fingerprint)
+            own_files.break_hard_links_of_initrds(node.host, boot_set.fingerprint)
         assert boot_sets.list_kept_fingerprints(node.host) == (boot_set.fingerprint,)
         assert_whole(node)
         keep(made)

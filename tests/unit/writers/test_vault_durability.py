@@ -81,18 +81,18 @@ def test_delete_removes_boot_files_before_module_and_firmware_trees(node, calls)
     assert calls[:3] == ["rename boot/.ID.draft", "fsync boot", "rename trees/.ID.draft"]
 
 
-def test_trees_recovered_after_interruption_are_synced(node, calls):
+def test_module_and_firmware_trees_are_synced_when_cleanup_recovers_them(node, calls):
     kept(node)
-    tree = parts.kept_trees_folder(node.host, node.boot_set().fingerprint)
+    tree = parts.kept_firmware_and_modules_folder(node.host, node.boot_set().fingerprint)
     tree.rename(tree.with_name(f".{tree.name}.damaged.draft"))
     boot_sets.clean_up_after_interruption(node.host)
     assert calls[-2:] == ["rename trees/ID", "fsync trees"]
 
 
-def test_copy_of_a_linked_initrd_is_synced(node, calls):
+def test_copy_of_a_hard_linked_initrd_is_synced(node, calls):
     kept(node)
     node.write("/usr/bin/dracut", "")
-    own_files.copy_hard_linked_initrds(node.host, node.boot_set().fingerprint)
+    own_files.break_hard_links_of_initrds(node.host, node.boot_set().fingerprint)
     draft = "boot/ID/.initrd.img.draft"
     assert calls[-3:] == [f"fsync {draft}", "rename boot/ID/initrd.img", "fsync boot/ID"]
 
@@ -113,6 +113,6 @@ def test_copied_module_is_synced_before_and_after_rename(node, calls, monkeypatc
     assert calls[-3:] == [f"syncfs {TREE[1:]}", f"rename {module[1:]}", f"syncfs {TREE[1:]}"]
 
 
-def test_linked_modules_added_to_vault_are_synced(node, calls):
+def test_vault_is_synced_after_symlinked_modules_are_added(node, calls):
     linked_modules.add_symlinked_modules_to_vault(node.host, keep_with_linked_module(node), {})
     assert calls[-1] == f"syncfs trees/ID/modules/{RELEASE}"

@@ -99,7 +99,7 @@ def test_misaligned_uncompressed_second_initrd_is_compressed(node):
     second.write_bytes(plain)
     change_manifest(node, boot_set, second=file_sha256(second))
     for _ in range(2):
-        second_initrd.compress_if_misaligned(node.host, boot_set.fingerprint)
+        second_initrd.compress_initrd_if_misaligned(node.host, boot_set.fingerprint)
         assert gzip.decompress(second.read_bytes()) == plain
     boot_sets.verify_kept_boot_set(node.host, boot_set.fingerprint)
 
@@ -116,7 +116,7 @@ def test_storing_boot_set_again_deletes_stray_files(node):
 def test_cleanup_restores_trees_after_interrupted_replacement(node):
     kept(node)
     fingerprint = node.boot_set().fingerprint
-    tree = parts.kept_trees_folder(node.host, fingerprint)
+    tree = parts.kept_firmware_and_modules_folder(node.host, fingerprint)
     tree.rename(tree.with_name(f".{tree.name}.damaged.draft"))
     boot_sets.clean_up_after_interruption(node.host)
     boot_sets.verify_kept_boot_set(node.host, fingerprint)
@@ -125,7 +125,7 @@ def test_cleanup_restores_trees_after_interrupted_replacement(node):
 @pytest.mark.parametrize(
     ("size", "free", "is_in_the_way"), [(2, 0, True), (2, 9, False), (0, 0, False)]
 )
-def test_large_previous_boot_set_is_reported_if_space_is_low(
+def test_previous_boot_set_is_reported_if_it_leaves_no_room_for_a_new_kernel(
     node, monkeypatch, size, free, is_in_the_way
 ):
     good = node.write("/good/vmlinuz", "k").parent
@@ -133,10 +133,10 @@ def test_large_previous_boot_set_is_reported_if_space_is_low(
     status = os.statvfs_result((4096, 1 << 20, 99, free, free, 0, 0, 0, 0, 255))
     monkeypatch.setattr(os, "statvfs", lambda _: status)
     assert free_bytes(node.host.path("/not/there")) == free << 20
-    assert bool(room.why_no_space_for_updates(good, before)) is is_in_the_way
+    assert bool(room.why_old_boot_set_takes_needed_space(good, before)) is is_in_the_way
 
 
-def test_restore_recreates_symlinks_and_its_marker_survives_vault_repair(node):
+def test_module_restore_recreates_symlinks_and_is_remembered_after_vault_repair(node):
     boot_set = keep_with_modules(node)
     shutil.rmtree(node.host.path(f"{TREE}/kernel/net"))
     node.host.path(f"{TREE}/alias").unlink()
@@ -145,7 +145,10 @@ def test_restore_recreates_symlinks_and_its_marker_survives_vault_repair(node):
     assert str(node.host.path(f"{TREE}/alias").readlink()) == "modules.dep"
     (folder_of(node, boot_set) / parts.SECOND).write_text("damaged")
     boot_sets.store_boot_set_in_vault(node.host, boot_set, replace(node.sources(), modules=TREE))
-    assert (parts.kept_trees_folder(node.host, boot_set.fingerprint) / "modules-restored").exists()
+    assert (
+        parts.kept_firmware_and_modules_folder(node.host, boot_set.fingerprint)
+        / "modules-restored"
+    ).exists()
 
 
 def test_verify_detects_lost_hmac_even_if_host_copy_is_gone(node):
@@ -173,7 +176,7 @@ def test_hmac_is_searched_only_in_kernel_folder(tmp_path):
 def test_fingerprint_list_includes_partially_stored_boot_sets(node):
     node.write(f"{KEPT_FIRMWARE}/abcd/firmware/fw.bin", "left")
     node.write(f"{KEPT_FIRMWARE}/notes", "no folder")
-    assert boot_sets.list_fingerprints_with_any_files(node.host) == ("abcd",)
+    assert boot_sets.list_kept_and_leftover_fingerprints(node.host) == ("abcd",)
 
 
 def test_unreadable_menu_does_not_block_deleting_unused_boot_set(node):
@@ -226,7 +229,7 @@ def test_vault_maintenance_skips_boot_set_without_manifest(node):
     node.write("/usr/bin/dracut", "")
     (folder_of(node, boot_set) / manifest.NAME).unlink()
     linked_modules.add_symlinked_modules_to_vault(node.host, boot_set, {})
-    second_initrd.compress_if_misaligned(node.host, fingerprint)
+    second_initrd.compress_initrd_if_misaligned(node.host, fingerprint)
     assert not (folder_of(node, boot_set) / manifest.NAME).exists()
     assert own_files.find_hard_linked_initrds(node.host, fingerprint) == ()
     tree = hash_tree(node.host.path(TREE), endings=MODULE_ENDINGS)
@@ -241,7 +244,7 @@ def test_missing_initrd_is_not_copied_and_needs_no_disk_space(node, monkeypatch)
     node.write("/usr/bin/dracut", "")
     (folder_of(node, node.boot_set()) / "initrd.img").unlink()
     monkeypatch.setattr(os, "statvfs", lambda _: FULL)
-    own_files.copy_hard_linked_initrds(node.host, node.boot_set().fingerprint)
+    own_files.break_hard_links_of_initrds(node.host, node.boot_set().fingerprint)
     assert own_files.find_hard_linked_initrds(node.host, node.boot_set().fingerprint) == ()
 
 
@@ -264,7 +267,7 @@ def test_kernel_is_assumed_installed_if_image_exists_or_menu_is_unreadable(node)
     assert is_installed()
 
 
-def test_restore_by_copy_preserves_symlinks_and_modes_and_fills_cache(node, monkeypatch):
+def test_restore_without_hard_links_keeps_symlinks_and_modes_and_caches_hashes(node, monkeypatch):
     folder, cache = node.host.path(f"{TREE}/kernel/net"), {}
     folder.mkdir(parents=True, mode=0o710)
     boot_set = keep_with_modules(node)
@@ -299,7 +302,7 @@ def test_free_space_for_missing_path_is_measured_on_existing_parent(node):
     assert free_bytes(node.host.path("/boot/not/there")) > 0
 
 
-def test_only_dracut_hooks_are_duplicated_under_var_lib(node):
+def test_second_initrd_duplicates_only_dracut_hooks_under_var_lib(node):
     kept(node)
     archive = gzip.decompress((folder_of(node, node.boot_set()) / parts.SECOND).read_bytes())
     assert b"var/lib/dracut/hooks/pre-pivot/" in archive

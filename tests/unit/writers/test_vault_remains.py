@@ -13,7 +13,7 @@ from trialboot.writers.vault import manifest, remains
 
 
 def intact(node, boot_set, sources):
-    return remains.find_intact_sources(node.host, boot_set, [sources], {})
+    return remains.find_intact_copy_of_each_part(node.host, boot_set, [sources], {})
 
 
 def test_unreadable_boot_set_parts_are_reported_as_lost(node):
@@ -21,7 +21,7 @@ def test_unreadable_boot_set_parts_are_reported_as_lost(node):
     sources = remains.locate_boot_set_parts_in_vault(node.host, boot_set)
 
     def lost():
-        return why_not(remains.find_intact_sources(node.host, boot_set, [sources], {}))
+        return why_not(remains.find_intact_copy_of_each_part(node.host, boot_set, [sources], {}))
 
     with failing_once(node.root, set(), at="vmlinuz"):
         assert lost() == "kernel"
@@ -65,7 +65,7 @@ def test_empty_firmware_tree_is_intact_even_if_host_folder_is_missing(node):
     assert known(intact(node, boot_set, node.sources())) == node.sources()
 
 
-def test_kept_sources_include_devicetree(node):
+def test_boot_set_parts_located_in_vault_include_device_tree(node):
     boot_set = replace(node.boot_set(), devicetree=sha256(b"tree"))
     assert remains.locate_boot_set_parts_in_vault(node.host, boot_set).devicetree.endswith(
         "/devicetree.dtb"

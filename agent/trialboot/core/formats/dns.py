@@ -24,7 +24,7 @@ def build_ptr_query(address: str, number: int) -> bytes:
     return header + name + struct.pack("!HH", _PTR, _INTERNET)
 
 
-def find_response_error(packet: bytes, number: int) -> str | None:
+def check_dns_response(packet: bytes, number: int) -> str | None:
     """Return why a response has no record; empty if it has one, None if it is not ours."""
     if len(packet) < _HEADER.size:
         return None

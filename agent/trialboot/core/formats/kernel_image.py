@@ -76,7 +76,7 @@ def find_version_banner(image: bytes | memoryview) -> str | Unknown:
     return found[1].decode(errors="replace") if found else _NO_BANNER
 
 
-def parse_x86_banner(head: bytes) -> str | Unknown:
+def parse_x86_version_banner(head: bytes) -> str | Unknown:
     """Return the version banner of an x86 kernel image: `RELEASE (builder) #1 SMP ...`.
 
     x86 boot protocol (Documentation/arch/x86/boot.rst): `HdrS` at 0x202, and at 0x20e the offset,

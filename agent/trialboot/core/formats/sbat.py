@@ -35,7 +35,7 @@ def parse_sbat_generations(text: str) -> Generations:
     )
 
 
-def parse_version(text: str) -> str:
+def parse_program_version(text: str) -> str:
     """Return the version of a program as its distribution calls it; empty if it has none."""
     rows = [line.split(",") for line in text.split("\0", 1)[0].splitlines()]
     versioned = [row for row in rows if len(row) > _VERSION_COLUMN and row[0] != _OWN]
@@ -45,7 +45,7 @@ def parse_version(text: str) -> str:
     return version if version.isprintable() and len(version) <= _MAX_VERSION_LENGTH else ""
 
 
-def parse_shim_automatic_level(section: bytes) -> str:
+def parse_sbat_level_set_by_shim(section: bytes) -> str:
     """Return the level that shim sets by itself, from its `.sbatlevel`; empty without one."""
     if len(section) < _OFFSETS.size:
         return ""

@@ -128,7 +128,7 @@ def _describe_expected_value(hint: Any, value: Any) -> str:
     meant: object
     if isinstance(hint, type) and issubclass(hint, Word):
         wanted = " or ".join(f'"{word}"' for word in hint)
-        meant = suggestions.find_closest_word_same_first_letter(
+        meant = suggestions.find_closest_word_with_same_initial(
             value, [str(word) for word in hint]
         )
     else:

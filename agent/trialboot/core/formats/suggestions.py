@@ -33,10 +33,10 @@ def format_toml_value(value: Any) -> str:
         return f"[{', '.join(map(format_toml_value, value))}]"
     if isinstance(value, str | bool):
         return json.dumps(value, ensure_ascii=False)
-    return _to_str_or_hex_if_huge(value)
+    return _to_str_with_huge_int_as_hex(value)
 
 
-def _to_str_or_hex_if_huge(value: Any) -> str:
+def _to_str_with_huge_int_as_hex(value: Any) -> str:
     # Python refuses to write a number of thousands of digits, but not if it is hexadecimal.
     is_huge = isinstance(value, int) and value.bit_length() > _MAX_BITS
     return hex(value) if is_huge else str(value)
@@ -72,9 +72,9 @@ def find_closest_word(word: str, known: Iterable[str]) -> str | None:
     return plain[found[0]] if found else None
 
 
-def find_closest_word_same_first_letter(value: Any, known: Iterable[str]) -> str | None:
+def find_closest_word_with_same_initial(value: Any, known: Iterable[str]) -> str | None:
     """Like `find_closest_word`, but the first letter must match: «unarmed» is not «armed»."""
-    word = _to_str_or_hex_if_huge(value)
+    word = _to_str_with_huge_int_as_hex(value)
     return find_closest_word(
         word, [each for each in known if _normalize_word(word)[:1] == each[:1]]
     )
@@ -86,7 +86,7 @@ def _normalize_word(word: str) -> str:
 
 def guess_boolean(value: Any) -> bool | None:
     """Return the boolean meant by a value such as `"yes"` or `1`; None if unclear."""
-    return _BOOLEANS.get(_to_str_or_hex_if_huge(value).strip().lower())
+    return _BOOLEANS.get(_to_str_with_huge_int_as_hex(value).strip().lower())
 
 
 def guess_seconds(value: Any) -> float | None:
@@ -102,7 +102,7 @@ def guess_seconds(value: Any) -> float | None:
 def guess_string(value: Any) -> str | None:
     """Return the string meant by an unquoted number; None for any other value."""
     is_number = isinstance(value, int | float) and not isinstance(value, bool)
-    return _to_str_or_hex_if_huge(value) if is_number else None
+    return _to_str_with_huge_int_as_hex(value) if is_number else None
 
 
 def guess_list(value: Any) -> list[str] | None:

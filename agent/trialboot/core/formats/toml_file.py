@@ -143,7 +143,7 @@ def parse_document(raw: bytes) -> Document:
         table = _try_parse_toml(text)
         if not isinstance(table, str):
             return Document(table, (*mistakes, *_iter_encoding_errors(text)), text)
-        mistake, text = _split_off_first_syntax_error(text, table)
+        mistake, text = _extract_first_syntax_error(text, table)
         mistakes.append(mistake)
     return Document(mistakes=tuple(mistakes))
 
@@ -157,7 +157,7 @@ def _try_parse_toml(text: str) -> dict[str, Any] | str:
     return table
 
 
-def _split_off_first_syntax_error(text: str, error: str) -> tuple[Mistake, str]:
+def _extract_first_syntax_error(text: str, error: str) -> tuple[Mistake, str]:
     """Return the first mistake of a text, and the text without it."""
     from trialboot.core.formats.suggestions import suggest_corrected_lines  # noqa: PLC0415  only a mistake needs it
 

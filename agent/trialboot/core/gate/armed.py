@@ -21,12 +21,12 @@ def armed_candidate_if_pinned(decision: Decision) -> Choice | None:
     return trial.candidate if trial.phase is Phase.ARMED and trial.pinned else None
 
 
-def to_fleet_candidate(outlook: Outlook) -> Candidate | None:
+def wanted_boot_set_as_fleet_candidate(outlook: Outlook) -> Candidate | None:
     """Return `Outlook.wanted` as named in the fleet; None if nothing changes, or if not known."""
     return Candidate(parts=outlook.parts, like=outlook.like) if outlook.parts else None
 
 
-def candidate_armed_time(trial: Trial) -> Timestamp:
+def time_when_candidate_was_armed(trial: Trial) -> Timestamp:
     """Return when the candidate was armed or, failing that, the oldest time in the story."""
     if trial.candidate is None or not trial.story:
         return NEVER

@@ -5,7 +5,7 @@ from trialboot.core.facts import EntryId, Unknown
 from trialboot.core.gate.board import Membership, Waiting
 from trialboot.core.loaders.menu import Menu, ResolvedEntry, resolve_next_boot_entry
 from trialboot.core.trial.outlook import Outlook
-from trialboot.core.trial.values import Choice, Trial, probation_guard_one_shot
+from trialboot.core.trial.values import Choice, Trial, one_shot_for_probation
 from trialboot.core.words import Phase
 
 
@@ -44,12 +44,12 @@ def find_new_foreign_one_shot(
         trial.candidate,
         trial.replaced,
         trial.drill,
-        probation_guard_one_shot(trial),
+        one_shot_for_probation(trial),
     )
     return None if once.entry.id in {each.entry for each in ours if each} else once.entry.id
 
 
-def waiting_record_if_needs_permission(trial: Trial, *, asks: bool) -> Waiting | None:
+def waiting_record_instead_of_one_shot(trial: Trial, *, asks: bool) -> Waiting | None:
     """Return the record to store instead of a one-shot; None if the boot loader gets it at once.
 
     Only a candidate needs permission. The one-shot of a drill or a guard boots the known-good.
@@ -67,6 +67,6 @@ def should_keep_waiting_record(trial: Trial) -> bool:
     return trial.phase is Phase.ARMED
 
 
-def may_clean_up_one_shot(menu: Menu) -> bool:
+def may_clean_up_consumed_one_shot(menu: Menu) -> bool:
     """Return whether the remains of a consumed one-shot may go. A pending one is not ours."""
     return not menu.once

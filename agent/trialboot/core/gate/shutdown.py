@@ -20,18 +20,18 @@ from trialboot.core.trial.values import (
     Choice,
     Decision,
     Trial,
+    one_shot_for_probation,
     pinned_boot_set,
-    probation_guard_one_shot,
 )
 from trialboot.core.words import Phase
 
 
-def must_loader_be_readable(decision: Decision, *, asks: bool, waits: bool) -> bool:
+def is_unreadable_loader_an_error(decision: Decision, *, asks: bool, waits: bool) -> bool:
     """Return whether an unreadable boot loader is an error: a candidate needs permission."""
     return armed_candidate_if_pinned(decision) is not None and (asks or waits)
 
 
-def why_default_may_not_be_known_good(menu: Menu, good: BootSet | None) -> str:
+def why_default_may_boot_something_else(menu: Menu, good: BootSet | None) -> str:
     """Return why this kept boot set may not boot after the one-shot; empty if it does."""
     return why_reset_may_not_boot_known_good(without_one_shot(menu), "", good)
 
@@ -43,12 +43,12 @@ def must_restore_default(trial: Trial, menu: Menu, *, armed: bool | Unknown) -> 
     has not proven itself and would boot again after each panic.
     """
     is_ours = armed is True and trial.pinned and trial.known_good is not None
-    return is_ours and bool(why_default_may_not_be_known_good(menu, pinned_boot_set(trial)))
+    return is_ours and bool(why_default_may_boot_something_else(menu, pinned_boot_set(trial)))
 
 
 def find_guard_one_shot_entry(trial: Trial, menu: Menu) -> MenuEntry | None:
     """Return the entry that the one-shot of a probation boots; None if it is not set."""
-    guard = probation_guard_one_shot(trial)
+    guard = one_shot_for_probation(trial)
     return (
         _find_entry(menu, guard.entry)
         if guard and resolve_one_shot_entry_id(menu) == guard.entry
@@ -56,12 +56,12 @@ def find_guard_one_shot_entry(trial: Trial, menu: Menu) -> MenuEntry | None:
     )
 
 
-def is_guard_intact(trial: Trial, loads: BootSet | Unknown) -> bool:
+def does_guard_still_load_known_good(trial: Trial, loads: BootSet | Unknown) -> bool:
     """Return whether that entry still loads the known-good.
 
     If not, the one-shot would boot a change that is not armed: without a trial or permission.
     """
-    guard = probation_guard_one_shot(trial)
+    guard = one_shot_for_probation(trial)
     return guard is not None and loads == guard.boot_set
 
 

@@ -92,7 +92,7 @@ def decide_candidate_at_shutdown(now: ShutdownFacts) -> ShutdownDecision:
     )
     if not why:
         return ShutdownDecision(
-            OneShotAction.TAKE, f"this reboot tries {new}: {_permission_reason(now.answer)}"
+            OneShotAction.TAKE, f"this reboot tries {new}: {_reason_given_by_fleet(now.answer)}"
         )
     words = f"{new} waits: {why}"
     if not now.against_default and (good := now.decision.trial.known_good):
@@ -125,7 +125,7 @@ def _why_not_permitted(now: ShutdownFacts, candidate: Choice) -> str:
         return "nobody has given permission for it"
     if now.answer.fingerprint != candidate.boot_set.fingerprint:
         return "permission was asked for another one"
-    return "" if now.answer.permission.is_granted else _permission_reason(now.answer)
+    return "" if now.answer.permission.is_granted else _reason_given_by_fleet(now.answer)
 
 
 def _why_candidate_files_may_differ(now: ShutdownFacts, candidate: Choice) -> str:
@@ -135,5 +135,5 @@ def _why_candidate_files_may_differ(now: ShutdownFacts, candidate: Choice) -> st
     return "" if is_same else "its files have changed since it was armed"
 
 
-def _permission_reason(answer: Asked | None) -> str:
+def _reason_given_by_fleet(answer: Asked | None) -> str:
     return answer.permission.why if answer else ""

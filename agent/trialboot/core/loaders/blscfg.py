@@ -50,7 +50,7 @@ def build_blscfg_entries(
     return tuple(entries)
 
 
-def pad_options_for_grub_bug(kernel: str, options: str) -> str:
+def pad_options_to_avoid_grub_bug(kernel: str, options: str) -> str:
     """Return an entry's options, with one more blank if GRUB 2.14 would misread them.
 
     `bls_get_linux` of its commands/blsuki.c allocates one byte too few. If the command fills the

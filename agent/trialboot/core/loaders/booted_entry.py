@@ -73,18 +73,22 @@ def boot_image_path(command_line: str) -> str | Unknown:
 def _match_grub_entries(
     menu: Menu, kernel: str, command_line: str
 ) -> tuple[EntryId, ...] | Unknown:
-    words = _split_grub_arguments(command_line)
+    words = _comparable_kernel_arguments(command_line)
     of_kernel = [entry for entry in menu.entries if entry.kernel == kernel]
-    if any(entry.again and _split_grub_arguments(entry.again) == words for entry in of_kernel):
+    if any(
+        entry.again and _comparable_kernel_arguments(entry.again) == words for entry in of_kernel
+    ):
         return Unknown(NEEDS_INITRD)
-    fitting = [entry for entry in of_kernel if _split_grub_arguments(entry.arguments) == words]
+    fitting = [
+        entry for entry in of_kernel if _comparable_kernel_arguments(entry.arguments) == words
+    ]
     if not fitting:
         return Unknown(f"no entry of the menu boots {kernel} with these arguments")
     named = tuple(entry.id for entry in fitting if entry.doubt != TWICE)
     return named or Unknown(f"«{fitting[0].title}»: {TWICE}")
 
 
-def _split_grub_arguments(line: str) -> list[str]:
+def _comparable_kernel_arguments(line: str) -> list[str]:
     """Split a command line, without our arguments and GRUB's (Ubuntu's comes from a variable)."""
     words = _DOUBLED.sub(r"\\", line).split()
     return [word for word in words if not word.startswith(_ADDED_BY_GRUB)]
@@ -96,14 +100,14 @@ def _match_systemd_boot_entry(menu: Menu, command_line: str) -> EntryId | Unknow
     An entry may have inherited our arguments and lost them since the boot. If no entry matches
     exactly, the other arguments decide.
     """
-    words, linux = _split_sd_boot_arguments(command_line), [e for e in menu.entries if e.kernel]
-    fitting = [e for e in linux if _split_sd_boot_arguments(e.arguments) == words]
+    words, linux = _arguments_without_initrd(command_line), [e for e in menu.entries if e.kernel]
+    fitting = [e for e in linux if _arguments_without_initrd(e.arguments) == words]
     if not fitting:
         plain, others = _drop_trialboot_arguments(words), (e for e in linux if e.id != KNOWN_GOOD)
         fitting = [
             e
             for e in others
-            if _drop_trialboot_arguments(_split_sd_boot_arguments(e.arguments)) == plain
+            if _drop_trialboot_arguments(_arguments_without_initrd(e.arguments)) == plain
         ]
     selected = [e for e in fitting if e.id == menu.booted]
     if selected or len(fitting) == 1:
@@ -116,7 +120,7 @@ def _match_entries_by_arguments(menu: Menu, command_line: str) -> tuple[EntryId,
     """Return the entries with these arguments, starting with the one whose kernel is running."""
     if menu.booted and menu.booted not in {entry.id for entry in menu.entries}:
         return Unknown(f"this boot was started by {menu.booted}")
-    words = [w for w in _split_sd_boot_arguments(command_line) if not w.startswith(_IMAGE)]
+    words = [w for w in _arguments_without_initrd(command_line) if not w.startswith(_IMAGE)]
     fitting = [
         entry.id
         for entry in sorted(menu.entries, key=lambda entry: entry.id != menu.booted)
@@ -126,7 +130,7 @@ def _match_entries_by_arguments(menu: Menu, command_line: str) -> tuple[EntryId,
     return tuple(fitting) or Unknown("no entry of the menu boots a kernel with these arguments")
 
 
-def _split_sd_boot_arguments(line: str) -> list[str]:
+def _arguments_without_initrd(line: str) -> list[str]:
     """Split a command line without the `initrd=` that systemd-boot adds; it adds no BOOT_IMAGE."""
     return [word for word in line.split() if not word.startswith("initrd=")]
 

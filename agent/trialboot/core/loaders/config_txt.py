@@ -90,7 +90,7 @@ def _parse_boot_settings(text: str, sections: frozenset[str]) -> tuple[dict[str,
     applies: dict[str, bool | None] = {}
     for line in text.splitlines():
         if section := re.fullmatch(r"\[(.*)\]\s*", line):
-            applies = _update_active_section_filters(applies, section[1], sections)
+            applies = _filters_after_section_header(applies, section[1], sections)
             continue
         key, value = re.split(r"[= ]", f"{line.strip()} ", maxsplit=1)
         if key not in _BOOT_SETTINGS or False in applies.values():
@@ -103,7 +103,7 @@ def _parse_boot_settings(text: str, sections: frozenset[str]) -> tuple[dict[str,
     return settings, doubt
 
 
-def _update_active_section_filters(
+def _filters_after_section_header(
     applies: Mapping[str, bool | None], name: str, sections: frozenset[str]
 ) -> dict[str, bool | None]:
     """Return whether each kind of section applies after a new heading; None means unknown."""

@@ -126,13 +126,13 @@ def lowest_free_boot_number(taken: Iterable[int]) -> int | Unknown:
 
 def parse_load_option_description(option: bytes) -> str | Unknown:
     """Return the description of a load option, given without the attributes of its variable."""
-    described = _parse_description_and_offset(option)
+    described = _parse_description_and_its_end(option)
     return described if isinstance(described, Unknown) else described[0]
 
 
 def parse_load_option(option: bytes) -> LoadOption | Unknown:
     """Parse a load option, given without the attributes of its variable."""
-    described = _parse_description_and_offset(option)
+    described = _parse_description_and_its_end(option)
     if isinstance(described, Unknown):
         return described
     description, at = described
@@ -144,9 +144,13 @@ def parse_load_option(option: bytes) -> LoadOption | Unknown:
     if isinstance(nodes, Unknown):
         return nodes
     partitions = [
-        _parse_partition_node(node) for kind, node in nodes if kind == (_MEDIA, _HARD_DRIVE)
+        _partition_from_device_path_node(node)
+        for kind, node in nodes
+        if kind == (_MEDIA, _HARD_DRIVE)
     ]
-    files = [_parse_file_node(node) for kind, node in nodes if kind == (_MEDIA, _FILE)]
+    files = [
+        _file_name_from_device_path_node(node) for kind, node in nodes if kind == (_MEDIA, _FILE)
+    ]
     wrong = [part for part in (*partitions, *files) if isinstance(part, Unknown)]
     if wrong or len(partitions) > 1:
         return wrong[0] if wrong else Unknown("its device path names two partitions")
@@ -183,7 +187,7 @@ def format_partuuid(partition: Partition) -> str:
     return f"{int.from_bytes(partition.signature[:4], 'little'):08x}-{partition.number:02x}"
 
 
-def _parse_description_and_offset(option: bytes) -> tuple[str, int] | Unknown:
+def _parse_description_and_its_end(option: bytes) -> tuple[str, int] | Unknown:
     """Return the description, and the offset at which the device path begins."""
     text = option[_OPTION.size :]
     ends = (at for at in range(0, len(text) - 1, 2) if text[at : at + 2] == b"\0\0")
@@ -217,7 +221,7 @@ def _split_device_path(path: bytes) -> list[_Node] | Unknown:
     return Unknown("its device path has no end")
 
 
-def _parse_partition_node(node: bytes) -> Partition | Unknown:
+def _partition_from_device_path_node(node: bytes) -> Partition | Unknown:
     if len(node) != _DISK.size:
         return Unknown("its device path has an invalid partition node")
     number, start, size, signature, scheme, kind = _DISK.unpack(node)
@@ -227,7 +231,7 @@ def _parse_partition_node(node: bytes) -> Partition | Unknown:
     return Partition(number=number, start=start, size=size, signature=signature, is_gpt=is_gpt)
 
 
-def _parse_file_node(node: bytes) -> str | Unknown:
+def _file_name_from_device_path_node(node: bytes) -> str | Unknown:
     try:
         text = node.decode("utf-16-le")
     except UnicodeDecodeError:

@@ -71,7 +71,7 @@ def is_grub_or_shim(file: str, architecture: Architecture) -> bool:
     return file.rpartition("/")[2].lower() in map(architecture.efi_file_name, _LOADERS)
 
 
-def find_firmware_boot_partition(
+def find_partition_used_by_firmware(
     started: LoadOption | Unknown,
     order: Sequence[LoadOption | Unknown],
     partitions: Sequence[Partition],

@@ -171,7 +171,7 @@ def _parse_menu_cached(
         (once, now if environment.get(ONCE) else runs.asked),
     ):
         done.state.variables[RETRY] = now.state.variables.get(RETRY, "")
-        entries.add_entries_from_run(done)
+        entries.add_entries_defined_by_script(done)
     troubles = [
         *now.troubles,
         *runs.later.troubles,
@@ -211,18 +211,18 @@ def _build_menu(
     entries = tuple(maker.entries)
     saved = now.state.block.get(_SAVED_ENTRY, "")
     default, boots, asked = (
-        _get_default_variable(later),
-        _get_default_variable(now),
+        _get_default_entry_setting(later),
+        _get_default_entry_setting(now),
         environment.get(ONCE, ""),
     )
-    obeys = _get_default_variable(runs.asked) == _MARK
+    obeys = _get_default_entry_setting(runs.asked) == _MARK
     # An empty default boots the first entry, and still counts as a one-shot.
     is_once = boots != default or (obeys and boots == asked != "")
     return Menu(
         entries=entries,
         submenus=tuple(maker.submenus),
         default_spec=SAVED
-        if _get_default_variable(runs.saved) == _MARK and default == saved
+        if _get_default_entry_setting(runs.saved) == _MARK and default == saved
         else default,
         saved=saved,
         once=(boots or "0") if is_once else "",
@@ -237,7 +237,7 @@ def _build_menu(
     )
 
 
-def _get_default_variable(run: ScriptRun) -> str:
+def _get_default_entry_setting(run: ScriptRun) -> str:
     return run.state.variables.get("default", "0")
 
 
@@ -258,11 +258,11 @@ def _find_sourced_script(scripts: Mapping[str, ParsedScript], path: str) -> Pars
 def _describe_unresolved_settings(now: ScriptRun, later: ScriptRun) -> Iterator[str]:
     """Yield the settings that are unknown, each with its file and line."""
     for run in (now, later):
-        if not is_word_known_before_boot(_get_default_variable(run)):
+        if not is_word_known_before_boot(_get_default_entry_setting(run)):
             place = run.places.get("default", run.file_and_line)
             yield (
                 f"{place}: what sets its default depends on the boot: "
-                f"«{_get_default_variable(run)}»"
+                f"«{_get_default_entry_setting(run)}»"
             )
     value = later.state.variables.get(_CARRIER)
     if value is not None and _parse_one_shot_carrier(later) is None:

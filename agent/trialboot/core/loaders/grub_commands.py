@@ -53,7 +53,7 @@ def _run_export(run: ScriptRun, arguments: Sequence[str]) -> bool:
 
 def _run_load_env(run: ScriptRun, arguments: Sequence[str]) -> bool:
     """Run `load_env`: load the named variables, or the whole environment block."""
-    file, names = _parse_load_save_env_arguments(arguments)
+    file, names = _parse_env_file_and_variable_names(arguments)
     if file.endswith(_BLOCK):
         wanted = names or tuple(run.state.block)
         for name in wanted:
@@ -73,7 +73,7 @@ def _run_load_env(run: ScriptRun, arguments: Sequence[str]) -> bool:
 
 def _run_save_env(run: ScriptRun, arguments: Sequence[str]) -> bool:
     """Run `save_env`: write the named variables to the environment block."""
-    file, names = _parse_load_save_env_arguments(arguments)
+    file, names = _parse_env_file_and_variable_names(arguments)
     if file.endswith(_BLOCK):
         known = run.state.variables
         run.state.block |= {name: known[name] for name in names if name in known}
@@ -83,7 +83,7 @@ def _run_save_env(run: ScriptRun, arguments: Sequence[str]) -> bool:
     return True
 
 
-def _run_test_command(run: ScriptRun, arguments: Sequence[str]) -> bool | None:
+def _run_bracket_condition(run: ScriptRun, arguments: Sequence[str]) -> bool | None:
     """Run `[` and `test`."""
     words = arguments[:-1] if arguments[-1:] == ["]"] else arguments
     return evaluate_condition(words, partial(_evaluate_file_test, run))
@@ -243,7 +243,7 @@ def _run_search_by_key(run: ScriptRun, arguments: Sequence[str]) -> bool | None:
     return None
 
 
-def _parse_load_save_env_arguments(arguments: Sequence[str]) -> tuple[str, tuple[str, ...]]:
+def _parse_env_file_and_variable_names(arguments: Sequence[str]) -> tuple[str, tuple[str, ...]]:
     """Return the file of `load_env` or `save_env`, by default GRUB's block, and the names."""
     file, names = _BLOCK, []
     words = iter(arguments)
@@ -263,8 +263,8 @@ COMMANDS: Final[Mapping[str, Command]] = {
     "export": _run_export,
     "load_env": _run_load_env,
     "save_env": _run_save_env,
-    "[": _run_test_command,
-    "test": _run_test_command,
+    "[": _run_bracket_condition,
+    "test": _run_bracket_condition,
     "true": lambda *_: True,
     "false": lambda *_: False,
     "echo": lambda *_: True,

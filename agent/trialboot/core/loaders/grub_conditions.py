@@ -86,13 +86,13 @@ def _evaluate_term(word: str, rest: list[str], file_check: FileCheck) -> bool | 
     if _is_operator_next(rest):
         return _evaluate_comparison(word, rest.pop(), rest.pop())
     if rest and word in {"-n", "-z"}:
-        return _evaluate_empty_string_test(rest.pop(), empty=word == "-z")
+        return _evaluate_empty_or_non_empty(rest.pop(), empty=word == "-z")
     if rest and word in _FILES:
         return file_check(word, rest.pop())
     return (
         _evaluate_until_closing_paren(rest, file_check)
         if word == "("
-        else _evaluate_empty_string_test(word, empty=False)
+        else _evaluate_empty_or_non_empty(word, empty=False)
     )
 
 
@@ -118,7 +118,7 @@ def _parse_leading_number(word: str) -> int:
     return -value if sign else value
 
 
-def _evaluate_empty_string_test(word: str, *, empty: bool) -> bool | None:
+def _evaluate_empty_or_non_empty(word: str, *, empty: bool) -> bool | None:
     """Return whether a word is (not) empty; text around an unknown value makes it non-empty."""
     if is_word_known_before_boot(word):
         return (word == "") == empty

@@ -75,7 +75,9 @@ class MenuEntryBuilder:
     names: set[EntryId] = field(default_factory=set)
     """The ids of entries and submenus so far."""
 
-    def add_entries_from_run(self, run: ScriptRun, parent: MenuEntry | None = None) -> None:
+    def add_entries_defined_by_script(
+        self, run: ScriptRun, parent: MenuEntry | None = None
+    ) -> None:
         """Add the items of a run, in the menu itself or in a submenu."""
         above = parent.place if parent else ()
         count = 0
@@ -101,7 +103,7 @@ class MenuEntryBuilder:
             if not _SECONDS.match(inner.state.variables["timeout"]):
                 node = replace(node, doubt=node.doubt or f"«{node.title}» waits for a key")
             # Code that is not understood in a submenu affects only that submenu's entries.
-            self.add_entries_from_run(
+            self.add_entries_defined_by_script(
                 inner, replace(node, perhaps=True) if inner.troubles else node
             )
             default = inner.state.variables["default"]
@@ -224,14 +226,14 @@ def _iter_entry_uncertainties(
 
 def _parse_entry_header(words: Sequence[str]) -> _EntryHeader | None:
     """Parse the words before a block; None if GRUB rejects them and adds no entry."""
-    arguments, options = _parse_arguments(words)
+    arguments, options = _parse_menuentry_arguments(words)
     if not arguments or None in options.values():
         return None
     is_open = _UNRESTRICTED in options and _USERS not in options
     return _EntryHeader(tuple(arguments), options.get("--id") or arguments[0], is_open)
 
 
-def _parse_arguments(words: Sequence[str]) -> tuple[list[str], dict[str, str | None]]:
+def _parse_menuentry_arguments(words: Sequence[str]) -> tuple[list[str], dict[str, str | None]]:
     """Return arguments and options as grub_arg_parse does; a bad option has the value None.
 
     A word that is not a known option is an argument, even if it begins with a dash.

@@ -67,7 +67,7 @@ def parse_variables_or_empty(block: bytes) -> dict[str, str]:
     return {} if isinstance(values, Unknown) else values
 
 
-def parse_block_list(block_list: str) -> tuple[int, int] | Unknown:
+def block_list_to_byte_range(block_list: str) -> tuple[int, int] | Unknown:
     """Return the offset and size, in bytes, of a GRUB block list such as `512+1`."""
     match = _SECTORS.fullmatch(block_list)
     if not match:

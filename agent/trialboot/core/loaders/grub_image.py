@@ -134,7 +134,7 @@ def core_image_start_sector(boot_sector: bytes) -> int:
     return sector if sector < _MAX_SECTOR else 0
 
 
-def parse_core_image_block_list(first: bytes, sector: int) -> Sequence[tuple[int, int]]:
+def list_sector_ranges_of_core_image(first: bytes, sector: int) -> Sequence[tuple[int, int]]:
     """Return the rest of an image as (start, count) pairs, from the list in its first sector.
 
     There may be several pieces, because GRUB skips sectors that other programs use. Without a
@@ -149,7 +149,7 @@ def parse_core_image_block_list(first: bytes, sector: int) -> Sequence[tuple[int
     return pieces or [(sector + 1, _NOT_PATCHED.stop // SECTOR)]
 
 
-def hash_grub_kernel_in_bios_image(image: bytes) -> str:
+def hash_grub_core_code_in_bios_image(image: bytes) -> str:
     """Return a digest of GRUB's kernel in a BIOS image, as it is on disk or in `core.img`.
 
     If the image cannot be decompressed, hash a range that is the same on disk and in the file.
@@ -159,7 +159,7 @@ def hash_grub_kernel_in_bios_image(image: bytes) -> str:
     return hashlib.sha256(kernel or image[_NOT_PATCHED]).hexdigest()
 
 
-def hash_grub_kernel_in_efi_image(image: bytes) -> str:
+def hash_grub_core_code_in_efi_image(image: bytes) -> str:
     """Return a digest of GRUB's kernel in a UEFI program; empty for any other file."""
     headers = pe.parse_headers(image[: pe.HEAD])
     code = headers.sections.get(".text") if headers else None

@@ -87,7 +87,7 @@ class ScriptTrace:
     """It has menu entries of its own."""
 
 
-def list_menu_search_steps(
+def list_places_grub_looks_for_menu(
     image: EmbeddedConfig | Unknown, folder: str, files: Files
 ) -> tuple[MenuStep, ...] | Unknown:
     """Return the files in which an image of GRUB looks for its menu, in this order.

@@ -19,7 +19,7 @@ class KeptBoot:
     """The `trialboot.*` kernel arguments: the fingerprint, and the location of the kept trees."""
 
     @property
-    def files_with_bls_keys(self) -> tuple[tuple[str, str], ...]:
+    def bls_key_path_pairs(self) -> tuple[tuple[str, str], ...]:
         """Its files, each with the key that it has in a boot entry."""
         return (
             ("linux", self.kernel),

@@ -185,10 +185,10 @@ def resolve_next_boot_entry(menu: Menu) -> ResolvedEntry | Unknown:
     if menu.once_doubt not in {"", NOT_STARTED}:
         return Unknown(menu.once_doubt)
     if menu.once:
-        return _resolve_default(menu, menu.once, "one-shot")
+        return _resolve_menu_path(menu, menu.once, "one-shot")
     if menu.default_spec == SAVED:
-        return _resolve_default(menu, menu.saved, "saved default")
-    return _resolve_default(menu, menu.default_spec, "default")
+        return _resolve_menu_path(menu, menu.saved, "saved default")
+    return _resolve_menu_path(menu, menu.default_spec, "default")
 
 
 def may_have_one_shot(menu: Menu) -> bool:
@@ -260,7 +260,7 @@ def resolve_wanted_entry(menu: Menu) -> ResolvedEntry | Unknown:
     if spec == SAVED:
         spec = menu.admin_saved if menu.saved == KNOWN_GOOD else menu.saved
         setting = "the host's own saved default"
-    return _resolve_default(_without_known_good_entry(menu), spec, setting)
+    return _resolve_menu_path(_without_known_good_entry(menu), spec, setting)
 
 
 def _without_known_good_entry(menu: Menu) -> Menu:
@@ -280,7 +280,7 @@ def _renumber_entry(entry: MenuEntry, removed: int) -> MenuEntry:
     return replace(entry, place=(first - (first > removed), *rest))
 
 
-def _resolve_default(menu: Menu, spec: str, setting: str) -> ResolvedEntry | Unknown:
+def _resolve_menu_path(menu: Menu, spec: str, setting: str) -> ResolvedEntry | Unknown:
     """Follow a default through the submenus as GRUB does: number, id or title, else the first.
 
     Other loaders have no submenus and no numbers.
@@ -289,7 +289,7 @@ def _resolve_default(menu: Menu, spec: str, setting: str) -> ResolvedEntry | Unk
     place: tuple[int, ...] = ()
     fell_back = not spec
     while level := _entries_at_level(menu, place):
-        part, rest = _split_first_menu_path_part(rest) if menu.loader in GRUBS else (spec, "")
+        part, rest = _split_menu_path_once(rest) if menu.loader in GRUBS else (spec, "")
         if menu.loader in {GRUB, GRUB2} and _ODD_NUMBER.match(part):
             why = "GRUB versions differ over names that start with a digit"
             return Unknown(f"{setting} «{spec}»: {why}")
@@ -313,7 +313,7 @@ def _resolve_default(menu: Menu, spec: str, setting: str) -> ResolvedEntry | Unk
     return Unknown(f"{setting} «{spec}» leads to an empty menu")
 
 
-def _split_first_menu_path_part(spec: str) -> tuple[str, str]:
+def _split_menu_path_once(spec: str) -> tuple[str, str]:
     """Split a default into the name for the current level and the rest for its submenu."""
     match = _FIRST_PART.match(spec)
     end = match.end() if match else 0

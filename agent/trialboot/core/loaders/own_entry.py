@@ -105,13 +105,13 @@ def describe_changed_bls_keys(text: str, loader: str) -> tuple[str, ...]:
     )
 
 
-def find_known_good_argument(text: str) -> str:
+def find_trialboot_kernel_argument(text: str) -> str:
     """Return the first known-good argument in a command line or settings file, without value."""
     found = _ANYWHERE.search(_NOTE.sub("", text))
     return found[0] if found else ""
 
 
-def strip_known_good_arguments(entry: str) -> str:
+def strip_copied_trialboot_arguments(entry: str) -> str:
     """Return a file of `loader/entries` without known-good arguments in its options.
 
     An entry that starts a kept kernel is returned unchanged: it needs them, and somebody created

@@ -199,7 +199,7 @@ def format_known_good_entry(release: str, files: Sequence[tuple[str, str]], opti
     return text
 
 
-def parse_default_setting(text: str, setting: str = "default") -> str:
+def parse_loader_conf_setting(text: str, setting: str = "default") -> str:
     """Return the last value of a setting in loader.conf, ignoring an unknown `@name`."""
     values = [value for key, value in parse_key_values(text) if key == setting]
     known = [v for v in values if not v.startswith("@") or v.lower() == _SAVED]
@@ -288,7 +288,7 @@ def build_menu(
     ]
     single = _flag_ambiguous_ids(_without_duplicate_entries(entries))
     numbered = [replace(e, place=(n,)) for n, e in enumerate(single)]
-    return _apply_selection_settings(numbered, choices)
+    return _build_menu_with_default_entry(numbered, choices)
 
 
 def _without_duplicate_entries(entries: Sequence[MenuEntry]) -> list[MenuEntry]:
@@ -380,7 +380,7 @@ def _to_host_path(entry: BootEntry, path: str) -> str:
     return "/".join((entry.folder, path.replace("\\", "/").lstrip("/")))
 
 
-def _apply_selection_settings(
+def _build_menu_with_default_entry(
     entries: Sequence[MenuEntry], choices: EntrySelectionSettings
 ) -> Menu:
     """Return the menu, with the settings applied as in `config_select_default_entry`."""
@@ -389,7 +389,7 @@ def _apply_selection_settings(
         entries=tuple(entries),
         default_spec=_select_default_entry(entries, choices),
         saved=choices.last.lower(),
-        once=_find_matching_id(entries, choices.once, choices),
+        once=_find_entry_id_by_glob(entries, choices.once, choices),
         host_default=_default_entry_without_trialboot(entries, choices),
         known_good=known_good_fingerprint(entries),
         loader=SYSTEMD_BOOT,
@@ -406,7 +406,7 @@ def _select_default_entry(entries: Sequence[MenuEntry], choices: EntrySelectionS
         *((entries, value) for value in (choices.default, choices.file)),
     )
     found = (
-        _find_matching_id(among, choices.last if value.lower() == _SAVED else value, choices)
+        _find_entry_id_by_glob(among, choices.last if value.lower() == _SAVED else value, choices)
         for among, value in settings
     )
     return next(filter(None, found), "")
@@ -440,11 +440,11 @@ def glob_for_entry_id(entries: Sequence[MenuEntry], entry: MenuEntry, info: str 
         return entry.name
     stem, _, ending = plain.rpartition(".")
     pattern = f"{escape_glob(stem)}*.{ending}"
-    fitting = [known for known in entries if _find_matching_id([known], pattern, _EITHER)]
+    fitting = [known for known in entries if _find_entry_id_by_glob([known], pattern, _EITHER)]
     return pattern if fitting == [entry] else entry.name
 
 
-def _find_matching_id(
+def _find_entry_id_by_glob(
     entries: Sequence[MenuEntry], pattern: str, choices: EntrySelectionSettings
 ) -> str:
     """Return the first entry whose systemd-boot id matches a pattern; empty if none does."""

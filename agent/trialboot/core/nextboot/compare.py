@@ -7,7 +7,7 @@ from trialboot.core.facts import Unknown
 from trialboot.core.kernel import Kernel
 from trialboot.core.nextboot.change import Change, Kind, make_change, sort_by_risk
 from trialboot.core.nextboot.facts import Module, Setting
-from trialboot.core.nextboot.firmware_changes import firmware_changes, missing_firmware_changes
+from trialboot.core.nextboot.firmware_changes import changes_for_missing_firmware, firmware_changes
 from trialboot.core.nextboot.kernel_config import CNI_OPTIONS
 from trialboot.core.nextboot.module_changes import (
     BUILT_APART,
@@ -16,7 +16,10 @@ from trialboot.core.nextboot.module_changes import (
     module_changes,
 )
 from trialboot.core.nextboot.objection import objection_for_change
-from trialboot.core.nextboot.program_changes import boot_program_changes, unsigned_kernel_changes
+from trialboot.core.nextboot.program_changes import (
+    boot_program_changes,
+    changes_for_unsigned_kernel,
+)
 from trialboot.core.nextboot.snapshot import BootDetail, FactsOutsideBootSet, Snapshot
 from trialboot.core.words import Risk
 
@@ -59,7 +62,7 @@ def list_boot_changes(
         *module_changes(before, after, taken, ahead.used_modules),
         *driver_changes(before, after, taken),
         *firmware_changes(before, after, taken.modules),
-        *missing_firmware_changes(before, after, taken.modules),
+        *changes_for_missing_firmware(before, after, taken.modules),
         *_device_tree_changes(before, after),
         *_initrd_changes(before, after),
         *_microcode_changes(before, after),
@@ -76,7 +79,7 @@ def list_boot_changes(
         if ahead.fell_back:
             what = ("default", "an entry by name", "the first one")
             rows.append(make_change(Kind.FIRST_ENTRY, *what, why=ahead.fell_back))
-    rows += unsigned_kernel_changes(ahead.signed, after.boot_set.release)
+    rows += changes_for_unsigned_kernel(ahead.signed, after.boot_set.release)
     rows += boot_program_changes(ahead.programs_then, taken.programs)
     rows += _changes_outside_boot_set(ahead, taken)
     return sort_by_risk(tuple(rows))
@@ -199,10 +202,10 @@ def _changes_outside_boot_set(ahead: FactsOutsideBootSet, taken: Snapshot) -> It
         if device.stored:
             what = (f"{device.kind} {device.name}", device.running, device.stored)
             yield make_change(Kind.DEVICE_FIRMWARE, *what, why="trialboot cannot undo it")
-    yield from _boot_setting_changes(ahead.settings_then, taken.settings, taken.modules)
+    yield from _host_config_changes_since_boot(ahead.settings_then, taken.settings, taken.modules)
 
 
-def _boot_setting_changes(
+def _host_config_changes_since_boot(
     then: tuple[Setting, ...] | Unknown,
     now: tuple[Setting, ...] | Unknown,
     loaded: tuple[Module, ...] | Unknown,

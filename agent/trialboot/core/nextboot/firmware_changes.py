@@ -53,7 +53,7 @@ def firmware_changes(
             yield make_change(Kind.FIRMWARE_UNUSED, path, *contents, Risk.NOTICE)
 
 
-def missing_firmware_changes(
+def changes_for_missing_firmware(
     before: BootDetail, after: BootDetail, loaded: tuple[Module, ...] | Unknown
 ) -> Iterator[Change]:
     """Yield a change for each loaded module that finds firmware now but none in the next boot.
@@ -86,7 +86,7 @@ def missing_firmware_changes(
         if packed := next(filter(unpacked.resolve_firmware_name, asked), ""):
             name, then = packed, "not readable"
             why += ", and cannot read the compressed file that is there"
-        if _has_firmware_path_option(after):
+        if _cmdline_sets_firmware_path(after):
             kind, why = Kind.FIRMWARE_NOT_KNOWN, f"{why}; the folder of {_PATH_OPTION} may have it"
         yield make_change(kind, name, "read now" if name in names else "not needed", then, why=why)
 
@@ -108,7 +108,7 @@ def _resolve_requested_firmware(
     """Map each name that a loaded module may ask for to the links and the file that are read."""
     if isinstance(loaded, Unknown):
         return loaded
-    if _has_firmware_path_option(boot):
+    if _cmdline_sets_firmware_path(boot):
         return Unknown(f"{_PATH_OPTION} on the command line names another folder")
     found: dict[str, tuple[str, ...]] = {}
     files = _build_firmware_file_index(boot)
@@ -121,7 +121,7 @@ def _resolve_requested_firmware(
     return found
 
 
-def _has_firmware_path_option(boot: BootDetail) -> bool:
+def _cmdline_sets_firmware_path(boot: BootDetail) -> bool:
     return isinstance(get_argument_value(boot.boot_set.command_line, _PATH_OPTION), str)
 
 

@@ -12,7 +12,7 @@ from trialboot.core.nextboot.snapshot import BootDetail, Snapshot
 from trialboot.core.nextboot.used_modules import (
     IN_TREE,
     KEPT_DAYS,
-    module_name_in_tree,
+    module_name_on_disk,
     module_names_in_use,
 )
 from trialboot.core.words import Risk
@@ -38,8 +38,8 @@ def module_changes(
     needed = _modules_needed_by_workloads(
         before.modules, after.modules, taken.modules, used_lately
     )
-    gone = _missing_module_changes(after, taken.modules, taken.equipment.interfaces, needed)
-    other = [*gone, *_loaded_module_changes(before, after, taken.modules)]
+    gone = _changes_for_missing_modules(after, taken.modules, taken.equipment.interfaces, needed)
+    other = [*gone, *_changes_to_loaded_modules(before, after, taken.modules)]
     yield from other
     if not other and before.boot_set.release == after.boot_set.release:
         yield make_change(Kind.MODULE_FILES, "module tree", "as before", "other files")
@@ -54,7 +54,7 @@ def _modules_needed_by_workloads(
     hold for others: nouveau matches the same cards as nvidia, and cannot do its work.
     """
     paths = {file.name: file.path for file in before.used}
-    paths |= {module_name_in_tree(module): module.path for module in loaded if module.path}
+    paths |= {module_name_on_disk(module): module.path for module in loaded if module.path}
     now = module_names_in_use(loaded)
     needed = {}
     for name in now | {*used_lately}.intersection(before.names):
@@ -73,7 +73,7 @@ def _has_replacement_driver(name: str, before: ModuleTree, after: ModuleTree) ->
     return bool(devices) and all({*new.get(alias, ())} - {*old[alias]} for alias in devices)
 
 
-def _missing_module_changes(
+def _changes_for_missing_modules(
     after: BootDetail,
     loaded: tuple[Module, ...],
     interfaces: tuple[Interface, ...] | Unknown,
@@ -83,12 +83,12 @@ def _missing_module_changes(
     carrying = find_network_modules(loaded, () if isinstance(interfaces, Unknown) else interfaces)
     answers = _modules_by_alias(after.modules.drivers)
     unloaded = [
-        Module(name=name) for name in sorted({*for_work} - {*map(module_name_in_tree, loaded)})
+        Module(name=name) for name in sorted({*for_work} - {*map(module_name_on_disk, loaded)})
     ]
     missing = [
         one
         for one in (*loaded, *unloaded)
-        if there.isdisjoint({one.name, module_name_in_tree(one)})
+        if there.isdisjoint({one.name, module_name_on_disk(one)})
     ]
     missing = [one for one in missing if not one.name.startswith(_LIVE_PATCHES)]
     merged_into = {module.name for module in missing if MERGED.get(module.name) in there}
@@ -105,8 +105,8 @@ def _missing_module_changes(
             rows.append(make_change(Kind.MODULE_RENAMED, module.name, state, after_it, risk))
             continue
         why, needed = carrying.get(module.name, ("", False))
-        if not needed and module_name_in_tree(module) in for_work:
-            why, needed = for_work[module_name_in_tree(module)], True
+        if not needed and module_name_on_disk(module) in for_work:
+            why, needed = for_work[module_name_on_disk(module)], True
         if module.name in libraries and not needed:
             why = (
                 f"its users no longer need it: {format_truncated_name_list(sorted(module.users))}"
@@ -160,7 +160,7 @@ def _modules_by_alias(drivers: tuple[Driver, ...] | Unknown) -> Mapping[str, tup
     return {driver.alias: driver.modules for driver in drivers}
 
 
-def _loaded_module_changes(
+def _changes_to_loaded_modules(
     before: BootDetail, after: BootDetail, loaded: tuple[Module, ...]
 ) -> Iterator[Change]:
     old = {file.name: file for file in before.modules.used}
@@ -173,7 +173,7 @@ def _loaded_module_changes(
             yield from _module_file_changes(
                 module, was, new[module.name], same_release=same_release
             )
-            yield from _signature_changes(was, new[module.name], forced=forced)
+            yield from _changes_for_unsigned_module(was, new[module.name], forced=forced)
 
 
 def _module_file_changes(
@@ -205,7 +205,7 @@ def _is_different_build(module: Module, old: ModuleFile | None, new: ModuleFile)
     return any(then and now and then != now for then, now in pairs)
 
 
-def _signature_changes(
+def _changes_for_unsigned_module(
     old: ModuleFile | None, new: ModuleFile, *, forced: bool
 ) -> Iterator[Change]:
     signed = bool(old and old.signed)
@@ -234,7 +234,7 @@ def driver_changes(before: BootDetail, after: BootDetail, taken: Snapshot) -> It
     for alias in sorted({*old} & {*new}):
         driving = [name for name in old[alias] if name in loaded]
         lost = [name for name in driving if name not in new[alias] and name not in builtin]
-        # An alias without a colon is a module's name: `_missing_module_changes` reports those.
+        # An alias without a colon is a module's name: `_changes_for_missing_modules` has those.
         if not lost or ":" not in alias or alias.startswith(_CPU):
             continue
         now = ", ".join(driving)

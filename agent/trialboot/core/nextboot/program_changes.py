@@ -28,20 +28,20 @@ def boot_program_changes(
         return
     before = {} if isinstance(then, Unknown) else {each.place: each for each in then.programs}
     broken = [
-        *_missing_program_changes(then, now),
-        *_damaged_program_changes(now),
-        *_revoked_program_changes(now),
-        *_grub_mismatch_changes(then, now),
+        *_changes_for_missing_programs(then, now),
+        *_changes_for_damaged_programs(now),
+        *_changes_for_revoked_programs(now),
+        *_changes_for_mismatched_grub(then, now),
     ]
     yield from broken
     reported = {row.subject for row in broken}
     for program in now.programs:
         old, name = before.get(program.place), _program_display_name(program)
         if old and old.content != program.content and name not in reported:
-            yield _replaced_program_change(old, program)
+            yield _change_for_replaced_program(old, program)
 
 
-def unsigned_kernel_changes(kernels: SignedKernels | None, release: str) -> Iterator[Change]:
+def changes_for_unsigned_kernel(kernels: SignedKernels | None, release: str) -> Iterator[Change]:
     """Yield a danger if the next kernel has no signature, unless none is required (None)."""
     if kernels and kernels.running and not kernels.following:
         why = "Secure Boot does not start it: install the signed package of this kernel"
@@ -54,7 +54,7 @@ def _program_display_name(program: BootProgram) -> str:
     return f"GRUB on {program.place}" if program.is_in_boot_sectors else program.place
 
 
-def _replaced_program_change(old: BootProgram, new: BootProgram) -> Change:
+def _change_for_replaced_program(old: BootProgram, new: BootProgram) -> Change:
     versions = (old.version, new.version)
     has_versions = all(versions) and old.version != new.version
     why = "it starts before any trial: trialboot cannot undo it"
@@ -62,7 +62,9 @@ def _replaced_program_change(old: BootProgram, new: BootProgram) -> Change:
     return make_change(Kind.LOADER_REPLACED, _program_display_name(new), *what, why=why)
 
 
-def _missing_program_changes(then: BootPrograms | Unknown, now: BootPrograms) -> Iterator[Change]:
+def _changes_for_missing_programs(
+    then: BootPrograms | Unknown, now: BootPrograms
+) -> Iterator[Change]:
     """Yield each GRUB that is gone: a boot sector was overwritten, or a file removed.
 
     If no file is left, the ESP may only be unmounted. If GRUB's modules are gone, the host may
@@ -82,7 +84,7 @@ def _missing_program_changes(then: BootPrograms | Unknown, now: BootPrograms) ->
             )
 
 
-def _damaged_program_changes(now: BootPrograms) -> Iterator[Change]:
+def _changes_for_damaged_programs(now: BootPrograms) -> Iterator[Change]:
     for program in now.programs:
         if program.damage:
             installer = _grub_install_command(program, now.modules)
@@ -91,7 +93,7 @@ def _damaged_program_changes(now: BootPrograms) -> Iterator[Change]:
             yield make_change(Kind.LOADER_DAMAGED, *what, Risk.DANGER, why)
 
 
-def _revoked_program_changes(now: BootPrograms) -> Iterator[Change]:
+def _changes_for_revoked_programs(now: BootPrograms) -> Iterator[Change]:
     """Yield each program that shim will refuse, by the level that applies when it starts."""
     if not now.is_verified:
         return
@@ -111,7 +113,9 @@ def _revoked_program_changes(now: BootPrograms) -> Iterator[Change]:
 # --- GRUB and its modules -----------------------------------------------------------------------
 
 
-def _grub_mismatch_changes(then: BootPrograms | Unknown, now: BootPrograms) -> Iterator[Change]:
+def _changes_for_mismatched_grub(
+    then: BootPrograms | Unknown, now: BootPrograms
+) -> Iterator[Change]:
     """Yield each GRUB from a different build than its modules: most such pairs show no menu.
 
     It is unknown which disk a BIOS starts, so failure is certain only if no GRUB matches.

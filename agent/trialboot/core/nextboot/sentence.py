@@ -54,10 +54,10 @@ def _build_change_clauses(of: _Rows) -> list[str]:
         "loads other CPU microcode" if of[Kind.MICROCODE] else "",
         "changes the kernel command line" if of[Kind.COMMAND_LINE] else "",
         _describe_missing_kernel_options(of[Kind.OPTION_LOST]),
-        _format_verb_with_count(
+        _format_clause_with_count(
             of[Kind.DEVICE_FIRMWARE], "activates firmware that waits in", "device"
         ),
-        _format_verb_with_count(of[Kind.SETTING], "changes", "setting"),
+        _format_clause_with_count(of[Kind.SETTING], "changes", "setting"),
     ]
 
 
@@ -116,7 +116,7 @@ def _describe_module_changes(of: _Rows) -> str:
 def _describe_driver_changes(of: _Rows) -> str:
     if lost := of[Kind.DRIVER_MISSING]:
         return f"has no driver for {format_count(len(lost), 'device')}"
-    return _format_verb_with_count(of[Kind.DRIVER_SWITCHED], "switches the driver of", "device")
+    return _format_clause_with_count(of[Kind.DRIVER_SWITCHED], "switches the driver of", "device")
 
 
 def _describe_firmware_changes(of: _Rows) -> str:
@@ -157,5 +157,5 @@ def _describe_missing_kernel_options(lost: Sequence[Change]) -> str:
     return f"lacks {format_count(len(lost), 'kernel option')} that a CNI may need ({names})"
 
 
-def _format_verb_with_count(rows: Sequence[Change], verb: str, thing: str) -> str:
+def _format_clause_with_count(rows: Sequence[Change], verb: str, thing: str) -> str:
     return f"{verb} {format_count(len(rows), thing)}" if rows else ""

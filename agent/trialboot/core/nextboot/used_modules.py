@@ -41,7 +41,7 @@ class UsedModule:
     """The date as `date.toordinal` counts it."""
 
 
-def module_name_in_tree(module: Module) -> str:
+def module_name_on_disk(module: Module) -> str:
     """Return the name by which a module tree lists a loaded module."""
     return module_name_from_path(module.path) or module.name
 
@@ -53,7 +53,7 @@ def module_names_in_use(loaded: Iterable[Module]) -> frozenset[str]:
     which builds it again for each kernel. A live patch is made for one kernel.
     """
     return frozenset(
-        module_name_in_tree(module)
+        module_name_on_disk(module)
         for module in loaded
         if module.references > len(module.users)
         and module.path

@@ -71,7 +71,7 @@ _MANAGERS: Final[Mapping[str, str]] = {
 _SHELLS: Final = frozenset({"sh", "dash", "bash", "busybox"})
 
 
-def find_leader_process(note: HookNote) -> Leader:
+def find_package_manager_process(note: HookNote) -> Leader:
     """Return the leader of the run that a note belongs to.
 
     It is the topmost ancestor with the name of a package manager. A program that uses a package
@@ -88,6 +88,6 @@ def find_leader_process(note: HookNote) -> Leader:
 
 def package_manager_name(note: HookNote) -> str:
     """Return the name by which people know the package manager of a run."""
-    leader = find_leader_process(note)
+    leader = find_package_manager_process(note)
     by_event = "dpkg" if note.event.startswith("dpkg-") else "apt"
     return _MANAGERS.get(leader.name, leader.name or by_event)

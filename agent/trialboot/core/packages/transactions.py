@@ -1,7 +1,7 @@
 """Builds the journal of package transactions from the hooks' notes and the package database.
 
 Notes show when and why packages change; the difference of the package database shows what has
-changed. `apply_notes_to_journal` adds the notes to the journal, `reconcile` the difference.
+changed. `apply_notes_to_package_journal` adds the notes, and `reconcile` the difference.
 Both may be repeated with the same input. At most one transaction is open at any time.
 """
 
@@ -21,7 +21,7 @@ from trialboot.core.packages.half_installed import list_half_installed_packages
 from trialboot.core.packages.note import (
     NOBODY,
     HookNote,
-    find_leader_process,
+    find_package_manager_process,
     package_manager_name,
 )
 from trialboot.core.packages.transaction import (
@@ -50,13 +50,15 @@ MAX_TEXT: Final = 1000
 """The maximum length of a stored command, user name or reason, in characters."""
 
 
-def list_possibly_dead_leaders(
+def list_pids_to_check_for_exit(
     journal: Journal, notes: Iterable[HookNote] = ()
 ) -> tuple[tuple[int, float], ...]:
     """Return the leaders that may have died: the pid, and the uptime at which each was seen."""
     seen = {each.leader.pid: each.heard[0] for each in journal if each.state is State.OPEN}
     seen |= {
-        find_leader_process(note).pid: note.at for note in notes if _is_begin_or_end_note(note)
+        find_package_manager_process(note).pid: note.at
+        for note in notes
+        if _is_begin_or_end_note(note)
     }
     return tuple(sorted((pid, at) for pid, at in seen.items() if pid))
 
@@ -67,7 +69,7 @@ _BEGINS: Final = frozenset({"begin", "dpkg-begin"})
 _ENDS: Final = frozenset({"end", "dpkg-end"})
 
 
-def apply_notes_to_journal(
+def apply_notes_to_package_journal(
     journal: Journal,
     notes: Sequence[HookNote],
     *,
@@ -79,7 +81,7 @@ def apply_notes_to_journal(
     """Add notes to the journal, in the order in which they were written.
 
     `boot` is the running boot, `uptime` the seconds since its kernel started. `alive` are the pids
-    of those `list_possibly_dead_leaders` that still run. `locked` means that a process holds a
+    of those `list_pids_to_check_for_exit` that still run. `locked` means that a process holds a
     package database: if a leader was killed, its dpkg may still be running.
     Incomplete notes, and notes
     from kernel hooks and triggers, change nothing; they only show when to take a snapshot.
@@ -92,7 +94,7 @@ def apply_notes_to_journal(
                 if begins
                 else _apply_end_note(journal, note)
             )
-    return _trim_journal(
+    return _trim_package_journal(
         _mark_interrupted_transactions(journal, boot, uptime, alive, locked=locked)
     )
 
@@ -109,7 +111,7 @@ def _is_note_already_added(journal: Journal, note: HookNote) -> bool:
 
 
 def _find_last_transaction_for_note(journal: Journal, note: HookNote) -> Transaction | None:
-    leader = find_leader_process(note)
+    leader = find_package_manager_process(note)
     own = (each for each in reversed(journal) if (each.boot, each.leader) == (note.boot, leader))
     return next(own, None)
 
@@ -153,7 +155,7 @@ def _is_duplicate_begin_note(last: Transaction, note: HookNote) -> bool:
 
 def _note_continues_transaction(last: Transaction, note: HookNote) -> bool:
     """Return whether a beginning is another cycle of the newest transaction, and not a new one."""
-    if (last.boot, last.leader) != (note.boot, find_leader_process(note)):
+    if (last.boot, last.leader) != (note.boot, find_package_manager_process(note)):
         return False
     if last.state is State.OPEN:
         return last.cycles > 1  # an aborted first step is superseded, a later one goes on
@@ -174,7 +176,7 @@ def _end_superseded_transaction(
     """End an open transaction when another one begins: the databases have only one writer."""
     if each.state is not State.OPEN:
         return each
-    if (each.boot, each.leader) == (note.boot, find_leader_process(note)):
+    if (each.boot, each.leader) == (note.boot, find_package_manager_process(note)):
         why = "it was stopped before it began to change anything, and restarted"
     elif lost := _why_interrupted(each, note.boot, alive):
         return replace(each, state=State.INTERRUPTED, why=lost)
@@ -208,7 +210,7 @@ def _close_transaction(each: Transaction, note: HookNote) -> Transaction:
 
 
 def _open_transaction(journal: Journal, note: HookNote) -> Transaction:
-    leader = find_leader_process(note)
+    leader = find_package_manager_process(note)
     return Transaction(
         key=_make_unique_transaction_key(journal, note.boot, note.at, leader.pid),
         manager=package_manager_name(note),
@@ -270,7 +272,7 @@ def _why_interrupted(each: Transaction, boot: str, alive: frozenset[int]) -> str
 # --- the package database -----------------------------------------------------------------------
 
 
-def reconcile_journal_with_database(
+def merge_database_diff_into_journal(
     journal: Journal,
     condition: Condition,
     changes: tuple[PackageChange, ...] | Unknown,
@@ -293,11 +295,11 @@ def reconcile_journal_with_database(
             or _are_changes_already_recorded(journal, changes)
         ):
             return journal
-        journal = (*journal, _new_unreported_transaction(journal, now))
+        journal = (*journal, _make_transaction_without_notes(journal, now))
     last = _with_merged_package_changes(journal[-1], changes)
     if last.state is not State.OPEN:
         last = _finalize_transaction(last, condition)
-    return _trim_journal((*journal[:-1], last))
+    return _trim_package_journal((*journal[:-1], last))
 
 
 def _with_merged_package_changes(
@@ -330,7 +332,7 @@ def _are_changes_already_recorded(journal: Journal, changes: tuple[PackageChange
     return came <= known_came and {row for row in gone if row[0] not in replaced} <= known_gone
 
 
-def _new_unreported_transaction(journal: Journal, now: ClockReading) -> Transaction:
+def _make_transaction_without_notes(journal: Journal, now: ClockReading) -> Transaction:
     return Transaction(
         key=_make_unique_transaction_key(journal, now.boot, now.uptime, 0),
         manager=NO_REPORT,
@@ -380,7 +382,7 @@ def _find_apt_history_record(last: Transaction, condition: Condition) -> History
 # --- limits -------------------------------------------------------------------------------------
 
 
-def _trim_journal(journal: Iterable[Transaction]) -> Journal:
+def _trim_package_journal(journal: Iterable[Transaction]) -> Journal:
     """Return the newest transactions. Beyond `ROWS`, older ones keep only a count of changes."""
     kept: list[Transaction] = []
     room = ROWS
@@ -393,14 +395,14 @@ def _trim_journal(journal: Iterable[Transaction]) -> Journal:
         )
         if not kept:
             short = _truncate_changes(short, ROWS - len(short.planned))
-        if _count_package_rows(short) > room:
+        if _count_planned_and_changed_packages(short) > room:
             short, room = _truncate_changes(replace(short, planned=()), 0), 0
-        room -= _count_package_rows(short)
+        room -= _count_planned_and_changed_packages(short)
         kept.append(short)
     return tuple(reversed(kept))
 
 
-def _count_package_rows(each: Transaction) -> int:
+def _count_planned_and_changed_packages(each: Transaction) -> int:
     changes = 0 if isinstance(each.changes, Unknown) else len(each.changes)
     return len(each.planned) + changes
 

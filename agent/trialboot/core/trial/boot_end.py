@@ -122,7 +122,7 @@ def record_boot_ends(before: Ends | None, found: Evidence, boot: BootId, at: Tim
     ]
     dumps = [dump for dump in found.dumps if dump.identity not in known.dumps]
     if dumps:
-        new = _attribute_dumps_to_boot(new, dumps, boot, at)
+        new = _assign_crash_dumps_to_boot(new, dumps, boot, at)
     elif found.by_watchdog and new and new[-1].how is Ending.UNKNOWN:
         new[-1] = replace(new[-1], how=Ending.WATCHDOG)
     new = [replace(end, on_purpose=found.after_drill) for end in new]
@@ -136,7 +136,7 @@ def record_boot_ends(before: Ends | None, found: Evidence, boot: BootId, at: Tim
     )
 
 
-def _attribute_dumps_to_boot(
+def _assign_crash_dumps_to_boot(
     ends: Sequence[BootEnd], dumps: Sequence[Dump], boot: BootId, at: Timestamp
 ) -> list[BootEnd]:
     """Lay new dumps to the last abrupt end of their kernel, or to a boot that left no id.

@@ -44,7 +44,7 @@ def on_boot(trial: Trial, event: Booted, policy: Policy) -> Decision:
     )
     if not policy.armed:
         return _on_boot_in_observe_mode(trial, event)
-    return _on_boot_of_identified_boot_set(trial, event, event.running)
+    return _dispatch_boot_by_phase(trial, event, event.running)
 
 
 def _on_boot_in_observe_mode(trial: Trial, event: Booted) -> Decision:
@@ -63,7 +63,7 @@ def _on_boot_in_observe_mode(trial: Trial, event: Booted) -> Decision:
     )
 
 
-def _on_boot_of_identified_boot_set(trial: Trial, event: Booted, running: Choice) -> Decision:
+def _dispatch_boot_by_phase(trial: Trial, event: Booted, running: Choice) -> Decision:
     if trial.drill:
         return drill.on_boot(trial, event, running)
     match trial.phase:

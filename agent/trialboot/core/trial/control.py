@@ -16,7 +16,7 @@ def list_verdict_faults(verdict: Verdict) -> frozenset[str]:
     return frozenset(broken_subjects(verdict.checks) or verdict.reasons)
 
 
-def make_fault_comparison(verdict: Verdict) -> Comparison | None:
+def start_comparison_with_known_good(verdict: Verdict) -> Comparison | None:
     """Return what the known-good is compared with; None if the verdict found no fault."""
     if verdict.outcome is not Outcome.WORSE:
         return None
@@ -41,7 +41,7 @@ def with_shared_fault(trial: Trial, verdict: Verdict) -> Trial:
     return replace(trial, condemned=(*trial.condemned[:-1], shared))
 
 
-def record_no_shared_fault(trial: Trial) -> Trial:
+def blame_failure_on_candidate(trial: Trial) -> Trial:
     """End a comparison that found no shared fault: the failure counts against the change."""
     return _update_fault_comparisons(trial, {Control.PENDING, Control.DOUBTED}, None)
 

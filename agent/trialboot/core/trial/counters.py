@@ -26,7 +26,7 @@ def counter_to_increment(before: Decision, after: Decision) -> str:
     """
     proven, trial = _boot_set_being_blessed(before), after.trial
     is_known_good = proven is not None and trial.pinned and trial.known_good == proven
-    if is_known_good and not _has_keep_action(after):
+    if is_known_good and not _will_copy_to_vault(after):
         return "blessed"
     return _COUNTERS.get((before.trial.phase, after.trial.phase), "")
 
@@ -37,9 +37,9 @@ def _boot_set_being_blessed(decision: Decision) -> BootSet | None:
     if trial.phase is Phase.TRIAL:
         return trial.candidate.boot_set if trial.candidate else None
     # Only a blessing both keeps a boot set and deletes the remains of a consumed one-shot.
-    is_blessing = _has_keep_action(decision) and ForgetOnce(spent=True) in decision.todo
+    is_blessing = _will_copy_to_vault(decision) and ForgetOnce(spent=True) in decision.todo
     return trial.known_good if is_blessing else None
 
 
-def _has_keep_action(decision: Decision) -> bool:
+def _will_copy_to_vault(decision: Decision) -> bool:
     return any(isinstance(action, Keep) for action in decision.todo)

@@ -9,7 +9,7 @@ from trialboot.core.loaders.booted_entry import was_booted_from_known_good_entry
 from trialboot.core.loaders.menu import Menu
 from trialboot.core.safety import (
     hardware_watchdog_obstacles,
-    panic_reset_obstacles,
+    obstacles_to_reboot_after_panic,
     runtime_watchdog_obstacles,
 )
 from trialboot.core.trial.drill import Order
@@ -47,7 +47,7 @@ class DrillBootFacts:
 def drill_recovery_obstacles(failure: Failure, reset: ResetFacts) -> tuple[str, ...]:
     """Return why this failure would leave the host waiting for a person; empty if it resets."""
     if failure is Failure.PANIC:
-        return panic_reset_obstacles("running", reset.command_line)
+        return obstacles_to_reboot_after_panic("running", reset.command_line)
     if failure is Failure.NETWORK:
         return _network_drill_obstacles(reset.remote_root)
     return (

@@ -34,8 +34,8 @@ from trialboot.core.trial.values import (
     is_network_drill_active,
     last_failure_reason,
     make_node_update_action,
+    one_shot_for_probation,
     pinned_boot_set,
-    probation_guard_one_shot,
     summarize_verdict_reasons,
     with_timeline_entry,
     without_candidate,
@@ -158,7 +158,7 @@ def _roll_back(trial: Trial, event: Judgement) -> Decision:
     reasons = (*event.verdict.reasons, *event.verdict.evidence)
     programs, comparison = (
         event.verdict.refused_programs,
-        control.make_fault_comparison(event.verdict),
+        control.start_comparison_with_known_good(event.verdict),
     )
     decision = end_trial_as_failed(
         trial, event.at, words, reasons, programs, comparison=comparison
@@ -278,23 +278,23 @@ def mark_stranded(trial: Trial, at: Timestamp, why: str) -> Decision:
 # --- the vault --------------------------------------------------------------------------------
 
 
-def on_keep_failed(trial: Trial, event: KeepFailed, policy: Policy) -> Decision:
+def on_vault_failure(trial: Trial, event: KeepFailed, policy: Policy) -> Decision:
     """Drop a pin that was never set. `Keep` runs first, so the boot loader is unchanged."""
-    if probation_guard_one_shot(trial):
+    if one_shot_for_probation(trial):
         return guard.on_guard_setup_failed(trial, event)
     if trial.probation and trial.drill and trial.drill.entry is None:  # the guard's end has failed
         trial = replace(trial, drill=None)
-    return _on_keep_failed_without_guard(trial, event, policy)
+    return _on_vault_failure_without_guard(trial, event, policy)
 
 
-def _on_keep_failed_without_guard(trial: Trial, event: KeepFailed, policy: Policy) -> Decision:
+def _on_vault_failure_without_guard(trial: Trial, event: KeepFailed, policy: Policy) -> Decision:
     if is_network_drill_active(trial):
         return drill.on_known_good_damaged(trial, event.at, event.why)
     if trial.drill:
         return drill.cancel_drill(trial, event.at, f"the known-good is damaged: {event.why}")
     match trial.phase:
         case Phase.ARMED:
-            return _disarm_after_keep_failure(trial, event)
+            return _disarm_after_vault_failure(trial, event)
         case Phase.STEADY:
             words = f"could not be kept, so nothing was pinned: {event.why}"
             before = trial.previous
@@ -316,7 +316,7 @@ def _without_recall(trial: Trial) -> Trial:
     return replace(trial, condemned=failed)
 
 
-def _disarm_after_keep_failure(trial: Trial, event: KeepFailed) -> Decision:
+def _disarm_after_vault_failure(trial: Trial, event: KeepFailed) -> Decision:
     """Withdraw an armed candidate. It counts as refused until a snapshot arms it again.
 
     If the vault had no space, no snapshot arms it until there is more, because each attempt would
@@ -326,17 +326,17 @@ def _disarm_after_keep_failure(trial: Trial, event: KeepFailed) -> Decision:
     rest = replace(trial, candidate=None)
     # After a power cut an earlier one-shot may have booted it: `Booted` decides that.
     if event.boot == trial.boot:
-        refused = _refusal_for_keep_failure(trial.candidate, event)
+        refused = _refusal_for_vault_failure(trial.candidate, event)
         rest = replace(
             rest,
             phase=Phase.STEADY,
             refused=refused,
-            lack=_make_space_shortage_record(refused, event),
+            lack=_make_record_if_vault_full(refused, event),
         )
     return Decision(trial=with_timeline_entry(rest, event.at, words), todo=(ForgetOnce(),))
 
 
-def _refusal_for_keep_failure(candidate: Choice | None, event: KeepFailed) -> Refused | None:
+def _refusal_for_vault_failure(candidate: Choice | None, event: KeepFailed) -> Refused | None:
     if candidate is None:
         return None
     boot_set = candidate.boot_set
@@ -349,7 +349,7 @@ def _refusal_for_keep_failure(candidate: Choice | None, event: KeepFailed) -> Re
     )
 
 
-def _make_space_shortage_record(refused: Refused | None, event: KeepFailed) -> Lack | None:
+def _make_record_if_vault_full(refused: Refused | None, event: KeepFailed) -> Lack | None:
     if refused is None or not event.place:
         return None
     return Lack(

@@ -113,7 +113,7 @@ def may_retry_failed_unpin_later(
     return _has_action(pins, Unpin) and (armed or not once_pending)
 
 
-def is_keep_failure(decision: Decision, error: TrialbootError) -> bool:
+def is_vault_failure(decision: Decision, error: TrialbootError) -> bool:
     """Return whether an error becomes the event `KeepFailed`, which replaces the decision."""
     return isinstance(error, VaultError) and _has_action(decision.todo, Keep, PinKnownGood, Secure)
 

@@ -19,7 +19,7 @@ from trialboot.core.trial.values import (
     Trial,
     is_known_good,
     is_previous_known_good_running,
-    probation_guard_one_shot,
+    one_shot_for_probation,
     trial_obstacles,
     usable_previous_known_good,
     with_timeline_entry,
@@ -43,7 +43,7 @@ def why_guard_impossible(trial: Trial, event: Seen, good: BootSet) -> str:
 
 def end_guard_or_probation(trial: Trial, event: Seen, policy: Policy) -> Decision:
     """End a guard that cannot stay, and a probation whose time is over."""
-    probation, guard = trial.probation, probation_guard_one_shot(trial)
+    probation, guard = trial.probation, one_shot_for_probation(trial)
     if probation is None or trial.running is None:
         return Decision(trial=trial)
     good = probation.blessed.boot_set
@@ -67,8 +67,8 @@ def updated_snapshot_if_guard_ended(before: Trial, after: Trial, event: Seen) ->
 
     A change is armed in a decision of its own, so that a failed pin has only one meaning.
     """
-    guard = probation_guard_one_shot(before)
-    if guard is None or probation_guard_one_shot(after):
+    guard = one_shot_for_probation(before)
+    if guard is None or one_shot_for_probation(after):
         return None
     return event if _has_foreign_one_shot(event, guard) else replace(event, once=None)
 

@@ -36,10 +36,10 @@ def why_reboot_inhibited(locks: Sequence[ShutdownLock], package_run: str, waited
     """
     if package_run:
         return f"a package run is under way ({package_run})"
-    holding = [lock for lock in locks if waited < PATIENCE or _is_update_lock(lock)]
+    holding = [lock for lock in locks if waited < PATIENCE or _is_lock_held_by_updater(lock)]
     return "; ".join(f"{lock.who} (process {lock.pid}) blocks it: {lock.why}" for lock in holding)
 
 
-def _is_update_lock(lock: ShutdownLock) -> bool:
+def _is_lock_held_by_updater(lock: ShutdownLock) -> bool:
     """Return whether a lock is that of an update. Anybody can choose such a name."""
     return lock.uid == 0 and _NEVER_CUT_OFF.match(lock.who) is not None

@@ -38,7 +38,9 @@ def verification_began_too_early(trial: Trial, boot: BootId, *, began_unknown: b
     return began_unknown and is_running_boot_set_known(trial, boot) and _is_trial_under_way(trial)
 
 
-def is_worker_failure_excused(trial: Trial, *, cancellations: int, seconds_left: float) -> bool:
+def may_retry_after_worker_failure(
+    trial: Trial, *, cancellations: int, seconds_left: float
+) -> bool:
     """Return whether a verification without a verdict is repeated, and not counted as unsure.
 
     `cancellations` is 0 if the worker has failed, or else how many were cancelled since the last

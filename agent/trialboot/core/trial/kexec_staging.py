@@ -14,7 +14,7 @@ from trialboot.core.loaders.menu import (
     without_one_shot,
 )
 from trialboot.core.trial.standstill import why_reset_may_not_boot_known_good
-from trialboot.core.trial.values import Trial, pinned_boot_set, probation_guard_one_shot
+from trialboot.core.trial.values import Trial, one_shot_for_probation, pinned_boot_set
 from trialboot.core.words import Phase
 
 
@@ -50,13 +50,13 @@ def select_kexec_entry(now: KexecFacts) -> MenuEntry | Unknown:
     if now.menu.carrier is None or now.menu.carrier.kind != KEXEC:
         return Unknown("one-shots are not taken from kexec here")
     trial = now.trial
-    ours = trial.candidate if trial.phase is Phase.ARMED else probation_guard_one_shot(trial)
+    ours = trial.candidate if trial.phase is Phase.ARMED else one_shot_for_probation(trial)
     if ours is None or not trial.pinned:
         return Unknown("no candidate is armed")
     why = why_reset_may_not_boot_known_good(
         without_one_shot(now.menu), now.boot_next, pinned_boot_set(trial)
     )
-    return Unknown(why) if why else _next_entry_if_armed(now.menu, ours.entry)
+    return Unknown(why) if why else _next_entry_if_it_is_ours(now.menu, ours.entry)
 
 
 def _why_no_kexec(now: KexecFacts) -> str:
@@ -72,7 +72,7 @@ def _why_no_kexec(now: KexecFacts) -> str:
     return "; ".join(now.against)
 
 
-def _next_entry_if_armed(menu: Menu, armed: EntryId) -> MenuEntry | Unknown:
+def _next_entry_if_it_is_ours(menu: Menu, armed: EntryId) -> MenuEntry | Unknown:
     following = resolve_next_boot_entry(menu)
     if isinstance(following, Unknown):
         return following

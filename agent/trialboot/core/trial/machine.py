@@ -68,7 +68,7 @@ from trialboot.core.trial import control, drill, probation, requests
 from trialboot.core.trial.actions import Repair, Tell
 from trialboot.core.trial.arming import on_next_boot_unknown_too_long, on_snapshot
 from trialboot.core.trial.booting import on_boot
-from trialboot.core.trial.ending import on_boot_partition_full, on_keep_failed, on_verdict
+from trialboot.core.trial.ending import on_boot_partition_full, on_vault_failure, on_verdict
 from trialboot.core.trial.events import (
     Allowed,
     Blessed,
@@ -155,7 +155,7 @@ def _dispatch_event(trial: Trial, event: Event, policy: Policy) -> Decision:  # 
         case Judgement():
             return on_verdict(trial, event, policy)
         case KeepFailed():
-            return on_keep_failed(trial, event, policy)
+            return on_vault_failure(trial, event, policy)
         case Damaged():
             return _on_known_good_damaged(trial, event, policy)
         case BootPartitionFull():
@@ -177,7 +177,7 @@ def _dispatch_event(trial: Trial, event: Event, policy: Policy) -> Decision:  # 
         case Released():
             return requests.on_hold_released(trial, event)
         case GoesAlone():
-            return requests.on_go_alone_request(trial, event, policy)
+            return requests.on_request_to_bypass_fleet(trial, event, policy)
         case RolledBack():
             return requests.on_rollback_request(trial, event, policy)
         case Blessed():
@@ -190,7 +190,7 @@ def _validate_and_normalize(before: Trial, decision: Decision) -> Decision:
     if before.phase is not after.phase and (before.phase, after.phase) not in LEGAL:
         raise IllegalMoveError(f"{before.phase} to {after.phase}")
     if after.phase is not Phase.CONDEMNED:
-        after = control.record_no_shared_fault(after)
+        after = control.blame_failure_on_candidate(after)
     desired_states = [action.desired for action in decision.todo if isinstance(action, Tell)]
     cordon = desired_states[-1].cordoned if desired_states else after.cordon
     replaced = after.replaced if after.phase is Phase.ARMED and after.candidate else None

@@ -73,7 +73,7 @@ def parse_mark(text: str, boot: BootId, at: Timestamp) -> Mark | Unknown:
     )
 
 
-def find_other_job_that_needed_boot(marks: Sequence[Mark]) -> str:
+def find_other_job_that_used_a_boot(marks: Sequence[Mark]) -> str:
     """Return the other work that has used a boot since the last one-shot was set; or empty."""
     return next((mark.needed_by for mark in marks if mark.needed_by), "")
 
@@ -102,7 +102,7 @@ def _is_mark_from_known_good(mark: Mark) -> bool:
     return was_booted_from_known_good_entry(mark.command_line, mark.selected) is True
 
 
-def why_loader_uses_other_menu(foretold: Foretold, menu: Menu, command_line: str) -> str:
+def find_evidence_of_other_boot_menu(foretold: Foretold, menu: Menu, command_line: str) -> str:
     """Return evidence from this boot that the boot loader follows another menu; or empty.
 
     A single unexpected entry may be a person's choice. But nobody can pick an entry that is not in
@@ -116,7 +116,7 @@ def why_loader_uses_other_menu(foretold: Foretold, menu: Menu, command_line: str
         foretold.entry == KNOWN_GOOD
         and was_booted_from_known_good_entry(command_line, menu.booted) is False
     ):
-        seen = _why_default_not_booted(foretold, menu, command_line)
+        seen = _describe_unexpected_boot(foretold, menu, command_line)
     else:
         seen = ""
     if not seen:
@@ -127,7 +127,7 @@ def why_loader_uses_other_menu(foretold: Foretold, menu: Menu, command_line: str
     )
 
 
-def _why_default_not_booted(foretold: Foretold, menu: Menu, command_line: str) -> str:
+def _describe_unexpected_boot(foretold: Foretold, menu: Menu, command_line: str) -> str:
     """Return what has started instead of the known-good, unless somebody may have picked it."""
     runs = possible_booted_entries(menu, command_line)
     if isinstance(runs, Unknown):
@@ -145,7 +145,7 @@ def _menu_has_running_kernel(menu: Menu, command_line: str) -> bool:
     return any(image == entry.kernel or menu.booted == entry.id for entry in menu.entries)
 
 
-def why_rollback_unconfirmed(
+def why_default_unconfirmed_at_shutdown(
     foretold: Foretold | None, good: BootSet | None, boot: BootId, marked: Collection[BootId]
 ) -> str:
     """Return why the last shutdown does not vouch for a restart into the known-good; or empty.

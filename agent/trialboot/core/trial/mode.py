@@ -35,7 +35,7 @@ def is_config_error_fatal(
     return is_readable and not says_observe and not is_pinned
 
 
-def is_armed_host_missing_mode(trial: Trial, *, has_mode: bool) -> bool:
+def is_pinned_but_config_lacks_mode(trial: Trial, *, has_mode: bool) -> bool:
     """Return whether this host was armed, and its configuration no longer names a mode."""
     return trial.pinned and not has_mode
 
@@ -49,7 +49,7 @@ def is_daemon_armed(
     """
     if outlook is not None and not outlook.controlled:
         return False
-    return says_armed or is_armed_host_missing_mode(trial, has_mode=has_mode)
+    return says_armed or is_pinned_but_config_lacks_mode(trial, has_mode=has_mode)
 
 
 def may_run_pin_worker(pins: Sequence[Action], *, armed: bool) -> bool:
@@ -57,7 +57,7 @@ def may_run_pin_worker(pins: Sequence[Action], *, armed: bool) -> bool:
     return armed or all(isinstance(action, ForgetOnce | Unpin) for action in pins)
 
 
-def reduce_decision_to_one_shot_deletion(decision: Decision, skipped: int) -> Decision | None:
+def keep_one_shot_deletion_if_skipped(decision: Decision, skipped: int) -> Decision | None:
     """Return a decision with `ForgetOnce` in place of its skipped actions; None if they have none.
 
     The record no longer names that one-shot, so it would stay for good, as somebody else's.
@@ -67,7 +67,7 @@ def reduce_decision_to_one_shot_deletion(decision: Decision, skipped: int) -> De
     return replace(decision, todo=(ForgetOnce(), *decision.todo[skipped:]))
 
 
-def decide_reboot_gate(
+def decide_whether_to_reboot(
     *, stopping: bool, armed: bool, armed_on_disk: bool | Unknown
 ) -> RebootGate:
     """Return whether a reboot may be requested now.

@@ -52,7 +52,9 @@ class DesiredState:
     """When the cordon was first desired; empty if none is."""
 
 
-def next_desired_state(before: DesiredState | None, desired: DesiredState) -> DesiredState:
+def merge_with_previous_desired_state(
+    before: DesiredState | None, desired: DesiredState
+) -> DesiredState:
     """Return a desired state with its Events, and with the time at which its cordon began.
 
     This time identifies the cordon. It stays the same across new reasons and reboots, until the

@@ -44,7 +44,7 @@ def is_menu_empty(menu: Menu | Unknown) -> bool:
     return isinstance(menu, Menu) and not menu.entries
 
 
-def known_good_entry_if_boots_next(menu: Menu) -> MenuEntry | None:
+def next_entry_if_it_is_known_good(menu: Menu) -> MenuEntry | None:
     """Return the known-good's entry if it is certain that the boot loader starts it next."""
     found = resolve_next_boot_entry(menu)
     return None if isinstance(found, Unknown) or found.entry.id != KNOWN_GOOD else found.entry

@@ -27,7 +27,7 @@ from trialboot.core.trial.values import (
     is_known_good,
     is_previous_known_good_running,
     make_node_update_action,
-    probation_guard_one_shot,
+    one_shot_for_probation,
     usable_previous_known_good,
     with_timeline_entry,
     without_candidate,
@@ -108,7 +108,7 @@ def _count_abrupt_ends(
         for end in abrupt
         if _did_past_boot_run_known_good(probation.blessed.boot_set, end, before)
     ]
-    guard = probation_guard_one_shot(trial)
+    guard = one_shot_for_probation(trial)
     if guard and not is_previous_known_good_running(trial):
         trial = replace(trial, once_lost=False)
     elif guard and event.instead != PICKED:
@@ -200,7 +200,7 @@ def _roll_back_failed_probation(trial: Trial, event: Booted) -> Decision | None:
     decision = end_trial_as_failed(back, event.at, why)
     if not is_back:
         return with_rollback_actions(trial, decision, earlier, why)
-    pin = () if probation_guard_one_shot(trial) else (PinKnownGood(earlier),)
+    pin = () if one_shot_for_probation(trial) else (PinKnownGood(earlier),)
     return replace(decision, todo=(*pin, *decision.todo))
 
 
@@ -231,13 +231,11 @@ def on_recall(trial: Trial, event: Recalled, policy: Policy) -> Decision:
         fingerprint=good.fingerprint, release=good.release, why=why, at=event.at, recalled=True
     )
     # A candidate is armed again by the next snapshot.
-    forget = (
-        (ForgetOnce(),) if probation_guard_one_shot(trial) or trial.phase is Phase.ARMED else ()
-    )
-    pin = () if probation_guard_one_shot(trial) else (PinKnownGood(earlier),)
+    forget = (ForgetOnce(),) if one_shot_for_probation(trial) or trial.phase is Phase.ARMED else ()
+    pin = () if one_shot_for_probation(trial) else (PinKnownGood(earlier),)
     # It stays in the vault, because the running kernel may use its kept modules and firmware.
     kept = (
-        None if probation_guard_one_shot(trial) and is_previous_known_good_running(trial) else good
+        None if one_shot_for_probation(trial) and is_previous_known_good_running(trial) else good
     )
     trial = replace(without_candidate(trial), known_good=earlier, previous=kept, wants_reboot=why)
     trial = with_timeline_entry(

@@ -97,11 +97,11 @@ def will_next_boot_set_differ(
         is_back or why_change_held_back(trial, outlook, no_permission=no_permission)
     ):
         return None if isinstance(outlook.changes, Unknown) else bool(outlook.changes)
-    loads = _foreign_one_shot_boot_set(outlook) or good
+    loads = _boot_set_of_foreign_one_shot(outlook) or good
     return None if trial.running is None else trial.running.boot_set != loads
 
 
-def _foreign_one_shot_boot_set(outlook: Outlook) -> BootSet | None:
+def _boot_set_of_foreign_one_shot(outlook: Outlook) -> BootSet | None:
     """Return what a one-shot boots that is not for the wanted boot set; None without one."""
     rows = () if isinstance(outlook.changes, Unknown) else outlook.changes
     has_one = any(row.kind is Kind.ONE_SHOT for row in rows)

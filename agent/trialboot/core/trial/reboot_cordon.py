@@ -42,12 +42,12 @@ def desired_state_after_boot(
         return None
     if before.reason == OBSERVING:
         return replace(before, boot=trial.boot, at=at, notices=())
-    reason, words = _initial_cordon_reason_and_message(trial)
+    reason, words = _reason_and_message_after_boot(trial)
     tell = make_node_update_action(trial, at, reason, words, cordon=trial.cordon)
     return replace(tell.desired, notices=())  # other Events report what happened
 
 
-def _initial_cordon_reason_and_message(trial: Trial) -> tuple[str, str]:
+def _reason_and_message_after_boot(trial: Trial) -> tuple[str, str]:
     """Return the reason and the message for a boot about which nothing else is known yet."""
     release = trial.running.boot_set.release if trial.running else "this boot"
     match trial.phase:

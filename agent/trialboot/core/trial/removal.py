@@ -6,7 +6,7 @@ from trialboot.core.facts import Unknown
 from trialboot.core.loaders.menu import KNOWN_GOOD, Menu, resolve_one_shot_entry_id
 from trialboot.core.trial.actions import BootOnce, ForgetOnce, Repair
 from trialboot.core.trial.pinning import decision_if_pinned
-from trialboot.core.trial.values import Decision, pinned_boot_set, probation_guard_one_shot
+from trialboot.core.trial.values import Decision, one_shot_for_probation, pinned_boot_set
 
 
 def is_foreign_one_shot(menu: Menu | Unknown, record: Decision | Unknown | None) -> bool:
@@ -15,7 +15,7 @@ def is_foreign_one_shot(menu: Menu | Unknown, record: Decision | Unknown | None)
         return False
     trial = record.trial
     begun = (action for action in record.todo if isinstance(action, BootOnce))
-    ones = (trial.candidate, trial.replaced, trial.drill, probation_guard_one_shot(trial), *begun)
+    ones = (trial.candidate, trial.replaced, trial.drill, one_shot_for_probation(trial), *begun)
     ours = {each.entry for each in ones if each}
     if isinstance(menu, Unknown):  # then its one-shot is unknown, too
         return not ours and not any(isinstance(action, ForgetOnce) for action in record.todo)

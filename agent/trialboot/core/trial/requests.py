@@ -45,8 +45,8 @@ from trialboot.core.trial.values import (
     is_network_drill_active,
     is_previous_known_good_running,
     make_node_update_action,
+    one_shot_for_probation,
     pinned_boot_set,
-    probation_guard_one_shot,
     usable_previous_known_good,
     with_timeline_entry,
     without_candidate,
@@ -145,7 +145,7 @@ def on_hold_released(trial: Trial, event: Released) -> Decision:
 # --- go-alone -----------------------------------------------------------------------------------
 
 
-def on_go_alone_request(trial: Trial, event: GoesAlone, policy: Policy) -> Decision:
+def on_request_to_bypass_fleet(trial: Trial, event: GoesAlone, policy: Policy) -> Decision:
     """Record that the armed candidate, and no other, needs no permission from the fleet."""
     if why_request_refused(trial, event, policy) or trial.candidate is None:
         return Decision(trial=trial)
@@ -223,7 +223,7 @@ def _bless_without_trial(trial: Trial, at: Timestamp, running: Choice, words: st
     """Bless the running boot set without a trial, after it was picked or booted by hand."""
     fingerprint, release = running.boot_set.fingerprint, running.boot_set.release
     before = trial.previous if is_known_good(trial, running) else pinned_boot_set(trial)
-    forget = (ForgetOnce(),) if probation_guard_one_shot(trial) else ()
+    forget = (ForgetOnce(),) if one_shot_for_probation(trial) else ()
     if forget and is_previous_known_good_running(
         trial
     ):  # the one on probation may no longer come up

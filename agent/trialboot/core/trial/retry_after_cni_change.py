@@ -34,7 +34,7 @@ def on_cni_programs_accepted(trial: Trial, event: Cured, policy: Policy) -> Deci
         trial,
         condemned=tuple(c for c in trial.condemned if c is not failed),
         forgiven=(failed,),
-        cures=(*_cni_retries_of_other_boot_sets(trial, failed.fingerprint), cure)[-MAX_CURES:],
+        cures=(*_retry_records_except_boot_set(trial, failed.fingerprint), cure)[-MAX_CURES:],
     )
     words = (
         f"{failed.release} may be tried again: its kernel refused programs of the CNI, and "
@@ -56,9 +56,9 @@ def add_failed_boot_set(trial: Trial, failed: Condemned) -> Trial:
     before = next((c.programs for c in trial.cures if c.fingerprint == failed.fingerprint), ())
     programs = tuple(dict.fromkeys((*before, *failed.programs))) if failed.programs else ()
     failed = replace(failed, programs=programs)
-    cures = _cni_retries_of_other_boot_sets(trial, failed.fingerprint)
+    cures = _retry_records_except_boot_set(trial, failed.fingerprint)
     return replace(trial, condemned=(*trial.condemned, failed), cures=cures)
 
 
-def _cni_retries_of_other_boot_sets(trial: Trial, fingerprint: Fingerprint) -> tuple[Cure, ...]:
+def _retry_records_except_boot_set(trial: Trial, fingerprint: Fingerprint) -> tuple[Cure, ...]:
     return tuple(cure for cure in trial.cures if cure.fingerprint != fingerprint)

@@ -21,19 +21,19 @@ def why_rollback_waits(work: str | Unknown) -> str:
     return f"the reboot into the known-good waits: {why}"
 
 
-def why_restart_may_not_load_boot_set(menu: Menu, good: BootSet, faults: Iterable[str]) -> str:
+def why_reboot_may_not_load_known_good(menu: Menu, good: BootSet, faults: Iterable[str]) -> str:
     """Return why a restart may not boot this kept boot set; empty if it does.
 
     `faults` are the missing files and the edits of our menu entry. Empty texts do not count.
     """
     reached = resolve_next_boot_entry(menu)
     if isinstance(reached, Unknown):
-        return uncertain_restart_message(reached.why)
+        return format_uncertain_rollback_message(reached.why)
     if reached.entry.id != KNOWN_GOOD or menu.known_good != good.fingerprint:
         return f"a restart would end on «{reached.entry.id}»: {reached.why}"
-    return next((uncertain_restart_message(fault) for fault in faults if fault), "")
+    return next((format_uncertain_rollback_message(fault) for fault in faults if fault), "")
 
 
-def uncertain_restart_message(why: str) -> str:
+def format_uncertain_rollback_message(why: str) -> str:
     """Return the message that it is not certain what a restart boots."""
     return f"a restart may not end on the known-good: {why}"

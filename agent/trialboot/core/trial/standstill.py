@@ -103,12 +103,12 @@ def _why_stall_is_not_trial_failure(now: StuckBootFacts, trial: Trial) -> str:
         return now.by_kexec.why
     if now.by_kexec:
         return "this boot was started by kexec: it is no trial"
-    if word := _find_shell_argument(now.kernel.command_line, trial.known_good):
+    if word := _find_kernel_arg_requesting_shell(now.kernel.command_line, trial.known_good):
         return f"«{word}» on the command line asks for it"
-    return _why_keep_waiting(now) or _why_not_candidate_entry(now.menu, now.kernel, trial)
+    return _why_boot_is_not_stalled(now) or _why_not_candidate_entry(now.menu, now.kernel, trial)
 
 
-def _find_shell_argument(command_line: str, good: BootSet | None) -> str:
+def _find_kernel_arg_requesting_shell(command_line: str, good: BootSet | None) -> str:
     """Return the kernel argument that requests a shell, unless the known-good has it too."""
     usual = good.command_line.split() if good else []
     typed = [word for word in command_line.split() if word not in usual]
@@ -136,7 +136,7 @@ def _why_not_candidate_entry(menu: Menu | Unknown, kernel: Kernel, trial: Trial)
     return f"«{entries[0]}» runs, which is not on trial"
 
 
-def _why_keep_waiting(now: StuckBootFacts) -> str:
+def _why_boot_is_not_stalled(now: StuckBootFacts) -> str:
     if now.judged_here:
         return "trialbootd runs: it judges this boot"
     if isinstance(now.came_up, Unknown):

@@ -305,7 +305,7 @@ def is_previous_known_good_running(trial: Trial) -> bool:
     return trial.running is not None and trial.running.boot_set == trial.previous
 
 
-def probation_guard_one_shot(trial: Trial) -> Choice | None:
+def one_shot_for_probation(trial: Trial) -> Choice | None:
     """Return the one-shot that boots a known-good on probation; None if the default boots it."""
     probation = trial.probation
     if probation is None or probation.guard is None or not trial.pinned:
@@ -315,7 +315,7 @@ def probation_guard_one_shot(trial: Trial) -> Choice | None:
 
 def pinned_boot_set(trial: Trial) -> BootSet | None:
     """Return the boot set in our menu entry: the known-good, or under a guard the previous one."""
-    return trial.previous if probation_guard_one_shot(trial) else trial.known_good
+    return trial.previous if one_shot_for_probation(trial) else trial.known_good
 
 
 def is_same_entry_or_boot_set(one: Choice, other: Choice) -> bool:
@@ -328,7 +328,7 @@ def is_own_one_shot(trial: Trial, once: Choice) -> bool:
     armed = (
         (trial.candidate, trial.replaced)
         if trial.phase is Phase.ARMED
-        else (probation_guard_one_shot(trial),)
+        else (one_shot_for_probation(trial),)
     )
     return any(choice is not None and is_same_entry_or_boot_set(once, choice) for choice in armed)
 

@@ -15,12 +15,15 @@ from typing import Final
 from trialboot.core.facts import Unknown
 from trialboot.core.verify import reach, routing
 from trialboot.core.verify.check_name import CheckName
-from trialboot.core.verify.cluster_checks import add_ready_promise_if_unready, build_cluster_checks
+from trialboot.core.verify.cluster_checks import (
+    build_cluster_checks,
+    with_node_ready_promise_if_unready,
+)
 from trialboot.core.verify.comparison import (
     CHANGED,
     ComparisonContext,
     build_comparison_context,
-    can_check_promise,
+    can_check_promise_now,
     drop_ignored_items,
     is_ephemeral_link,
     split_failures_and_notes,
@@ -34,7 +37,7 @@ from trialboot.core.verify.contract import (
 from trialboot.core.verify.datapath import check_node_bpf_programs, check_pod_bpf_programs
 from trialboot.core.verify.earlier_failures import (
     BrokenPromise,
-    apply_earlier_failures,
+    mark_undecided_if_failed_earlier,
     update_known_failures,
 )
 from trialboot.core.verify.facts import Network, Observation, empty_if_unknown
@@ -65,7 +68,7 @@ def compare_with_contract(
     result for the previous sample.
     """
     case = build_comparison_context(
-        add_ready_promise_if_unready(contract, seen.cluster) if on_trial else contract,
+        with_node_ready_promise_if_unready(contract, seen.cluster) if on_trial else contract,
         seen.network,
         amendments,
         young=seen.young,
@@ -78,7 +81,7 @@ def compare_with_contract(
     failures = update_known_failures(failures, checks, case, seen.cni)
     work = build_cluster_checks(case.contract, seen.cluster, on_trial=on_trial, pinned=case.pinned)
     host = build_host_checks(case.contract, seen.host, on_trial=on_trial, pinned=case.pinned)
-    return (*apply_earlier_failures(checks, failures), *work, *host), failures
+    return (*mark_undecided_if_failed_earlier(checks, failures), *work, *host), failures
 
 
 def build_network_checks(case: ComparisonContext) -> tuple[Check, ...]:
@@ -103,7 +106,7 @@ def _mark_idle_or_untried(check: Check, case: ComparisonContext) -> Check:
     promises = [promise for promise in learned if getattr(promise, "answers", True)]
     if not promises:
         return replace(check, idle=UNPROMISED)
-    if any(can_check_promise(promise, case) for promise in promises):
+    if any(can_check_promise_now(promise, case) for promise in promises):
         return check
     why = "nothing is there now of what the contract promises"
     if check.name == CheckName.PODS:  # otherwise it waits, and reports the missing pods
@@ -142,7 +145,7 @@ def _check_links(case: ComparisonContext) -> Check:
     new = drop_ignored_items(case, [link for link in now if link.name not in known])
     notes += [f"new link {link.name} ({link.kind or 'device'})" for link in new]
     changed, excused = split_failures_and_notes(
-        case, [*_find_mac_assignment_changes(case), *_find_pods_detached_from_bridge(case)]
+        case, [*_find_changed_origins_of_pod_macs(case), *_find_pods_detached_from_bridge(case)]
     )
     notes += _describe_lost_addresses(case)
     # All else follows from a dead uplink, and no agent or pod will bring it back.
@@ -188,7 +191,9 @@ def _describe_mtu_and_mac_changes(before: NodeLink, now: NodeLink) -> Iterator[s
         yield f"MAC of {now.name} is {now.mac}, was {before.mac}"
 
 
-def _find_mac_assignment_changes(case: ComparisonContext) -> Iterator[tuple[MacOrigins, str, str]]:
+def _find_changed_origins_of_pod_macs(
+    case: ComparisonContext,
+) -> Iterator[tuple[MacOrigins, str, str]]:
     """Yield the promises on pods whose MACs are no longer assigned as they were.
 
     Something other than the CNI sets them, and the pods' static neighbours still have the MAC that

@@ -92,7 +92,7 @@ def is_cluster_view_refresh_due(
     return any(check.answer is not CheckAnswer.PASS for check in last)
 
 
-def mark_unmet_checks_as_waiting(checks: Sequence[Check]) -> tuple[Check, ...]:
+def mark_pods_and_resources_as_awaited(checks: Sequence[Check]) -> tuple[Check, ...]:
     """Return the checks with pods and resources that are not up marked as merely awaited.
 
     Packets are sent without waiting for them, because a dead Service may be why they are not up.
@@ -105,7 +105,7 @@ def mark_unmet_checks_as_waiting(checks: Sequence[Check]) -> tuple[Check, ...]:
     )
 
 
-def add_ready_promise_if_unready(
+def with_node_ready_promise_if_unready(
     contract: Contract, view: ClusterView | Unknown | None
 ) -> Contract:
     """Return the contract with the line «node: Ready» if the Node is known not to be Ready.
@@ -138,7 +138,7 @@ def _check_node_ready(contract: Contract, view: ClusterView) -> Check:
     return make_check(CheckName.NODE, [lost] if why else [])
 
 
-def _split_failures_and_notes(
+def _split_into_failures_and_notes(
     losses: Sequence[tuple[Promise, str]], strict: tuple[str, ...]
 ) -> tuple[list[Finding], list[str]]:
     """Split losses into failures, for the lines that `strict` names, and notes."""
@@ -171,7 +171,9 @@ def find_resource_shortfalls(
 def _check_resources(contract: Contract, view: ClusterView, strict: tuple[str, ...]) -> Check:
     losses = find_resource_shortfalls(contract.resources, view)
     idle = "" if contract.resources else UNPROMISED
-    return make_check(CheckName.RESOURCES, *_split_failures_and_notes(losses, strict), idle=idle)
+    return make_check(
+        CheckName.RESOURCES, *_split_into_failures_and_notes(losses, strict), idle=idle
+    )
 
 
 # --- pods ---------------------------------------------------------------------------------------
@@ -202,7 +204,7 @@ def _check_workloads(
             excused.append(f"{promised.name} {excuse}")
         else:
             losses.append((promised, f"{promised.name} {_describe_workload_fault(pods)}"))
-    failed, notes = _split_failures_and_notes(losses, strict)
+    failed, notes = _split_into_failures_and_notes(losses, strict)
     check = make_check(
         CheckName.WORKLOADS,
         failed,

@@ -279,7 +279,7 @@ _OLD_PREFIX: Final = "cil_"
 """Cilium before 1.12 had no prefix: `sock4_connect`."""
 
 
-def program_owner(program: str) -> str:
+def bpf_program_owner(program: str) -> str:
     """Return the owner of a program: a profile's name, `systemd`, `tools` or `other`."""
     if program.startswith("sd_"):
         return "systemd"
@@ -317,7 +317,7 @@ def _match_known_program(name: str) -> str | None:
     return cut.pop() if len(cut) == 1 else None
 
 
-def pod_network_program_owners(
+def owners_of_pod_network_programs(
     programs: Iterable[str], cnis: Iterable[str] = ()
 ) -> frozenset[str]:
     """Return the owners of the programs that make the pod network.
@@ -326,6 +326,6 @@ def pod_network_program_owners(
     configuration (`cnis`, names of profiles) or from its own programs, other owners do not count,
     because observability agents come and go. Otherwise all owners count except systemd and tools.
     """
-    owners = {program_owner(program) for program in programs} - {"systemd", "tools"}
+    owners = {bpf_program_owner(program) for program in programs} - {"systemd", "tools"}
     known = frozenset(owners - {"other"}) | set(cnis)
     return known or frozenset(owners)

@@ -15,11 +15,11 @@ from trialboot.core.facts import Unknown
 from trialboot.core.verify.cni import (
     PROFILES,
     CniProfile,
+    bpf_program_owner,
     detect_cni_profiles,
     is_per_peer_link,
     is_temporary_link,
-    pod_network_program_owners,
-    program_owner,
+    owners_of_pod_network_programs,
 )
 from trialboot.core.verify.contract import (
     NO_AMENDMENTS,
@@ -110,7 +110,7 @@ def build_comparison_context(
     )
     programs = [role.program for role in (*contract.roles, *(p.role for p in contract.pod_roles))]
     profiles = detect_cni_profiles(contract.cni.plugins, contract.cni.agents)
-    owners = pod_network_program_owners(programs, (profile.name for profile in profiles))
+    owners = owners_of_pod_network_programs(programs, (profile.name for profile in profiles))
     contract = _rename_links_in_contract(contract, renames)
     defaults = [r for r in contract.routes if r.destination == "default" and r.table == MAIN]
     uplinks = frozenset(route.link for route in defaults)
@@ -264,7 +264,7 @@ def split_failures_and_notes(
 
 def why_missing_program_excused(case: ComparisonContext, item: Role | PodRole) -> str:
     """Return why a missing program is not this boot's fault; empty if it is."""
-    owner = program_owner(item.program if isinstance(item, Role) else item.role.program)
+    owner = bpf_program_owner(item.program if isinstance(item, Role) else item.role.program)
     if owner not in case.owners:
         return "not the CNI's"
     if isinstance(item, Role) and is_missing_link_excused(case, item.place.removeprefix("dev:")):
@@ -287,7 +287,7 @@ def _owner_has_other_programs(case: ComparisonContext, item: Role | PodRole, own
             return False
     else:
         attached = [*empty_if_unknown(case.now.roles), *(p.role for p in on_pods)]
-    return any(program_owner(role.program) == owner for role in attached)
+    return any(bpf_program_owner(role.program) == owner for role in attached)
 
 
 def is_ephemeral_link(case: ComparisonContext, link: NodeLink) -> bool:
@@ -315,7 +315,7 @@ def drop_ignored_items(case: ComparisonContext, new: Sequence[_P]) -> list[_P]:
     return [item for item in new if not promise_matches_any_pattern(item, case.ignored)]
 
 
-def can_check_promise(promise: Promise, case: ComparisonContext) -> bool:
+def can_check_promise_now(promise: Promise, case: ComparisonContext) -> bool:
     """Return whether there is anything now that can show whether a promise holds.
 
     A promise about pods needs a pod of its class; a promise tied to devices needs one of them.

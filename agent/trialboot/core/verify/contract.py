@@ -202,7 +202,7 @@ def with_non_network_promises(
     return replace(fresh, **parts)
 
 
-def stable_cni_promise(cni: Cni) -> CniPromise | Unknown:
+def cni_promise_if_agents_stable(cni: Cni) -> CniPromise | Unknown:
     """Return which CNI runs; Unknown while an agent is too young for a contract to be learned.
 
     A young agent may be about to change what it attached.
@@ -265,7 +265,7 @@ def iter_promises(contract: Contract | NetworkSummary) -> Iterator[Promise]:
         yield from empty_if_unknown(getattr(contract, part, ()))
 
 
-def promise_subjects_and_lines(contract: Contract) -> tuple[tuple[str, str], ...]:
+def contract_lines_with_subjects(contract: Contract) -> tuple[tuple[str, str], ...]:
     """Return the subject and the line of each promise. Amendments refer to the subject."""
     agents = ((f"agent: {name}", f"agent: {name}") for name in contract.cni.agents)
     return (*((one.subject, one.line) for one in iter_promises(contract)), *agents)

@@ -6,7 +6,7 @@ from typing import TypeVar
 
 from trialboot.core.facts import Unknown
 from trialboot.core.verify.check_name import CheckName
-from trialboot.core.verify.cni import PROFILES, program_owner
+from trialboot.core.verify.cni import PROFILES, bpf_program_owner
 from trialboot.core.verify.comparison import (
     CHANGED,
     ComparisonContext,
@@ -51,7 +51,7 @@ def check_node_bpf_programs(case: ComparisonContext) -> Check:
         for (old, way), count in sorted(changed.items())
     ]
     # A CNI that still attaches and detaches has not settled, whatever is promised.
-    state = ", ".join(str(role) for role in new if program_owner(role.program) in case.owners)
+    state = ", ".join(str(role) for role in new if bpf_program_owner(role.program) in case.owners)
     return make_check(CheckName.ROLES, failed, notes, state=state)
 
 
@@ -66,7 +66,7 @@ def check_pod_bpf_programs(case: ComparisonContext) -> Check:
     missing = [
         (promised, words, why_missing_program_excused(case, promised))
         for promised, words in _find_reduced_pod_coverage(case, case.contract.pod_roles, now)
-        if program_owner(promised.role.program) not in partial
+        if bpf_program_owner(promised.role.program) not in partial
         or promise_matches_any_pattern(promised, case.pinned)
     ]
     failed, notes = split_failures_and_notes(case, missing)

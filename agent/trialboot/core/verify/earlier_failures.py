@@ -9,7 +9,7 @@ from dataclasses import replace
 from typing import NamedTuple
 
 from trialboot.core.verify.check_name import CheckName
-from trialboot.core.verify.comparison import ComparisonContext, can_check_promise
+from trialboot.core.verify.comparison import ComparisonContext, can_check_promise_now
 from trialboot.core.verify.contract import iter_promises
 from trialboot.core.verify.facts import Cni, empty_if_unknown
 from trialboot.core.verify.running import LOOPING_SECONDS
@@ -67,12 +67,15 @@ def update_known_failures(
         failure
         for failure in rest
         if failure.subject in young
-        or (failure.subject in promised and not can_check_promise(promised[failure.subject], case))
+        or (
+            failure.subject in promised
+            and not can_check_promise_now(promised[failure.subject], case)
+        )
     ]
     return (*failing, *gone)
 
 
-def apply_earlier_failures(
+def mark_undecided_if_failed_earlier(
     checks: Sequence[Check], failures: Sequence[BrokenPromise]
 ) -> tuple[Check, ...]:
     """Return the checks, but undecided where an earlier failure can no longer be examined.

@@ -68,7 +68,7 @@ def judge_samples(samples: Sequence[Sample], patience: VerdictTimeLimits) -> Ver
         return None
     if _is_failure_certain(samples, patience):
         return _make_worse_verdict(latest)
-    if _have_samples_settled(samples, patience):
+    if _are_samples_passing_and_stable(samples, patience):
         return _make_sound_verdict(latest)
     if latest.at < patience.deadline or latest.at - samples[0].at < patience.settle:
         return None  # a deadline may be set so early that nothing could settle before it
@@ -118,7 +118,9 @@ def _is_true_for_all_recent_samples(
     return False
 
 
-def _have_samples_settled(samples: Sequence[Sample], patience: VerdictTimeLimits) -> bool:
+def _are_samples_passing_and_stable(
+    samples: Sequence[Sample], patience: VerdictTimeLimits
+) -> bool:
     """Return whether all samples of the last `settle` seconds pass, with the same states.
 
     Notes may change: pods and other programs come and go. It is enough if an agent reaches its
@@ -159,7 +161,7 @@ def _judge_at_deadline(samples: Sequence[Sample], patience: VerdictTimeLimits) -
     On a node whose pods come and go, any single sample may show a pod that is being created.
     """
     latest = samples[-1]
-    if _have_samples_settled(
+    if _are_samples_passing_and_stable(
         [_mark_waiting_checks_passed(sample) for sample in samples], patience
     ):
         return _make_sound_verdict(_mark_waiting_checks_passed(latest))

@@ -13,10 +13,10 @@ from trialboot.core.facts import Unknown
 from trialboot.core.verify import route_summary
 from trialboot.core.verify.cni import (
     PodClass,
+    bpf_program_owner,
     canonical_program_name,
     classify_pod_link,
     is_temporary_link,
-    program_owner,
 )
 from trialboot.core.verify.facts import Attachment, Link, Network, empty_if_unknown
 from trialboot.core.verify.promises import (
@@ -96,37 +96,39 @@ def summarize_network(
         """Return a link's class of pods; None if its CNI may still be at work on it."""
         return None if link in young else pod_class(link)
 
-    links = _apply_if_known(
+    links = _summarize_if_known(
         network.links, lambda part: tuple(x for x in part if x.name not in young)
     )
     routes, attachments = empty_if_unknown(network.routes), network.attachments
     return NetworkSummary(
-        roles=_apply_if_known(attachments, lambda part: _summarize_node_roles(part, pod_class)),
+        roles=_summarize_if_known(
+            attachments, lambda part: _summarize_node_roles(part, pod_class)
+        ),
         ways=_attachment_types_by_role(empty_if_unknown(attachments), pod_class),
-        pod_roles=_apply_if_known(
+        pod_roles=_summarize_if_known(
             attachments, lambda part: _summarize_pod_roles(part, pod_class_if_settled)
         ),
-        pods=_apply_if_known(links, lambda part: _count_pod_links(part, pod_class)),
-        links=_apply_if_known(links, lambda part: _summarize_node_links(part, pod_class)),
+        pods=_summarize_if_known(links, lambda part: _count_pod_links(part, pod_class)),
+        links=_summarize_if_known(links, lambda part: _summarize_node_links(part, pod_class)),
         mac_origins=_summarize_pod_mac_origins(empty_if_unknown(links), pod_class),
         routes=route_summary.summarize_node_routes(network, pod_class),
         remote_routes=route_summary.count_remote_routes(routes, pod_class),
         pod_routes=route_summary.count_pods_with_own_route(routes, pod_class_if_settled),
         rules=route_summary.summarize_node_rules(network, pod_class),
         pod_rules=route_summary.count_pods_with_own_rule(network, pod_class_if_settled),
-        neighbours=_apply_if_known(
+        neighbours=_summarize_if_known(
             network.neighbours,
             lambda part: _count_entries_per_link(
                 Neighbours, (n.link for n in part if pod_class(n.link) is None)
             ),
         ),
-        sysctls=_apply_if_known(
+        sysctls=_summarize_if_known(
             network.sysctls, lambda part: learn_sysctl_promises(part, pod_class, young)
         ),
-        tunnels=_apply_if_known(
+        tunnels=_summarize_if_known(
             network.tunnels, lambda part: _count_entries_per_link(Tunnels, (t.link for t in part))
         ),
-        gateways=_apply_if_known(network.gateways, route_summary.summarize_gateways),
+        gateways=_summarize_if_known(network.gateways, route_summary.summarize_gateways),
         pod_ports=_count_pod_bridge_ports(empty_if_unknown(network.links), pod_class_if_settled),
         addresses=route_summary.uplink_addresses(network),
     )
@@ -142,7 +144,7 @@ def _pod_class_for_link(link: Link, own: frozenset[str]) -> str | None:
     return None if is_temporary_link(link.name) or link.name == "lxc_health" else f"{link.kind}*"
 
 
-def _apply_if_known(part: _T | Unknown, summarise: Callable[[_T], _F]) -> _F | Unknown:
+def _summarize_if_known(part: _T | Unknown, summarise: Callable[[_T], _F]) -> _F | Unknown:
     return part if isinstance(part, Unknown) else summarise(part)
 
 
@@ -163,7 +165,7 @@ def _classify_attachments(
     for one in attachments:
         device = one.place.removeprefix("dev:")
         if (
-            program_owner(one.program) in {"systemd", "tools"}
+            bpf_program_owner(one.program) in {"systemd", "tools"}
             or one.hook in _HOOKS_WITHOUT_NAMESPACE
         ):
             continue

@@ -47,7 +47,7 @@ def is_pingable_address(address: str) -> bool:
     return not any(special)
 
 
-def node_addresses(network: Network) -> frozenset[str]:
+def own_node_addresses(network: Network) -> frozenset[str]:
     """Return all addresses of the node itself."""
     return frozenset(one.address.partition("/")[0] for one in empty_if_unknown(network.addresses))
 
@@ -69,7 +69,7 @@ def remote_bridge_addresses(network: Network, known: Iterable[str]) -> tuple[str
     the `known` addresses, which answered before, count while a route still leads to them.
     """
     routers = {route.gateway for route in _default_routes(network)}
-    bridges = [ip_interface(one.address) for one in _bridge_addresses(network)]
+    bridges = [ip_interface(one.address) for one in _pod_bridge_addresses(network)]
     earlier = [address for address in known if is_pingable_address(address)]
     ends: dict[str, str] = {}
     for route in sorted(_routes_via_other_hosts(network)):
@@ -90,13 +90,13 @@ def remote_bridge_addresses(network: Network, known: Iterable[str]) -> tuple[str
     return tuple(sorted(ends.values()))
 
 
-def pod_network_addresses(network: Network) -> tuple[Address, ...]:
+def own_addresses_in_pod_network(network: Network) -> tuple[Address, ...]:
     """Return the addresses that the node itself has in the pod network, without prefix length."""
     links = _CNI_LINKS.union(route.link for route in _tunnel_routes(network))
     others = (one for one in _global_addresses(network) if one.link in links)
     return tuple(
         Address(link=one.link, address=one.address.partition("/")[0], scope=one.scope)
-        for one in (*_bridge_addresses(network), *others)
+        for one in (*_pod_bridge_addresses(network), *others)
     )
 
 
@@ -132,7 +132,7 @@ def _default_routes(network: Network) -> list[Route]:
 
 def _routes_via_other_hosts(network: Network) -> list[Route]:
     """Return the routes to networks behind another host; none if the own addresses are unknown."""
-    own = node_addresses(network)
+    own = own_node_addresses(network)
     return [
         route
         for route in empty_if_unknown(network.routes)
@@ -158,7 +158,7 @@ def _global_addresses(network: Network) -> list[Address]:
     return [one for one in empty_if_unknown(network.addresses) if one.scope == 0]
 
 
-def _bridge_addresses(network: Network) -> list[Address]:
+def _pod_bridge_addresses(network: Network) -> list[Address]:
     bridges = {
         link.master for link in empty_if_unknown(network.links) if classify_pod_link(link.name)
     }

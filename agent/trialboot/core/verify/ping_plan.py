@@ -16,8 +16,8 @@ from trialboot.core.verify.peers import (
     Peer,
     default_gateways,
     is_pingable_address,
-    node_addresses,
-    pod_network_addresses,
+    own_addresses_in_pod_network,
+    own_node_addresses,
     remote_bridge_addresses,
     remote_tunnel_addresses,
     route_mtu_for_address,
@@ -27,7 +27,7 @@ from trialboot.core.verify.pings import (
     Group,
     Ping,
     index_pings_by_group_and_family,
-    ping_group_subject,
+    subject_for_ping_group,
     targets_in_ping_baseline,
 )
 from trialboot.core.verify.proof import Means, Way
@@ -135,7 +135,7 @@ def describe_untried_ping_groups(
                 _is_group_expected_to_answer(group, family, before, ignore)
                 and (group, family) not in tried
             ):
-                yield f"{NOT_TRIED}{ping_group_subject(group, family)}, because {why}"
+                yield f"{NOT_TRIED}{subject_for_ping_group(group, family)}, because {why}"
 
 
 def is_waiting_for_dns_pods(
@@ -158,7 +158,7 @@ def is_waiting_for_dns_pods(
 def _is_group_expected_to_answer(
     group: Group, family: str, before: tuple[str, ...], ignore: tuple[str, ...]
 ) -> bool:
-    is_ignored = line_matches_any_pattern(ping_group_subject(group, family), ignore)
+    is_ignored = line_matches_any_pattern(subject_for_ping_group(group, family), ignore)
     return bool(targets_in_ping_baseline(before, group, family)) and not is_ignored
 
 
@@ -185,7 +185,7 @@ def plan_pings(order: PingOrder, around: LocalTopology) -> tuple[PlannedPing, ..
     ]
     dns_pods = _remote_dns_pods(order.dns, around)
     for family in FAMILIES:
-        nodes = _plan_node_pings(order, around, dns_pods, family)
+        nodes = _plan_pings_to_other_nodes(order, around, dns_pods, family)
         planned += (
             *nodes,
             *_plan_full_mtu_pings(nodes, around, family),
@@ -200,7 +200,7 @@ def plan_pings(order: PingOrder, around: LocalTopology) -> tuple[PlannedPing, ..
         ping
         for ping in planned
         if not line_matches_any_pattern(
-            ping_group_subject(ping.group, _ip_family_for_ping(ping)), order.ignore
+            subject_for_ping_group(ping.group, _ip_family_for_ping(ping)), order.ignore
         )
     )
 
@@ -271,7 +271,7 @@ def _format_ping_error(ping: PlannedPing, errors: Errors) -> str:
 # --- other nodes --------------------------------------------------------------------------------
 
 
-def _plan_node_pings(
+def _plan_pings_to_other_nodes(
     order: PingOrder, around: LocalTopology, dns_pods: Sequence[Peer], family: str
 ) -> list[PlannedPing]:
     """Return a ping for each node that routes or the CNI name, and for each remote DNS pod."""
@@ -383,7 +383,7 @@ def _plan_egress_pings(
     """
     sources = {
         one.link: one.address
-        for one in pod_network_addresses(around.network)
+        for one in own_addresses_in_pod_network(around.network)
         if _pingable_addresses_in_family([one.address], family)
     }
     senders = [
@@ -415,7 +415,7 @@ def _egress_targets(
 
 
 def _local_addresses(around: LocalTopology) -> frozenset[str]:
-    return node_addresses(around.network).union(*(pod.addresses for pod in around.pods))
+    return own_node_addresses(around.network).union(*(pod.addresses for pod in around.pods))
 
 
 def _make_icmp_echo_probe(address: str, *, size: int = 0) -> Way:

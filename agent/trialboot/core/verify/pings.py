@@ -81,27 +81,27 @@ class Ping:
     """The address that was tried and its error, if the names do not tell the address."""
 
 
-def ping_group_subject(group: Group, family: str) -> str:
+def subject_for_ping_group(group: Group, family: str) -> str:
     """Return how the contract, `ignore` and `Check.broken` name a group."""
     return f"reach: {_RULES[group].title} over {family}"
 
 
-def ping_group_subjects(*groups: Group) -> tuple[str, ...]:
+def subjects_for_ping_groups(*groups: Group) -> tuple[str, ...]:
     """Return the subjects of groups, for both address families."""
-    return tuple(ping_group_subject(group, family) for group in groups for family in FAMILIES)
+    return tuple(subject_for_ping_group(group, family) for group in groups for family in FAMILIES)
 
 
-OTHER_NODES: Final = ping_group_subjects(Group.NODES)
+OTHER_NODES: Final = subjects_for_ping_groups(Group.NODES)
 """The subjects that may fail because the other nodes are down."""
 
 
-def may_ping_group_fail_externally(subject: str) -> bool:
+def is_ping_failure_possibly_external(subject: str) -> bool:
     """Return whether a group of pings can fail on a node that works, for a cause outside it.
 
     A node that reaches no other node, or whose pods have no way out, cannot do its work whatever
     the cause is. The API server's Service is tried only while the server itself answers.
     """
-    return subject in ping_group_subjects(Group.DNS, Group.FULL_SIZE)
+    return subject in subjects_for_ping_groups(Group.DNS, Group.FULL_SIZE)
 
 
 def judge_pings(
@@ -165,12 +165,12 @@ def targets_in_ping_baseline(
     return tuple(line.removeprefix(prefix) for line in before if line.startswith(prefix))
 
 
-def ping_subjects_and_lines(before: tuple[str, ...]) -> Iterator[tuple[str, str]]:
+def contract_lines_for_ping_baseline(before: tuple[str, ...]) -> Iterator[tuple[str, str]]:
     """Yield the subject and the contract's line of each group that answered before."""
     for group in Group:
         for family in FAMILIES:
             if names := targets_in_ping_baseline(before, group, family):
-                subject = ping_group_subject(group, family)
+                subject = subject_for_ping_group(group, family)
                 yield subject, f"{subject}: {', '.join(names)}"
 
 

@@ -38,7 +38,7 @@ class _PerFamilyPromise(Promise):
     family: int
 
     @property
-    def version(self) -> str:
+    def family_name(self) -> str:
         return address_family_name(self.family)
 
 
@@ -193,7 +193,7 @@ def _format_extra_attributes(more: tuple[str, ...], family: int) -> str:
 class RemoteRoutes(_PerFamilyPromise):
     """How many routes to other nodes' pods there were: at least one must be left."""
 
-    SUBJECT: ClassVar[str] = "remote routes: {0.version} protocol {0.protocol}"
+    SUBJECT: ClassVar[str] = "remote routes: {0.family_name} protocol {0.protocol}"
     VALUE: ClassVar[str] = ": {0.count}"
 
     family: int
@@ -205,7 +205,7 @@ class RemoteRoutes(_PerFamilyPromise):
 class PodRoutes(_PerFamilyPromise):
     """How many interfaces of a class of pods had a route of their own."""
 
-    SUBJECT: ClassVar[str] = "pod routes: {0.pods} {0.version}"
+    SUBJECT: ClassVar[str] = "pod routes: {0.pods} {0.family_name}"
     VALUE: ClassVar[str] = ": on {0.carried}"
 
     pods: str
@@ -218,7 +218,7 @@ class PodRules(_PerFamilyPromise):
     """How many interfaces of a class of pods had a rule that names their address."""
 
     SKIPS_UNKNOWN: ClassVar[bool] = True
-    SUBJECT: ClassVar[str] = "pod rules: {0.pods} {0.version}"
+    SUBJECT: ClassVar[str] = "pod rules: {0.pods} {0.family_name}"
     VALUE: ClassVar[str] = ": on {0.carried}"
 
     pods: str
@@ -255,7 +255,7 @@ class Tunnels(Promise):
 class LinkGateway(_PerFamilyPromise):
     """Whether a default gateway on a link answers. A gateway that was never asked is left out."""
 
-    SUBJECT: ClassVar[str] = "gateway: {0.version} on {0.link}"
+    SUBJECT: ClassVar[str] = "gateway: {0.family_name} on {0.link}"
 
     family: int
     link: str

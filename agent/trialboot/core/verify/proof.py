@@ -18,7 +18,7 @@ from trialboot.core.verify.pings import (
     index_pings_by_group_and_family,
     is_ping_baseline_line,
     judge_pings,
-    ping_group_subject,
+    subject_for_ping_group,
     update_ping_baseline,
 )
 from trialboot.core.verify.verdict import NOT_TRIED, Check, CheckAnswer, make_check
@@ -126,7 +126,7 @@ def _parse_probe(word: str) -> Way:
     return Way(means=Means(means), address=address, port=port)
 
 
-def resolve_service_target(target: Target, service: Way | None) -> Target:
+def fill_in_service_address(target: Target, service: Way | None) -> Target:
     """Replace `service` with the address that a pod has for it, in the stored text too."""
     if service is None or all(way.means is not Means.SERVICE for way in target.ways):
         return target
@@ -188,7 +188,7 @@ def judge_each_traffic_kind(
         answered = (
             CheckAnswer.PASS if any(ping.answered for ping in pings) else CheckAnswer.NO_VERDICT
         )
-        found[ping_group_subject(*group)] = CheckAnswer.FAIL if failed else answered
+        found[subject_for_ping_group(*group)] = CheckAnswer.FAIL if failed else answered
     return found
 
 

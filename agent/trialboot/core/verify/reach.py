@@ -14,7 +14,7 @@ from trialboot.core.verify.check_name import CheckName
 from trialboot.core.verify.comparison import ComparisonContext, build_comparison_context
 from trialboot.core.verify.contract import Contract
 from trialboot.core.verify.facts import Observation, empty_if_unknown
-from trialboot.core.verify.pings import OTHER_NODES, may_ping_group_fail_externally
+from trialboot.core.verify.pings import OTHER_NODES, is_ping_failure_possibly_external
 from trialboot.core.verify.verdict import (
     Check,
     CheckAnswer,
@@ -90,7 +90,7 @@ def excuse_control_plane_outage(
     return replace(verdict, outcome=Outcome.UNSURE, reasons=(why, *verdict.reasons))
 
 
-def mark_if_cause_is_external(
+def mark_if_cause_may_be_external(
     verdict: Verdict, server: ApiServer | Unknown | None, contract: Contract, seen: Observation
 ) -> Verdict:
     """Mark a worse verdict if all that is broken may have its cause outside this node."""
@@ -102,10 +102,10 @@ def mark_if_cause_is_external(
         outside |= {CheckName.CLUSTER, *_subjects_needing_api_server(contract, seen)}
     clear = {subject for check in verdict.checks for subject in check.clear}
     rest = broken_subjects(verdict.checks) - (outside - clear)
-    return replace(verdict, elsewhere=all(map(may_ping_group_fail_externally, rest)))
+    return replace(verdict, elsewhere=all(map(is_ping_failure_possibly_external, rest)))
 
 
-def mark_unexplained_packet_loss_certain(
+def mark_ping_loss_as_clear_failure(
     slow: Sequence[Check], others: Sequence[Check]
 ) -> tuple[Check, ...]:
     """Return the slow checks, with lost packets marked as clear if nothing else explains them."""

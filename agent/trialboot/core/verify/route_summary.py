@@ -89,7 +89,10 @@ def summarize_node_routes(network: Network, class_of: PodClass) -> tuple[NodeRou
         return network.routes
     if isinstance(network.addresses, Unknown):
         return Unknown(f"addresses: {network.addresses.why}")
-    usual, moving = _common_unknown_attributes(network.routes), virtual_ip_prefixes(network)
+    usual, moving = (
+        _unparsed_attributes_shared_by_all(network.routes),
+        kernel_routes_for_virtual_ips(network),
+    )
     own = (
         # Which of several routers advertised itself last is not a property of the node.
         r if r.protocol in _FIXED_GATEWAY else replace(r, gateway="", more=())
@@ -116,7 +119,7 @@ def summarize_node_routes(network: Network, class_of: PodClass) -> tuple[NodeRou
     return tuple(sorted(found))
 
 
-def virtual_ip_prefixes(network: Network) -> set[tuple[str, str]]:
+def kernel_routes_for_virtual_ips(network: Network) -> set[tuple[str, str]]:
     """Return link and destination of the routes that the kernel makes for virtual addresses.
 
     kube-vip and keepalived move these between nodes. Such an address is deprecated, or is a single
@@ -135,7 +138,7 @@ def _link_subnets(addresses: Iterable[Address]) -> set[tuple[str, str]]:
     return {(one.link, _network_cidr(*one.address.split("/"))) for one in addresses}
 
 
-def _common_unknown_attributes(facts: Iterable[Route | Rule]) -> Mapping[int, set[str]]:
+def _unparsed_attributes_shared_by_all(facts: Iterable[Route | Rule]) -> Mapping[int, set[str]]:
     """Return, by family, the unknown attributes that all routes or rules have in common.
 
     They reflect how this kernel reports routes, and say nothing about any particular route.
@@ -237,7 +240,7 @@ def summarize_node_rules(network: Network, class_of: PodClass) -> tuple[NodeRule
         return network.rules
     if isinstance(network.addresses, Unknown):
         return Unknown(f"addresses: {network.addresses.why}")
-    usual = _common_unknown_attributes(network.rules)
+    usual = _unparsed_attributes_shared_by_all(network.rules)
     own = {address.address.partition("/")[0] for address in network.addresses}
     found = {
         NodeRule(

@@ -39,8 +39,8 @@ from trialboot.core.verify.route_summary import (
     UNREAD,
     count_local_pod_cidr_routes,
     is_in_local_pod_cidr,
+    kernel_routes_for_virtual_ips,
     links_in_rule,
-    virtual_ip_prefixes,
 )
 from trialboot.core.verify.verdict import Check, Finding, make_check
 
@@ -75,20 +75,18 @@ def check_routes(case: ComparisonContext) -> Check:
     if isinstance(now, Unknown):
         return make_check(CheckName.ROUTES, undecided=[f"routes: {now.why}"])
     # 0.3.0 and older learned the routes of virtual addresses.
-    moving = virtual_ip_prefixes(case.network)
+    moving = kernel_routes_for_virtual_ips(case.network)
     lost, new = _find_lost_and_new_entries(case.contract.routes, now)
     lost = [route for route in lost if (route.link, route.destination) not in moving]
     siblings: dict[tuple[str, int, int], list[NodeRoute]] = {}
     for route in now:
         if route.destination != OWN_PODS:
-            siblings.setdefault(_link_family_table_key(route), []).append(route)
+            siblings.setdefault(_route_grouping_key(route), []).append(route)
     missing = [
         (
             route,
             f"route {route} is gone",
-            _why_missing_route_excused(
-                case, route, siblings.get(_link_family_table_key(route), ())
-            ),
+            _why_missing_route_excused(case, route, siblings.get(_route_grouping_key(route), ())),
         )
         for route in lost
     ]
@@ -97,7 +95,7 @@ def check_routes(case: ComparisonContext) -> Check:
     new = [route for route in new if route.destination != OWN_PODS]
     notes += [f"new route {route}" for route in drop_ignored_items(case, new)]
     to_others = [*_find_lost_remote_routes(case), *_find_links_without_peer_routes(case, now)]
-    none_left, at_rest, undecided = _judge_lost_peer_entries(case, to_others)
+    none_left, at_rest, undecided = _judge_lost_routes_or_neighbours(case, to_others)
     uncovered, excused = judge_pod_routing(case, case.contract.pod_routes, case.now.pod_routes)
     return make_check(
         CheckName.ROUTES,
@@ -107,7 +105,7 @@ def check_routes(case: ComparisonContext) -> Check:
     )
 
 
-def _link_family_table_key(route: NodeRoute) -> tuple[str, int, int]:
+def _route_grouping_key(route: NodeRoute) -> tuple[str, int, int]:
     return route.link, route.family, route.table
 
 
@@ -171,10 +169,10 @@ def _why_missing_route_excused(
         return _PASSES_ON
     if case.changed and (route.kind == "local" or route.destination == OWN_PODS):
         return CHANGED
-    return _why_route_replaced(case, route, siblings)
+    return _why_route_counts_as_replaced(case, route, siblings)
 
 
-def _why_route_replaced(
+def _why_route_counts_as_replaced(
     case: ComparisonContext, route: NodeRoute, siblings: Collection[NodeRoute]
 ) -> str:
     """Return why a lost route counts as replaced by an equivalent one; empty if it does not."""
@@ -184,7 +182,7 @@ def _why_route_replaced(
         return _EACH_ITS_OWN if any(r.carried >= pods[r.pods] for r in of_family) else ""
     if any(_without_mtu(other) == _without_mtu(route) for other in siblings):
         return _NEW_MTU
-    if _is_router_advertised(case, route):
+    if _is_route_to_advertised_ipv6_subnet(case, route):
         return _NEW_PREFIX
     if not siblings or not _link_has_local_pod_subnet(case, route.link):
         return ""
@@ -193,7 +191,7 @@ def _why_route_replaced(
     return _NEW_ADDRESS if is_alone else _NEW_SUBNET
 
 
-def _is_router_advertised(case: ComparisonContext, route: NodeRoute) -> bool:
+def _is_route_to_advertised_ipv6_subnet(case: ComparisonContext, route: NodeRoute) -> bool:
     """Return whether a route leads to an IPv6 subnet on a link with router-advertised subnets."""
 
     def is_subnet(one: NodeRoute | Route) -> bool:
@@ -251,7 +249,7 @@ def _find_links_without_peer_routes(
             yield routes_of, f"no {address_family_name(family)} route over {link} is left", False
 
 
-def _judge_lost_peer_entries(
+def _judge_lost_routes_or_neighbours(
     case: ComparisonContext, lost: Iterable[tuple[RemoteRoutes | Neighbours | Tunnels, str, bool]]
 ) -> tuple[list[Finding], list[str], list[str]]:
     """Return failures, notes and undecided sentences for routes or neighbours of other nodes.
@@ -355,4 +353,4 @@ def check_neighbours(case: ComparisonContext) -> Check:
         for one in promises
         if one.subject not in known
     ]
-    return make_check(CheckName.NEIGHBOURS, *_judge_lost_peer_entries(case, lost))
+    return make_check(CheckName.NEIGHBOURS, *_judge_lost_routes_or_neighbours(case, lost))

@@ -14,8 +14,8 @@ from trialboot.core.verify.cni import (
     PROFILES,
     PROGRAM_REFUSED,
     PROGRAMS,
+    bpf_program_owner,
     detect_cni_profiles,
-    program_owner,
 )
 from trialboot.core.verify.contract import CniPromise, line_matches_any_pattern
 from trialboot.core.verify.facts import (
@@ -105,8 +105,8 @@ def check_cni_agents(promise: CniPromise, cni: Cni, pin: tuple[str, ...] = ()) -
     for name in promise.agents:
         subject = f"agent: {name}"
         processes = [agent for agent in cni.agents if agent.name == name]
-        trouble = _why_agent_unhealthy(name, processes, _max_restarts(processes))
-        ongoing = [] if replaced else _ongoing_refusals(promise, processes)
+        trouble = _why_agent_unhealthy(name, processes, _highest_restart_count(processes))
+        ongoing = [] if replaced else _new_ongoing_refusals(promise, processes)
         reasons, is_proven = _judge_refusals(promise, name, processes, trouble, ongoing)
         if reasons:
             proven = proven or is_proven
@@ -132,7 +132,7 @@ def check_cni_agents(promise: CniPromise, cni: Cni, pin: tuple[str, ...] = ()) -
     return replace(check, may_recover=may_recover)
 
 
-def _max_restarts(processes: Sequence[Agent]) -> int:
+def _highest_restart_count(processes: Sequence[Agent]) -> int:
     return max((agent.restarts or 0 for agent in processes), default=0)
 
 
@@ -149,7 +149,7 @@ def _judge_refusals(
 ) -> tuple[list[str], bool]:
     """Return the reasons why refusals make an agent fail, and whether they are conclusive."""
     quotes = _refusal_quotes(processes)
-    if trouble and quotes and _max_restarts(processes) >= RESTARTS_THAT_PROVE:
+    if trouble and quotes and _highest_restart_count(processes) >= RESTARTS_THAT_PROVE:
         harmless = {"", *_baseline_refusal_kinds(promise, name)}
         reasons = [trouble, *(f"the kernel refused {name}: {line}" for line in quotes)]
         return reasons, any(refusal_kind(line) not in harmless for line in quotes)
@@ -162,7 +162,7 @@ def _baseline_refusal_kinds(promise: CniPromise, name: str) -> set[str]:
     return {kind for agent, kind in promise.refusals or () if agent == name}
 
 
-def _ongoing_refusals(promise: CniPromise, processes: Sequence[Agent]) -> list[RefusalStreak]:
+def _new_ongoing_refusals(promise: CniPromise, processes: Sequence[Agent]) -> list[RefusalStreak]:
     """Return the refusals that an agent still logs, and did not log on the last sound boot.
 
     Nothing is known of that boot's log if its contract is too old, or the agent has a new image.
@@ -203,7 +203,7 @@ def find_refusals_of_missing_programs(checks: Sequence[Check], cni: Cni) -> tupl
         for line in agent.refusals
         if PROGRAM_REFUSED.search(line)
         and (
-            _mentions_any_program(line, missing)
+            _refusal_names_any_program(line, missing)
             or _may_explain_missing_programs(line, _programs_owned_by_agent(agent.name, missing))
         )
     )
@@ -222,10 +222,10 @@ def find_unreported_refusals(cni: Cni, reasons: Sequence[str]) -> tuple[str, ...
 
 def _programs_owned_by_agent(agent: str, programs: Iterable[str]) -> set[str]:
     own = {profile.name for profile in PROFILES if agent in profile.agents}
-    return {program for program in programs if program_owner(program) in own}
+    return {program for program in programs if bpf_program_owner(program) in own}
 
 
-def _mentions_any_program(line: str, missing: set[str]) -> bool:
+def _refusal_names_any_program(line: str, missing: set[str]) -> bool:
     """Return whether a refusal names one of these programs, whichever CNI they belong to."""
     refused = {name[:KERNEL_KEEPS] for name in _REFUSED.findall(line)}
     return any(program[:KERNEL_KEEPS] in refused for program in missing)

@@ -34,7 +34,7 @@ from trialboot.host.door import Host
 from trialboot.loaders import safety_facts
 from trialboot.loaders.choice import loader_for_menu
 from trialboot.loaders.entries import require_bootable_entry
-from trialboot.loaders.firmware_order import read_boot_order
+from trialboot.loaders.firmware_order import read_firmware_boot_alternatives
 from trialboot.loaders.found_disks import find_device_with_same_uuid
 from trialboot.loaders.interface import Loader
 from trialboot.loaders.menu_files import (
@@ -83,7 +83,7 @@ def read_host_facts(host: Host) -> DoctorFacts:
         invalid=_why_unknown(config),
         menu=menu,
         instead=find_overriding_grub_menu(host) if isinstance(menu, Unknown) else None,
-        order=read_boot_order(host) if reads_grub_cfg else None,
+        order=read_firmware_boot_alternatives(host) if reads_grub_cfg else None,
         twin=find_device_with_same_uuid(host) if reads_grub_cfg else "",
         uncontrolled=_why_unknown(loader),
         protection=_read_protection(menu, loader),
@@ -95,24 +95,24 @@ def read_host_facts(host: Host) -> DoctorFacts:
         unread_wanted=_why_unknown(outlook if isinstance(outlook, Unknown) else outlook.wanted),
         running=_read_or_unknown(lambda: host.read_text("/proc/cmdline").strip()),
         following=wanted if isinstance(wanted, Unknown) else wanted.arguments,
-        watchdogs=_read_watchdogs(host, wanted),
+        watchdogs=_read_watchdog_facts(host, wanted),
         grub=safeguards.read_grub_files(host) if controlled == GRUB else None,
         lockups=safeguards.read_lockup_sysctls(host),
         boot=_read_free_space_in_boot(host, wanted),
         root=safeguards.read_free_space(host, store.STATE),
         rescue=safeguards.find_missing_rescue_unit_symlinks(host),
-        gate=safeguards.is_boot_check_enabled(host),
-        autoremove=safeguards.read_apt_protected_release(
+        gate=safeguards.is_boot_check_service_enabled(host),
+        autoremove=safeguards.read_release_kept_from_autoremove(
             host, apt_protection.FOLDER, apt_protection.FILE
         ),
         secure_boot=safeguards.read_secure_boot(host),
         kexec=safeguards.read_kexec_bypass_reasons(host),
         rpm=is_rpm,
-        has_grubby=grubby.is_installed(host),
+        has_grubby=grubby.is_grubby_installed(host),
         has_dracut=host.exists("/usr/bin/dracut"),
         kernels=read_kernel_packages(host, is_rpm=is_rpm),
         disabled=safeguards.find_disabled_units(host),
-        metrics=safeguards.read_metrics_socket(host),
+        metrics=safeguards.read_metrics_socket_status(host),
         daemon=_why_unknown(_read_or_unknown(lambda: host.call(*MANAGER, "Status"))),
         state_age=_read_or_unknown(
             lambda: max(0.0, now - host.path(store.STATE_FILE).stat().st_mtime)
@@ -185,7 +185,7 @@ def _build_known_good_facts(trial: Trial, outlook: Outlook | Unknown) -> KnownGo
     )
 
 
-def _read_watchdogs(host: Host, wanted: MenuEntry | Unknown) -> WatchdogFacts:
+def _read_watchdog_facts(host: Host, wanted: MenuEntry | Unknown) -> WatchdogFacts:
     return WatchdogFacts(
         identities=safety_facts.read_watchdog_identities(host),
         runtime=safety_facts.read_watchdog_timeout(host),

@@ -25,12 +25,12 @@ _LINES: Final = {
 file, 20-grub.install runs grub2-mkconfig."""
 
 
-def is_installed(host: Host) -> bool:
+def is_grubby_installed(host: Host) -> bool:
     """Return whether this host has grubby."""
     return any(map(host.exists, _PROGRAMS))
 
 
-def add_argument(host: Host, argument: str, kernels: Iterable[str]) -> None:
+def add_kernel_argument(host: Host, argument: str, kernels: Iterable[str]) -> None:
     """Add an argument for these kernel files, and for later kernels. Raises `HostError`."""
     for kernel in kernels:
         host.run(("grubby", f"--update-kernel={kernel}", f"--args={argument}"))

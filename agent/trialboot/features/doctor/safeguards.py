@@ -53,7 +53,7 @@ def read_grub_files(host: Host) -> GrubConfigFacts | Unknown:
         text = host.read_text(GRUB_CFG)
         return GrubConfigFacts(
             script=os.access(host.path(OUR_SCRIPT), os.X_OK),
-            before_ours=find_earlier_grub_menu_scripts(text),
+            before_ours=find_grub_scripts_before_ours(text),
             other_default=tuple(_files_overriding_default(host)),
             waits=_WAITS.search(text) is not None,
             password=menu_requires_password(text),
@@ -64,7 +64,7 @@ def read_grub_files(host: Host) -> GrubConfigFacts | Unknown:
         return Unknown(f"{SETTINGS}: {error.strerror}")
 
 
-def find_earlier_grub_menu_scripts(text: str) -> tuple[str, ...]:
+def find_grub_scripts_before_ours(text: str) -> tuple[str, ...]:
     """Return the scripts of a generated grub.cfg that sort before ours and write menu entries."""
     scripts = []
     for begin, end in pairwise(_SECTION.finditer(text)):
@@ -114,7 +114,7 @@ def find_missing_rescue_unit_symlinks(host: Host) -> tuple[str, ...]:
     return tuple(link for link in _RESCUE if not _has_unit_symlink(host, link))
 
 
-def is_boot_check_enabled(host: Host) -> bool:
+def is_boot_check_service_enabled(host: Host) -> bool:
     """Return whether boot-complete.target waits for the verdict."""
     return _has_unit_symlink(host, _GATE)
 
@@ -133,7 +133,7 @@ def find_disabled_units(host: Host) -> tuple[str, ...]:
     return tuple(sorted(name for name, link in links.items() if not _has_unit_symlink(host, link)))
 
 
-def read_metrics_socket(host: Host) -> MetricsSocket | Unknown | None:
+def read_metrics_socket_status(host: Host) -> MetricsSocket | Unknown | None:
     """Ask systemd about the metrics socket; None without systemd, or if it is masked or absent."""
     if not is_booted_with_systemd(host):
         return None
@@ -156,7 +156,7 @@ def _has_unit_symlink(host: Host, link: str) -> bool:
     return any(path.is_symlink() or path.exists() for path in paths)
 
 
-def read_apt_protected_release(host: Host, folder: str, file: str) -> str | Unknown | None:
+def read_release_kept_from_autoremove(host: Host, folder: str, file: str) -> str | Unknown | None:
     """Return the kernel release whose packages apt must keep; None on a host without apt."""
     if not host.exists(folder):
         return None

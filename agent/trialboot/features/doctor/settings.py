@@ -14,14 +14,14 @@ from trialboot.core.facts import Unknown
 from trialboot.core.loaders.menu import KNOWN_GOOD, resolve_wanted_entry
 from trialboot.core.safety import (
     hardware_watchdog_obstacles,
-    panic_reset_obstacles,
+    obstacles_to_reboot_after_panic,
     runtime_watchdog_obstacles,
 )
 from trialboot.features.doctor import grubby
 from trialboot.features.doctor.rules.cluster import METRICS_SOCKET
 from trialboot.features.doctor.rules.facts import MetricsSocket
 from trialboot.features.doctor.rules.host import initrd_rebuild_command
-from trialboot.features.doctor.safeguards import read_metrics_socket
+from trialboot.features.doctor.safeguards import read_metrics_socket_status
 from trialboot.host.door import Host
 from trialboot.host.systemd import is_booted_with_systemd
 from trialboot.loaders import safety_facts
@@ -29,7 +29,7 @@ from trialboot.loaders.choice import loader_for_menu
 from trialboot.loaders.grub import Grub
 from trialboot.loaders.grub_bls import GrubBls
 from trialboot.loaders.menu_files import menu_path_to_host_path, read_menu
-from trialboot.readers.settings import find_systemd_conf_drop_in
+from trialboot.readers.settings import find_systemd_drop_in_that_sets
 from trialboot.writers import dropins
 from trialboot.writers.dropins import DROP_INS, DoctorSetting
 
@@ -93,7 +93,7 @@ def remove_setting(host: Host, setting: DoctorSetting) -> int:
     dropins.remove_drop_in(host, setting)
     try:
         if grub:
-            _sync_panic_argument(host, grub)
+            _add_or_remove_panic_in_boot_entries(host, grub)
         if setting is DoctorSetting.METRICS:
             _restart_metrics_socket(host)
     except TrialbootError:
@@ -113,18 +113,18 @@ def _set_panic_argument(host: Host) -> bool:
     """Put panic= on the next command line; return False if it is there already."""
     if host.exists(_DRACUT):
         print_message_to_stderr(_LOST_ROOT)
-    if not _next_boot_panic_obstacles(host):
+    if not _panic_reset_obstacles_for_next_boot(host):
         return False
     grub = _require_grub_loader(host)
     dropins.write_drop_in(host, DoctorSetting.PANIC)
     try:
-        _sync_panic_argument(host, grub)
-        if against := _next_boot_panic_obstacles(host):
+        _add_or_remove_panic_in_boot_entries(host, grub)
+        if against := _panic_reset_obstacles_for_next_boot(host):
             cause = "; another file sets GRUB_CMDLINE_LINUX after ours" * isinstance(grub, Grub)
             raise LoaderError(f"{against[0]}{cause}")
     except TrialbootError:
         dropins.remove_drop_in(host, DoctorSetting.PANIC)
-        _sync_panic_argument(host, grub)
+        _add_or_remove_panic_in_boot_entries(host, grub)
         raise
     if isinstance(grub, GrubBls):
         print_message_to_stderr(
@@ -133,15 +133,17 @@ def _set_panic_argument(host: Host) -> bool:
     return True
 
 
-def _sync_panic_argument(host: Host, grub: Grub | GrubBls) -> None:
+def _add_or_remove_panic_in_boot_entries(host: Host, grub: Grub | GrubBls) -> None:
     """Give the host's own entries our panic= if its file exists; otherwise take it from them."""
     if isinstance(grub, Grub):
         grub.regenerate_menu_file()
         return
     own = [entry for entry in grub.state().entries if entry.kernel and entry.id != KNOWN_GOOD]
     if dropins.drop_in_exists(host, DoctorSetting.PANIC):
-        edit = grubby.add_argument
-        entries = [entry for entry in own if panic_reset_obstacles("next", entry.arguments)]
+        edit = grubby.add_kernel_argument
+        entries = [
+            entry for entry in own if obstacles_to_reboot_after_panic("next", entry.arguments)
+        ]
     else:
         edit = grubby.remove_kernel_argument
         entries = [entry for entry in own if _PANIC in entry.arguments.split()]
@@ -151,7 +153,7 @@ def _sync_panic_argument(host: Host, grub: Grub | GrubBls) -> None:
 
 def _require_grub_loader(host: Host) -> Grub | GrubBls:
     loader = loader_for_menu(host, read_menu(host))
-    if isinstance(loader, GrubBls) and not grubby.is_installed(host):
+    if isinstance(loader, GrubBls) and not grubby.is_grubby_installed(host):
         raise LoaderError("grubby is not installed: «dnf install grubby», then try again")
     if isinstance(loader, Grub | GrubBls):
         return loader
@@ -162,17 +164,17 @@ def _require_grub_loader(host: Host) -> Grub | GrubBls:
     )
 
 
-def _next_boot_panic_obstacles(host: Host) -> tuple[str, ...]:
+def _panic_reset_obstacles_for_next_boot(host: Host) -> tuple[str, ...]:
     menu = read_menu(host)
     wanted = menu if isinstance(menu, Unknown) else resolve_wanted_entry(menu)
     line = wanted if isinstance(wanted, Unknown) else wanted.entry.arguments
-    return panic_reset_obstacles("next", line)
+    return obstacles_to_reboot_after_panic("next", line)
 
 
 def _enable_runtime_watchdog(host: Host) -> None:
     _require_hardware_watchdog(host)
     dropins.write_drop_in(host, DoctorSetting.WATCHDOG)
-    source = find_systemd_conf_drop_in(host, "RuntimeWatchdogSec")
+    source = find_systemd_drop_in_that_sets(host, "RuntimeWatchdogSec")
     if source != DROP_INS[DoctorSetting.WATCHDOG].path:
         dropins.remove_drop_in(host, DoctorSetting.WATCHDOG)
         raise HostError(f"{source} sets RuntimeWatchdogSec after ours")
@@ -199,7 +201,7 @@ def _expose_metrics(host: Host) -> bool:
     """Serve the metrics on all addresses; return False if our file does that already."""
     was_set = dropins.drop_in_exists(host, DoctorSetting.METRICS)
     is_changed = dropins.write_drop_in(host, DoctorSetting.METRICS)
-    socket = read_metrics_socket(host)
+    socket = read_metrics_socket_status(host)
     if not is_changed and (not isinstance(socket, MetricsSocket) or socket.is_active):
         return False
     try:

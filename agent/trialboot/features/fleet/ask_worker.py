@@ -20,9 +20,9 @@ from trialboot.core.errors import (
     TrialbootError,
 )
 from trialboot.core.facts import Unknown
-from trialboot.core.gate.armed import armed_candidate_if_pinned, candidate_armed_time
+from trialboot.core.gate.armed import armed_candidate_if_pinned, time_when_candidate_was_armed
 from trialboot.core.gate.board import Asked, Board, Claim, Entry, Permission, Waiting
-from trialboot.core.trial.node import DesiredState, next_desired_state
+from trialboot.core.trial.node import DesiredState, merge_with_previous_desired_state
 from trialboot.core.trial.reboot_cordon import desired_state_before_trial
 from trialboot.core.trial.values import Choice, Decision, Trial, is_exempt_from_permission
 from trialboot.core.words import Answer
@@ -37,8 +37,8 @@ from trialboot.features.fleet.rules.poll import decide_entry_and_permission
 from trialboot.features.fleet.rules.reservation import (
     increment_unanswered_shutdowns,
     release_reservation,
-    reservation_renewed_at,
-    why_no_more_reboot_requests,
+    reservation_time_if_still_valid,
+    why_stop_requesting_reboots,
 )
 from trialboot.features.fleet.stored_state import (
     RESERVATION,
@@ -88,7 +88,7 @@ def work(host: Host) -> None:
     if not rebooting:
         return
     if waits:
-        asked = _store_claim_and_membership(
+        asked = _store_answer_for_later_boots(
             host, armed, _request_permission(host, decision.trial, armed)
         )
         store.PERMISSION.save(host, asked)
@@ -105,7 +105,10 @@ def _try_cordon_node(host: Host, desired: DesiredState) -> None:
     before = store.load_desired_state(host)
     try:
         store.save_desired_state(
-            host, next_desired_state(before if isinstance(before, DesiredState) else None, desired)
+            host,
+            merge_with_previous_desired_state(
+                before if isinstance(before, DesiredState) else None, desired
+            ),
         )
         update_node(host, timeout=_SOCKET_SECONDS)
     except TrialbootError as error:
@@ -136,7 +139,7 @@ def _request_permission(host: Host, trial: Trial, armed: Choice) -> Asked:
     try:
         asked = _request_turn_on_board(host, config, asked, claim, trial)
     except (ClusterError, HostError) as error:
-        if reservation_renewed_at(reservation, asked.at):
+        if reservation_time_if_still_valid(reservation, asked.at):
             return replace(asked, permission=_RESERVED)
         away = Permission(answer=Answer.AWAY, why=str(error))
         last = read_last_fleet_answer(host)
@@ -159,12 +162,14 @@ def _apply_go_alone_override(trial: Trial, permission: Permission) -> Permission
 def _request_fleetlock_slot(host: Host, config: Config, trial: Trial) -> Permission:
     """Ask the FleetLock server for a slot; without an answer, rely on a reserved one."""
     reservation = read_reservation(host, trial)
-    if why := why_no_more_reboot_requests(reservation):
+    if why := why_stop_requesting_reboots(reservation):
         return Permission(answer=Answer.WAIT, why=why)
     permission = fleetlock_client.request_slot_for_this_host(
         host, config.fleet.lock, config.fleet.group
     )
-    if permission.answer is Answer.AWAY and reservation_renewed_at(reservation, host.timestamp()):
+    if permission.answer is Answer.AWAY and reservation_time_if_still_valid(
+        reservation, host.timestamp()
+    ):
         return _RESERVED
     if reservation and not permission.is_granted:
         service.save_if_possible(lambda: RESERVATION.save(host, release_reservation(reservation)))
@@ -182,11 +187,11 @@ def _request_turn_on_board(
             trial=trial,
             claim=store.load_fleet_membership(host).claim,
             wanted=claim.candidate,
-            since=candidate_armed_time(trial),
+            since=time_when_candidate_was_armed(trial),
             late=config.fleet.late_seconds,
             is_control_plane=read_control_plane_flag(host),
-            reserved=reservation_renewed_at(reservation, asked.at),
-            in_vain=why_no_more_reboot_requests(reservation),
+            reserved=reservation_time_if_still_valid(reservation, asked.at),
+            in_vain=why_stop_requesting_reboots(reservation),
         )
 
         def decide(board: Board) -> Entry | None:
@@ -214,7 +219,7 @@ def _request_turn_on_board(
     )
 
 
-def _store_claim_and_membership(host: Host, armed: Choice, asked: Asked) -> Asked:
+def _store_answer_for_later_boots(host: Host, armed: Choice, asked: Asked) -> Asked:
     """Store what the answer means for later boots. If that fails, there is no permission.
 
     The candidate is stored as waiting before the claim is stored, because a claimed candidate that

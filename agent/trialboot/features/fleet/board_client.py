@@ -64,7 +64,7 @@ def write_entry(api: Api, board: Board, node: str, entry: Entry | None) -> Board
     try:
         return _patch_board_if_unchanged(api, board.version, data)
     except ClusterAwayError:
-        now = _require_board(read_board(api))  # find out whether the write arrived
+        now = _raise_if_board_deleted(read_board(api))  # find out whether the write arrived
     if now.version == board.version:  # it did not; a version accepts at most one write
         return _patch_board_if_unchanged(api, board.version, data)
     found = now.entry_for_node(node)
@@ -115,12 +115,12 @@ def _parse_version_number(text: object) -> int:
 
 def _patch_board_if_unchanged(api: Api, version: str, data: Mapping[str, str | None]) -> Board:
     patch = {"metadata": {"resourceVersion": version}, "data": dict(data)}
-    return _require_board(
+    return _raise_if_board_deleted(
         _parse_board_response("write", api.request("PATCH", _PATH, patch, MERGE))
     )
 
 
-def _require_board(board: Board | None) -> Board:
+def _raise_if_board_deleted(board: Board | None) -> Board:
     if board is None:
         raise ConflictError(f"{_BOARD} was deleted after it was read")
     return board

@@ -28,7 +28,7 @@ _MAX_BYTES: Final = 4096
 """The maximum size of an answer. A longer one is not a FleetLock answer."""
 
 
-def read_node_id(host: Host) -> str | Unknown:
+def read_fleetlock_node_id(host: Host) -> str | Unknown:
     """Return the id by which Zincati, too, names this host."""
     try:
         return derive_zincati_node_id(host.read_text("/etc/machine-id"))
@@ -38,14 +38,14 @@ def read_node_id(host: Host) -> str | Unknown:
 
 def request_slot_for_this_host(host: Host, url: str, group: str) -> Permission:
     """Ask for a slot in the name of this host."""
-    node = read_node_id(host)
+    node = read_fleetlock_node_id(host)
     if isinstance(node, Unknown):
         return Permission(answer=Answer.AWAY, why=node.why)
     return request_pre_reboot_slot(url, group, node)
 
 
 def request_pre_reboot_slot(url: str, group: str, node: str) -> Permission:
-    """Ask for a slot. `url` is `fleet.lock` of the configuration, `node` from `read_node_id`."""
+    """Ask for a slot. `url` is `fleet.lock`, and `node` is from `read_fleetlock_node_id`."""
     try:
         return parse_permission(*_send_post_request(url, "/v1/pre-reboot", group, node))
     except (OSError, http.client.HTTPException) as error:

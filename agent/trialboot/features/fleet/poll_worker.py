@@ -14,7 +14,7 @@ from trialboot.config import Config, read_config
 from trialboot.core.dataclass import dataclass
 from trialboot.core.errors import ClusterAwayError, ClusterError, HostError
 from trialboot.core.facts import Unknown
-from trialboot.core.gate.armed import candidate_armed_time, candidate_if_armed
+from trialboot.core.gate.armed import candidate_if_armed, time_when_candidate_was_armed
 from trialboot.core.gate.board import Asked, Board, Candidate, Entry, Membership, Permission
 from trialboot.core.timestamp import NEVER, Timestamp, seconds_between
 from trialboot.core.trial.outlook import Outlook
@@ -35,9 +35,9 @@ from trialboot.features.fleet.rules.own_entry import (
 )
 from trialboot.features.fleet.rules.poll import (
     Looked,
-    build_poll_record,
+    build_state_for_next_poll,
     decide_entry_and_permission,
-    trial_for_current_boot,
+    without_stale_running_boot_set,
 )
 from trialboot.features.fleet.rules.poll_times import why_keep_fleetlock_slot
 from trialboot.features.fleet.rules.recall import find_recall_of_known_good
@@ -47,8 +47,8 @@ from trialboot.features.fleet.rules.reservation import (
     has_reboot_skipped_candidate,
     release_reservation,
     renew_reservation,
-    reservation_renewed_at,
-    why_no_more_reboot_requests,
+    reservation_time_if_still_valid,
+    why_stop_requesting_reboots,
 )
 from trialboot.features.fleet.soak import judge_soak
 from trialboot.features.fleet.stored_state import (
@@ -92,7 +92,7 @@ def work(host: Host) -> None:
     elif config.node.enabled:
         _poll_board(host, config)
     else:  # a node that asks nobody must not wait for an answer
-        _update_membership(host, seen=False)
+        _update_fleet_membership_record(host, seen=False)
 
 
 def _poll_board(host: Host, config: Config) -> None:
@@ -110,7 +110,7 @@ def _poll_board(host: Host, config: Config) -> None:
             board = read_board(api)
             seen = board is not None
             if board is not None:
-                member = _with_soak_health_result(
+                member = _with_node_health_if_soaking(
                     host, api, board, _read_local_node_state(host, config, api, trial, before)
                 )
                 found = _update_entry_and_reservation(host, api, board, member, result)
@@ -119,19 +119,21 @@ def _poll_board(host: Host, config: Config) -> None:
         if seen:
             permission = Permission(answer=Answer.AWAY, why=str(error))
             _store_fleet_answer(host, replace(without, permission=permission))
-            _update_membership(host, seen=True, at=NEVER)
+            _update_fleet_membership_record(host, seen=True, at=NEVER)
         if seen or isinstance(error, ClusterAwayError):
             raise
         # Otherwise there is no board: this host has no cluster, or its nodes may not read one.
     _store_fleet_answer(host, result.asked)
     LOOKED.save(host, result.looked)
-    _update_membership(host, seen=seen, at=result.asked.at, policies=result.has_policies)
+    _update_fleet_membership_record(
+        host, seen=seen, at=result.asked.at, policies=result.has_policies
+    )
 
 
 def _read_local_node_state(
     host: Host, config: Config, api: Api, trial: Trial, before: Membership
 ) -> ThisNode:
-    since, candidate = candidate_armed_time(trial), candidate_if_armed(trial)
+    since, candidate = time_when_candidate_was_armed(trial), candidate_if_armed(trial)
     outlook = store.OUTLOOK.load(host)
     node, reservation = (
         resolve_node_name(api, config.node.name or None),
@@ -159,12 +161,12 @@ def _read_local_node_state(
         late=config.fleet.late_seconds,
         must_call=can_call and is_missed and not reboot_flag.is_reboot_requested_by_others(host),
         is_control_plane=is_control_plane,
-        reserved=reservation_renewed_at(reservation, host.timestamp()),
-        in_vain=why_no_more_reboot_requests(reservation),
+        reserved=reservation_time_if_still_valid(reservation, host.timestamp()),
+        in_vain=why_stop_requesting_reboots(reservation),
     )
 
 
-def _with_soak_health_result(host: Host, api: Api, board: Board, member: ThisNode) -> ThisNode:
+def _with_node_health_if_soaking(host: Host, api: Api, board: Board, member: ThisNode) -> ThisNode:
     """Add what the API server shows of this node's work, if others wait for its soak."""
     now, claim = api.server_time(), member.claim
     after = board.with_entry(member.node, build_own_entry(board, member, now=now))
@@ -201,7 +203,7 @@ def _update_entry_and_reservation(
     settled = update_entry_with_retries(api, board, member.node, decide)
     if settled is None:
         return None
-    (this, finding), subject = findings[-1], _candidate_to_report(member)
+    (this, finding), subject = findings[-1], _select_candidate_to_report_on(member)
     _store_reservation(host, trial, this.reserved, reservation)
     parts = subject.parts if subject else ()
     asked = replace(
@@ -221,7 +223,7 @@ def _update_entry_and_reservation(
     should_ask = policies is not True and candidate is None
     return _PollOutcome(
         asked=asked,
-        looked=build_poll_record(settled, this, finding, boot=empty.looked.boot, now=now),
+        looked=build_state_for_next_poll(settled, this, finding, boot=empty.looked.boot, now=now),
         has_policies=_query_admission_policy_support(api) if should_ask else policies,
     )
 
@@ -257,7 +259,7 @@ def _query_admission_policy_support(api: Api) -> bool | None:
         return None
 
 
-def _candidate_to_report(member: ThisNode) -> Candidate | None:
+def _select_candidate_to_report_on(member: ThisNode) -> Candidate | None:
     """Return the candidate to report on: the armed one, the refused one, or the last tried."""
     if candidate_if_armed(member.trial) is None:
         last = member.refused or member.claim
@@ -269,7 +271,7 @@ def _store_fleet_answer(host: Host, asked: Asked) -> None:
     service.save_if_possible(lambda: store.ASKED.save(host, asked))
 
 
-def _update_membership(
+def _update_fleet_membership_record(
     host: Host, *, seen: bool, at: Timestamp = NEVER, policies: bool | None = None
 ) -> None:
     """Update the membership record, keeping the current values of its other fields."""
@@ -288,7 +290,7 @@ def _update_membership(
 
 
 def _read_trial(host: Host) -> Trial:
-    return trial_for_current_boot(store.read_trial(host), host.boot_id())
+    return without_stale_running_boot_set(store.read_trial(host), host.boot_id())
 
 
 # --- FleetLock ----------------------------------------------------------------------------------
@@ -301,12 +303,12 @@ def _reserve_slot_if_requested(host: Host, config: Config) -> bool:
     """
     trial, now = _read_trial(host), host.timestamp()
     candidate, before = candidate_if_armed(trial), read_reservation(host, trial)
-    reserved = reservation_renewed_at(before, now)
+    reserved = reservation_time_if_still_valid(before, now)
     if candidate is None or not has_reboot_skipped_candidate(trial, now, host.uptime()):
         _store_reservation(host, trial, reserved, before)
         return bool(reserved)
     permission = _HAS_SLOT if reserved else _NOT_ASKED
-    if why := why_no_more_reboot_requests(before):
+    if why := why_stop_requesting_reboots(before):
         permission = Permission(answer=Answer.WAIT, why=why)
     elif _consume_reservation_request(host):
         LOOKED.remove(host)  # the slot is given back later, even if the answer is lost
@@ -325,9 +327,11 @@ def _release_slot_if_allowed(host: Host, config: Config) -> None:
     trial, claim = _read_trial(host), store.load_fleet_membership(host).claim
     if why_keep_fleetlock_slot(trial, claim, now=host.timestamp(), uptime=host.uptime()):
         return
-    node = fleetlock_client.read_node_id(host)
+    node = fleetlock_client.read_fleetlock_node_id(host)
     if isinstance(node, Unknown):
         raise HostError(f"no slot is given back: {node.why}")
     fleetlock_client.release_slot(config.fleet.lock, config.fleet.group, node)
     LOOKED.save(host, Looked(boot=host.boot_id()))
-    _update_membership(host, seen=store.load_fleet_membership(host).seen, at=host.timestamp())
+    _update_fleet_membership_record(
+        host, seen=store.load_fleet_membership(host).seen, at=host.timestamp()
+    )

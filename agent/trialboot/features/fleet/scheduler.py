@@ -55,7 +55,7 @@ class FleetPollScheduler:
         """
         self._recall = recall
         self._host, loop, self._publisher, self._jobs = tools
-        self._next = loop.timer(self.start)
+        self._next = loop.create_timer(self.start)
         self._boot = boot
         self._present = present
         self._known: tuple[object, ...] = ()
@@ -80,7 +80,7 @@ class FleetPollScheduler:
 
     def start(self) -> None:
         """Start the worker, because a poll is due or the operator asks for one."""
-        if not self._is_early_poll_useful() and self._seconds_until_poll() != 0:
+        if not self._is_early_poll_useful() and self._seconds_until_poll_or_fallback() != 0:
             self._schedule_next_poll()
             return
         self._not_before = self._host.monotonic() + (
@@ -131,25 +131,25 @@ class FleetPollScheduler:
         return read_local_fleet_state(self._host, decision.trial, outlook)
 
     def _schedule_next_poll(self) -> None:
-        wait = self._seconds_until_poll()
+        wait = self._seconds_until_poll_or_fallback()
         if wait is None:
             self._next.cancel()
         else:
             earliest = self._not_before - self._host.monotonic()
             self._next.set(max(wait, earliest))
 
-    def _seconds_until_poll(self) -> float | None:
+    def _seconds_until_poll_or_fallback(self) -> float | None:
         """Return the seconds until the worker has something to do; None: only after a change.
 
         It never raises, because polling is not part of a trial.
         """
         try:
-            return self._compute_poll_delay_or_raise()
+            return self._seconds_until_poll_or_raise()
         except (TrialbootError, ValueError, TypeError) as error:  # from a damaged record
             self._publisher.set_trouble("fleet", f"when to read the rollout board: {error}")
             return RARELY
 
-    def _compute_poll_delay_or_raise(self) -> float | None:
+    def _seconds_until_poll_or_raise(self) -> float | None:
         known, now = self._read_local_state(), self._host.timestamp()
         if self._current_config.fleet.lock:
             candidate = candidate_if_armed(known.trial)

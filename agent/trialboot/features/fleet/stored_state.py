@@ -5,7 +5,7 @@ from typing import Final
 from trialboot.core.candidate import Candidate
 from trialboot.core.errors import HostError
 from trialboot.core.facts import Unknown
-from trialboot.core.gate.armed import to_fleet_candidate, why_no_permission
+from trialboot.core.gate.armed import wanted_boot_set_as_fleet_candidate, why_no_permission
 from trialboot.core.gate.board import Asked
 from trialboot.core.trial.outlook import Outlook
 from trialboot.core.trial.values import Choice, Trial
@@ -28,7 +28,7 @@ def read_local_fleet_state(host: Host, trial: Trial, outlook: Outlook | None) ->
     last = LOOKED.load(host)
     return LocalFleetState(
         trial=trial,
-        wanted=to_fleet_candidate(outlook) if outlook else None,
+        wanted=wanted_boot_set_as_fleet_candidate(outlook) if outlook else None,
         refused=build_rehearsal_refusal_report(trial, outlook),
         membership=store.load_fleet_membership(host),
         asked=read_last_fleet_answer(host),
@@ -64,11 +64,11 @@ def read_change_for_armed_candidate(host: Host, armed: Choice) -> Candidate | Un
         return outlook or Unknown("what it changes was not read in this boot")
     wanted = outlook.wanted
     is_same = isinstance(wanted, Choice) and wanted.boot_set == armed.boot_set
-    candidate = to_fleet_candidate(outlook) if is_same else None
+    candidate = wanted_boot_set_as_fleet_candidate(outlook) if is_same else None
     return candidate or Unknown("what it changes was not read since it was armed")
 
 
-def read_reason_permission_is_missing(host: Host, trial: Trial) -> str:
+def read_why_candidate_lacks_permission(host: Host, trial: Trial) -> str:
     """Return why a reboot would not try the armed candidate; empty if it would, or none is armed.
 
     A FleetLock server gives its answer only to the reboot itself.

@@ -140,7 +140,7 @@ def _format_boot_row(past: PastBoot, now: datetime, digits: int, width: int) -> 
         _format_minutes_seconds(past.seconds).rjust(len("took")),
         "trial" if past.trial else "",
         phase_display_name(past.end),
-        _first_reason_for_boot_end(past),
+        _first_reason_for_boot_outcome(past),
     )
 
 
@@ -172,7 +172,7 @@ def _truncate_at_word(text: str, width: int) -> str:
     return f"{words} …" if words.strip() and rest else f"{text[: width - 1]}…"
 
 
-def _first_reason_for_boot_end(past: PastBoot) -> str:
+def _first_reason_for_boot_outcome(past: PastBoot) -> str:
     """Return the first reason for the end of a boot, or for what was wrong in it before."""
     if past.why:
         return past.why.removeprefix(f"{past.release} ")

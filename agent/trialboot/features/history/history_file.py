@@ -20,7 +20,7 @@ def read_history(host: Host) -> History | Unknown:
     return () if history is None else history
 
 
-def read_last_sound_boot_time(host: Host, trial: Trial) -> Timestamp:
+def read_last_sound_boot_time_if_needed(host: Host, trial: Trial) -> Timestamp:
     """Return `StateSources.last_sound_start`. It is only read if the known-good failed too."""
     if not trial.condemned or not (
         trial.phase is Phase.STRANDED or is_last_failure_a_shared_fault(trial)

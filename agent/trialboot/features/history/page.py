@@ -13,7 +13,7 @@ from trialboot.features.history.page_style import STYLE
 from trialboot.features.history.rules.boots import PastBoot
 from trialboot.features.history.rules.past_trial import (
     PastTrial,
-    format_boot_end_reason,
+    format_reason_for_boot_outcome,
     format_trial_headline,
     last_unsound_verdict,
 )
@@ -30,7 +30,7 @@ _RISKS: Final[Mapping[Risk, str]] = {
 
 def render_trial_page(trial: PastTrial, node: str, at: Timestamp) -> str:
     """Return the page. `node` is the name of the host, and `at` the current time."""
-    boot, reason = trial.boot, format_boot_end_reason(trial.boot)
+    boot, reason = trial.boot, format_reason_for_boot_outcome(trial.boot)
     policy = "default-src 'none'; style-src 'unsafe-inline'"
     head = make_element(
         "head",

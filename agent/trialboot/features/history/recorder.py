@@ -61,7 +61,7 @@ class HistoryRecorder:
             journal.log(f"a new history is begun: {history.why}; it was set aside as {aside}")
             history = ()
         if not self._is_restored:
-            history, self._is_restored = self._merge_set_aside_files(history), True
+            history, self._is_restored = self._restore_history_files_moved_aside(history), True
         if trial.boot != self._boot and all(past.boot != trial.boot for past in history):
             return  # an earlier boot's entry may be updated (a blessing ends late), not added
         started = self._host.now() - timedelta(seconds=self._host.uptime())
@@ -80,10 +80,10 @@ class HistoryRecorder:
         if updated != history:
             HISTORY.save(self._host, updated)
 
-    def _merge_set_aside_files(self, history: History) -> History:
+    def _restore_history_files_moved_aside(self, history: History) -> History:
         """Merge the files that an older release could not read into the history, and save it."""
         for file in records.list_set_aside_files(self._host, HISTORY):
-            older = records.load_record_without_backup(file, tuple[PastBoot, ...], file.name)
+            older = records.load_record_ignoring_backup(file, tuple[PastBoot, ...], file.name)
             if isinstance(older, tuple):
                 history = merge_histories(older, history)
                 HISTORY.save(self._host, history)

@@ -9,8 +9,8 @@ from trialboot.features.history.command import EMPTY, read_history_or_raise
 from trialboot.features.history.page import render_trial_page
 from trialboot.features.history.rules.boots import History
 from trialboot.features.history.rules.past_trial import (
-    find_last_failure_or_trial_index,
     find_trial_for_boot_index,
+    index_of_last_failure_or_trial,
 )
 from trialboot.host.door import Host
 from trialboot.host.files import reraise_oserror_as
@@ -27,7 +27,7 @@ def report_command(host: Host, *, boot: str = "", output: str = "") -> int:
     history = read_history_or_raise(host)
     if not history:
         raise HostError(EMPTY)
-    place = _find_boot_index(history, boot) if boot else find_last_failure_or_trial_index(history)
+    place = _find_boot_index(history, boot) if boot else index_of_last_failure_or_trial(history)
     node = host.read_text(_HOST_NAME).strip()
     page = render_trial_page(find_trial_for_boot_index(history, place), node, host.timestamp())
     if not output:

@@ -36,7 +36,7 @@ class _TimelineRow(NamedTuple):
     dots: Sequence[Dot]
 
     @property
-    def columns(self) -> int:
+    def column_count(self) -> int:
         """One column for each moment, but at least one, so that every boot has a bar."""
         return max(1, len(self.dots))
 
@@ -47,11 +47,11 @@ def render_timeline_svg(past_trial: PastTrial) -> Element:
     if len(dots) > MAX_DOTS:  # show only the first and the last ones
         dots = [*dots[: MAX_DOTS // 2], *dots[-(MAX_DOTS // 2) :]]
     rows = _build_rows(past_trial, dots)
-    step = 100 / sum(row.columns for row in rows)
+    step = 100 / sum(row.column_count for row in rows)
     drawn, left = [], 0
     for place, row in enumerate(rows):
         drawn += _draw_row(row, top=place * _ROW, left=left, step=step)
-        left += row.columns
+        left += row.column_count
     return make_element(
         "svg",
         make_element(
@@ -90,7 +90,7 @@ def _draw_row(row: _TimelineRow, *, top: int, left: int, step: float) -> list[El
         "rect",
         x=f"{left * step:.2f}%",
         y=str(top + _BAR),
-        width=f"{row.columns * step:.2f}%",
+        width=f"{row.column_count * step:.2f}%",
         height=str(_THICK),
         rx="4",
         class_=row.tone,

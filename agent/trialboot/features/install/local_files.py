@@ -71,7 +71,7 @@ def collect_files_to_install(host: Host, environment: PythonEnvironment) -> dict
     """Return the files that this host is to have, by their path. Raises `HostError`."""
     found = {
         target: _rewrite_python_path(path.read_bytes(), environment)
-        for place in _iter_applicable_placements(host)
+        for place in _iter_install_locations_for_host(host)
         for path, target in _iter_source_and_target_paths(host, environment.files, place)
     }
     if not found:
@@ -81,11 +81,11 @@ def collect_files_to_install(host: Host, environment: PythonEnvironment) -> dict
         )
     if environment.is_virtual:
         found[COMMAND] = f'#!/bin/sh\nexec {environment.python} -I -m trialboot "$@"\n'.encode()
-    found[ORIGIN] = _format_origin_file(environment).encode()
+    found[ORIGIN] = _format_python_path_and_build_id(environment).encode()
     return found
 
 
-def _format_origin_file(environment: PythonEnvironment) -> str:
+def _format_python_path_and_build_id(environment: PythonEnvironment) -> str:
     return f"{environment.python}\n{environment.build}\n"
 
 
@@ -93,10 +93,10 @@ def is_installed_by_this_build(host: Host, environment: PythonEnvironment) -> bo
     """Return whether this build wrote the files of this host; None if no installation did."""
     if not host.exists(ORIGIN):
         return None
-    return host.read_text(ORIGIN) == _format_origin_file(environment)
+    return host.read_text(ORIGIN) == _format_python_path_and_build_id(environment)
 
 
-def _iter_applicable_placements(host: Host) -> Iterator[Placement]:
+def _iter_install_locations_for_host(host: Host) -> Iterator[Placement]:
     """Yield the placements for which this host has the program that reads them."""
     for place in PLACES:
         is_dnf5 = "dnf5" in place.needs

@@ -78,7 +78,7 @@ def _open_object_files(host: Host, left_out: list[str]) -> Iterator[tuple[str, i
             # /var/run is a link on every host.
             base = Path(os.path.realpath(host.path("/".join(parts[:wild]))))
             yield from _open_matching_files_in_folder(base, parts[wild:], pattern, left_out)
-        if profile.agent_objects and (root := _find_agent_root_folder(host, profile.agents)):
+        if profile.agent_objects and (root := _find_proc_root_of_agent(host, profile.agents)):
             for pattern in profile.agent_objects:
                 parts = pattern.strip("/").split("/")
                 yield from _open_matching_files_in_folder(
@@ -86,7 +86,7 @@ def _open_object_files(host: Host, left_out: list[str]) -> Iterator[tuple[str, i
                 )
 
 
-def _find_agent_root_folder(host: Host, names: tuple[str, ...]) -> Path | None:
+def _find_proc_root_of_agent(host: Host, names: tuple[str, ...]) -> Path | None:
     """Return the root folder of the first process with such a name and CAP_SYS_ADMIN.
 
     Any pod may use the name of an agent. A process with CAP_SYS_ADMIN could load programs itself,

@@ -31,7 +31,7 @@ from trialboot.host.bpf import (
     create_map,
     load_program,
     program_tag,
-    read_info_by_fd,
+    read_object_info_by_fd,
     set_first_map_value,
     verified_instruction_count,
 )
@@ -160,7 +160,7 @@ def _load_program_once(
         log = tuple(line.rstrip() for line in error.log.splitlines() if line.strip())
         return classify_load_failure(code.name, name, log, words=error.strerror or name)
     try:
-        info = read_info_by_fd(bpf, PROGRAMS, descriptor)
+        info = read_object_info_by_fd(bpf, PROGRAMS, descriptor)
     finally:
         os.close(descriptor)
     return AcceptedProgram(

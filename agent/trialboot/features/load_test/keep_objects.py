@@ -16,13 +16,13 @@ from trialboot.features.load_test.load_test import (
     Result,
     read_running_kernel,
     were_objects_tested_on_kernel,
-    wrap_loader_with_resource_checks,
+    with_deadline_and_memory_check,
 )
 from trialboot.features.load_test.rules.bpf_elf import read_program_names
 from trialboot.features.load_test.rules.in_use import (
     LoadedProgram,
     find_programs_in_use,
-    programs_in_recognized_objects,
+    programs_of_objects_with_entry_point,
     select_objects_for_used_programs,
 )
 from trialboot.features.load_test.rules.result import (
@@ -55,9 +55,11 @@ def keep_objects_for_load_test(
     before = MANIFEST.load(host)
     known = before.objects if isinstance(before, Manifest) else ()
     there, left_out = read_compiled_objects(host)
-    found = list(_find_objects_with_used_programs(host, there, known, loaded))
+    found = list(_pair_objects_with_programs_in_use(host, there, known, loaded))
     seen = hashlib.sha256(
-        "\n".join(sorted(map(_format_manifest_hash_line, found))).encode(errors="surrogateescape")
+        "\n".join(sorted(map(_format_object_for_manifest_hash, found))).encode(
+            errors="surrogateescape"
+        )
     )
     tags = frozenset(one.tag for one in loaded)
     controls: dict[str, KeptObject] = {}
@@ -73,8 +75,8 @@ def keep_objects_for_load_test(
     by_digest: dict[str, _ObjectUsage] = {}
     for one in found:
         by_digest.setdefault(one.digest, one)
-    load = wrap_loader_with_resource_checks(host, host.monotonic() + seconds, ask.load)
-    used = tuple(_store_and_test_load_used_objects(host, by_digest.values(), controls, load, tags))
+    load = with_deadline_and_memory_check(host, host.monotonic() + seconds, ask.load)
+    used = tuple(_store_and_try_objects_in_use(host, by_digest.values(), controls, load, tags))
     kept = select_objects_for_used_programs(used)
     reasons = {
         "objects that the CNI does not use": len(by_digest) - len(used),
@@ -90,7 +92,7 @@ def keep_objects_for_load_test(
     return manifest
 
 
-def _format_manifest_hash_line(found: _ObjectUsage) -> str:
+def _format_object_for_manifest_hash(found: _ObjectUsage) -> str:
     """Return an object's line in the hash `Manifest.seen`, which detects changes."""
     return " ".join((found.object.name, found.digest, *sorted(found.only or ())))
 
@@ -98,7 +100,7 @@ def _format_manifest_hash_line(found: _ObjectUsage) -> str:
 # --- which objects are there, and in use ---------------------------------------------------------
 
 
-def _find_objects_with_used_programs(
+def _pair_objects_with_programs_in_use(
     host: Host,
     there: Sequence[CompiledObject],
     known: Sequence[KeptObject],
@@ -113,7 +115,7 @@ def _find_objects_with_used_programs(
         one if one.shipped else _use_kept_copy_if_truncated(host, one, known) for one in there
     ]
     compiled = (_read_declared_program_names(one.content) for one in wholes if not one.shipped)
-    claimed = programs_in_recognized_objects(compiled)
+    claimed = programs_of_objects_with_entry_point(compiled)
     for whole in wholes:
         digest = hashlib.sha256(whole.content).hexdigest()
         only = _find_loaded_programs_in_object(whole, loaded, claimed)
@@ -168,7 +170,7 @@ def _file_name(path: str) -> str:
 # --- their results on this kernel ----------------------------------------------------------------
 
 
-def _store_and_test_load_used_objects(
+def _store_and_try_objects_in_use(
     host: Host,
     found: Iterable[_ObjectUsage],
     controls: Mapping[str, KeptObject],

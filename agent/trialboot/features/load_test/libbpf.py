@@ -34,7 +34,7 @@ from trialboot.host.bpf import (
     PROGRAMS,
     bpf,
     program_tag,
-    read_info_by_fd,
+    read_object_info_by_fd,
     verified_instruction_count,
 )
 from trialboot.host.c_library import load_c_library
@@ -201,7 +201,7 @@ def _iter_accepted_programs(library: ctypes.CDLL, object_: int) -> Iterator[Acce
     for program in _iterate_programs_or_maps(library, "programs", object_):
         if not library.bpf_program__autoload(program):
             continue
-        info = read_info_by_fd(bpf, PROGRAMS, library.bpf_program__fd(program))
+        info = read_object_info_by_fd(bpf, PROGRAMS, library.bpf_program__fd(program))
         yield AcceptedProgram(
             name=library.bpf_program__name(program).decode(errors="replace"),
             tag=program_tag(info),
@@ -224,7 +224,7 @@ def _iterate_programs_or_maps(library: ctypes.CDLL, what: str, object_: int) -> 
 def _capture_libbpf_warnings(library: ctypes.CDLL) -> Iterator[list[str]]:
     """Collect the lines of libbpf's warnings; keep only both ends of a long message."""
     lines: list[str] = []
-    callback = _Print(_make_print_callback(lines))
+    callback = _Print(_make_callback_to_collect_warnings(lines))
     before = library.libbpf_set_print(ctypes.cast(callback, _POINTER))
     try:
         yield lines
@@ -232,7 +232,7 @@ def _capture_libbpf_warnings(library: ctypes.CDLL) -> Iterator[list[str]]:
         library.libbpf_set_print(before)
 
 
-def _make_print_callback(collected: list[str]) -> Callable[[int, bytes, Any], int]:
+def _make_callback_to_collect_warnings(collected: list[str]) -> Callable[[int, bytes, Any], int]:
     libc = ctypes.CDLL(None)
     libc.vsnprintf.argtypes = (_POINTER, ctypes.c_size_t, _TEXT, _POINTER)
     buffer = mmap.mmap(-1, _MAX_MESSAGE)  # unused pages need no memory

@@ -51,7 +51,7 @@ _MIN_AVAILABLE_MIB: Final = 512
 _MEM_AVAILABLE: Final = regex(r"^MemAvailable: +(\d+) kB$", re.MULTILINE)
 
 
-def _list_loaded_programs() -> tuple[LoadedProgram, ...]:
+def _read_loaded_programs_or_raise() -> tuple[LoadedProgram, ...]:
     with reraise_oserror_as(HostError, "the loaded programs cannot be listed"):
         return read_loaded_programs()
 
@@ -62,7 +62,7 @@ class KernelCalls:
 
     load: Load
     probe: Callable[[Host], tuple[Probe, ...]] = run_feature_probes
-    loaded: Callable[[], Iterable[LoadedProgram]] = _list_loaded_programs
+    loaded: Callable[[], Iterable[LoadedProgram]] = _read_loaded_programs_or_raise
 
 
 def load_object_in_child_process(
@@ -106,7 +106,7 @@ def run_load_test(host: Host, *, seconds: float, ask: KernelCalls = THIS_KERNEL)
     if were_objects_tested_on_kernel(manifest, running):
         why = "the kernel is the one that they were tried on"
         return LoadTest(boot=boot, release=running.release, not_needed=why)
-    load = wrap_loader_with_resource_checks(host, began + seconds, ask.load)
+    load = with_deadline_and_memory_check(host, began + seconds, ask.load)
     probes = ask.probe(host)
     tried = []
     for kept in manifest.objects:
@@ -141,7 +141,7 @@ def were_objects_tested_on_kernel(manifest: Manifest, running: Kernel) -> bool:
     return (manifest.release, manifest.version) == (running.release, running.version)
 
 
-def wrap_loader_with_resource_checks(host: Host, until: float, load: Load) -> Load:
+def with_deadline_and_memory_check(host: Host, until: float, load: Load) -> Load:
     """Return a function that calls `load` only while there is time and enough memory."""
 
     def load_if_resources_allow(content: bytes, name: str, only: frozenset[str]) -> Result:

@@ -24,7 +24,7 @@ def read_loaded_programs(syscall: bpf.Syscall = bpf.bpf) -> tuple[LoadedProgram,
             continue
         name = whole = bpf.program_name(info)
         if len(name) == KERNEL_KEEPS:
-            btf, type_ = bpf.read_btf_and_function_type_ids(syscall, id_) or (None, 0)
+            btf, type_ = bpf.read_btf_id_and_entry_function_type(syscall, id_) or (None, 0)
             whole = names(btf).get(type_, "") if btf else ""
         kind, tag = bpf.program_type_from_info(info), bpf.program_tag(info)
         is_cut = bool(name) and not whole

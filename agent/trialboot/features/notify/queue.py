@@ -76,7 +76,7 @@ def read_oldest_queued_delivery(host: Host, without: Iterable[str] = ()) -> Queu
     """
     held = frozenset(without)
     for path in _list_queue_files(host):
-        found = records.load_record_without_backup(path, Delivery, path.name)
+        found = records.load_record_ignoring_backup(path, Delivery, path.name)
         if isinstance(found, Unknown):
             records.set_aside(host, f"/{path.relative_to(host.root)}")
         elif found and found.program not in held:

@@ -16,7 +16,7 @@ from trialboot.features.notify import queue
 from trialboot.features.notify.rules.notification import (
     Delivery,
     Known,
-    is_boot_set_keep_or_pin_pending,
+    must_still_keep_or_pin_boot_set,
 )
 from trialboot.host.records import Record
 from trialboot.readers.operator_programs import list_notifier_programs
@@ -38,7 +38,7 @@ class NotificationScheduler:
     def __init__(self, tools: DaemonContext, decision: Decision) -> None:
         """`decision` is the stored one: if no older state is known, events are counted from it."""
         self._host, loop, self._publisher, self._jobs = tools
-        self._next = loop.timer(self.start)
+        self._next = loop.create_timer(self.start)
         self._pause = FIRST_PAUSE
         known = KNOWN.load(self._host)
         # A record that is restored after a downgrade holds no new events.
@@ -56,16 +56,16 @@ class NotificationScheduler:
         """
         lost = self._known.damage if damage is None else damage
         after = replace(self._known, trial=decision.trial, damage=lost)
-        if after == self._known or is_boot_set_keep_or_pin_pending(decision):
+        if after == self._known or must_still_keep_or_pin_boot_set(decision):
             return
         try:
-            self._known = self._queue_events_between(self._known, after)
+            self._known = self._queue_events_for_state_change(self._known, after)
         except Exception as error:  # noqa: BLE001  no error here may stop the trial
             self._publisher.set_trouble("notices", str(error) or type(error).__name__)
         else:
             self._publisher.clear_trouble("notices")
 
-    def _queue_events_between(self, before: Known, after: Known) -> Known:
+    def _queue_events_for_state_change(self, before: Known, after: Known) -> Known:
         """Queue the events between two states; return the later one, with `alarmed` updated."""
         programs = list_notifier_programs(self._host)
         if not programs:

@@ -12,7 +12,7 @@ from trialboot.core.record import to_json_value
 from trialboot.features.rehearsal.last_result import RECORD, has_qemu
 from trialboot.features.rehearsal.rules.result import (
     Rehearsal,
-    rehearsal_to_changes,
+    list_rehearsal_failures_as_changes,
     summarize_rehearsal,
 )
 from trialboot.host import systemd
@@ -88,7 +88,7 @@ def render_rehearsal_screen(found: Rehearsal) -> list[Block]:
 
     Without an answer from the guest, refusals of the initrd or from an earlier run still count.
     """
-    rows = rehearsal_to_changes(found)
+    rows = list_rehearsal_failures_as_changes(found)
     reasons = [objection_for_change(row) or f"{row.subject}: {row.why}" for row in rows]
     result = ("result", summarize_rehearsal(found).removeprefix("Rehearsed: "))
     headline = Headline(*_RESULTS[code_of(found)], found.release)

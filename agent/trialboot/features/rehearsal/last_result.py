@@ -16,7 +16,7 @@ from trialboot.features.load_test.rules.result import Manifest
 from trialboot.features.rehearsal.rules.result import (
     Rehearsal,
     is_rehearsal_due,
-    rehearsal_to_changes,
+    list_rehearsal_failures_as_changes,
     summarize_rehearsal,
     were_programs_and_initrd_accepted,
 )
@@ -40,7 +40,7 @@ class RehearsedChanges:
     """As in `Outlook`."""
 
 
-def read_changes_with_rehearsal_result(
+def add_rehearsal_result_to_changes(
     host: Host,
     wanted: Fingerprint,
     rows: tuple[Change, ...],
@@ -65,7 +65,9 @@ def read_changes_with_rehearsal_result(
         rows=sort_by_risk(
             (
                 *rows,
-                *rehearsal_to_changes(known, proven=_find_node_that_passed_trial(host, candidate)),
+                *list_rehearsal_failures_as_changes(
+                    known, proven=_find_node_that_passed_trial(host, candidate)
+                ),
             )
         ),
         sentence=summarize_rehearsal(known),

@@ -21,7 +21,11 @@ from trialboot.features.rehearsal.rules.result import (
     why_rehearsal_must_wait,
 )
 from trialboot.features.rehearsal.rules.root_disk import RootDisk, choose_root_disk
-from trialboot.features.rehearsal.virtual_machines import GuestRunner, Run, read_entry_files
+from trialboot.features.rehearsal.virtual_machines import (
+    GuestRunner,
+    Run,
+    resolve_kernel_and_initrd_files,
+)
 from trialboot.host.door import Host
 from trialboot.host.files import free_bytes, reraise_oserror_as
 from trialboot.host.installed import find_executable
@@ -88,24 +92,28 @@ def _run_guests_and_compare(  # noqa: PLR0917  each has a type of its own
 ) -> Rehearsal:
     """Boot the next kernel; if it refuses something, boot the running one, then the next again."""
     menu = read_menu(host)
-    following = read_entry_files(host, menu, wanted)
-    root = read_root_disk_spec(host, wanted.boot_set.command_line)
+    following = resolve_kernel_and_initrd_files(host, menu, wanted)
+    root = plan_guest_root_disk(host, wanted.boot_set.command_line)
     test = machines.run_initrd_test(following, root)
     if test.why_unusable:
         # The initrd is at fault only if it fails twice and the running one works: some healthy
         # Ubuntu initrds make the kernel complain, and boot anyway.
-        control = machines.run_initrd_test(read_entry_files(host, menu, running), root)
+        control = machines.run_initrd_test(
+            resolve_kernel_and_initrd_files(host, menu, running), root
+        )
         test = machines.run_initrd_test(following, root) if control.works else InitrdTestResult()
     found = replace(found, initrd=test.why_unusable, finds_root=test.finds_root)
-    first = machines.boot_kernel(following)
+    first = machines.boot_kernel_and_run_tests(following)
     if isinstance(first, Unknown):
         return replace(found, unknown=first.why)
     if has_guest_passed_all_tests(manifest, first):
         return add_guest_results_to_rehearsal(found, manifest, first)
     # Only what the running kernel accepts in the same virtual machine can be lost.
-    baseline = machines.boot_kernel(read_entry_files(host, menu, running))
+    baseline = machines.boot_kernel_and_run_tests(
+        resolve_kernel_and_initrd_files(host, menu, running)
+    )
     return add_guest_results_to_rehearsal(
-        found, manifest, first, machines.boot_kernel(following), baseline
+        found, manifest, first, machines.boot_kernel_and_run_tests(following), baseline
     )
 
 
@@ -117,7 +125,7 @@ _ABOVE: Final = frozenset({"sd"})
 """Generic disk drivers that sit above every SCSI and SATA controller."""
 
 
-def read_root_disk_spec(host: Host, command_line: str) -> RootDisk | Unknown:
+def plan_guest_root_disk(host: Host, command_line: str) -> RootDisk | Unknown:
     """Return the disk on which a boot with this command line can be rehearsed."""
     if not find_executable(host, MAKER):
         return Unknown(f"{MAKER} is not installed")

@@ -15,7 +15,7 @@ from trialboot.features.rehearsal.rules.network_needs import (
     LINKS,
     NFT,
     Saved,
-    find_native_nft_tables,
+    find_nft_tables_not_from_iptables,
 )
 from trialboot.host.door import Host
 from trialboot.host.installed import find_executable
@@ -33,7 +33,7 @@ def dump_network_state(host: Host) -> Saved:
         for subject, (command, is_there) in _TOOLS.items()
         if find_executable(host, command[0]) and is_there(host)
     }
-    if find_executable(host, "nft") and _has_kernel_module("nf_tables", host):
+    if find_executable(host, "nft") and _is_module_loaded_or_built_in("nf_tables", host):
         found[NFT] = _dump_native_nft_tables(host, found)
     return found
 
@@ -51,7 +51,7 @@ def _dump_native_nft_tables(host: Host, saved: Saved) -> str | Unknown:
     if isinstance(listed, Unknown):
         return listed
     texts = []
-    for table in find_native_nft_tables(listed, saved):
+    for table in find_nft_tables_not_from_iptables(listed, saved):
         text = _read_command_output(host, (*_NFT_TABLE, *table))
         if isinstance(text, Unknown):
             return text
@@ -59,7 +59,7 @@ def _dump_native_nft_tables(host: Host, saved: Saved) -> str | Unknown:
     return "".join(texts)
 
 
-def _has_kernel_module(name: str, host: Host) -> bool:
+def _is_module_loaded_or_built_in(name: str, host: Host) -> bool:
     """Return whether the kernel has a module, loaded or built in."""
     if not host.exists(_MODULES):  # a kernel without modules: nothing can be loaded
         return True
@@ -82,7 +82,7 @@ def _has_legacy_iptables(path: str, host: Host) -> bool:
 
 _NFT_TABLE: Final = ("nft", "--stateless", "--terse", "list", "table")
 """Without counters, and without the contents of sets."""
-_nf_tables = partial(_has_kernel_module, "nf_tables")
+_nf_tables = partial(_is_module_loaded_or_built_in, "nf_tables")
 _TOOLS: Final[Mapping[str, tuple[tuple[str, ...], Callable[[Host], bool]]]] = {
     LINKS: (("ip", "-json", "-details", "link"), lambda _: True),
     "rules": (("ip", "-json", "-4", "rule"), lambda _: True),
@@ -95,6 +95,6 @@ _TOOLS: Final[Mapping[str, tuple[tuple[str, ...], Callable[[Host], bool]]]] = {
     "ip6tables-legacy": (
         ("ip6tables-legacy-save",), partial(_has_legacy_iptables, "/proc/net/ip6_tables_names")
     ),
-    IPSET: (("ipset", "save"), partial(_has_kernel_module, "ip_set")),
+    IPSET: (("ipset", "save"), partial(_is_module_loaded_or_built_in, "ip_set")),
     IPVS: (("ipvsadm", "--save", "--numeric"), lambda host: host.exists("/proc/net/ip_vs")),
 }  # fmt: skip

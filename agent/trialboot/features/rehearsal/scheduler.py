@@ -19,7 +19,7 @@ class RehearsalScheduler:
     def __init__(self, tools: DaemonContext, may_begin: Callable[[], bool]) -> None:
         """`may_begin` returns whether this boot has its verdict, and no package run is active."""
         self._host, loop, self._publisher, self._jobs = tools
-        self._next = loop.timer(self.start)
+        self._next = loop.create_timer(self.start)
         self._may_begin = may_begin
         self._not_before = 0.0
         """The earliest time of the next rehearsal, by `Host.monotonic`."""

@@ -59,7 +59,7 @@ class EntryFiles:
     initrds: tuple[str, ...] = ()
 
 
-def read_entry_files(
+def resolve_kernel_and_initrd_files(
     host: Host, menu: Menu | Unknown, choice: Choice | Unknown
 ) -> EntryFiles | Unknown:
     """Return the files of a menu entry. Those of a unified image are unpacked into `FOLDER`.
@@ -102,7 +102,7 @@ class GuestRunner:
         self._kept = _collect_bpf_objects_for_guest(host, manifest) if manifest else {}
         self._read_needs = read_needs
 
-    def boot_kernel(self, files: EntryFiles | Unknown) -> Report | Unknown:
+    def boot_kernel_and_run_tests(self, files: EntryFiles | Unknown) -> Report | Unknown:
         """Boot a kernel with our initramfs, and return its report. Raises `TrialbootError`."""
         if isinstance(files, Unknown):
             return files

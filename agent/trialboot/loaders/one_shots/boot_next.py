@@ -31,7 +31,7 @@ from trialboot.core.loaders.efi import (
     lowest_free_boot_number,
     parse_boot_variable_name,
 )
-from trialboot.core.loaders.esp_images import LoaderImage, find_firmware_boot_partition
+from trialboot.core.loaders.esp_images import LoaderImage, find_partition_used_by_firmware
 from trialboot.core.loaders.menu import BOOT_NEXT, NOT_STARTED
 from trialboot.host import efi_variables
 from trialboot.host.files import make_folder, sync_folder, write_durably
@@ -103,7 +103,7 @@ class BootNext(TrialEnvCarrier):
             image, partition = self._find_grub_image_and_partition()
             if taken := self.why_boot_next_in_use():
                 raise LoaderError(taken)
-            self._copy_grub(image)
+            self._copy_grub_to_own_folder(image)
             self.write({ONCE: entry, _SOURCE: image.folder})
             number = self._write_firmware_entry(f"/{TRIAL_FOLDER}/{image.files[0]}", partition)
             self._remove_entry_from_boot_order()
@@ -142,7 +142,7 @@ class BootNext(TrialEnvCarrier):
         """
         ours = self._read_boot_next_option_if_ours()
         # With twin ESPs a doubt counts as set: an overlooked one-shot boots without permission.
-        if ours is None or self._is_on_other_partition(ours, in_doubt=self.is_esp_on_raid):
+        if ours is None or self._entry_points_to_other_esp(ours, in_doubt=self.is_esp_on_raid):
             return {}
         values = self.read()
         if isinstance(values, Unknown) or self._is_grub_copy_current(values.get(_SOURCE, "")):
@@ -157,7 +157,7 @@ class BootNext(TrialEnvCarrier):
             else super().why_one_shot_uncertain()
         )
 
-    def may_be_set(self) -> bool:
+    def might_hold_one_shot(self) -> bool:
         """Return whether BootNext is ours, or cannot be read."""
         try:
             return self._read_boot_next_option_if_ours() is not None
@@ -177,7 +177,7 @@ class BootNext(TrialEnvCarrier):
             return "the firmware has lost the entry that BootNext was to start"
         if self.is_esp_on_raid:
             return ""
-        if any(map(self._is_on_other_partition, entries.values())):
+        if any(map(self._entry_points_to_other_esp, entries.values())):
             return f"its one-shot was on another ESP than the one on {self.folder} now"
         return (
             NOT_STARTED
@@ -191,7 +191,7 @@ class BootNext(TrialEnvCarrier):
             return self.has_one_shot_entry() and not self._read_own_firmware_entries()
         return self._was_boot_next_cleared_before_use()
 
-    def _is_on_other_partition(self, entry: LoadOption, *, in_doubt: bool = True) -> bool:
+    def _entry_points_to_other_esp(self, entry: LoadOption, *, in_doubt: bool = True) -> bool:
         """Return whether an entry starts from a partition that lacks what is written here."""
         has_several = self.is_esp_on_raid or bool(
             find_device_with_same_uuid(self.host, self.folder)
@@ -250,7 +250,7 @@ class BootNext(TrialEnvCarrier):
         image = raise_if_unknown(
             find_loader_image(self.host, self.folder, started, order, partitions)
         )
-        return image, find_firmware_boot_partition(started, order, partitions)
+        return image, find_partition_used_by_firmware(started, order, partitions)
 
     def _require_esp_partitions(self, mount: Mount) -> list[Partition]:
         """Return the ESP's partition, or those of the RAID's members that are in sync."""
@@ -296,8 +296,12 @@ class BootNext(TrialEnvCarrier):
         return f"«{entry.description}» ({name})" if isinstance(entry, LoadOption) else name
 
     def _find_disk_space_obstacles(self, image: LoaderImage) -> tuple[str, ...]:
-        needed = sum(source.stat().st_size for source, _ in self._files_to_copy(image))
-        present = sum(t.stat().st_size for _, t in self._files_to_copy(image) if t.is_file())
+        needed = sum(
+            source.stat().st_size for source, _ in self._list_source_and_target_paths(image)
+        )
+        present = sum(
+            t.stat().st_size for _, t in self._list_source_and_target_paths(image) if t.is_file()
+        )
         room = os.statvfs(self.host.path(self.folder))
         if needed - present + _SPARE <= room.f_bavail * room.f_frsize:
             return ()
@@ -305,16 +309,16 @@ class BootNext(TrialEnvCarrier):
 
     # --- what is written --------------------------------------------------------------------
 
-    def _files_to_copy(self, image: LoaderImage) -> list[tuple[Path, Path]]:
+    def _list_source_and_target_paths(self, image: LoaderImage) -> list[tuple[Path, Path]]:
         """Return each file to be copied with the path of its copy."""
         source = self.host.path(f"{self.folder}/{image.folder}")
         target = self.host.path(self.own_folder)
         return [(source / name, target / name) for name in image.files]
 
-    def _copy_grub(self, image: LoaderImage) -> None:
+    def _copy_grub_to_own_folder(self, image: LoaderImage) -> None:
         folder = self.host.path(self.own_folder)
         make_folder(folder)
-        for source, target in self._files_to_copy(image):
+        for source, target in self._list_source_and_target_paths(image):
             if not (target.is_file() and _have_same_content(source, target)):
                 write_durably(target, source.read_bytes(), mode=None)
         for name in self._list_files_in_our_folder():

@@ -110,7 +110,7 @@ def why_one_shot_may_be_lost(host: Host, menu: Menu, entry: EntryId) -> str:
         return f"whether it was booted cannot be read: {error.strerror}"
 
 
-def record_carrier_if_one_shot_lost(host: Host, menu: Menu | Unknown) -> None:
+def demote_carrier_if_one_shot_lost(host: Host, menu: Menu | Unknown) -> None:
     """Record that the menu's carrier has lost a one-shot, if so, before the evidence is deleted.
 
     A failure is ignored, because it must not prevent a rollback: the carrier is then used again.

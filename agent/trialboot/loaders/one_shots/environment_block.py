@@ -26,7 +26,7 @@ from trialboot.host.files import (
     write_durably,
 )
 from trialboot.host.journals import checkpoint_file_system_journal, write_environment_block
-from trialboot.host.mounts import classify_block_device, find_mount_for_path
+from trialboot.host.mounts import find_mount_for_path, read_block_device_type
 from trialboot.loaders.boot_files import (
     BLOCK_LIMIT,
     BOOT_SETS,
@@ -39,7 +39,7 @@ from trialboot.loaders.boot_files import (
 )
 from trialboot.loaders.errors import naming, raise_if_unknown
 from trialboot.loaders.one_shots.second_block import (
-    clear_second_block_one_shot,
+    clear_one_shot_in_second_env_block,
     find_second_env_block_obstacles,
 )
 
@@ -71,21 +71,21 @@ class EnvironmentBlock:
 
     def set(self, entry: EntryId) -> None:
         """Boot this entry the next time only."""
-        self.write(with_one_shot(self.values(), entry))
+        self.write(with_one_shot(self.read_variables(), entry))
 
     def clear_one_shot(self) -> None:
         """Delete a one-shot."""
-        values = self.values()
+        values = self.read_variables()
         others = without_any_one_shot(values)
         if any(values[name] for name in values.keys() - others.keys()):
             self.write(others)
-        clear_second_block_one_shot(self.host, GRUB_CFG, values)
+        clear_one_shot_in_second_env_block(self.host, GRUB_CFG, values)
 
     def menu_script_variables(self) -> Mapping[str, str]:
         """Return no variables: 00_header finds this one-shot by itself."""
         return {}
 
-    def values(self) -> dict[str, str]:
+    def read_variables(self) -> dict[str, str]:
         """Return the values in the block. Raises `LoaderError` if we do not know its layout."""
         with naming(GRUB_ENVIRONMENT):
             return raise_if_unknown(read_trialboot_env_block(self.host, GRUB_ENVIRONMENT))
@@ -96,7 +96,7 @@ class EnvironmentBlock:
 
     def restore_host_block(self) -> None:
         """Restore the host's own block. Raises `LoaderError` if we do not know its layout."""
-        self.values()
+        self.read_variables()
         restore_env_block_from_backup(self.host, GRUB_ENVIRONMENT)
 
 
@@ -107,7 +107,9 @@ def find_env_block_obstacles(host: Host, path: str | Unknown) -> tuple[str, ...]
     where = find_mount_for_path(host, path)
     if isinstance(where, Unknown):
         return grubenv_write_obstacles(where, where)
-    against = grubenv_write_obstacles(where.file_system, classify_block_device(host, where.device))
+    against = grubenv_write_obstacles(
+        where.file_system, read_block_device_type(host, where.device)
+    )
     return (*against, *find_second_env_block_obstacles(read_grub_environment_block(host, path)))
 
 

@@ -99,7 +99,7 @@ class KexecCarrier(TrialEnvCarrier):
         """Return an empty reason: the block is where the menu is."""
         return ""
 
-    def has_started_kernel_by_kexec(self, kernel: Kernel) -> bool | Unknown:
+    def was_kernel_started_by_our_kexec(self, kernel: Kernel) -> bool | Unknown:
         """Return whether a shutdown of ours has started this kernel by kexec, as the one-shot.
 
         A token is valid for one start: the next one-shot replaces it. If an operator copies a

@@ -11,8 +11,8 @@ from trialboot.core.regex import regex
 from trialboot.host.door import Host
 from trialboot.host.mounts import (
     Mount,
-    classify_block_device,
     find_mount_for_path,
+    read_block_device_type,
     read_udev_properties,
 )
 from trialboot.loaders.errors import raise_if_unknown
@@ -67,7 +67,7 @@ class PartitionCarrier(TrialEnvCarrier):
 
 def why_partition_not_writable(host: Host, mount: Mount) -> str:
     """Return why GRUB, the firmware or we cannot write a mounted file system; empty if all can."""
-    kind = classify_block_device(host, mount.device)
+    kind = read_block_device_type(host, mount.device)
     if isinstance(kind, Unknown):
         return f"the device of {mount.place} is not known: {kind.why}"
     if kind != "partition":

@@ -57,7 +57,7 @@ class RaidMemberCarrier(TrialEnvCarrier):
 
     def why_unusable(self) -> tuple[str, ...]:
         """Return why GRUB cannot clear a one-shot there."""
-        why = self._why_member_unusable() or self._why_sectors_unavailable()
+        why = self._why_member_unusable() or self._why_boot_sectors_unusable()
         return (why,) if why else ()
 
     def why_one_shot_uncertain(self) -> str:
@@ -70,13 +70,13 @@ class RaidMemberCarrier(TrialEnvCarrier):
 
     def read(self) -> dict[str, str] | Unknown:
         """Return the variables that GRUB sees in the block. Raises `OSError`."""
-        ours = self._read_trialboot_fat_file_system()
+        ours = self._read_fat_image_if_ours()
         return {} if ours is None else parse_variables_or_empty(ours.content)
 
     def write(self, values: Mapping[str, str]) -> None:
         """Replace the whole file system. Raises `LoaderError`."""
         with naming(self.member.device):
-            present = self._read_trialboot_fat_file_system()
+            present = self._read_fat_image_if_ours()
             # If udev no longer knows the disk, use the serial number that is stored on it.
             serial = self.folder or (present.serial if present else "")
             ours = SmallFat(serial, format_environment(values))
@@ -84,7 +84,7 @@ class RaidMemberCarrier(TrialEnvCarrier):
 
     def has_block(self) -> bool:
         """Return whether the boot sectors are ours. Raises `OSError`."""
-        return self._read_trialboot_fat_file_system() is not None
+        return self._read_fat_image_if_ours() is not None
 
     def has_files(self) -> bool:
         """Return whether the boot sectors are ours, or cannot be read."""
@@ -96,10 +96,10 @@ class RaidMemberCarrier(TrialEnvCarrier):
     def remove(self) -> None:
         """Fill the boot sectors with zeros again, if they are ours."""
         with naming(self.member.device):
-            if self._read_trialboot_fat_file_system():
+            if self._read_fat_image_if_ours():
                 write_boot_sectors(self.host, self.member, bytes(BOOT_SECTORS))
 
-    def _read_trialboot_fat_file_system(self) -> SmallFat | None:
+    def _read_fat_image_if_ours(self) -> SmallFat | None:
         """Return our file system; None without one. Raises `OSError`."""
         return parse_small_fat_image(read_boot_sectors(self.host, self.member))
 
@@ -116,9 +116,9 @@ class RaidMemberCarrier(TrialEnvCarrier):
         serial = _read_fat_serial_number(self.host, member)
         return serial.why if isinstance(serial, Unknown) else ""
 
-    def _why_sectors_unavailable(self) -> str:
+    def _why_boot_sectors_unusable(self) -> str:
         try:
-            if self._read_trialboot_fat_file_system() or not any(
+            if self._read_fat_image_if_ours() or not any(
                 read_boot_sectors(self.host, self.member)
             ):
                 return ""

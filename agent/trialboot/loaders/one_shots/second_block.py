@@ -16,8 +16,8 @@ from trialboot.core.facts import Unknown
 from trialboot.core.loaders.grub import Script
 from trialboot.core.loaders.grub_environment import (
     SECOND_BLOCK,
+    block_list_to_byte_range,
     edit_environment,
-    parse_block_list,
     parse_variables_or_empty,
 )
 from trialboot.core.loaders.saved_entry import ONCE
@@ -66,7 +66,9 @@ def find_second_env_block_obstacles(environment: Mapping[str, str] | Unknown) ->
     return (_NO_CARRIER,)
 
 
-def clear_second_block_one_shot(host: Host, cfg: str, environment: Mapping[str, str]) -> None:
+def clear_one_shot_in_second_env_block(
+    host: Host, cfg: str, environment: Mapping[str, str]
+) -> None:
     """Delete a one-shot from the second block. Raises `LoaderError`.
 
     `cfg` is the path of the menu, and `environment` the content of grubenv. If the block cannot be
@@ -91,7 +93,7 @@ def clear_second_block_one_shot(host: Host, cfg: str, environment: Mapping[str, 
 
 
 def _read_second_block(host: Host, cfg: str, place: str) -> _SecondBlock | Unknown:
-    sectors, mount = parse_block_list(place), find_mount_for_path(host, cfg)
+    sectors, mount = block_list_to_byte_range(place), find_mount_for_path(host, cfg)
     if isinstance(sectors, Unknown):
         return sectors
     if isinstance(mount, Unknown):

@@ -117,11 +117,11 @@ class TrialEnvCarrier(ABC):
         GRUB finds the file system without a mount.
         """
         is_mounted = any(mount.place == self.folder for mount in read_mounts_or_empty(self.host))
-        if is_mounted or not self.may_be_set():
+        if is_mounted or not self.might_hold_one_shot():
             return ""
         return f"the one-shot is stored on {self.folder}, which is not mounted: mount it"
 
-    def may_be_set(self) -> bool:
+    def might_hold_one_shot(self) -> bool:
         """Return whether there may be a one-shot, as far as that is known without the block."""
         return self.host.exists(SET_IN_THIS_BOOT)
 

@@ -11,7 +11,7 @@ from trialboot.host.door import Host
 from trialboot.host.processes import (
     RunningProcess,
     find_live_processes_by_name,
-    find_live_processes_by_pid_filter,
+    find_live_processes_matching,
 )
 from trialboot.host.systemd import read_unit_property
 from trialboot.readers.cni import pods
@@ -21,7 +21,7 @@ from trialboot.readers.cni.containers import (
     read_cgroup_membership,
     read_container_name_and_image,
 )
-from trialboot.readers.cni.logs import read_log_refusals
+from trialboot.readers.cni.logs import read_bpf_refusals_from_logs
 
 
 def read_agents(host: Host) -> tuple[Agent, ...] | Unknown:
@@ -31,7 +31,7 @@ def read_agents(host: Host) -> tuple[Agent, ...] | Unknown:
     pod outside `NAMESPACES` is not an agent, whatever its name.
     """
     try:
-        boot = pods.read_boot_time_span(host)
+        boot = pods.read_time_range_since_boot(host)
         processes = find_live_processes_by_name(host, AGENTS)
     except HostError as error:
         return Unknown(str(error))
@@ -53,14 +53,16 @@ class _AgentReader:
         for (name, place), age in _oldest_process_ages(self._host, processes).items():
             pod = self._pods.get(place.pod)
             if pod is None:
-                yield self._read_service_agent(name, place, age)
+                yield self._read_agent_running_as_service(name, place, age)
             elif NAMESPACES.fullmatch(pod.namespace):
                 container = self._identify_container(name, place, pod)
                 self._running.add((pod.uid, container.name))
-                yield self._read_container_agent(name, age, pod, container)
+                yield self._read_agent_running_in_container(name, age, pod, container)
         yield from self._read_agents_found_only_in_logs()
 
-    def _read_service_agent(self, name: str, place: CgroupMembership, age: float) -> Agent:
+    def _read_agent_running_as_service(
+        self, name: str, place: CgroupMembership, age: float
+    ) -> Agent:
         """Read an agent that is a service, or whose pod has no logs."""
         image = read_container_name_and_image(self._host, place.container).image
         restarts = _read_unit_restart_count(self._host, place.unit)
@@ -89,7 +91,9 @@ class _AgentReader:
                 ran = any(log.this_boot for log in pods.list_container_logs(pod, name, self._boot))
                 if ran and (pod.uid, name) not in self._running:
                     age, container = self._read_container_process_age(pod, name)
-                    yield self._read_container_agent(AGENT_OF[name], age, pod, container)
+                    yield self._read_agent_running_in_container(
+                        AGENT_OF[name], age, pod, container
+                    )
 
     def _read_container_process_age(
         self, pod: pods.LoggedPod, name: str
@@ -105,18 +109,18 @@ class _AgentReader:
             return containers[pid].name == name
 
         with suppress(HostError):
-            processes = find_live_processes_by_pid_filter(self._host, is_in_container)
+            processes = find_live_processes_matching(self._host, is_in_container)
             if processes:
                 oldest = max(processes, key=lambda process: process.age)
                 return oldest.age, containers[oldest.pid]
         return 0.0, Container(name=name)
 
-    def _read_container_agent(
+    def _read_agent_running_in_container(
         self, name: str, age: float, pod: pods.LoggedPod, container: Container
     ) -> Agent:
         logs = pods.list_container_logs(pod, container.name, self._boot)
         starts = pods.count_container_starts(self._host, pod, container.name, self._boot)
-        refusals, streaks = read_log_refusals(self._host, logs, self._boot)
+        refusals, streaks = read_bpf_refusals_from_logs(self._host, logs, self._boot)
         return Agent(
             name=name,
             age=age,

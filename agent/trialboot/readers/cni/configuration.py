@@ -49,7 +49,9 @@ def read_cni_configuration(host: Host) -> CniConfiguration | Unknown | None:
 
     An invalid file is Unknown, unless the runtime skips it and a later file is valid.
     """
-    folders = (folder for folder in _FOLDERS if folder != _K3S or _may_use_k3s_cni_folder(host))
+    folders = (
+        folder for folder in _FOLDERS if folder != _K3S or _might_k3s_cni_folder_be_in_use(host)
+    )
     configurations = (_read_first_config_in_folder(host, folder) for folder in folders)
     return next(filter(None, configurations), None)
 
@@ -92,7 +94,7 @@ def _multus_delegate_types(plugin: Mapping[str, Any]) -> Iterator[str]:
             yield from [_plugin_type(one) for one in chain]
 
 
-def _may_use_k3s_cni_folder(host: Host) -> bool:
+def _might_k3s_cni_folder_be_in_use(host: Host) -> bool:
     """Return False if k3s has left its folder for another CNI; flannel's file stays behind."""
     try:
         return b"/agent/etc/cni/net.d" in read_with_size_limit(host.path(_K3S_RUNTIME), _MAX_BYTES)
@@ -148,7 +150,7 @@ def _read_multus_delegate_config(
     own = multus.get("confDir")
     folders = (own if isinstance(own, str) else _MULTUS_FOLDER, folder)
     for path in (
-        _host_paths_for_multus_path(host, wanted, folder)
+        _translate_multus_path_to_host(host, wanted, folder)
         if by_path
         else _config_paths_in_folders(host, *folders)
     ):
@@ -162,7 +164,7 @@ def _read_multus_delegate_config(
     return None
 
 
-def _host_paths_for_multus_path(host: Host, wanted: str, folder: str) -> Iterator[str]:
+def _translate_multus_path_to_host(host: Host, wanted: str, folder: str) -> Iterator[str]:
     """Yield the possible host paths of a file or folder path in Multus' pod."""
     for path in (wanted, wanted.removeprefix(_IN_POD)):
         yield path

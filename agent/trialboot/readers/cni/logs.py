@@ -32,20 +32,22 @@ _TIMESTAMP: Final = regex(
 )
 
 
-def read_log_refusals(
+def read_bpf_refusals_from_logs(
     host: Host, logs: Sequence[ContainerLog], boot: BootTimeSpan
 ) -> tuple[tuple[str, ...], tuple[RefusalStreak, ...]]:
     """Return the refusals at the ends of a container's newest logs: quotes, and their streaks."""
     found: list[tuple[float | None, str]] = []
     for log in [log for log in reversed(logs) if log.this_boot][:_NEWEST]:
         with suppress(OSError):
-            found += parse_refusals(_read_log_tail(host, log.path).decode(errors="replace"), boot)
+            found += parse_bpf_refusals(
+                _read_log_tail(host, log.path).decode(errors="replace"), boot
+            )
     dated = ((at, quote) for at, quote in found if at is not None and boot.includes(at))
     streaks = find_refusal_streaks((boot.now - at, quote) for at, quote in dated)
     return select_refusal_quotes(quote for _, quote in found), streaks
 
 
-def parse_refusals(text: str, boot: BootTimeSpan) -> list[tuple[float | None, str]]:
+def parse_bpf_refusals(text: str, boot: BootTimeSpan) -> list[tuple[float | None, str]]:
     """Return the time and the quote of each refusal of this boot, the newest first."""
     entries = [_parse_log_line(line) for line in text.split("\n") if REFUSAL.search(line)]
     current = ((at, line) for at, line in reversed(entries) if at is None or at >= boot.began)
@@ -53,7 +55,7 @@ def parse_refusals(text: str, boot: BootTimeSpan) -> list[tuple[float | None, st
     return [(at, quote) for at, quote in quotes if quote]
 
 
-def read_verifier_kernel_warnings(host: Host) -> tuple[str, ...]:
+def read_bpf_verifier_warnings_in_dmesg(host: Host) -> tuple[str, ...]:
     """Return the newest lines in the kernel's log of this boot that show a broken verifier.
 
     Starts a process, so call it only if a check fails. The lines decide nothing, so an unreadable

@@ -75,7 +75,7 @@ class ContainerLog:
     path: str
 
 
-def read_boot_time_span(host: Host) -> BootTimeSpan:
+def read_time_range_since_boot(host: Host) -> BootTimeSpan:
     """Read the wall clock and the uptime. Raises `HostError`."""
     now = host.now().timestamp()
     return BootTimeSpan(began=now - host.uptime(), now=now)

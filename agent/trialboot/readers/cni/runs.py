@@ -6,7 +6,7 @@ from trialboot.core.errors import HostError
 from trialboot.core.facts import Unknown
 from trialboot.core.verify.cluster_view import ClusterView, NodePod, PodContainer
 from trialboot.host.door import Host
-from trialboot.host.processes import find_live_processes_by_pid_filter
+from trialboot.host.processes import find_live_processes_matching
 from trialboot.readers.cni import pods
 from trialboot.readers.cni.containers import read_cgroup_membership
 
@@ -16,7 +16,7 @@ def with_container_age_and_restarts(host: Host, view: ClusterView) -> ClusterVie
     if not view.pods:
         return view
     try:
-        ages, boot = _read_container_ages(host), pods.read_boot_time_span(host)
+        ages, boot = _read_container_ages(host), pods.read_time_range_since_boot(host)
     except HostError as error:
         return Unknown(f"containers: {error}")
     logged = pods.read_pods_with_logs(host)
@@ -49,6 +49,6 @@ def _read_container_ages(host: Host) -> dict[str, float]:
         return bool(containers[pid])
 
     youngest_first = sorted(
-        find_live_processes_by_pid_filter(host, is_in_container), key=lambda process: process.age
+        find_live_processes_matching(host, is_in_container), key=lambda process: process.age
     )
     return {containers[process.pid]: process.age for process in youngest_first}

@@ -78,7 +78,7 @@ def read_network(
     elif not isinstance(gateways, Unknown):  # other neighbours were asked, too
         known = _default_gateways(found)
         gateways = tuple(one for one in gateways if (one.link, one.address) in known)
-    mac_origin = partial(_read_mac_origin, os.fsencode(host.path("/sys/class/net")))
+    mac_origin = partial(_read_mac_addr_assign_type, os.fsencode(host.path("/sys/class/net")))
     return Network(
         links=_parse_netlink_dump(
             "links", links, names, partial(_link_from_netlink_entry, mac_origin=mac_origin)
@@ -152,7 +152,7 @@ def trigger_gateway_mac_resolution(
     known = {(gateway.link, gateway.address) for gateway in network.gateways if gateway.answers}
     for link, address in sorted(_default_gateways(network.routes) - known):
         with suppress(OSError):  # the link went away, or we are not root: it is not asked
-            rtnetlink.resolve_neighbour(exchange, socket.if_nametoindex(link), address)
+            rtnetlink.trigger_neighbour_mac_lookup(exchange, socket.if_nametoindex(link), address)
 
 
 def _default_gateways(routes: Iterable[Route]) -> set[tuple[str, str]]:
@@ -193,7 +193,7 @@ def _read_or_unknown(subject: str, read: Callable[[], _T]) -> _T | Unknown:
         return Unknown(f"netlink {subject}: {error.strerror or error}")
 
 
-def _read_mac_origin(links: bytes, name: bytes) -> str:
+def _read_mac_addr_assign_type(links: bytes, name: bytes) -> str:
     """Return where the MAC of a link comes from: netlink does not show it, but /sys does.
 
     Empty if the link went away, or if /sys shows another network namespace.

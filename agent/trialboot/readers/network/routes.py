@@ -127,7 +127,7 @@ def parse_route(
             more=shared + _format_other_route_attributes({**attributes, **hop}),
             expires=bool(lifetime),
         )
-        for index, hop in _route_hops(attributes, objects)
+        for index, hop in _next_hops_of_route(attributes, objects)
         if index in names or index == _NO_LINK
     )
 
@@ -196,7 +196,7 @@ def _format_other_rule_attributes(attributes: netlink.Attributes) -> tuple[str, 
     return tuple(word for word in words if word not in _UNSET)
 
 
-def _route_hops(
+def _next_hops_of_route(
     attributes: netlink.Attributes, objects: Callable[[int], Iterable[Hop]]
 ) -> Iterable[Hop]:
     """Return the hops of a route: one, several, or those of a nexthop object."""

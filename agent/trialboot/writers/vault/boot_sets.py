@@ -30,21 +30,21 @@ from trialboot.writers.vault.layout import (
     draft_path,
     host_overwrites_initrds_in_place,
     kept_initrd_names,
-    kept_modules_folder,
     link_or_copy_tree,
     sync_file_system,
+    validated_kept_modules_folder,
 )
 from trialboot.writers.vault.linked_modules import replace_module_symlinks_in_draft
 from trialboot.writers.vault.manifest import KeptBootSet
 from trialboot.writers.vault.module_trees import (
-    copy_restored_modules_marker,
+    copy_marker_of_restored_modules,
     delete_module_drafts,
     delete_restored_modules,
 )
-from trialboot.writers.vault.own_files import copy_hard_linked_initrds
+from trialboot.writers.vault.own_files import break_hard_links_of_initrds
 from trialboot.writers.vault.parts import (
     kept_boot_files_folder,
-    kept_trees_folder,
+    kept_firmware_and_modules_folder,
     read_manifest,
     verify_hashes,
 )
@@ -79,7 +79,7 @@ def store_boot_set_in_vault(
     if fingerprint in list_kept_fingerprints(host):
         with suppress(VaultError):
             verify_kept_boot_set(host, fingerprint)
-            copy_hard_linked_initrds(host, fingerprint)
+            break_hard_links_of_initrds(host, fingerprint)
             return
     try:
         _assemble_boot_set_in_vault(host, boot_set, sources, {} if cache is None else cache)
@@ -104,7 +104,10 @@ def verify_kept_boot_set(host: Host, fingerprint: Fingerprint) -> None:
         raise VaultError(
             f"the manifest of {short_fingerprint(fingerprint)} is of another boot set"
         )
-    folders = kept_boot_files_folder(host, fingerprint), kept_trees_folder(host, fingerprint)
+    folders = (
+        kept_boot_files_folder(host, fingerprint),
+        kept_firmware_and_modules_folder(host, fingerprint),
+    )
     with reraise_oserror_as(VaultError):
         read_with_one_retry(lambda: verify_hashes(*folders, kept_set, {}))
         if why := fips.why_fips_boot_would_halt(host, kept_set):
@@ -124,7 +127,7 @@ def list_kept_fingerprints(host: Host) -> tuple[Fingerprint, ...]:
     return tuple(sorted(Fingerprint(name) for name in names if not name.startswith(".")))
 
 
-def list_fingerprints_with_any_files(host: Host) -> tuple[Fingerprint, ...]:
+def list_kept_and_leftover_fingerprints(host: Host) -> tuple[Fingerprint, ...]:
     """Return the fingerprints of all boot sets that have any files in the vault.
 
     A power cut while a boot set is stored or deleted can leave its trees behind.
@@ -143,7 +146,7 @@ def delete_boot_set(host: Host, fingerprint: Fingerprint, cache: Cache | None = 
                 )
             folder, tree = (
                 kept_boot_files_folder(host, fingerprint),
-                kept_trees_folder(host, fingerprint),
+                kept_firmware_and_modules_folder(host, fingerprint),
             )
             delete_module_drafts(host)
             delete_restored_modules(host, tree)
@@ -173,18 +176,20 @@ def _assemble_boot_set_in_vault(
     """Keep a boot set: create drafts of its folders, check them, and rename them into place."""
     _delete_drafts(host)
     final_boot = kept_boot_files_folder(host, boot_set.fingerprint)
-    final_tree = kept_trees_folder(host, boot_set.fingerprint)
+    final_tree = kept_firmware_and_modules_folder(host, boot_set.fingerprint)
     boot, tree = draft_path(final_boot), draft_path(final_tree)
     boot.mkdir(parents=True, mode=0o700)
     (tree / "firmware").mkdir(parents=True)
-    copy_restored_modules_marker(final_tree, tree)
+    copy_marker_of_restored_modules(final_tree, tree)
     _link_or_copy_boot_files(host, sources, boot, cache)
     # A host without firmware may not have the folder: then an empty one is kept.
     if sources.firmware and host.exists(sources.firmware):
         link_or_copy_tree(host, host.path(sources.firmware), tree / "firmware", cache)
     module_files = ""
     if sources.modules:
-        kept_modules_folder(host, boot_set)  # raises if the release is not a valid folder name
+        validated_kept_modules_folder(
+            host, boot_set
+        )  # raises if the release is not a valid folder name
         modules = tree / "modules" / boot_set.release
         link_or_copy_tree(host, host.path(sources.modules), modules, cache)
         module_files = replace_module_symlinks_in_draft(

@@ -14,7 +14,7 @@ from trialboot.loaders.fips import (
     find_hmac_files,
     missing_hmac_message,
     needs_hmac,
-    read_hmac_file_for_kernel_name,
+    read_hmac_line_with_kernel_name,
 )
 from trialboot.writers.vault.layout import HMAC, KERNEL, kept_modules_path
 from trialboot.writers.vault.manifest import KeptBootSet
@@ -33,7 +33,7 @@ def write_hmac_file(
     files = _find_hmac_files(host, boot_set, *sources)
     if not earlier and not needs_hmac(host, boot_set.command_line, files):
         return ""
-    for content in filter(None, (read_hmac_file_for_kernel_name(file, KERNEL) for file in files)):
+    for content in filter(None, (read_hmac_line_with_kernel_name(file, KERNEL) for file in files)):
         if earlier in {"", sha256(content)}:
             (boot / HMAC).write_bytes(content)
             return sha256(content)

@@ -34,7 +34,7 @@ def kept_modules_path(boot_set: BootSet) -> str:
     return f"{KEPT_FIRMWARE}/{boot_set.fingerprint}/modules/{boot_set.release}"
 
 
-def kept_modules_folder(host: Host, boot_set: BootSet) -> Path:
+def validated_kept_modules_folder(host: Host, boot_set: BootSet) -> Path:
     """Return the folder of the kept module tree.
 
     Raises `VaultError` if the release, which comes from a kernel image, is not a valid folder

@@ -17,11 +17,18 @@ from trialboot.host.bind_mounts import MODULES
 from trialboot.host.door import Host
 from trialboot.host.files import reraise_oserror_as
 from trialboot.host.hashes import MODULE_ENDINGS, Cache, hash_tree
-from trialboot.host.module_links import find_external_module_links, resolve_external_module_links
+from trialboot.host.module_links import (
+    find_symlinks_leaving_module_tree,
+    resolve_symlinks_leaving_module_tree,
+)
 from trialboot.host.trees import hard_link_file
 from trialboot.loaders.menu_files import KEPT_FIRMWARE
 from trialboot.writers.vault import manifest
-from trialboot.writers.vault.layout import copy_files, kept_modules_folder, sync_file_system
+from trialboot.writers.vault.layout import (
+    copy_files,
+    sync_file_system,
+    validated_kept_modules_folder,
+)
 from trialboot.writers.vault.parts import kept_boot_files_folder, read_manifest
 
 _STAGED: Final = ".linked-module"
@@ -48,13 +55,13 @@ def compute_module_tree_identity(
     return by_text if is_kept else identity
 
 
-def folder_matches_boot_set_modules(
+def folder_has_modules_of_boot_set(
     host: Host, boot_set: BootSet, folder: str, cache: Cache
 ) -> bool:
     """Return whether a folder has the modules of a boot set. Raises `OSError`."""
     tree = hash_tree(host.path(folder), cache=cache, endings=MODULE_ENDINGS)
     added = _read_modules_hash_from_manifest(host, boot_set)
-    if hash_file_tree(resolve_external_module_links(host, folder, tree, cache)) in {
+    if hash_file_tree(resolve_symlinks_leaving_module_tree(host, folder, tree, cache)) in {
         boot_set.modules,
         added,
     }:
@@ -64,7 +71,7 @@ def folder_matches_boot_set_modules(
 
 def why_kept_modules_damaged(host: Host, boot_set: BootSet, kept: Tree) -> str:
     """Return why kept modules must be repaired; empty if they are intact."""
-    linked = find_external_module_links(host, f"{MODULES}/{boot_set.release}", kept)
+    linked = find_symlinks_leaving_module_tree(host, f"{MODULES}/{boot_set.release}", kept)
     bare = next((name for name, place in linked.items() if place), "")
     if bare:
         return f"the kept {bare} is only a link to a module of another kernel"
@@ -86,29 +93,29 @@ def replace_module_symlinks_in_draft(
     if hash_file_tree(tree) == boot_set.modules:
         return ""
     _replace_symlinks_with_modules(
-        host, draft, find_external_module_links(host, source, tree), cache
+        host, draft, find_symlinks_leaving_module_tree(host, source, tree), cache
     )
     added = _read_modules_hash_from_manifest(host, boot_set)
     return (
         added
-        if hash_file_tree(resolve_external_module_links(host, source, tree, cache)) == added
+        if hash_file_tree(resolve_symlinks_leaving_module_tree(host, source, tree, cache)) == added
         else ""
     )
 
 
 def add_symlinked_modules_to_vault(host: Host, boot_set: BootSet, cache: Cache) -> None:
     """Add to a kept boot set the modules to which it has only links. Raises `VaultError`."""
-    folder, used = kept_modules_folder(host, boot_set), f"{MODULES}/{boot_set.release}"
+    folder, used = validated_kept_modules_folder(host, boot_set), f"{MODULES}/{boot_set.release}"
     kept = read_manifest(host, boot_set.fingerprint)
     if isinstance(kept, Unknown) or not folder.is_dir():
         return
     with reraise_oserror_as(VaultError):
         tree = hash_tree(folder, cache=cache, endings=MODULE_ENDINGS)
-        linked = find_external_module_links(host, used, tree)
+        linked = find_symlinks_leaving_module_tree(host, used, tree)
         if not any(linked.values()):
             return
         # The manifest first: until the modules are added, the tree still matches its old identity.
-        whole = hash_file_tree(resolve_external_module_links(host, used, tree, cache))
+        whole = hash_file_tree(resolve_symlinks_leaving_module_tree(host, used, tree, cache))
         boot = kept_boot_files_folder(host, boot_set.fingerprint)
         manifest.write(boot, replace(kept, module_files=whole), host.now())
         _replace_symlinks_with_modules(host, folder, linked, cache)

@@ -22,13 +22,13 @@ from trialboot.loaders.menu_files import KEPT_FIRMWARE, menu_path_to_host_path, 
 from trialboot.writers.vault.layout import (
     copy_files,
     draft_path,
-    kept_modules_folder,
     link_or_copy_tree,
     remove_folder,
     sync_file_system,
+    validated_kept_modules_folder,
 )
-from trialboot.writers.vault.linked_modules import folder_matches_boot_set_modules
-from trialboot.writers.vault.parts import kept_trees_folder
+from trialboot.writers.vault.linked_modules import folder_has_modules_of_boot_set
+from trialboot.writers.vault.parts import kept_firmware_and_modules_folder
 
 _INDEX: Final = "modules.dep"
 _OWN: Final = "kernel"
@@ -54,7 +54,10 @@ def list_missing_module_files(
     somebody may have removed one that was built for it (DKMS). `names` are the files of the kept
     tree, if the caller has read them. Raises `VaultError`.
     """
-    kept, used = kept_modules_folder(host, boot_set), host.path(f"{MODULES}/{boot_set.release}")
+    kept, used = (
+        validated_kept_modules_folder(host, boot_set),
+        host.path(f"{MODULES}/{boot_set.release}"),
+    )
     with reraise_oserror_as(VaultError):
         if names is None:
             names = list_tree_files(kept) if kept.is_dir() else (_INDEX,)
@@ -113,7 +116,7 @@ def restore_missing_modules(host: Host, boot_set: BootSet, cache: Cache | None =
     missing = list_missing_module_files(host, boot_set)
     if not missing:
         return ""
-    if not kept_modules_folder(host, boot_set).is_dir():
+    if not validated_kept_modules_folder(host, boot_set).is_dir():
         raise VaultError(
             f"{MODULES}/{boot_set.release} is incomplete, and "
             f"{short_fingerprint(boot_set.fingerprint)} was "
@@ -121,7 +124,7 @@ def restore_missing_modules(host: Host, boot_set: BootSet, cache: Cache | None =
         )
     try:
         with reraise_oserror_as(VaultError):
-            (kept_trees_folder(host, boot_set.fingerprint) / _RESTORED).touch()
+            (kept_firmware_and_modules_folder(host, boot_set.fingerprint) / _RESTORED).touch()
             if host.path(f"{MODULES}/{boot_set.release}").exists():
                 return _restore_individual_module_files(host, boot_set, missing, hashes)
             return _restore_whole_module_tree(host, boot_set, hashes)
@@ -130,12 +133,15 @@ def restore_missing_modules(host: Host, boot_set: BootSet, cache: Cache | None =
 
 
 def _restore_whole_module_tree(host: Host, boot_set: BootSet, cache: Cache) -> str:
-    kept, used = kept_modules_folder(host, boot_set), host.path(f"{MODULES}/{boot_set.release}")
+    kept, used = (
+        validated_kept_modules_folder(host, boot_set),
+        host.path(f"{MODULES}/{boot_set.release}"),
+    )
     draft = draft_path(used)
     remove_folder(draft)
     try:
         link_or_copy_tree(host, kept, draft, cache)
-        if not folder_matches_boot_set_modules(host, boot_set, f"{MODULES}/{draft.name}", cache):
+        if not folder_has_modules_of_boot_set(host, boot_set, f"{MODULES}/{draft.name}", cache):
             label = short_fingerprint(boot_set.fingerprint)
             raise VaultError(f"the kept module tree is not what {label} holds")
         sync_file_system(draft)
@@ -150,7 +156,10 @@ def _restore_whole_module_tree(host: Host, boot_set: BootSet, cache: Cache) -> s
 def _restore_individual_module_files(
     host: Host, boot_set: BootSet, missing: tuple[str, ...], cache: Cache
 ) -> str:
-    kept, used = kept_modules_folder(host, boot_set), host.path(f"{MODULES}/{boot_set.release}")
+    kept, used = (
+        validated_kept_modules_folder(host, boot_set),
+        host.path(f"{MODULES}/{boot_set.release}"),
+    )
     refused = [name for name in missing if not _try_hard_link_file(kept, used, name, cache)]
     # Copy to drafts: existing files are never replaced, so a truncated copy would stay for good.
     copy_files(host, MODULES, [(kept / name, draft_path(used / name)) for name in refused])
@@ -162,7 +171,7 @@ def _restore_individual_module_files(
         host.run(["depmod", boot_set.release], timeout=_DEPMOD_SECONDS)
     sync_file_system(used)
     summary = f"{len(missing)} files were gone from {MODULES}/{boot_set.release} and are put back"
-    if folder_matches_boot_set_modules(host, boot_set, f"{MODULES}/{boot_set.release}", cache):
+    if folder_has_modules_of_boot_set(host, boot_set, f"{MODULES}/{boot_set.release}", cache):
         return summary
     label = short_fingerprint(boot_set.fingerprint)
     return f"{summary}; others there are not those of {label} and were left alone"
@@ -183,7 +192,7 @@ def _try_hard_link_file(kept: Path, used: Path, name: str, cache: Cache) -> bool
     return True
 
 
-def copy_restored_modules_marker(old_tree: Path, new_tree: Path) -> None:
+def copy_marker_of_restored_modules(old_tree: Path, new_tree: Path) -> None:
     """Copy the mark of restored modules to the new folder of a boot set that is kept again."""
     if (old_tree / _RESTORED).exists():
         (new_tree / _RESTORED).touch()

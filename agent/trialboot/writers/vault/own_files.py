@@ -29,7 +29,7 @@ def find_hard_linked_initrds(host: Host, fingerprint: Fingerprint) -> tuple[Path
     return tuple(path for path, _ in _hard_linked_initrds_with_hashes(host, fingerprint))
 
 
-def copy_hard_linked_initrds(host: Host, fingerprint: Fingerprint) -> None:
+def break_hard_links_of_initrds(host: Host, fingerprint: Fingerprint) -> None:
     """Replace the initrds of `find_hard_linked_initrds` by copies.
 
     One that has changed since it was kept stays as it is. Raises `VaultError`, `VaultRoomError`.

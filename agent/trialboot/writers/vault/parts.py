@@ -34,7 +34,7 @@ def kept_boot_files_folder(host: Host, fingerprint: Fingerprint) -> Path:
     return host.path(f"{kept_boot_sets_dir(host)}/{fingerprint}")
 
 
-def kept_trees_folder(host: Host, fingerprint: Fingerprint) -> Path:
+def kept_firmware_and_modules_folder(host: Host, fingerprint: Fingerprint) -> Path:
     """Return the folder of the firmware and module trees of a kept boot set."""
     return host.path(f"{KEPT_FIRMWARE}/{fingerprint}")
 

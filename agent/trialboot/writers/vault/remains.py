@@ -18,7 +18,7 @@ from trialboot.writers.vault.layout import (
     kept_initrd_names,
     kept_modules_path,
 )
-from trialboot.writers.vault.linked_modules import folder_matches_boot_set_modules
+from trialboot.writers.vault.linked_modules import folder_has_modules_of_boot_set
 from trialboot.writers.vault.parts import kept_boot_files_folder, read_manifest
 
 _FIRMWARE, _MODULES = "firmware files", "module tree"
@@ -40,7 +40,7 @@ def locate_boot_set_parts_in_vault(host: Host, boot_set: BootSet) -> BootSetSour
     )
 
 
-def find_intact_sources(
+def find_intact_copy_of_each_part(
     host: Host, boot_set: BootSet, places: Sequence[BootSetSources], read: Cache
 ) -> BootSetSources | Unknown:
     """Return the first place of each part that is still intact; Unknown names the lost parts.
@@ -127,6 +127,6 @@ def _is_firmware_intact(host: Host, folder: str, boot_set: BootSet, read: Cache)
 
 def _are_modules_intact(host: Host, folder: str, boot_set: BootSet, read: Cache) -> bool:
     try:
-        return bool(folder) and folder_matches_boot_set_modules(host, boot_set, folder, read)
+        return bool(folder) and folder_has_modules_of_boot_set(host, boot_set, folder, read)
     except OSError:
         return False

@@ -50,7 +50,7 @@ def check_vault_size_limit(host: Host, needed: int) -> None:
         )
 
 
-def why_no_space_for_updates(good: Path, before: Path) -> str:
+def why_old_boot_set_takes_needed_space(good: Path, before: Path) -> str:
     """Return why the boot set `before` leaves packages too little space; empty if it does not.
 
     It does if there is no room for another kernel and initrd as large as those of `good`, and

@@ -55,7 +55,7 @@ def is_second_initrd_misaligned(host: Host, fingerprint: Fingerprint) -> bool:
         return before % _ALIGNMENT != 0 and file.read(len(_PLAIN)) == _PLAIN
 
 
-def compress_if_misaligned(host: Host, fingerprint: Fingerprint) -> None:
+def compress_initrd_if_misaligned(host: Host, fingerprint: Fingerprint) -> None:
     """Compress a kept second initrd that `is_second_initrd_misaligned`. Raises `VaultError`.
 
     After a power cut between the two writes, the boot set counts as damaged and is kept again.

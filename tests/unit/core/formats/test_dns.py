@@ -2,7 +2,7 @@
 
 import pytest
 
-from trialboot.core.formats.dns import build_ptr_query, find_response_error
+from trialboot.core.formats.dns import build_ptr_query, check_dns_response
 
 
 def test_ipv4_reverse_query_is_encoded_as_ptr_question() -> None:
@@ -32,4 +32,4 @@ def test_ipv6_reverse_query_uses_nibble_format() -> None:
 def test_response_succeeds_only_with_matching_id_and_answer_record(
     packet: str, error: str | None
 ) -> None:
-    assert find_response_error(bytes.fromhex(packet), 0x1234) == error
+    assert check_dns_response(bytes.fromhex(packet), 0x1234) == error

@@ -48,7 +48,7 @@ def test_only_requested_sections_are_returned() -> None:
     assert sections(FILE) == {}
 
 
-def test_only_headers_and_requested_sections_are_read() -> None:
+def test_file_reads_are_limited_to_headers_and_requested_sections() -> None:
     asked: list[tuple[int, int]] = []
 
     def piece(length: int, offset: int) -> bytes:

@@ -11,7 +11,7 @@ from trialboot.core.formats.kernel_image import (
     find_kernel_offset,
     find_version_banner,
     is_uncompressed_kernel,
-    parse_x86_banner,
+    parse_x86_version_banner,
 )
 
 RELEASE = "6.12.117+deb13-arm64"
@@ -19,7 +19,7 @@ RELEASE = "6.12.117+deb13-arm64"
 
 @pytest.mark.parametrize("release", ["6.1.0-56-amd64", "6.8.0-31-generic"])
 def test_version_banner_is_parsed_from_x86_image(release: str) -> None:
-    found = parse_x86_banner(kernel_image(release))
+    found = parse_x86_version_banner(kernel_image(release))
     assert found == f"{release} (debian-kernel@lists.debian.org) #1 SMP"
 
 
@@ -27,7 +27,7 @@ def test_unterminated_banner_is_truncated() -> None:
     image = bytearray(kernel_image("6.1"))
     image[0x400:0x600] = b"6.1 " + b"x" * 0x1FC
     image[0x600:0x700] = b"x" * 0x100
-    assert parse_x86_banner(bytes(image)) == "6.1 " + "x" * 508
+    assert parse_x86_version_banner(bytes(image)) == "6.1 " + "x" * 508
 
 
 @pytest.mark.parametrize(
@@ -42,7 +42,7 @@ def test_unterminated_banner_is_truncated() -> None:
     ],
 )
 def test_image_without_valid_banner_gives_unknown(image: bytes, why: str) -> None:
-    assert parse_x86_banner(image) == Unknown(why)
+    assert parse_x86_version_banner(image) == Unknown(why)
 
 
 def test_banner_with_build_number_is_found_in_uncompressed_image() -> None:
@@ -55,13 +55,13 @@ def test_banner_with_build_number_is_found_in_uncompressed_image() -> None:
 
 
 @pytest.mark.parametrize("release", ["../6.1", "6" * 65, ""])
-def test_kernel_release_unsafe_as_directory_name_is_rejected(release: str) -> None:
+def test_banner_is_rejected_if_release_is_not_a_safe_directory_name(release: str) -> None:
     assert find_version_banner(plain_image(release)) == Unknown(
         "the kernel image has no version banner"
     )
 
 
-def test_kernel_offset_is_found_only_if_efi_stub_has_no_initrd_or_cmdline() -> None:
+def test_kernel_inside_efi_stub_is_located_unless_stub_has_initrd_or_cmdline() -> None:
     assert find_kernel_offset(image_parts(osrel=b"ID=ubuntu", linux=b"kernel")) == 1536
     assert find_kernel_offset(image_parts(linux=b"kernel", initrd=b"own")) == 0
     assert find_kernel_offset(image_parts(linux=b"kernel", cmdline=b"own")) == 0

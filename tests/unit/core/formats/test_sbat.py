@@ -4,9 +4,9 @@ import pytest
 
 from tests.fakes.boot_programs import sbat, sbat_level
 from trialboot.core.formats.sbat import (
+    parse_program_version,
     parse_sbat_generations,
-    parse_shim_automatic_level,
-    parse_version,
+    parse_sbat_level_set_by_shim,
     select_newer_sbat_level,
     why_revoked,
 )
@@ -20,22 +20,22 @@ OLD, NEW = (
 
 def test_sbat_generations_and_package_version_are_parsed() -> None:
     assert parse_sbat_generations(GRUB) == (("grub", 4), ("grub.debian", 4), ("grub.peimage", 2))
-    assert parse_version(GRUB) == "2.06-3~deb11u6"
+    assert parse_program_version(GRUB) == "2.06-3~deb11u6"
 
 
 def test_upstream_version_is_used_without_distribution_entry() -> None:
-    assert parse_version(sbat("grub,4,2.06").decode()) == "2.06"
+    assert parse_program_version(sbat("grub,4,2.06").decode()) == "2.06"
 
 
 @pytest.mark.parametrize(
     "text", ["", "sbat,1,x,sbat,1,u\n", "grub\n", "grub,x\n,1\n", "\0grub,4", "\x1b,4"]
 )
 def test_empty_or_malformed_sbat_gives_no_generations_or_version(text: str) -> None:
-    assert (parse_sbat_generations(text), parse_version(text)) == ((), "")
+    assert (parse_sbat_generations(text), parse_program_version(text)) == ((), "")
 
 
 def test_version_with_control_characters_is_discarded() -> None:
-    assert parse_version("grub,4,x,grub,2\x1b[2J,u\n") == ""
+    assert parse_program_version("grub,4,x,grub,2\x1b[2J,u\n") == ""
 
 
 def test_sbat_level_revokes_only_older_generations() -> None:
@@ -45,13 +45,13 @@ def test_sbat_level_revokes_only_older_generations() -> None:
     assert why_revoked("", generations) == ""
 
 
-def test_automatic_sbat_level_is_parsed_from_shim_section() -> None:
-    assert parse_shim_automatic_level(sbat_level(NEW)) == NEW
+def test_sbat_level_that_shim_applies_automatically_is_parsed() -> None:
+    assert parse_sbat_level_set_by_shim(sbat_level(NEW)) == NEW
 
 
 @pytest.mark.parametrize("section", [b"", b"\1" + sbat_level(NEW)[1:], sbat_level("no level")])
 def test_malformed_level_section_gives_empty_level(section: bytes) -> None:
-    assert parse_shim_automatic_level(section) == ""
+    assert parse_sbat_level_set_by_shim(section) == ""
 
 
 def test_newer_of_two_sbat_levels_is_chosen() -> None:

@@ -24,7 +24,7 @@ WINDOWS = "has Windows line endings"
         ("#!/bin/sh\n".encode("utf-16"), "it is in UTF-16: save it as UTF-8"),
     ],
 )
-def test_crlf_bom_and_utf16_are_diagnosed(head, why):
+def test_script_with_crlf_or_bom_or_utf16_is_reported_as_not_executable(head, why):
     assert why_not_executable(head).startswith(why)
     assert bool(why_not_executable(head)) == bool(why)
 

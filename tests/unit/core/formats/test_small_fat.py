@@ -13,7 +13,7 @@ from trialboot.core.formats.small_fat import (
 FAT = SmallFat("0A2B-3C4D", b"x" * FILE_SIZE)
 
 
-def test_format_and_parse_round_trip() -> None:
+def test_fat_image_is_parsed_back_to_what_was_built() -> None:
     sectors = build_small_fat_image(FAT)
     assert len(sectors) == SIZE
     assert parse_small_fat_image(sectors) == FAT
@@ -39,6 +39,6 @@ def test_partly_written_fat_image_is_parsed_as_empty_file() -> None:
     assert parse_small_fat_image(cut) == SmallFat(FAT.serial, b"")
 
 
-def test_file_of_wrong_size_is_rejected() -> None:
+def test_building_image_fails_if_file_is_not_1024_bytes() -> None:
     with pytest.raises(ValueError, match="has 3 bytes, not 1024"):
         build_small_fat_image(SmallFat("0A2B-3C4D", b"abc"))

@@ -53,8 +53,8 @@ def test_nearest_known_key_is_suggested_for_typo(word, found):
     ("word", "found"),
     [("ARMED", "armed"), ("armed.", "armed"), ("unarmed", None), ("disarmed", None), (1, None)],
 )
-def test_no_mode_is_suggested_for_word_with_opposite_meaning(word, found):
-    assert suggestions.find_closest_word_same_first_letter(word, ["observe", "armed"]) == found
+def test_mistyped_mode_is_never_corrected_to_its_opposite(word, found):
+    assert suggestions.find_closest_word_with_same_initial(word, ["observe", "armed"]) == found
 
 
 @pytest.mark.parametrize(

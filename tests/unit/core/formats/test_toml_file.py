@@ -58,7 +58,7 @@ def wrong(text):
         b'a = "x" # caf\xe9\nb = 1',
     ],
 )
-def test_bom_line_endings_and_tabs_do_not_affect_parsing(raw):
+def test_parsing_is_unaffected_by_bom_or_line_endings_or_tabs(raw):
     document = toml_file.parse_document(raw)
     assert (document.table, document.mistakes) == ({"a": "x", "b": 1}, ())
 
@@ -160,7 +160,7 @@ def test_config_error_shows_first_error_and_count_of_others():
 
 
 @given(st.binary() | st.text(alphabet="[]{}=\"'#\\\n a1.,").map(str.encode))
-def test_arbitrary_input_matches_tomllib_or_reports_error(raw):
+def test_arbitrary_input_is_parsed_as_by_tomllib_or_reported_as_error(raw):
     document = toml_file.parse_document(raw)
     if not document.mistakes:
         assert document.table == tomllib.loads(toml_file.decode_toml_bytes(raw))

@@ -57,7 +57,7 @@ def test_reboot_needs_permission_if_lock_or_rollout_board_is_in_use(seen, settin
         (ONCE_OLD, None, TRIAL, None),
     ],
 )
-def test_one_shot_set_by_others_since_last_snapshot_is_detected(menu, outlook, trial, foreign):
+def test_foreign_one_shot_is_detected_if_newer_than_last_snapshot(menu, outlook, trial, foreign):
     assert one_shot.find_new_foreign_one_shot(menu, outlook, trial) == foreign
 
 
@@ -71,7 +71,7 @@ def test_one_shot_set_by_others_since_last_snapshot_is_detected(menu, outlook, t
     ],
 )
 def test_one_shot_is_deferred_only_for_candidate_needing_permission(trial, asks, waiting):
-    assert one_shot.waiting_record_if_needs_permission(trial, asks=asks) == waiting
+    assert one_shot.waiting_record_instead_of_one_shot(trial, asks=asks) == waiting
 
 
 def test_record_of_deferred_one_shot_is_kept_only_in_armed_phase():
@@ -84,5 +84,5 @@ def test_record_of_deferred_one_shot_is_kept_only_in_armed_phase():
 
 
 @pytest.mark.parametrize(("menu", "may"), [(MENU, True), (ONCE_OLD, False)])
-def test_cleanup_is_skipped_while_one_shot_is_pending(menu, may):
-    assert one_shot.may_clean_up_one_shot(menu) is may
+def test_one_shot_is_not_cleaned_up_while_still_pending(menu, may):
+    assert one_shot.may_clean_up_consumed_one_shot(menu) is may

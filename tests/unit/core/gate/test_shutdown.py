@@ -39,15 +39,18 @@ WITHOUT_NEW = replace(ONCE_NEW, entries=(OWN, OLD))
 def test_boot_loader_must_be_readable_only_if_candidate_needs_permission(
     trial, asks, waits, needs
 ):
-    assert shutdown.must_loader_be_readable(Decision(trial=trial), asks=asks, waits=waits) is needs
+    assert (
+        shutdown.is_unreadable_loader_an_error(Decision(trial=trial), asks=asks, waits=waits)
+        is needs
+    )
 
 
 @pytest.mark.parametrize(
     ("menu", "why"),
     [(ONCE_NEW, ""), (OTHER_DEFAULT, "the boot loader's default, «new», is not the known-good")],
 )
-def test_default_entry_check_ignores_one_shot(menu, why):
-    assert shutdown.why_default_may_not_be_known_good(menu, GOOD) == why
+def test_one_shot_is_ignored_when_checking_that_default_is_known_good(menu, why):
+    assert shutdown.why_default_may_boot_something_else(menu, GOOD) == why
 
 
 @pytest.mark.parametrize(
@@ -93,7 +96,7 @@ def test_guard_entry_is_returned_only_while_guard_one_shot_is_set(trial, menu, e
     ],
 )
 def test_guard_is_intact_only_if_its_entry_still_loads_known_good(trial, loads, intact):
-    assert shutdown.is_guard_intact(trial, loads) is intact
+    assert shutdown.does_guard_still_load_known_good(trial, loads) is intact
 
 
 @pytest.mark.parametrize(
@@ -136,5 +139,5 @@ def test_next_boot_prediction_is_kept_until_running_boot_set_is_known(trial, bef
         (ONCE_UNKNOWN, TRIAL, None),
     ],
 )
-def test_prediction_names_next_entry_and_counts_boots_that_missed_default(menu, trial, predicted):
+def test_boot_prediction_has_next_entry_and_count_of_unexpected_boots(menu, trial, predicted):
     assert shutdown.predict_next_entry(menu, trial, NOW, BEFORE) == predicted

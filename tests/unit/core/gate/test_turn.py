@@ -9,7 +9,7 @@ from tests.unit.core.trial.stalled_trial import GOOD, NEW, OTHER, TRIAL
 from tests.unit.features.fleet.rules.answers import GO, NO
 from trialboot.core.boot_set import Fingerprint
 from trialboot.core.facts import EntryId, Unknown
-from trialboot.core.gate.armed import candidate_armed_time, is_awaiting_permission
+from trialboot.core.gate.armed import is_awaiting_permission, time_when_candidate_was_armed
 from trialboot.core.gate.board import Candidate, Claim, Membership, Waiting
 from trialboot.core.gate.turn import (
     OneShotAction,
@@ -83,7 +83,7 @@ def test_one_shot_is_cleared_if_operator_sets_hold_just_before_reboot() -> None:
     ), "it was booted already"
 
 
-def test_one_shot_is_unchanged_if_boot_is_unrecorded_or_host_disarmed() -> None:
+def test_one_shot_is_left_alone_if_current_boot_is_unknown_or_host_is_disarmed() -> None:
     alone = replace(NOW, asks=False, waits=False, once=None, needed_by="an offline update")
     assert decide_candidate_at_shutdown(replace(alone, learned=False)) == ShutdownDecision(
         OneShotAction.STAY
@@ -114,7 +114,7 @@ def test_one_shot_is_unchanged_if_boot_is_unrecorded_or_host_disarmed() -> None:
         ),
     ],
 )
-def test_known_good_boots_and_reason_is_given_if_precondition_is_unmet(change, why):
+def test_next_boot_is_known_good_if_any_precondition_for_trial_is_unmet(change, why):
     now = replace(NOW, **change)
     assert decide_candidate_at_shutdown(now) == ShutdownDecision(OneShotAction.STAY, IDLE + why)
     assert decide_candidate_at_shutdown(replace(now, once=OTHER.id)) == ShutdownDecision(
@@ -156,7 +156,7 @@ def test_foreign_or_unreadable_one_shot_is_left_unchanged():
         {"decision": Decision(trial=replace(TRIAL, candidate=None))},
     ],
 )
-def test_shutdown_does_nothing_without_waiting_candidate(change):
+def test_shutdown_leaves_one_shot_alone_if_no_candidate_is_waiting(change):
     assert decide_candidate_at_shutdown(replace(NOW, **change)) == ShutdownDecision(
         OneShotAction.STAY
     )
@@ -201,13 +201,13 @@ def seen(trial, at, name):
     return step(trial, event, trials.ARMED).trial
 
 
-def test_armed_since_returns_first_arming_time_of_current_candidate():
-    assert candidate_armed_time(trials.STEADY) == ""
+def test_armed_time_is_when_current_candidate_was_first_armed():
+    assert time_when_candidate_was_armed(trials.STEADY) == ""
     first = seen(trials.STEADY, "1", "first")
-    assert candidate_armed_time(first) == "1"
+    assert time_when_candidate_was_armed(first) == "1"
     second = seen(seen(first, "2", "second"), "3", "second")
-    assert candidate_armed_time(second) == "2"
-    assert candidate_armed_time(replace(second, story=second.story[2:])) == "3", (
+    assert time_when_candidate_was_armed(second) == "2"
+    assert time_when_candidate_was_armed(replace(second, story=second.story[2:])) == "3", (
         "the earliest still known"
     )
-    assert candidate_armed_time(replace(second, story=())) == ""
+    assert time_when_candidate_was_armed(replace(second, story=())) == ""

@@ -67,7 +67,7 @@ def test_entry_without_exactly_one_boot_target_is_ignored(text):
     assert parse_entry(EntryFile(name="a.conf", text=text)) is None
 
 
-def test_unreadable_entry_file_stays_unknown():
+def test_unreadable_entry_file_gives_unknown_with_same_reason():
     refused = Unknown("too large")
     assert parse_entry(EntryFile(name="a.conf", text=refused)) == refused
 
@@ -148,7 +148,7 @@ CHAIN = [
 
 
 @pytest.mark.parametrize(("left", "right"), list(itertools.combinations(range(len(CHAIN)), 2)))
-def test_ordered_versions_from_specification_compare_in_ascending_order(left, right):
+def test_version_order_matches_sorted_list_in_specification(left, right):
     assert compare_versions(CHAIN[left], CHAIN[right]) < 0
     assert compare_versions(CHAIN[right], CHAIN[left]) > 0
 

@@ -10,7 +10,7 @@ from trialboot.core.facts import Unknown
 from trialboot.core.loaders.bls import EntryFile
 from trialboot.core.loaders.blscfg import (
     build_blscfg_entries,
-    pad_options_for_grub_bug,
+    pad_options_to_avoid_grub_bug,
     version_sort_key,
 )
 from trialboot.core.loaders.menu import MenuEntry
@@ -94,7 +94,7 @@ def test_entry_file_is_converted_to_menu_entry():
     assert entry.id == "a-1-2"
 
 
-def test_parser_keeps_first_duplicate_key_and_stops_at_empty_line():
+def test_parser_keeps_first_value_of_repeated_key_and_stops_at_empty_line():
     entry = made("options a", "options b", "title t", "", "initrd /i")
     assert (entry.arguments, entry.title, entry.initrds) == ("a", "t", ())
 
@@ -159,7 +159,7 @@ def test_files_with_equal_sort_keys_give_one_uncertain_entry():
     assert "«a-01»" in entry.doubt
 
 
-def test_hidden_misnamed_and_kernelless_files_are_skipped():
+def test_entry_file_is_skipped_if_hidden_or_misnamed_or_without_kernel():
     nothing = [
         EntryFile(name=".a.conf", text="linux /l\n"),
         EntryFile(name=".conf", text="linux /l\n"),
@@ -196,5 +196,5 @@ def test_arbitrary_files_give_consecutively_numbered_entries(files, value):
 
 
 def test_options_are_padded_only_if_their_length_triggers_grub_bug() -> None:
-    assert pad_options_for_grub_bug("/k", "ro a=1") == "ro  a=1"
-    assert pad_options_for_grub_bug("/k", "ro a=12") == "ro a=12"
+    assert pad_options_to_avoid_grub_bug("/k", "ro a=1") == "ro  a=1"
+    assert pad_options_to_avoid_grub_bug("/k", "ro a=12") == "ro a=12"

@@ -23,7 +23,7 @@ def by_grub(body):
         "devicetree /first\n devicetree (${root})/dtb-6.1\n linux /l ro\n",
     ],
 )
-def test_last_grub_devicetree_command_wins_before_or_after_linux(body):
+def test_last_devicetree_command_wins_wherever_linux_command_is(body):
     entry = by_grub(body)
     assert (entry.devicetree, entry.doubt) == ("/dtb-6.1", "")
     assert entry.files[-1] == "/dtb-6.1"

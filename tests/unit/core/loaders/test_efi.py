@@ -30,8 +30,8 @@ from trialboot.core.loaders.efi import (
 from trialboot.core.loaders.esp_images import (
     LoaderImage,
     find_booted_grub_image,
-    find_firmware_boot_partition,
     find_grub_image_in_folder,
+    find_partition_used_by_firmware,
     partition_from_udev,
 )
 
@@ -74,7 +74,7 @@ DISK = encode_load_option(LoadOption(description="x", partition=GPT))[10:-4]
 
 
 @pytest.mark.parametrize("known", [DEBIAN, OURS, LoadOption(description="ä", partition=MBR), BARE])
-def test_load_option_round_trips(known):
+def test_load_option_survives_encoding_and_parsing(known):
     assert parse_load_option(encode_load_option(known)) == known
     assert parse_load_option_description(encode_load_option(known)) == known.description
 
@@ -108,7 +108,7 @@ def test_load_options_created_by_firmware_are_parsed():
     assert (own.description, own.file, own.partition) == ("UiApp", "", None)
 
 
-def test_multi_node_device_path_yields_partition_and_file():
+def test_partition_and_file_are_parsed_from_device_path_with_many_parts():
     raw = option(
         node(1, 4, bytes(20)),
         DISK,
@@ -163,7 +163,7 @@ def test_corrupted_load_option_parses_without_exception(at, other):
 
 
 @given(st.lists(st.integers(0, 0xFFFF), max_size=50))
-def test_boot_order_round_trips_and_next_free_boot_number_is_unused(order):
+def test_any_boot_order_survives_encoding_and_excludes_next_free_number(order):
     assert parse_boot_order(encode_boot_order(order)) == tuple(order)
     free = known(lowest_free_boot_number(order))
     assert free not in order
@@ -236,7 +236,7 @@ def test_booted_grub_image_is_found_from_boot_entries(started, order, image):
         assert find_booted_grub_image(started, order, partitions, SIGNED, X86_64) == image
 
 
-def test_finding_loader_image_requires_grub_but_not_shim():
+def test_grub_is_found_with_or_without_shim_but_shim_alone_is_rejected():
     shim, grub = "EFI/os/shimx64.efi", "EFI/os/grubx64.efi"
     assert find_grub_image_in_folder("EFI/os", [shim, grub], X86_64) == LoaderImage(
         "EFI/os", ("shimx64.efi", "grubx64.efi")
@@ -249,7 +249,7 @@ def test_finding_loader_image_requires_grub_but_not_shim():
     )
 
 
-def test_fallback_boot_path_finds_both_shim_and_grub():
+def test_shim_and_grub_are_found_in_efi_fallback_directory():
     files = ["EFI/BOOT/BOOTX64.EFI", "EFI/boot/GRUBX64.EFI"]
     found = find_booted_grub_image(NONE, [], [GPT], files, X86_64)
     assert found == LoaderImage("EFI/BOOT", ("BOOTX64.EFI", "GRUBX64.EFI"))
@@ -287,7 +287,7 @@ ELSEWHERE = LoadOption(
     ],
 )
 def test_esp_used_by_firmware_is_preferred_among_mirrors(started, order, found):
-    assert find_firmware_boot_partition(started, order, [MBR, GPT]) == found
+    assert find_partition_used_by_firmware(started, order, [MBR, GPT]) == found
 
 
 UDEV = {
@@ -322,7 +322,7 @@ def test_missing_or_invalid_udev_properties_give_unknown_partition(words):
     assert isinstance(partition_from_udev(words, 512), Unknown)
 
 
-def test_boot_number_and_order_round_trip_and_reject_odd_length():
+def test_boot_number_and_boot_order_are_parsed_unless_byte_count_is_odd():
     assert parse_boot_number(encode_boot_number(0x12)) == 0x12
     assert parse_boot_order(encode_boot_order((3, 0, 0xABC))) == (3, 0, 0xABC)
     assert isinstance(parse_boot_number(b"\0"), Unknown)
@@ -342,6 +342,6 @@ def test_boot_number_and_order_round_trip_and_reject_odd_length():
         ((), 1, None),
     ],
 )
-def test_fallback_is_next_active_option_after_loader_in_boot_order(order, loader, after):
+def test_fallback_load_option_is_next_active_one_in_boot_order(order, loader, after):
     options = {1: DEBIAN, 2: AUTO, 3: replace(BARE, attributes=0), 4: NONE}
     assert find_fallback_load_option(order, options, loader) == after

@@ -8,9 +8,9 @@ from trialboot.core.errors import LoaderError
 from trialboot.core.facts import Unknown
 from trialboot.core.loaders.grub_environment import (
     EnvironmentBackup,
+    block_list_to_byte_range,
     edit_environment,
     format_environment_backup,
-    parse_block_list,
     parse_environment_backup,
     parse_variables_or_empty,
     restore_host_environment,
@@ -71,7 +71,7 @@ def returned(present, own, boot="a"):
         (block(DEBIAN, 1023) + b"\n", {"a": "b"}, block(f"{HEADER}a=b\n")),
     ],
 )
-def test_edit_changes_variables_and_preserves_rest_of_block(before, values, after):
+def test_editing_grubenv_variables_preserves_rest_of_block(before, values, after):
     assert edit_environment(before, values) == after
 
 
@@ -95,7 +95,7 @@ OWN = [
 
 
 @pytest.mark.parametrize("own", [*map(block, OWN), b"", b"\1" * 1024, HEADER.encode()])
-def test_restore_returns_original_block_byte_for_byte(own):
+def test_original_grubenv_is_restored_byte_for_byte(own):
     armed = taken(own)
     for spent in (without_any_one_shot, lambda values: {**values, "next_entry": ""}):
         assert (
@@ -161,19 +161,19 @@ def test_restore_without_usable_backup_removes_only_trialboot_variables():
     ("place", "sectors"),
     [("512+1", (262144, 512)), ("0+2", (0, 1024)), ("(hd0)1+1", None), ("1", None), ("1+", None)],
 )
-def test_location_of_external_block_is_parsed_from_blocklist(place, sectors):
-    found = parse_block_list(place)
+def test_sectors_of_external_grubenv_are_parsed_from_blocklist(place, sectors):
+    found = block_list_to_byte_range(place)
     assert found == sectors if sectors else isinstance(found, Unknown)
 
 
 @pytest.mark.parametrize("own", [None, b"", block(DEBIAN), b"\xff\0"])
-def test_backup_of_original_block_round_trips(own):
+def test_grubenv_backup_survives_formatting_and_parsing(own):
     before = EnvironmentBackup(boot="a", block=own)
     assert parse_environment_backup(format_environment_backup(before)) == before
 
 
 @given(st.binary(max_size=1100))
-def test_arbitrary_block_is_restored_exactly(own):
+def test_arbitrary_grubenv_is_restored_exactly(own):
     before = EnvironmentBackup(boot="a", block=own)
     assert parse_environment_backup(format_environment_backup(before)) == before
     armed = edit_environment(own, with_default_entry(parse_variables_or_empty(own), KNOWN_GOOD))

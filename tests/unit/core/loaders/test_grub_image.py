@@ -19,9 +19,9 @@ from trialboot.core.facts import Unknown
 from trialboot.core.loaders.grub_image import (
     EmbeddedConfig,
     core_image_start_sector,
-    hash_grub_kernel_in_bios_image,
-    hash_grub_kernel_in_efi_image,
-    parse_core_image_block_list,
+    hash_grub_core_code_in_bios_image,
+    hash_grub_core_code_in_efi_image,
+    list_sector_ranges_of_core_image,
     read_bios_embedded_config,
     read_efi_embedded_config,
 )
@@ -30,7 +30,7 @@ from trialboot.core.loaders.uki import ImageSection
 IMAGE = core_image("2.06-13")
 
 
-def test_core_image_start_is_read_from_grub_boot_sector():
+def test_start_sector_of_core_image_is_read_from_boot_sector():
     assert core_image_start_sector(boot_sector()) == 1
     assert core_image_start_sector(boot_sector(2048)) == 2048
     assert core_image_start_sector(boot_sector(0)) == 1
@@ -51,29 +51,34 @@ def test_non_grub_or_invalid_boot_sector_gives_no_core_image(other):
 
 
 def test_blocklist_with_several_extents_is_parsed():
-    assert parse_core_image_block_list(first_sector((2, 30), (40, 22)), 1) == [(2, 30), (40, 22)]
+    assert list_sector_ranges_of_core_image(first_sector((2, 30), (40, 22)), 1) == [
+        (2, 30),
+        (40, 22),
+    ]
     many = [(2 * number, 1) for number in range(1, 43)]
-    assert parse_core_image_block_list(first_sector(*many), 1) == many  # the list fills the sector
+    assert (
+        list_sector_ranges_of_core_image(first_sector(*many), 1) == many
+    )  # the list fills the sector
 
 
 def test_core_image_is_assumed_contiguous_without_valid_blocklist():
-    assert parse_core_image_block_list(bytes(SECTOR), 7) == [(8, 32)]
-    assert parse_core_image_block_list(first_sector((1 << 60, 3)), 7) == [(8, 32)]
+    assert list_sector_ranges_of_core_image(bytes(SECTOR), 7) == [(8, 32)]
+    assert list_sector_ranges_of_core_image(first_sector((1 << 60, 3)), 7) == [(8, 32)]
 
 
-def test_build_hash_is_equal_for_installed_image_and_image_file():
-    assert hash_grub_kernel_in_bios_image(
+def test_grub_hash_is_same_for_image_in_boot_sectors_and_in_file():
+    assert hash_grub_core_code_in_bios_image(
         installed(IMAGE)[SECTOR:]
-    ) == hash_grub_kernel_in_bios_image(IMAGE)
+    ) == hash_grub_core_code_in_bios_image(IMAGE)
 
 
-def test_build_hash_depends_on_version_but_not_on_embedded_modules():
-    assert hash_grub_kernel_in_bios_image(
+def test_grub_hash_depends_on_version_but_not_on_embedded_modules():
+    assert hash_grub_core_code_in_bios_image(
         core_image("2.06-13", "biosdisk mdraid1x search_fs_uuid")
-    ) == hash_grub_kernel_in_bios_image(IMAGE)
-    assert hash_grub_kernel_in_bios_image(core_image("2.06-14")) != hash_grub_kernel_in_bios_image(
-        IMAGE
-    )
+    ) == hash_grub_core_code_in_bios_image(IMAGE)
+    assert hash_grub_core_code_in_bios_image(
+        core_image("2.06-14")
+    ) != hash_grub_core_code_in_bios_image(IMAGE)
 
 
 def packed(size):
@@ -87,32 +92,34 @@ NO_STREAM = IMAGE[:SECTOR] + struct.pack("<5I", 0, 0, 4 * SECTOR, 9, 0).ljust(40
 @pytest.mark.parametrize(
     "image", [packed(0), packed(1 << 30), NO_STREAM, NO_STREAM[: 20 * SECTOR]]
 )
-def test_build_hash_uses_raw_bytes_if_decompression_fails(image):
+def test_grub_hash_uses_raw_bytes_if_decompression_fails(image):
     patched = image[:500] + b"another list" + image[SECTOR:]
-    assert hash_grub_kernel_in_bios_image(image) == hash_grub_kernel_in_bios_image(patched)
-    assert hash_grub_kernel_in_bios_image(image) != hash_grub_kernel_in_bios_image(
+    assert hash_grub_core_code_in_bios_image(image) == hash_grub_core_code_in_bios_image(patched)
+    assert hash_grub_core_code_in_bios_image(image) != hash_grub_core_code_in_bios_image(
         image[: 9 * SECTOR] + bytes(SECTOR) + image[10 * SECTOR :]
     )
 
 
-def test_empty_and_zeroed_images_have_same_build_hash():
-    assert hash_grub_kernel_in_bios_image(b"") == hash_grub_kernel_in_bios_image(bytes(SECTOR))
+def test_empty_and_zeroed_images_have_same_grub_hash():
+    assert hash_grub_core_code_in_bios_image(b"") == hash_grub_core_code_in_bios_image(
+        bytes(SECTOR)
+    )
 
 
 @given(st.binary(max_size=2 * SECTOR))
-def test_build_hash_can_be_computed_for_arbitrary_bytes(noise):
-    assert hash_grub_kernel_in_bios_image(noise)
+def test_grub_hash_can_be_computed_for_arbitrary_bytes(noise):
+    assert hash_grub_core_code_in_bios_image(noise)
 
 
-def test_build_hash_of_efi_image_depends_only_on_text_section():
+def test_grub_hash_of_efi_image_depends_only_on_text_section():
     one, same = (uefi_program(__text=b"2.06", mods=disk) for disk in (b"hd0", b"hd1"))
-    assert hash_grub_kernel_in_efi_image(one) == hash_grub_kernel_in_efi_image(same) != ""
-    assert hash_grub_kernel_in_efi_image(
+    assert hash_grub_core_code_in_efi_image(one) == hash_grub_core_code_in_efi_image(same) != ""
+    assert hash_grub_core_code_in_efi_image(
         uefi_program(__text=b"2.12")
-    ) != hash_grub_kernel_in_efi_image(one)
+    ) != hash_grub_core_code_in_efi_image(one)
     assert (
-        hash_grub_kernel_in_efi_image(uefi_program(__data=b""))
-        == hash_grub_kernel_in_efi_image(b"")
+        hash_grub_core_code_in_efi_image(uefi_program(__data=b""))
+        == hash_grub_core_code_in_efi_image(b"")
         == ""
     )
 
@@ -137,7 +144,7 @@ def test_embedded_prefix_and_script_are_found_among_modules():
     assert found_in(section(*objects)) == EmbeddedConfig("/boot/grub", "search.fs_uuid a root\n")
 
 
-def test_missing_embedded_prefix_and_script_are_empty():
+def test_prefix_and_script_are_empty_if_image_embeds_neither():
     assert found_in(section((0, b"module"))) == EmbeddedConfig("", "")
 
 

@@ -14,7 +14,7 @@ from trialboot.core.loaders.grub_start import (
     MenuLocation,
     MenuStep,
     ScriptTrace,
-    list_menu_search_steps,
+    list_places_grub_looks_for_menu,
     trace_esp_script,
 )
 
@@ -124,7 +124,7 @@ def test_script_is_treated_as_menu_only_if_it_has_menuentry_or_blscfg():
         ("true", on_esp("/grub.cfg")),
     ],
 )
-def test_path_without_device_resolves_to_root_set_by_search(search, place):
+def test_path_without_device_uses_device_found_by_search_command(search, place):
     assert steps(f"{search}\nconfigfile /grub.cfg\n") == (MenuStep(place),)
 
 
@@ -164,7 +164,7 @@ def test_syntax_error_gives_unknown():
     assert followed("fi\n") == Unknown("line 1: «fi» is a syntax error to GRUB there")
 
 
-def test_normal_and_configfile_commands_without_argument_are_ignored():
+def test_grub_commands_normal_and_configfile_are_ignored_without_argument():
     assert steps("normal\nconfigfile\n") == ()
 
 
@@ -212,4 +212,4 @@ LOOKS_AROUND = "normal (memdisk)/grub.cfg\n"
     ],
 )
 def test_menu_search_paths_come_from_embedded_prefix_and_script(image, expected):
-    assert list_menu_search_steps(image, FOLDER, nothing) == expected
+    assert list_places_grub_looks_for_menu(image, FOLDER, nothing) == expected

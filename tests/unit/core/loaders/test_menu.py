@@ -65,7 +65,7 @@ def with_default(spec):
     return PLAIN.replace('default="0"', f"default='{spec}'")
 
 
-def test_default_check_passes_only_if_saved_entry_names_known_good():
+def test_known_good_counts_as_pinned_only_if_it_is_the_saved_entry():
     assert why_default_not_pinned(menu_of(OURS, saved_entry=KNOWN_GOOD)) == ""
     assert why_default_not_pinned(menu_of(OURS, saved_entry=KNOWN_GOOD, next_entry=NEW)) == ""
     other = "the boot loader's default is no longer the known-good"
@@ -92,7 +92,7 @@ def test_debian_menu_is_parsed_including_submenu():
     assert (menu.default_spec, menu.host_default, menu.known_good) == ("0", "", "")
 
 
-def test_armed_menu_boots_known_good_and_records_host_default():
+def test_menu_of_armed_host_boots_known_good_and_remembers_original_default():
     menu = menu_of(OURS, saved_entry=KNOWN_GOOD)
     assert (menu.default_spec, menu.host_default, menu.known_good) == ("saved", "0", "aaaa")
     assert resolved(resolve_next_boot_entry(menu)) == (KNOWN_GOOD, False)
@@ -133,7 +133,7 @@ def test_default_is_resolved_by_index_id_or_title_as_in_grub(spec, entry, fell_b
         ('if [ -z "$next_entry" ]; then\n set default=1\nfi\n', {}, "custom.cfg, line 2"),
     ],
 )
-def test_line_that_sets_default_and_overrides_one_shot_is_reported(more, environment, place):
+def test_script_line_that_overrides_one_shot_is_reported(more, environment, place):
     files = [Script("grub.cfg", f"{PLAIN}source $prefix/custom.cfg\n"), Script("custom.cfg", more)]
     menu = known(parse_menu(files, environment))
     assert menu.sets_default == place
@@ -174,7 +174,7 @@ def test_prev_saved_entry_becomes_default_after_next_boot(text, environment, the
     assert resolved(resolve_next_boot_entry(replace(menu, once="")))[0] == afterwards
 
 
-def test_default_check_fails_while_prev_saved_entry_is_set():
+def test_known_good_does_not_count_as_pinned_while_prev_saved_entry_is_set():
     menu = menu_of(OURS, saved_entry=KNOWN_GOOD, prev_saved_entry=OLD)
     assert why_default_not_pinned(menu) == "the boot loader's default is no longer the known-good"
     repaired = with_saved_default({"saved_entry": KNOWN_GOOD, "prev_saved_entry": OLD}, KNOWN_GOOD)
@@ -236,13 +236,13 @@ def test_next_entry_is_unknown_if_it_depends_on_conditional_entry(perhaps, spec,
 
 
 @pytest.mark.parametrize("spec", ["", "0", "nothing", "9"])
-def test_next_entry_is_unknown_if_fallback_entry_is_conditional(spec):
+def test_next_entry_is_unknown_if_grub_falls_back_to_conditional_first_entry(spec):
     menu = menu_of(_on_efi(_entries("e")) + _entries("b"), next_entry=spec)
     assert isinstance(resolve_next_boot_entry(menu), Unknown)
     assert resolved(resolve_next_boot_entry(replace(menu, once="b"))) == ("b", False)
 
 
-def test_conditional_entries_are_evaluated_per_submenu():
+def test_submenu_path_is_unknown_only_if_it_depends_on_conditional_entry():
     sub = f"submenu 'Sub' --id sub {{\n{_entries('a')}{_on_efi(_entries('e'))}{_entries('b')}}}\n"
     menu = menu_of(_entries("top") + sub + _on_efi(_entries("last")))
     assert resolved(resolve_next_boot_entry(replace(menu, once="sub>0")))[0] == "sub>a"
@@ -412,7 +412,7 @@ fi
 """
 
 
-def test_numeric_default_past_uefi_settings_entry_is_unknown_only_on_efi():
+def test_default_index_after_firmware_setup_entry_is_ambiguous_only_on_efi():
     """Debian 13 asks with `$?` whether the firmware has settings: only the boot knows."""
     text = f"set default=2\n{_entries('a')}{FIRMWARE}{_entries('mine', 'other')}"
     menu = known(parse_menu(text, {}, platform="efi"))
@@ -434,7 +434,7 @@ def test_recursive_source_command_does_not_loop():
     assert resolved(resolve_next_boot_entry(menu))[0] == "b"
 
 
-def test_sourced_file_without_directory_is_treated_as_missing():
+def test_source_command_with_bare_file_name_loads_nothing():
     for name, default in (("custom.cfg", "a"), ("$prefix/custom.cfg", "b")):
         text = f"{_entries('a', 'b')}source {name}\n"
         menu = known(
@@ -459,7 +459,7 @@ def test_sourced_file_without_directory_is_treated_as_missing():
         ("set root='hd0,gpt2'\n search -u -s root B\n search -u -s root A", "A", ""),
     ],
 )
-def test_entry_disk_is_derived_from_search_or_set_root(find, disk, hint):
+def test_disk_of_entry_comes_from_search_command_or_root_variable(find, disk, hint):
     """The device before the search is a hint of the same disk."""
     (entry,) = menu_of(f"menuentry 'a' {{\n {find}\n linux /a\n}}\n").entries
     assert (entry.disk, entry.doubt) == (disk, "")
@@ -629,7 +629,7 @@ def test_default_set_inside_submenu_is_honored(setting, spec, entry):
 
 
 @pytest.mark.parametrize("spec", [" 1", "010", "0x1", "1x", "6.1-custom"])
-def test_ambiguous_numeric_default_gives_unknown(spec):
+def test_default_name_starting_with_digit_gives_unknown(spec):
     assert why_not(
         resolve_next_boot_entry(menu_of(f"{_entries('a', 'b')}set default='{spec}'\n"))
     ).endswith("versions differ over names that start with a digit")
@@ -759,7 +759,7 @@ def test_quoted_and_escaped_titles_and_ids_are_parsed():
     )
 
 
-def test_known_good_fingerprint_is_empty_without_trialboot_argument():
+def test_known_good_entry_without_trialboot_argument_has_no_fingerprint():
     assert menu_of(f"menuentry 'a' --id {KNOWN_GOOD} {{\n linux /a\n}}\n").known_good == ""
 
 
@@ -830,7 +830,7 @@ def test_blscfg_command_inserts_bls_entries_and_default_is_resolved(
     assert resolved(resolve_next_boot_entry(menu)) == (entry, fell_back)
 
 
-def test_kernelopts_from_grubenv_override_menu_fallback():
+def test_kernelopts_in_grubenv_override_those_in_grub_cfg():
     for environment, line in (({}, "root=UUID=a ro"), ({"kernelopts": "root=b"}, "root=b")):
         menu = known(bls_menu(**environment))
         assert (menu.entries[0].arguments, menu.entries[0].doubt) == (line, "")
@@ -982,7 +982,7 @@ def test_every_entry_can_be_selected_by_id(data):
     st.lists(st.booleans(), min_size=1, max_size=5),
     st.one_of(st.integers(0, 6), st.integers(0, 5).map(lambda n: f"id-{n}"), st.just("")),
 )
-def test_resolved_entry_is_correct_whichever_conditional_entries_exist(perhaps, spec):
+def test_next_entry_is_predicted_only_if_conditional_entries_cannot_change_it(perhaps, spec):
     nodes = [(_entries(f"id-{n}"), unsure) for n, unsure in enumerate(perhaps)]
     text = "".join(_on_efi(node) if unsure else node for node, unsure in nodes)
     answer = resolve_next_boot_entry(menu_of(text, next_entry=str(spec)))
@@ -998,7 +998,7 @@ def test_resolved_entry_is_correct_whichever_conditional_entries_exist(perhaps, 
         )
 
 
-def test_environment_round_trips_and_overflow_raises_error():
+def test_grubenv_is_parsed_back_as_written_and_overflow_raises_error():
     values = {"saved_entry": "a>b", "next_entry": ""}
     assert parse_environment(format_environment(values)) == values
     with pytest.raises(LoaderError, match="is full"):

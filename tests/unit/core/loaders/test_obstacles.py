@@ -178,7 +178,7 @@ def test_unevaluable_script_is_reported_with_file_and_line():
         *((odd, None) for odd in ("", "boot-next:", "boot-next:efi", "tape:/dev/st0")),
     ],
 )
-def test_carrier_variable_is_parsed_if_valid_and_rejected_otherwise(value, carrier):
+def test_one_shot_carrier_in_grub_cfg_is_parsed_or_rejected_if_invalid(value, carrier):
     menu = parse_menu(f"set trialboot_carrier='{value}'\n", {})
     if carrier:
         assert menu.carrier == carrier

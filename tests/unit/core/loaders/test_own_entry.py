@@ -10,8 +10,8 @@ from trialboot.core.loaders.own_entry import (
     describe_argument_changes,
     describe_changed_bls_keys,
     find_foreign_commands,
-    find_known_good_argument,
-    strip_known_good_arguments,
+    find_trialboot_kernel_argument,
+    strip_copied_trialboot_arguments,
 )
 
 ROOT = Path(__file__).parents[4]
@@ -118,7 +118,7 @@ WORDS = "trialboot.boot=c386 initrd=\\trialboot\\c386\\firmware.cpio trialboot.f
     ],
 )
 def test_trialboot_argument_copied_into_host_config_is_detected(text, word):
-    assert find_known_good_argument(text) == word
+    assert find_trialboot_kernel_argument(text) == word
 
 
 @pytest.mark.parametrize(
@@ -135,4 +135,4 @@ def test_trialboot_argument_copied_into_host_config_is_detected(text, word):
     ],
 )
 def test_only_copied_trialboot_arguments_are_removed_from_entry(entry, clean):
-    assert strip_known_good_arguments(entry) == clean
+    assert strip_copied_trialboot_arguments(entry) == clean

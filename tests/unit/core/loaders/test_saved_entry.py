@@ -73,7 +73,7 @@ def test_removing_trialboot_variables_restores_host_default(before, after):
 
 
 @given(VALUES)
-def test_restore_leaves_no_reference_to_known_good_entry(values):
+def test_unpinning_leaves_no_reference_to_known_good_entry(values):
     values = {name: value for name, value in values.items() if (name, value) != ADMIN_OURS}
     left = without_trialboot_settings(with_default_entry(values, KNOWN_GOOD))
     followed = ("saved_entry", PREVIOUS, "next_entry")
@@ -82,7 +82,7 @@ def test_restore_leaves_no_reference_to_known_good_entry(values):
 
 
 @given(VALUES)
-def test_foreign_one_shot_survives_pin_and_restore(values):
+def test_foreign_one_shot_survives_pinning_and_unpinning(values):
     once = {name: value for name, value in values.items() if name == "next_entry"}
     left = without_trialboot_settings(with_default_entry(values, KNOWN_GOOD))
     kept = {} if KNOWN_GOOD in once.values() else once

@@ -33,8 +33,8 @@ from trialboot.core.loaders.systemd_boot import (
     glob_for_entry_id,
     ids_have_boot_counters,
     is_reboot_on_error_enabled,
-    parse_default_setting,
     parse_entry_ids,
+    parse_loader_conf_setting,
     parse_loader_features,
     parse_original_settings,
     parse_string_variable,
@@ -66,7 +66,7 @@ def variable(text):
     return b"\x07\0\0\0" + text.encode("utf-16-le") + b"\0\0"
 
 
-def test_entries_use_file_name_as_id_and_absolute_kernel_paths():
+def test_entry_id_is_its_file_name_and_its_paths_are_absolute():
     menu = made()
     first = MenuEntry(id=NEW, name=NEW, title="New", place=(0,), kernel="/boot/l")
     initrds = ("/boot/i", "/boot/j")
@@ -137,7 +137,7 @@ def test_wanted_entry_ignores_one_shot():
     assert (found.entry.id, found.fell_back, menu.once) == (OLD, False, NEW)
 
 
-def test_default_matching_no_entry_is_flagged_as_fallback():
+def test_loader_falls_back_if_default_matches_no_entry():
     found = resolve_next_boot_entry(made(file="gone"))
     assert found.fell_back
 
@@ -252,7 +252,7 @@ def test_host_default_is_empty_if_not_pinned_or_host_has_no_entries():
     assert made([OUR_FILE]).host_default == ""
 
 
-def test_wanted_entry_is_unknown_if_previous_default_was_auto_entry():
+def test_wanted_entry_is_unknown_if_original_default_is_auto_detected_entry():
     before = OriginalLoaderSettings(default="auto-windows")
     assert "whether it finds this entry" in why_not(
         resolve_wanted_entry(made([*FILES, OUR_FILE], default=OURS, before=before))
@@ -292,13 +292,13 @@ def test_entry_id_is_stable_as_boot_counter_changes(name, left, done, ending):
 
 
 @given(st.text(), st.text())
-def test_backup_of_loader_variables_round_trips(default, last):
+def test_backup_of_efi_variables_survives_formatting_and_parsing(default, last):
     before = OriginalLoaderSettings(default=default, last=last)
     assert parse_original_settings(format_original_settings(before)) == before
 
 
 @given(st.text(max_size=50) | st.just("[" * 100000))
-def test_arbitrary_text_parses_to_variable_backup_or_unknown(text):
+def test_arbitrary_text_parses_to_backup_of_efi_variables_or_unknown(text):
     assert isinstance(parse_original_settings(text), OriginalLoaderSettings | Unknown)
 
 
@@ -328,7 +328,7 @@ def test_whether_ids_have_boot_counters_is_inferred_from_version_or_names(info, 
 
 
 @pytest.mark.parametrize("setting", ["debian-9+3.conf", "debian-9.conf"])
-def test_default_with_boot_counter_matches_only_if_ids_include_counters(setting):
+def test_default_must_include_boot_counter_exactly_if_entry_ids_do(setting):
     files = [*FILES, file_of("debian-9+3.conf")]
     is_counted = "+" in setting
     asked = {"default": setting, "file": OLD}
@@ -364,7 +364,7 @@ def test_entry_names_are_parsed_from_efi_variable():
     assert parse_entry_ids(b"") == ()
 
 
-def test_variable_backup_parser_accepts_old_format_and_rejects_other_json():
+def test_backup_in_old_format_is_accepted_but_other_json_is_rejected():
     older = parse_original_settings('{"default": "a", "last": "b"}')
     assert older == OriginalLoaderSettings(default="a", last="b")
     assert isinstance(parse_original_settings("{}"), Unknown)
@@ -485,7 +485,7 @@ def test_patterns_match_like_efi_fnmatch(pattern, name, fits):
     ],
 )
 def test_default_is_parsed_from_loader_conf(text, default):
-    assert parse_default_setting(text) == default
+    assert parse_loader_conf_setting(text) == default
 
 
 @pytest.mark.parametrize(
@@ -517,7 +517,7 @@ def test_booted_entry_is_identified_from_cmdline():
     assert "no entry of the menu" in booted(menu, "root=other")
 
 
-def test_selected_entry_variable_decides_between_entries_with_same_cmdline():
+def test_efi_variable_identifies_booted_entry_if_cmdlines_are_identical():
     files = [
         EntryFile(name="a+2-1.conf", text="linux /a\noptions initrd=/x ro"),
         EntryFile(name="b.conf", text="linux /b\noptions ro"),
@@ -535,7 +535,7 @@ TEXTS = st.text(max_size=60) | st.text("ab*?[]\\-!.conf", max_size=20)
 def test_arbitrary_files_and_settings_resolve_to_entry_or_unknown(files, images, first, second):
     given_files = [file_of(f"{name}.conf", text) for name, text in files]
     odd = unread(*(f"{name}.efi" for name in images))
-    file = parse_default_setting(f"default {first}")
+    file = parse_loader_conf_setting(f"default {first}")
     menu = made(given_files, odd, file=file, default=second, once=first, last=second)
     assert isinstance(resolve_next_boot_entry(menu), Unknown | ResolvedEntry)
     assert isinstance(resolve_wanted_entry(menu), Unknown | ResolvedEntry)
@@ -546,7 +546,7 @@ def test_arbitrary_bytes_parse_to_variable_or_unknown(raw):
     assert isinstance(parse_string_variable(raw), str | Unknown)
 
 
-def test_non_ascii_variable_and_loader_settings_backup_round_trip():
+def test_non_ascii_efi_variable_and_backup_are_parsed_back_unchanged():
     assert (
         parse_string_variable(b"\7\0\0\0" + encode_string_variable("naïve.conf")) == "naïve.conf"
     )

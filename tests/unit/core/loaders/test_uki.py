@@ -48,7 +48,7 @@ def test_uki_sections_are_found_by_name():
     assert raw[place.offset : place.offset + place.size] == b"i" * 600
 
 
-def test_cmdline_release_title_and_sort_key_are_parsed():
+def test_cmdline_and_metadata_are_parsed_from_uki_sections():
     found = image(
         command_line=b" root=UUID=a ro\n\0\0", os_release=OS_RELEASE, uname=b"6.12.1-amd64"
     )
@@ -63,14 +63,14 @@ def test_cmdline_release_title_and_sort_key_are_parsed():
     )
 
 
-def test_image_files_are_linux_and_initrd_sections():
+def test_linux_and_initrd_sections_are_listed_as_files_of_uki():
     raw = image_parts(linux=b"kernel", initrd=b"initrd", cmdline=b"ro")
     parts = sections(raw)
     found = known(parse_unified_image(parts, b"ro", OS_RELEASE, b""))
     assert found.files == {"linux": parts[".linux"], "initrd": parts[".initrd"]}
 
 
-def test_os_release_image_fields_take_precedence_over_id_and_version():
+def test_image_id_and_image_version_override_id_and_version_in_os_release():
     told = b"IMAGE_ID='img'\nID=debian\nIMAGE_VERSION=9\nVERSION=1\n"
     found = known(image(os_release=told))
     assert (found.title, found.version, found.sort_key) == ("img", "9", "img")

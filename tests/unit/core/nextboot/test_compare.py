@@ -125,7 +125,7 @@ MAKE_IT = (
         ("c", "cut short", "cut short", False),
     ],
 )
-def test_missing_empty_or_truncated_initrd_is_rated_danger(
+def test_missing_or_damaged_initrd_is_rated_danger(
     initrd: str,
     damage: str,
     after: str,
@@ -350,7 +350,7 @@ def test_changed_files_of_loaded_modules_are_reported(
     assert of(Area.MODULES, list(list_boot_changes(before, with_files(then, new), USE))) == found
 
 
-def test_next_module_is_compared_with_loaded_module_not_with_file_on_disk() -> None:
+def test_new_module_file_is_compared_with_loaded_module_not_with_old_file() -> None:
     loaded = replace(USE, modules=(replace(VXLAN, build_id="aa", version="1"),))
     then = with_files(REBUILT, replace(FILE, build_id="bb"))
     before = with_files(BEFORE, replace(FILE, build_id="bb"))
@@ -722,7 +722,7 @@ def test_config_file_not_read_at_boot_is_ignored(path: str) -> None:
     assert beside(settings=(now,)) == []
 
 
-def test_no_changes_are_reported_if_settings_are_unreadable() -> None:
+def test_unreadable_settings_are_not_reported_as_changed() -> None:
     assert beside(settings=BLIND) == beside(FactsOutsideBootSet(settings_then=BLIND)) == []
     now = (setting("blacklist", "vxlan", ""),)
     (found,) = rows(BEFORE, replace(USE, modules=BLIND, settings=now))

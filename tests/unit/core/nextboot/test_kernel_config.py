@@ -60,7 +60,7 @@ def test_cni_option_list_has_no_duplicates_or_config_prefix() -> None:
 
 
 @given(st.dictionaries(st.sampled_from(CNI_OPTIONS), st.sampled_from(["y", "m", "n"])))
-def test_generated_config_parses_to_same_options(options: dict[str, str]) -> None:
+def test_arbitrary_options_are_parsed_back_from_config_text(options: dict[str, str]) -> None:
     lines = [
         f"# CONFIG_{name} is not set" if value == "n" else f"CONFIG_{name}={value}"
         for name, value in options.items()

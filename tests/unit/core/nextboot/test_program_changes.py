@@ -13,7 +13,10 @@ from trialboot.core.nextboot.boot_programs import (
 )
 from trialboot.core.nextboot.change import Kind
 from trialboot.core.nextboot.compare import list_objections
-from trialboot.core.nextboot.program_changes import boot_program_changes, unsigned_kernel_changes
+from trialboot.core.nextboot.program_changes import (
+    boot_program_changes,
+    changes_for_unsigned_kernel,
+)
 
 BLIND = Unknown("no permission")
 MODULES = GrubModules(folder="/boot/grub/i386-pc", content="normal 1", build="build 1")
@@ -136,7 +139,7 @@ WITHOUT_IMAGE = {
 @pytest.mark.parametrize(
     ("program", "content", "is_misfit"), WITHOUT_IMAGE.values(), ids=WITHOUT_IMAGE
 )
-def test_changed_grub_modules_are_a_mismatch_if_core_img_is_missing(
+def test_without_core_img_mismatch_is_inferred_from_changed_grub_modules(
     program: BootProgram,
     content: str,
     is_misfit: bool,
@@ -193,7 +196,7 @@ def test_changed_shim_is_reported_as_replaced_if_version_is_same_or_missing(vers
     assert (row.before, row.after) == ("as before", "replaced")
 
 
-def test_new_shim_revoking_installed_grub_is_rated_danger() -> None:
+def test_new_shim_that_revokes_current_grub_is_rated_danger() -> None:
     now = replace(SIGNED, programs=(NEW_SHIM, GRUB))
     found = list(boot_program_changes(SIGNED, now))
     assert [(r.subject, r.before, r.after, str(r.risk)) for r in found] == [
@@ -218,7 +221,7 @@ def test_truncated_loader_on_esp_is_objection() -> None:
 
 def test_unsigned_kernel_is_objection_if_running_kernel_is_signed() -> None:
     unsigned = SignedKernels(running=True, following=False)
-    (row,) = unsigned_kernel_changes(unsigned, "6.2-new")
+    (row,) = changes_for_unsigned_kernel(unsigned, "6.2-new")
     assert (row.subject, row.before, row.after, str(row.risk)) == (
         *("image of 6.2-new", "signed", "not signed"),
         "danger",
@@ -237,4 +240,4 @@ def test_unsigned_kernel_is_objection_if_running_kernel_is_signed() -> None:
 def test_nothing_is_reported_if_kernel_signing_is_unchanged_or_unchecked(
     kernels: SignedKernels | None,
 ) -> None:
-    assert list(unsigned_kernel_changes(kernels, "6.2-new")) == []
+    assert list(changes_for_unsigned_kernel(kernels, "6.2-new")) == []

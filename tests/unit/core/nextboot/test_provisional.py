@@ -46,7 +46,7 @@ OLD, NEW = detail("old"), detail("new")
 
 
 @pytest.mark.parametrize("banner", [BUILD, f"{BUILD} (Ubuntu 5.15.0-160.170-generic)"])
-def test_running_kernel_can_be_provisional_when_other_release_is_wanted(banner: str) -> None:
+def test_running_kernel_can_be_provisional_known_good_if_next_kernel_differs(banner: str) -> None:
     assert can_be_provisional_known_good(
         replace(OLD, build=banner), NEW, TAKEN, release="old", build=BUILD
     )
@@ -65,7 +65,7 @@ def test_running_kernel_can_be_provisional_when_other_release_is_wanted(banner: 
         ),
     ],
 )
-def test_mismatched_or_damaged_entry_cannot_be_provisional(
+def test_mismatched_or_damaged_boot_set_cannot_be_provisional_known_good(
     present: BootDetail, wanted: BootDetail, build: str
 ) -> None:
     assert not can_be_provisional_known_good(present, wanted, TAKEN, release="old", build=build)

@@ -159,7 +159,7 @@ def test_empty_change_list_is_summarized_as_no_change() -> None:
     assert summarize_changes([]) == NOTHING == "The next boot changes nothing."
 
 
-def test_every_change_kind_except_not_recorded_has_area_prefix() -> None:
+def test_name_of_each_change_kind_starts_with_its_area() -> None:
     for kind in Kind:
         if kind is not Kind.NOT_RECORDED:
             assert str(kind).startswith(f"{kind.area}.")

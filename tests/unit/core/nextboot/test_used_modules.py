@@ -16,7 +16,7 @@ from trialboot.core.nextboot.sentence import summarize_changes
 from trialboot.core.nextboot.snapshot import BootDetail, Snapshot
 from trialboot.core.nextboot.used_modules import (
     UsedModule,
-    module_name_in_tree,
+    module_name_on_disk,
     module_names_in_use,
     update_used_modules,
 )
@@ -55,7 +55,7 @@ def test_only_workload_relevant_modules_count_as_in_use(path: str, *, counts: bo
     assert bool(module_names_in_use([replace(NVME, path=path)])) is counts
 
 
-def test_idle_library_and_live_patch_modules_do_not_count_as_in_use() -> None:
+def test_module_is_not_in_use_if_idle_or_only_a_dependency_or_a_live_patch() -> None:
     library = replace(NVME, references=1, users=("other",))
     assert not module_names_in_use([IDLE, library, replace(NVME, is_live_patch=True)])
     assert module_names_in_use([replace(library, references=2)]) == {"nvme_tcp"}
@@ -102,7 +102,7 @@ def test_missing_module_is_objection_only_if_in_use() -> None:
 
 
 @pytest.mark.parametrize(("loaded", "word"), [((IDLE,), "loaded"), ((), "used")])
-def test_recently_used_missing_module_is_objection_even_if_idle_or_unloaded(
+def test_missing_module_is_objection_if_used_in_last_seven_days(
     loaded: tuple[Module, ...], word: str
 ) -> None:
     rows = compared(tree("nvme_tcp"), tree(), *loaded, lately=("nvme_tcp",))
@@ -125,7 +125,7 @@ def test_module_also_missing_from_known_good_is_ignored() -> None:
     ids=["file", "built in", "alias"],
 )
 @pytest.mark.parametrize("loaded", [(NVME,), ()])
-def test_module_available_as_file_builtin_or_alias_raises_no_objection(
+def test_no_objection_if_next_kernel_provides_module_in_any_form(
     after: ModuleTree, loaded: tuple[Module, ...]
 ) -> None:
     assert not list_objections(compared(tree("nvme_tcp"), after, *loaded, lately=("nvme_tcp",)))
@@ -142,14 +142,14 @@ def test_missing_driver_is_accepted_only_if_new_driver_covers_its_devices(
 
 
 def test_unbuilt_dkms_driver_is_objection_despite_alternative_driver() -> None:
-    before = tree(module_name_in_tree(NVIDIA), aliases={CARD: "nvidia_current"})
+    before = tree(module_name_on_disk(NVIDIA), aliases={CARD: "nvidia_current"})
     (objection,) = list_objections(compared(before, tree(aliases={CARD: "nouveau"}), NVIDIA))
     assert objection.startswith("nvidia is missing from the next kernel (in use, and built apart")
     assert "«dkms status»" in objection
     assert compared(before, before, NVIDIA) == []
 
 
-def test_unloaded_module_is_recognized_as_dkms_by_path_in_known_good() -> None:
+def test_objection_mentions_dkms_even_if_dkms_module_is_not_loaded() -> None:
     before = replace(tree("zfs"), used=(ModuleFile(name="zfs", path="updates/dkms/zfs.ko"),))
     (objection,) = list_objections(compared(before, tree(), lately=("zfs",)))
     assert "«dkms status»" in objection

@@ -33,7 +33,7 @@ def package(name: str, version: str) -> Package:
     return Package(name=name, architecture="amd64", version=version)
 
 
-def test_difference_lists_added_removed_and_upgraded_packages() -> None:
+def test_added_and_removed_and_upgraded_packages_appear_in_diff() -> None:
     before = (package("a", "1"), package("b", "1"), package("c", "1"))
     after = (package("b", "2"), package("c", "1"), package("d", "1"))
     assert diff_packages(before, after) == (

@@ -5,7 +5,7 @@ import pytest
 from trialboot.core.packages.note import (
     HookNote,
     Leader,
-    find_leader_process,
+    find_package_manager_process,
     package_manager_name,
 )
 
@@ -32,7 +32,7 @@ def test_leader_process_is_outermost_package_manager_or_first_non_shell_ancestor
         Leader(pid=int(pid), name=name)
         for pid, _, name in (each.partition(":") for each in told.split())
     )
-    found = find_leader_process(note("begin", *ancestors))
+    found = find_package_manager_process(note("begin", *ancestors))
     assert (found.pid, found.name) == leader
 
 

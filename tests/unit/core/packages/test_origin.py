@@ -72,7 +72,7 @@ def test_no_run_is_blamed_for_a_self_built_kernel(journal: Journal) -> None:
         ),
     ],
 )
-def test_no_removal_or_hold_is_advised_for_metapackage_kernel(
+def test_no_removal_or_apt_hold_is_advised_for_kernel_installed_by_metapackage(
     release: str, kernel: str, metapackage: PackageChange
 ) -> None:
     assert advised(release, row(kernel, "", "2"), metapackage) == (WAIT, "", "")
@@ -85,7 +85,7 @@ def test_no_downgrade_or_hold_is_advised_for_kernel_replaced_in_place() -> None:
     assert advised("6.6.47-current-rockchip64", board) == (WAIT, "", "")
 
 
-def test_undo_for_standalone_kernel_removes_only_its_own_packages() -> None:
+def test_undo_command_for_manually_installed_kernel_removes_only_its_packages() -> None:
     names = [f"linux-{part}-{UBUNTU}" for part in ("headers", "image-unsigned", "modules")]
     rows = [*(row(name, "", "2") for name in names), row("firmware-a", "1", "2")]
     advice, undo, hold = advised(UBUNTU, *rows)

@@ -32,9 +32,9 @@ from trialboot.core.packages.transactions import (
     QUIET,
     ROWS,
     SILENT,
-    apply_notes_to_journal,
-    list_possibly_dead_leaders,
-    reconcile_journal_with_database,
+    apply_notes_to_package_journal,
+    list_pids_to_check_for_exit,
+    merge_database_diff_into_journal,
 )
 from trialboot.core.record import parse_record, to_json_value
 
@@ -78,7 +78,7 @@ def taken(
     alive: frozenset[int] = ALIVE,
     locked: bool = False,
 ) -> Journal:
-    return apply_notes_to_journal(
+    return apply_notes_to_package_journal(
         journal, notes, boot=BOOT, uptime=uptime, alive=alive, locked=locked
     )
 
@@ -91,7 +91,7 @@ def settled(
     *,
     locked: bool = False,
 ) -> Journal:
-    return reconcile_journal_with_database(
+    return merge_database_diff_into_journal(
         journal, condition, changes, now=NOW, alive=alive, locked=locked
     )
 
@@ -287,16 +287,16 @@ def test_planned_packages_of_repeated_begin_notes_are_merged() -> None:
 def test_leader_processes_of_open_runs_and_new_notes_are_checked_for_liveness() -> None:
     journal = taken(note("begin", 5))
     fresh = (note("begin", 7, 200), note("end", 9, 200), note("begin", 9, whole=False, pid=300))
-    assert list_possibly_dead_leaders(journal) == ((100, 5),)
-    assert list_possibly_dead_leaders(journal, fresh) == ((100, 5), (200, 9))
-    assert list_possibly_dead_leaders(taken(note("begin", 1, chain=()))) == ()
-    assert list_possibly_dead_leaders(taken(*RUN)) == ()
+    assert list_pids_to_check_for_exit(journal) == ((100, 5),)
+    assert list_pids_to_check_for_exit(journal, fresh) == ((100, 5), (200, 9))
+    assert list_pids_to_check_for_exit(taken(note("begin", 1, chain=()))) == ()
+    assert list_pids_to_check_for_exit(taken(*RUN)) == ()
 
 
 # --- what the package database tells ------------------------------------------------------------
 
 
-def test_database_changes_are_attributed_to_last_run() -> None:
+def test_changes_in_package_database_are_attributed_to_last_package_run() -> None:
     (one,) = settled(taken(*RUN), (change("a"),))
     assert (one.state, one.changes, one.settled, one.why) == (
         State.CLOSED,
@@ -306,7 +306,7 @@ def test_database_changes_are_attributed_to_last_run() -> None:
     )
 
 
-def test_run_continued_after_reconcile_adds_changes_to_same_transaction() -> None:
+def test_later_changes_by_same_package_run_are_merged_into_its_transaction() -> None:
     journal = settled(taken(*RUN), (change("a"), change("b")))
     journal = taken(note("begin", 30), note("end", 40), journal=journal)
     assert not journal[0].settled
@@ -335,7 +335,7 @@ def test_change_without_hook_note_gets_separate_transaction() -> None:
 
 @pytest.mark.parametrize("changes", [(), Unknown("no list")])
 @pytest.mark.parametrize("journal", [(), settled(taken(*RUN))])
-def test_reconcile_without_changes_leaves_journal_unchanged(
+def test_package_journal_is_unchanged_if_database_shows_no_new_changes(
     journal: Journal, changes: tuple[PackageChange, ...] | Unknown
 ) -> None:
     assert settled(journal, changes) == journal
@@ -365,7 +365,7 @@ def test_change_already_merged_into_transaction_is_not_recorded_again() -> None:
     assert len(settled(once, (change("c", "1", ""),))) == 2
 
 
-def test_run_stays_open_only_while_its_leader_process_is_alive() -> None:
+def test_package_run_stays_open_only_while_its_leader_process_is_alive() -> None:
     (one,) = settled(taken(note("begin", 400)), (change("a"),), alive=ALIVE)
     assert (one.state, one.changes, one.settled) == (State.OPEN, (change("a"),), False)
     (dead,) = settled((one,), (change("b"),))
@@ -431,7 +431,7 @@ def test_lock_held_by_later_run_does_not_keep_dead_run_open(
     assert states(journal) == ["interrupted/1", state]
 
 
-def test_late_end_note_closes_timed_out_run() -> None:
+def test_timed_out_package_run_is_closed_when_its_end_note_arrives_late() -> None:
     silent = taken(note("begin", LONG_AGO), uptime=NOW.uptime)
     assert states(taken(note("end", NOW.uptime), journal=silent)) == ["closed/1"]
 
@@ -577,7 +577,9 @@ def test_exceeding_row_limit_drops_package_lists_of_all_older_transactions() -> 
 
 @given(st.lists(st.integers(0, 3000), min_size=1, max_size=8))
 @settings(deadline=None, max_examples=20)
-def test_journal_rows_are_capped_but_change_counts_stay_exact(sizes: list[int]) -> None:
+def test_package_journal_is_capped_but_counts_of_changed_packages_stay_exact(
+    sizes: list[int],
+) -> None:
     journal = runs_of(sizes)
     assert rows(journal) <= ROWS
     assert [count_changed_packages(each) for each in journal] == sizes
@@ -622,7 +624,7 @@ def test_changes_after_truncation_are_added_to_count() -> None:
     assert (lost.changed, count_changed_packages(lost)) == (None, None)
 
 
-def test_trimmed_transaction_loses_planned_packages_but_changes_stay_unknown() -> None:
+def test_trimming_old_transaction_does_not_turn_unknown_changes_into_empty_list() -> None:
     journal = settled(taken(*RUN), Unknown("no list"))
     run = (note("begin", 500, 200), note("end", 501, 200))
     old, _ = settled(taken(*run, journal=journal), many(ROWS))
@@ -659,7 +661,7 @@ class Hosts(RuleBasedStateMachine):
 
     def take(self, journal: Journal, notes: list[HookNote]) -> Journal:
         alive = frozenset(self.runs)
-        return apply_notes_to_journal(
+        return apply_notes_to_package_journal(
             journal,
             notes,
             boot=self.boot,
@@ -734,9 +736,9 @@ class Hosts(RuleBasedStateMachine):
         now = ClockReading(boot=self.boot, uptime=self.clock, time=NOW.time)
         alive = frozenset(self.runs)
         known: dict[str, Any] = {"now": now, "alive": alive, "locked": self.locked}
-        once = reconcile_journal_with_database(self.journal, condition, changes, **known)
+        once = merge_database_diff_into_journal(self.journal, condition, changes, **known)
         if find_open_transaction(once) is None:
-            assert reconcile_journal_with_database(once, condition, changes, **known) == once
+            assert merge_database_diff_into_journal(once, condition, changes, **known) == once
         assert len(self.journal) <= len(once) <= len(self.journal) + 1
         self.journal = once
 

@@ -14,9 +14,9 @@ from trialboot.core.gate.board import Asked, Candidate, Claim, Membership, Permi
 from trialboot.core.gate.one_shot import (
     make_waiting_record,
     should_keep_waiting_record,
-    waiting_record_if_needs_permission,
+    waiting_record_instead_of_one_shot,
 )
-from trialboot.core.gate.shutdown import must_restore_default, why_default_may_not_be_known_good
+from trialboot.core.gate.shutdown import must_restore_default, why_default_may_boot_something_else
 from trialboot.core.gate.turn import (
     OneShotAction,
     ShutdownFacts,
@@ -104,7 +104,7 @@ class FleetModel(Model):
         """Return whether a shutdown restores the default, and why it is not the known-good."""
         trial, menu = self.shelf.decisions[stored].trial, menu_of(default, None)
         restores = must_restore_default(trial, menu, armed=armed)
-        return restores, why_default_may_not_be_known_good(menu, trial.known_good)
+        return restores, why_default_may_boot_something_else(menu, trial.known_good)
 
     def _ask_and_take(self, world: World, told: str, *, permission: bool) -> list[Step]:
         decision = self.shelf.decisions[world.stored]
@@ -213,7 +213,7 @@ class FleetModel(Model):
         if not should_keep_waiting_record(trial):
             world = world._replace(waiting=None)
         match action:
-            case BootOnce() if waiting := waiting_record_if_needs_permission(
+            case BootOnce() if waiting := waiting_record_instead_of_one_shot(
                 trial, asks=world.seen
             ):
                 world = world._replace(once=None, stray=False, tried=False, spent=False)

@@ -64,8 +64,8 @@ from trialboot.core.trial.values import (
     Decision,
     Trial,
     is_exempt_from_permission,
+    one_shot_for_probation,
     pinned_boot_set,
-    probation_guard_one_shot,
 )
 from trialboot.core.words import Outcome, Phase
 
@@ -410,7 +410,7 @@ class Laws:
         tried = SETS[self.loads(world, entry)].fingerprint
         refused = {c.fingerprint for c in trial.condemned}
         self.demand(tried not in refused, "a condemned boot set is to be booted once")
-        armed = trial.phase is Phase.ARMED or bool(trial.drill or probation_guard_one_shot(trial))
+        armed = trial.phase is Phase.ARMED or bool(trial.drill or one_shot_for_probation(trial))
         self.demand(armed, "a one-shot outside of the phase armed")
         self.demand(not world.unlearned, "a trial that nothing can be judged by is prepared")
         cleared = world.family is not Family.STICKY
@@ -492,7 +492,7 @@ class Laws:
             self.demand(led not in marked, "a one-shot leads to a condemned boot set")
         elif trial.drill:
             self.demand(world.once == trial.drill.entry, "a drill waits for ever for its boot")
-        elif guard := probation_guard_one_shot(trial):
+        elif guard := one_shot_for_probation(trial):
             is_set = world.once == guard.entry and self.loads(world, guard.entry) == world.wanted
             self.demand(is_set or trial.running is None, "no reboot would start the known-good")
         elif trial.phase is not Phase.ARMED:

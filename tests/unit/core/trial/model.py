@@ -53,7 +53,7 @@ from trialboot.core.errors import (
     VaultError,
 )
 from trialboot.core.facts import EntryId, Unknown
-from trialboot.core.gate.one_shot import may_clean_up_one_shot
+from trialboot.core.gate.one_shot import may_clean_up_consumed_one_shot
 from trialboot.core.trial.actions import (
     PIN_ACTIONS,
     Action,
@@ -88,19 +88,19 @@ from trialboot.core.trial.events import (
 )
 from trialboot.core.trial.execution import (
     event_if_it_preempts_decision,
-    is_keep_failure,
+    is_vault_failure,
     may_execute_unsaved_decision,
     must_store_decision_again,
     next_action_batch,
     skip_failed_action_if_allowed,
 )
 from trialboot.core.trial.machine import IllegalMoveError
-from trialboot.core.trial.marks import Foretold, why_rollback_unconfirmed
+from trialboot.core.trial.marks import Foretold, why_default_unconfirmed_at_shutdown
 from trialboot.core.trial.mode import (
     RebootGate,
-    decide_reboot_gate,
+    decide_whether_to_reboot,
+    keep_one_shot_deletion_if_skipped,
     may_run_pin_worker,
-    reduce_decision_to_one_shot_deletion,
 )
 from trialboot.core.trial.node import DesiredState
 from trialboot.core.trial.pinning import (
@@ -109,7 +109,7 @@ from trialboot.core.trial.pinning import (
     unmounted_partition_error,
 )
 from trialboot.core.trial.probation import ABRUPT_ENDS
-from trialboot.core.trial.rollback_check import why_restart_may_not_load_boot_set
+from trialboot.core.trial.rollback_check import why_reboot_may_not_load_known_good
 from trialboot.core.trial.values import Decision, Failure, Trial
 from trialboot.core.verify.verdict import Verdict
 from trialboot.core.words import Outcome, Phase
@@ -129,7 +129,7 @@ class Model(Laws):
         self._needed = cache(self._needed_in_vault)
         self._skipped = cache(self._skipped_by_daemon)
         self._why_no_rollback = cache(
-            lambda default, once, good: why_restart_may_not_load_boot_set(
+            lambda default, once, good: why_reboot_may_not_load_known_good(
                 menu_of(default, once), SETS[good], ()
             )
         )
@@ -645,9 +645,7 @@ class Model(Laws):
         if skipped := self._skipped(world.stored, armed=world.armed):
             lags = world.lags or any(isinstance(a, PinKnownGood) for a in todo[:skipped])
             world = world._replace(lags=lags)
-            rest = reduce_decision_to_one_shot_deletion(
-                self.shelf.decisions[world.stored], skipped
-            )
+            rest = keep_one_shot_deletion_if_skipped(self.shelf.decisions[world.stored], skipped)
             if rest is None:
                 return self._remembered(world, words, then, spare=spare, skipped=skipped)
             if world.full:
@@ -660,7 +658,7 @@ class Model(Laws):
         found: list[Step] = []
         if why := self._refusal(world, todo[0]):
             decision, refusal = self.shelf.decisions[world.stored], VaultError(why)
-            if skip_failed_action_if_allowed(decision, refusal) or not is_keep_failure(
+            if skip_failed_action_if_allowed(decision, refusal) or not is_vault_failure(
                 decision, refusal
             ):
                 return self._failed(world, words, then, refusal, spare=spare)
@@ -716,7 +714,9 @@ class Model(Laws):
 
     @staticmethod
     def _reboots(world: World, action: Action) -> bool:
-        gate = decide_reboot_gate(stopping=False, armed=world.armed, armed_on_disk=world.armed)
+        gate = decide_whether_to_reboot(
+            stopping=False, armed=world.armed, armed_on_disk=world.armed
+        )
         return next_action_batch((action,), NOW).then is not None and gate is RebootGate.OPEN
 
     def _done(self, world: World, action: Action) -> World:
@@ -762,7 +762,9 @@ class Model(Laws):
             return refusal
         behind = world.behind and SETS[world.behind].fingerprint
         foretold = Foretold(boot=BEFORE, entry=EntryId(FIRST), once=True, behind=behind)
-        why = why_rollback_unconfirmed(foretold, self.trial(world).known_good, NOW, world.marked)
+        why = why_default_unconfirmed_at_shutdown(
+            foretold, self.trial(world).known_good, NOW, world.marked
+        )
         return LoaderError(why) if why else None
 
     def _error(self, world: World, action: Action) -> TrialbootError | None:
@@ -858,7 +860,9 @@ class Model(Laws):
                     marked=frozenset(),
                 )
             case ForgetOnce(spent=spent):
-                deletes = not spent or may_clean_up_one_shot(menu_of(world.default, world.once))
+                deletes = not spent or may_clean_up_consumed_one_shot(
+                    menu_of(world.default, world.once)
+                )
                 after = world._replace(once=None, stray=False) if deletes else world
             case Unpin():
                 after = world._replace(default=None, lags=False)

@@ -30,7 +30,7 @@ from trialboot.core.trial.probation import why_crashes_block_fleet
 from trialboot.core.trial.values import (
     Decision,
     Trial,
-    probation_guard_one_shot,
+    one_shot_for_probation,
     usable_previous_known_good,
 )
 
@@ -94,7 +94,7 @@ class ProbationModel(Model):
         if world.stage is not Stage.OPEN or world.drifted:  # a snapshot repairs the default first
             return
         if (
-            probation_guard_one_shot(self.trial(world))
+            one_shot_for_probation(self.trial(world))
             and world.default == GOOD
             and world.decay is Decay.NONE
         ):
@@ -129,7 +129,7 @@ class ProbationModel(Model):
 
     def tell(self, world: World, words: str, event: Event) -> list[Step]:
         """Pass on an event. The first law is demanded only as long as there is a guard."""
-        is_lowered = not probation_guard_one_shot(self.shelf.step(world, event)[0].trial)
+        is_lowered = not one_shot_for_probation(self.shelf.step(world, event)[0].trial)
         if world.decay is Decay.EARLY and is_lowered and world.running != GOOD:
             world = world._replace(decay=Decay.NONE)
         return super().tell(world, words, event)

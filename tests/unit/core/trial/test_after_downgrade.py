@@ -54,7 +54,7 @@ def test_candidate_is_rearmed_not_failed_if_trial_result_was_lost() -> None:
         (replace(ARMED, report_only="unreadable"), False),
     ],
 )
-def test_report_only_record_without_known_good_is_a_placeholder(
+def test_record_is_placeholder_if_marked_report_only_and_has_no_known_good(
     trial: Trial, *, expected: bool
 ) -> None:
     assert is_placeholder_record(trial) is expected

@@ -49,7 +49,7 @@ def test_multiple_dumps_of_one_panic_are_counted_once() -> None:
     assert found(ends, **evidence) == ends
 
 
-def test_crash_dump_found_on_first_run_is_not_counted_as_new_panic() -> None:
+def test_crash_dump_present_at_first_scan_is_not_counted_as_new_panic() -> None:
     assert hows(found(None, boots=(CUT,), dumps=(DUMP,))) == ["cut unknown"]
 
 
@@ -67,7 +67,7 @@ def test_drill_panic_is_not_counted_as_crash() -> None:
     assert found(boots=(CUT,), dumps=(DUMP,), after_drill=True).crashes == ()
 
 
-def test_release_and_key_lines_are_extracted_from_panic_log_with_addresses_masked() -> None:
+def test_panic_log_yields_kernel_release_and_excerpt_with_masked_addresses() -> None:
     assert (crashed_kernel_release(LOG), crashed_kernel_release("Kernel panic")) == (
         "7.0.1-amd64",
         "",

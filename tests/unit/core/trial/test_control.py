@@ -30,7 +30,7 @@ from trialboot.core.words import Control, Outcome, Phase
 from trialboot.features.history.rules.boots import last_sound_boot_start_time
 from trialboot.features.history.rules.past_trial import (
     find_trial_for_boot_index,
-    format_boot_end_reason,
+    format_reason_for_boot_outcome,
     format_trial_headline,
 )
 
@@ -104,7 +104,7 @@ def test_sound_verdict_after_shared_fault_recovers_without_blaming_change(
     assert node.trial.condemned[-1].control is control
 
 
-def test_node_message_reports_change_as_unproven_once_shared_fault_is_fixed() -> None:
+def test_change_is_reported_as_unproven_once_shared_fault_is_fixed() -> None:
     message = play(*BROKEN_ON_BOTH, SOUND).desired.message
     assert (
         message == f"back on 6.1-good; the change is not proven: trial of 6.1-new: {SAME}: no card"
@@ -142,7 +142,7 @@ def test_change_with_shared_fault_is_held_back_as_unproven_instead_of_failed() -
     assert why_change_held_back(play(*BLAMED).trial, outlook).startswith("6.1-new has failed here")
 
 
-def test_record_of_blamed_change_omits_comparison_key() -> None:
+def test_comparison_with_known_good_is_not_stored_once_change_is_blamed() -> None:
     assert "comparison" not in to_json_value(play(*BLAMED).trial.condemned[-1])
 
 
@@ -169,7 +169,7 @@ def test_possibly_external_fault_does_not_cordon_node_at_rest() -> None:
 )
 def test_history_does_not_blame_change_for_shared_fault(story: tuple[Step, ...], end: str) -> None:
     past = find_trial_for_boot_index(play(*story).history, 1)
-    assert format_boot_end_reason(past.boot).startswith(SAME)
+    assert format_reason_for_boot_outcome(past.boot).startswith(SAME)
     said = f"The trial of 6.1-new on n1 decided nothing: 6.1-good had the same fault{end}"
     assert format_trial_headline(past, "n1") == said
 

@@ -65,7 +65,7 @@ def back(running: Choice, failed_at: str = "", at: str = "2026-01-01T00:02:23Z")
     return replace(booted(running), failed_at=failed_at, at=at)
 
 
-def test_drill_sets_one_shot_to_entry_of_host() -> None:
+def test_drill_points_one_shot_at_hosts_own_menu_entry() -> None:
     decision, todo = decided(ASKED, seen(OWN, None))
     assert todo == "PinKnownGood good, BootOnce own"
     assert decision.trial.phase is Phase.STEADY
@@ -158,7 +158,7 @@ def test_network_drill_fails_if_outage_is_not_detected() -> None:
         assert not after.trial.drilled.survived
 
 
-def test_network_drill_handles_known_good_damage_cancellation_and_other_commands() -> None:
+def test_network_drill_reboots_if_cancelled_or_vault_fails_and_refuses_rollback() -> None:
     damaged = replace(UNKEPT, boot=CUT.boot)
     assert decided(CUT_OFF, damaged)[1] == f"Repair good, {LEAVES}"
     off = DrillCalledOff(at=AT, why="enough")

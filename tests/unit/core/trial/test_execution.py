@@ -41,7 +41,7 @@ from trialboot.core.trial.events import DrillCalledOff
 from trialboot.core.trial.execution import (
     Batch,
     event_if_it_preempts_decision,
-    is_keep_failure,
+    is_vault_failure,
     may_execute_unsaved_decision,
     may_retry_failed_unpin_later,
     must_store_decision_again,
@@ -94,7 +94,7 @@ def test_only_trial_and_rollback_decisions_are_executed_if_saving_fails(
 
 
 @pytest.mark.parametrize(("todo", "expected"), [((PIN, ONCE), True), ((PIN, FORGET), False)])
-def test_decision_with_pending_one_shot_must_be_stored_again(todo, expected) -> None:
+def test_unfinished_decision_is_saved_again_before_it_sets_a_one_shot(todo, expected) -> None:
     assert must_store_decision_again(Decision(trial=WAITING, todo=todo)) is expected
 
 
@@ -151,10 +151,10 @@ def test_failed_unpin_is_postponed_unless_one_shot_is_pending_in_observe_mode(
         ((KEEP, ONCE), FAILED, False),
     ],
 )
-def test_keep_failure_is_detected_only_for_vault_error_while_storing_boot_set(
+def test_only_vault_error_while_storing_boot_set_becomes_keep_failed_event(
     todo, error, expected
 ) -> None:
-    assert is_keep_failure(Decision(trial=WAITING, todo=todo), error) is expected
+    assert is_vault_failure(Decision(trial=WAITING, todo=todo), error) is expected
 
 
 @pytest.mark.parametrize(

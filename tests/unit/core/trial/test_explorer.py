@@ -189,7 +189,7 @@ WRONG: Final = {
     },
     Family.DRILL: {
         "the boot after it does not end a drill": (
-            "booting._on_boot_of_identified_boot_set: trial.drill -> False"
+            "booting._dispatch_boot_by_phase: trial.drill -> False"
         ),
         "a drill that is called off still boots": (
             "drill.cancel_drill: (ForgetOnce(),) if has_one_shot else () -> ()"
@@ -235,10 +235,10 @@ WRONG: Final = {
     },
     Family.LOST: {
         "each boot relies on what the last shutdown saw, and not only the first": (
-            "marks.why_rollback_unconfirmed: set(marked) != {boot} -> False"
+            "marks.why_default_unconfirmed_at_shutdown: set(marked) != {boot} -> False"
         ),
         "no boot relies on it, and a bad candidate stays": (
-            "marks.why_rollback_unconfirmed: set(marked) != {boot} -> True"
+            "marks.why_default_unconfirmed_at_shutdown: set(marked) != {boot} -> True"
         ),
     },
 }
@@ -303,7 +303,9 @@ ON_PROBATION: Final = {
 
 
 @pytest.mark.parametrize(("law", "mutant"), ON_PROBATION.items())
-def test_probation_mutant_violates_expected_invariant(law: str, mutant: str) -> None:
+def test_explorer_catches_mutants_of_probation_code_by_expected_invariant(
+    law: str, mutant: str
+) -> None:
     explorer = Explorer(model=ProbationModel())
     with MUTANTS[mutant].alive():
         explorer.explore(NEAR - 2)
@@ -318,7 +320,7 @@ REBOOTED: Final = {
     Family.LIFE: {
         "a reboot takes what has no permission": (
             "turn._why_not_permitted: '' if now.answer.permission.is_granted else "
-            "_permission_reason(now.answer) -> ''"
+            "_reason_given_by_fleet(now.answer) -> ''"
         ),
         "a one-shot from before the fleet stays in the loader": (
             "turn.decide_candidate_at_shutdown: OneShotAction.TAKE_BACK if once is not None or "
@@ -347,7 +349,9 @@ REBOOTED: Final = {
 
 
 @pytest.mark.parametrize(("family", "mutant"), _rows(REBOOTED))
-def test_explorer_catches_fleet_permission_mutant(family: Family, mutant: str) -> None:
+def test_explorer_catches_mutants_of_code_that_checks_fleet_permission(
+    family: Family, mutant: str
+) -> None:
     explorer = Explorer(model=_OneFamilyOfFleet(family))
     with MUTANTS[mutant].alive():
         explorer.explore(NEAR - 1, stop_early=True)
@@ -375,7 +379,7 @@ def _unsecured(right: Callable[..., Decision]) -> Callable[..., Decision]:
     return wrong
 
 
-def test_explorer_catches_rollback_without_known_good_check(
+def test_explorer_catches_rollback_that_does_not_verify_the_known_good(
     monkeypatch: pytest.MonkeyPatch,
 ) -> None:
     monkeypatch.setattr(ending, "with_rollback_actions", _unsecured(ending.with_rollback_actions))
@@ -383,7 +387,7 @@ def test_explorer_catches_rollback_without_known_good_check(
 
 
 @pytest.mark.parametrize("held", [True, False])
-def test_explorer_catches_mutants_of_unsaved_decision_rule(
+def test_explorer_catches_always_or_never_executing_unsaved_decisions(
     monkeypatch: pytest.MonkeyPatch, *, held: bool
 ) -> None:
     monkeypatch.setattr(model, "may_execute_unsaved_decision", lambda _: held)

@@ -24,7 +24,7 @@ def test_running_boot_set_is_updated_while_no_known_good_is_pinned() -> None:
     assert running_after(FIRST, PRESENT) == PRESENT
 
 
-def test_running_boot_set_is_final_once_a_known_good_is_pinned() -> None:
+def test_running_boot_set_is_not_updated_once_a_known_good_is_pinned() -> None:
     assert running_after(replace(FIRST, known_good=RAN.boot_set, pinned=True), PRESENT) == RAN
 
 

@@ -23,13 +23,13 @@ def test_inhibitor_lock_delays_rollback_until_timeout() -> None:
     "who",
     ["APT", "RPM", "PackageKit Daemon", "dnf5", "libzypp", "fwupd", "/usr/bin/apt-get -y upgrade"],
 )
-def test_updater_inhibitor_lock_delays_rollback_beyond_timeout(who: str) -> None:
+def test_inhibitor_lock_held_by_updater_delays_rollback_beyond_timeout(who: str) -> None:
     assert who in why_reboot_inhibited([lock(who), lock("backup")], "", 10 * PATIENCE)
     assert "backup" not in why_reboot_inhibited([lock(who), lock("backup")], "", 10 * PATIENCE)
 
 
 @pytest.mark.parametrize("who", ["rsync -a /srv/apt-mirror /mnt", "screen capture", "laptop-mode"])
-def test_inhibitor_lock_only_resembling_updater_name_still_times_out(who: str) -> None:
+def test_inhibitor_lock_times_out_if_its_name_only_resembles_an_updater(who: str) -> None:
     assert who in why_reboot_inhibited([lock(who)], "", PATIENCE - 1)
     assert why_reboot_inhibited([lock(who)], "", PATIENCE) == ""
 

@@ -23,8 +23,8 @@ from trialboot.core.trial.judging import (
     SHORTEST_PAUSE,
     is_running_boot_set_known,
     is_verdict_valid_during_shutdown,
-    is_worker_failure_excused,
     make_judgement_for_worker_failure,
+    may_retry_after_worker_failure,
     needs_recheck_when_api_returns,
     seconds_to_next_verification,
     verdict_can_wait,
@@ -98,10 +98,10 @@ def test_verification_is_too_early_if_started_before_trial_was_detected(
         (TRYING, 2, 100.0, False),
     ],
 )
-def test_verify_worker_failure_is_tolerated_if_first_cancel_or_before_deadline(
+def test_verification_is_retried_if_cancelled_once_or_failed_before_trial_deadline(
     trial, cancellations, seconds_left, expected
 ) -> None:
-    excused = is_worker_failure_excused(
+    excused = may_retry_after_worker_failure(
         trial, cancellations=cancellations, seconds_left=seconds_left
     )
     assert excused is expected

@@ -418,7 +418,7 @@ OBSERVED = {
 
 
 @pytest.mark.parametrize(("trial", "event", "end"), OBSERVED.values(), ids=OBSERVED)
-def test_observe_mode_only_clears_one_shot_unpins_and_uncordons(
+def test_observe_mode_only_unpins_uncordons_and_deletes_one_shot(
     trial: Trial, event: Event, end: str
 ) -> None:
     assert outcome(trial, event, OBSERVE) == end
@@ -432,7 +432,7 @@ def test_lost_record_forces_observe_mode_despite_armed_policy(
     assert outcome(lost, event, EAGER) == end
 
 
-def test_retry_clears_report_only_flag_and_list_of_failed_boot_sets() -> None:
+def test_retry_resets_list_of_failed_boot_sets_and_the_report_only_flag() -> None:
     lost = replace(RECOVERED, report_only="the record was damaged")
     after = step(lost, RETRY, ARMED).trial
     assert (after.report_only, after.condemned, after.candidate) == ("", (), None)
@@ -469,7 +469,7 @@ def test_obstacle_is_logged_once_and_not_overridden_by_allow() -> None:
     assert outcome(still.trial, seen(NEW)) == f"armed: {PIN_AND_TRY}"
 
 
-def test_observe_mode_records_pre_check_refusal_and_accepts_allow() -> None:
+def test_failed_pre_check_is_recorded_and_can_be_overruled_in_observe_mode() -> None:
     seen_lacking = step(FRESH, seen(LACKING), OBSERVE)
     assert (seen_lacking.trial.refused, seen_lacking.todo) == (REFUSED, ())
     assert step(seen_lacking.trial, seen(LACKING), OBSERVE) == Decision(trial=seen_lacking.trial)
@@ -573,7 +573,7 @@ def test_foreign_one_shot_disarms_candidate_without_failing_it() -> None:
     assert step(waiting, seen(NEW, None), ARMED).trial.phase is Phase.ARMED
 
 
-def test_known_good_damage_is_logged_only_once_but_repaired_every_time() -> None:
+def test_damage_to_known_good_is_logged_only_once_but_repaired_every_time() -> None:
     once = step(STEADY, DAMAGED, ARMED)
     assert last_line(once) == (
         "the known-good is damaged, and is being repaired: /lib/modules/6.1-good is gone"
@@ -668,7 +668,7 @@ NEEDED = {
 
 
 @pytest.mark.parametrize("trial", NEEDED.values(), ids=NEEDED)
-def test_needed_boot_set_is_kept_when_boot_partition_is_full(trial: Trial) -> None:
+def test_full_boot_partition_does_not_evict_boot_set_that_is_still_needed(trial: Trial) -> None:
     assert step(trial, CROWDED, ARMED) == Decision(trial=trial)
 
 
@@ -858,7 +858,7 @@ def test_each_outcome_sets_expected_node_condition_message(message: str) -> None
     assert (desired.message, desired.reason) == (message, reason)
 
 
-def test_observe_mode_reports_that_host_controls_boot_loader_and_cordon_again() -> None:
+def test_switch_to_observe_mode_is_reported_in_node_condition_message() -> None:
     desired = wish_of(step(replace(FRESH, cordon=True), seen(NEW), OBSERVE))
     assert desired.message == "observe mode: boot loader and cordon are the host's own again"
 
@@ -888,7 +888,7 @@ def test_persisted_phase_names_are_stable() -> None:
     assert " ".join(Phase) == "steady armed trial condemned recovered stranded"
 
 
-def test_assert_never_error_includes_unhandled_value() -> None:
+def test_error_raised_by_assert_never_includes_unhandled_value() -> None:
     with pytest.raises(AssertionError, match="no case for 'x'"):
         assert_never("x")  # type: ignore[arg-type]
 
@@ -1022,7 +1022,7 @@ def test_recorded_cordon_flag_matches_last_desired_state(
 
 @DEEP
 @given(TRIALS, POLICIES)
-def test_vault_failure_outside_rollback_at_most_deletes_one_shot_and_uncordons(
+def test_vault_failure_can_only_delete_one_shot_and_uncordon_unless_rolling_back(
     trial: Trial, policy: Policy
 ) -> None:
     after = step(trial, UNKEPT, policy)
@@ -1115,6 +1115,6 @@ def test_no_change_is_armed_while_loader_reads_another_menu() -> None:
     assert step(back, seen(NEW, None), ARMED).trial.phase is Phase.ARMED
 
 
-def test_observe_mode_ignores_wrong_menu_and_lost_one_shot_obstacles() -> None:
+def test_wrong_menu_and_lost_one_shots_are_not_obstacles_in_observe_mode() -> None:
     free = replace(STEADY, pinned=False, misled="another menu", loses_once="lost")
     assert step(free, seen(NEW, None), OBSERVE).trial.refused is None

@@ -18,12 +18,12 @@ from trialboot.core.trial.marks import (
     Foretold,
     Mark,
     count_missed_default_boots,
-    find_other_job_that_needed_boot,
+    find_evidence_of_other_boot_menu,
+    find_other_job_that_used_a_boot,
     has_candidate_booted,
     parse_mark,
-    why_loader_uses_other_menu,
+    why_default_unconfirmed_at_shutdown,
     why_one_shot_skipped,
-    why_rollback_unconfirmed,
 )
 
 NEW = boot_set("new")
@@ -56,7 +56,7 @@ def test_candidate_counts_as_booted_only_with_matching_mark() -> None:
     assert not has_candidate_booted((replace(RAN, release="6.1-other"),), NEW)
 
 
-def test_known_good_mark_with_same_kernel_is_not_mistaken_for_candidate() -> None:
+def test_boot_of_known_good_is_not_mistaken_for_candidate_with_same_kernel() -> None:
     """A candidate may differ in its initrd alone."""
     own = replace(RAN, command_line=f"{OWN_LINE}")
     assert not has_candidate_booted((own,), NEW)
@@ -64,15 +64,15 @@ def test_known_good_mark_with_same_kernel_is_not_mistaken_for_candidate() -> Non
     assert has_candidate_booted((inherited,), NEW)
 
 
-def test_first_maintenance_reason_in_boot_marks_is_returned() -> None:
+def test_first_job_that_took_over_a_boot_is_found_in_boot_marks() -> None:
     update = replace(RAN, needed_by="an offline update")
-    assert find_other_job_that_needed_boot(
+    assert find_other_job_that_used_a_boot(
         (RAN, update, replace(RAN, needed_by="an SELinux relabelling"))
     ) == ("an offline update")
-    assert find_other_job_that_needed_boot((RAN,)) == ""
+    assert find_other_job_that_used_a_boot((RAN,)) == ""
 
 
-def test_one_shot_skip_reason_is_read_only_from_known_good_boot_mark() -> None:
+def test_reason_for_skipped_one_shot_is_taken_only_from_mark_of_the_known_good() -> None:
     picked = replace(KNOWN, command_line=f"{OWN_LINE} trialboot.instead=picked")
     assert why_one_shot_skipped((RAN, picked)) == "picked"
     inherited = replace(RAN, command_line="BOOT_IMAGE=/new trialboot.instead=picked")
@@ -124,15 +124,15 @@ STILL = replace(MENU, once="first")
 def test_unexplained_boot_is_reported_as_loader_using_another_menu(
     foretold: Foretold, menu: Menu, line: str, seen: str
 ) -> None:
-    why = why_loader_uses_other_menu(foretold, menu, line)
+    why = find_evidence_of_other_boot_menu(foretold, menu, line)
     assert seen in why
     assert bool(why) is bool(seen)
 
 
 def test_unknown_cmdline_is_accepted_if_systemd_boot_reports_booted_entry() -> None:
     menu = replace(MENU, loader=SYSTEMD_BOOT, booted="first")
-    assert why_loader_uses_other_menu(DEFAULT, menu, "initrd=x ro single") == ""
-    assert "no entry of the menu" in why_loader_uses_other_menu(
+    assert find_evidence_of_other_boot_menu(DEFAULT, menu, "initrd=x ro single") == ""
+    assert "no entry of the menu" in find_evidence_of_other_boot_menu(
         DEFAULT, replace(menu, booted=""), "quiet"
     )
 
@@ -157,7 +157,7 @@ HERE, ANOTHER = BootId("b"), BootId("c")
 def test_loader_state_seen_at_shutdown_is_trusted_only_in_next_boot(
     foretold: Foretold | None, marked: set[BootId], why: str
 ) -> None:
-    found = why_rollback_unconfirmed(foretold, GOOD, HERE, marked)
+    found = why_default_unconfirmed_at_shutdown(foretold, GOOD, HERE, marked)
     assert found.startswith(why)
     assert bool(found) is bool(why)
 

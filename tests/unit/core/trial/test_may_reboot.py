@@ -58,7 +58,7 @@ def test_reboot_is_refused_when_on_trial_failed_or_stranded(phase: Phase, word: 
         (Trial(running=NEW), "no proven boot set is left"),
     ],
 )
-def test_stranded_node_reboot_refusal_states_whether_known_good_has_booted(
+def test_stranded_node_refuses_reboot_and_says_whether_known_good_has_booted(
     trial: Trial, meaning: str
 ) -> None:
     assert f"{meaning}: this node needs a human" in reasons(replace(trial, phase=Phase.STRANDED))
@@ -152,7 +152,7 @@ CHANGED = replace(OUTLOOK, changes=(NOTED,))
         (replace(HELD, phase=Phase.STRANDED), CHANGED, False),
     ],
 )
-def test_without_change_option_allows_reboot_only_for_held_or_failed_change(
+def test_option_without_change_allows_reboot_only_for_held_or_failed_change(
     trial: Trial, outlook: Outlook, *, is_waived: bool
 ) -> None:
     waits = FIRST if trial.phase is Phase.ARMED else ""
@@ -161,7 +161,7 @@ def test_without_change_option_allows_reboot_only_for_held_or_failed_change(
     assert found == (() if is_waived else (why,))
 
 
-def test_without_change_option_keeps_other_reboot_obstacles() -> None:
+def test_option_without_change_does_not_waive_other_reboot_obstacles() -> None:
     damaged = replace(CHANGED, damage=("/lib is gone",))
     assert reasons(HELD, damaged, without_change=True) == (
         "the known-good is not whole: /lib is gone",

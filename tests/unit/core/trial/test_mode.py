@@ -18,11 +18,11 @@ from trialboot.core.trial.actions import (
 )
 from trialboot.core.trial.mode import (
     RebootGate,
-    decide_reboot_gate,
+    decide_whether_to_reboot,
     is_config_error_fatal,
     is_daemon_armed,
+    keep_one_shot_deletion_if_skipped,
     may_run_pin_worker,
-    reduce_decision_to_one_shot_deletion,
 )
 from trialboot.core.trial.values import Decision
 
@@ -40,7 +40,7 @@ READ_ONLY = replace(OUTLOOK, controlled=False)
         (None, True, True, False),
     ],
 )
-def test_config_error_blocks_startup_only_if_host_is_unprotected(
+def test_config_mistake_stops_daemon_unless_host_is_pinned_or_in_observe_mode(
     stored, is_readable, says_observe, expected
 ) -> None:
     assert (
@@ -61,7 +61,7 @@ def test_config_error_blocks_startup_only_if_host_is_unprotected(
         (FRESH, OUTLOOK, False, False, False),
     ],
 )
-def test_acting_needs_supported_loader_and_armed_mode_or_pinned_host_without_mode(
+def test_daemon_is_armed_only_with_supported_loader_and_stays_armed_if_mode_is_lost(
     trial, outlook, says_armed, has_mode, expected
 ) -> None:
     assert is_daemon_armed(trial, outlook, says_armed=says_armed, has_mode=has_mode) is expected
@@ -99,13 +99,13 @@ def test_observe_mode_allows_one_shot_deletion_and_unpin() -> None:
 def test_reboot_is_blocked_if_daemon_is_stopping_or_disarmed(
     stopping, armed, on_disk, gate
 ) -> None:
-    assert decide_reboot_gate(stopping=stopping, armed=armed, armed_on_disk=on_disk) is gate
+    assert decide_whether_to_reboot(stopping=stopping, armed=armed, armed_on_disk=on_disk) is gate
 
 
 def test_skipped_pin_actions_are_dropped_except_one_shot_deletion() -> None:
     pin = PinKnownGood(GOOD.boot_set)
     decision = Decision(trial=STEADY, todo=(pin, ForgetOnce(), Unpin()))
-    assert reduce_decision_to_one_shot_deletion(decision, 1) is None
-    assert reduce_decision_to_one_shot_deletion(decision, 2) == replace(
+    assert keep_one_shot_deletion_if_skipped(decision, 1) is None
+    assert keep_one_shot_deletion_if_skipped(decision, 2) == replace(
         decision, todo=decision.todo[1:]
     )

@@ -57,7 +57,7 @@ def test_unpin_action_is_detected_among_other_actions(actions, found):
 
 
 @pytest.mark.parametrize("record", [None, Unknown("not JSON"), Decision(trial=Trial())])
-def test_decision_is_returned_only_if_record_is_readable_and_pinned(record):
+def test_host_counts_as_pinned_only_if_readable_record_says_so(record):
     assert pinning.decision_if_pinned(record) is None
     assert pinning.decision_if_pinned(Decision(trial=STEADY)) == Decision(trial=STEADY)
 
@@ -72,8 +72,8 @@ def test_unparsable_menu_does_not_count_as_empty(menu, empty):
 @pytest.mark.parametrize(
     ("menu", "entry"), [(MENU, OWN), (OTHER_DEFAULT, None), (ONCE_NEW, None), (ONCE_UNKNOWN, None)]
 )
-def test_known_good_entry_is_reported_as_next_only_if_certain(menu, entry):
-    assert pinning.known_good_entry_if_boots_next(menu) == entry
+def test_known_good_is_reported_to_boot_next_only_if_that_is_certain(menu, entry):
+    assert pinning.next_entry_if_it_is_known_good(menu) == entry
 
 
 @pytest.mark.parametrize(
@@ -85,7 +85,7 @@ def test_known_good_entry_is_reported_as_next_only_if_certain(menu, entry):
         (replace(TRIAL, previous=THIRD), [GOOD, NEW, THIRD]),
     ],
 )
-def test_vault_keeps_known_good_previous_and_candidate(trial, needed):
+def test_vault_keeps_candidate_and_both_current_and_previous_known_good(trial, needed):
     assert pinning.boot_sets_to_keep(trial) == {each.fingerprint for each in needed}
 
 

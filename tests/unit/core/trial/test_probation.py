@@ -24,8 +24,8 @@ from trialboot.core.trial.values import (
     Policy,
     Probation,
     Trial,
+    one_shot_for_probation,
     pinned_boot_set,
-    probation_guard_one_shot,
 )
 from trialboot.core.verify.verdict import Verdict
 from trialboot.core.words import Outcome, Phase
@@ -125,7 +125,7 @@ def test_guard_ends_when_no_one_shot_can_boot_the_known_good(event: events.Seen)
     decision = step(GUARDED, event, POLICY)
     assert (decision.trial.probation, decision.todo) == (BLESSED.probation, todo)
     assert updated_snapshot_if_guard_ended(GUARDED, BLESSED, event) == replace(event, once=None)
-    assert probation_guard_one_shot(step(BLESSED, replace(event, once=None), POLICY).trial) is None
+    assert one_shot_for_probation(step(BLESSED, replace(event, once=None), POLICY).trial) is None
 
 
 def test_foreign_one_shot_is_kept_and_ends_guard() -> None:
@@ -136,7 +136,7 @@ def test_foreign_one_shot_is_kept_and_ends_guard() -> None:
 
 def test_drill_ends_the_guard_and_its_panic_is_not_counted() -> None:
     trial = step(replace(GUARDED, drill=DRILL), seen(), POLICY).trial
-    assert probation_guard_one_shot(trial) is None
+    assert one_shot_for_probation(trial) is None
     assert after(trial, Ending.PANIC).probation == BLESSED.probation
     assert step(trial, UNKEPT, POLICY).trial.known_good == OLD.boot_set
 
@@ -259,7 +259,7 @@ def test_probation_failure_causes_no_reboot_if_previous_known_good_is_running() 
         (Ending.UNKNOWN, {"once_pending": True}, True),
     ],
 )
-def test_boot_of_previous_known_good_with_known_cause_is_not_counted_as_failure(
+def test_booting_previous_known_good_for_harmless_reason_is_not_counted_as_failure(
     how: Ending, more: dict[str, Any], *, asks: bool
 ) -> None:
     trial = after(DISPLACED, how, runs=OLD, **more)
@@ -276,7 +276,7 @@ def test_two_lost_one_shots_restore_previous_known_good_without_failing_change()
     assert "loses one-shots" in trial.loses_once
 
 
-def test_probation_rollback_needs_previous_known_good_and_crashed_boot_set_running() -> None:
+def test_no_rollback_if_previous_known_good_is_missing_or_another_boot_set_runs() -> None:
     once = after(BLESSED, Ending.PANIC)
     armed = replace(once, phase=Phase.ARMED, candidate=NEXT)
     for trial, runs in ((replace(once, previous=None), NEW), (once, NEXT), (armed, NEXT)):
@@ -340,7 +340,7 @@ def test_reboot_after_a_recall_is_not_held_back() -> None:
 
 
 @pytest.mark.parametrize("change", [{"previous": None}, {"phase": Phase.TRIAL}, {"pinned": False}])
-def test_recall_is_ignored_on_trial_or_unpinned_or_without_previous_known_good(
+def test_recall_is_ignored_if_host_is_on_trial_unpinned_or_lacks_previous_known_good(
     change: dict[str, Any],
 ) -> None:
     trial = replace(BLESSED, probation=None, **change)

@@ -106,7 +106,7 @@ def test_foreign_one_shot_takes_precedence_over_known_good(once: Choice, another
     assert will_next_boot_set_differ(replace(FAILED, running=None), seen) is None
 
 
-def test_next_boot_differs_during_trial_even_if_known_good_is_wanted() -> None:
+def test_reboot_during_trial_changes_boot_set_even_if_known_good_is_wanted() -> None:
     assert will_next_boot_set_differ(TRYING, CALM) is True
     assert will_next_boot_set_differ(STEADY, CALM) is False
 

@@ -8,7 +8,7 @@ from tests.unit.core.trial import samples as trials
 from tests.unit.features.notify.rules.verdicts import SOUND, WORSE
 from trialboot.core.facts import BootId
 from trialboot.core.trial.machine import step
-from trialboot.core.trial.node import DesiredState, next_desired_state
+from trialboot.core.trial.node import DesiredState, merge_with_previous_desired_state
 from trialboot.core.trial.reboot_cordon import desired_state_after_boot, desired_state_before_trial
 from trialboot.core.trial.values import Condemned
 from trialboot.core.words import Phase
@@ -55,7 +55,9 @@ def test_new_boot_sets_node_state_from_current_phase(phase, reason, cordoned, co
 
 
 def test_cancelled_reboot_uncordons_node():
-    ahead = next_desired_state(None, desired_state_before_trial(HERE_AT_REST, trials.NEW, AT))
+    ahead = merge_with_previous_desired_state(
+        None, desired_state_before_trial(HERE_AT_REST, trials.NEW, AT)
+    )
     assert not desired_state_after_boot(HERE_AT_REST, ahead, AT).cordoned
 
 
@@ -85,7 +87,7 @@ def test_each_new_degradation_in_one_boot_gets_its_own_event():
     for at, verdict in enumerate((WORSE, WORSE, SOUND, WORSE)):
         event = replace(trials.judged(verdict), at=f"{at}:00")
         (tell,) = step(trials.STEADY, event, trials.ARMED).todo
-        told = next_desired_state(told, tell.desired)
+        told = merge_with_previous_desired_state(told, tell.desired)
         keys += [notice.key for notice in told.notices]
     boot = trials.STEADY.boot[:8]
     assert keys == [f"{boot}-networkworse-{at}:00" for at in (0, 0, 3)]

@@ -46,7 +46,7 @@ UNREAD = Unknown("not understood")
         (UNREAD, TRIAL, (), False),
     ],
 )
-def test_one_shot_missing_from_record_is_foreign(menu, trial, todo, foreign):
+def test_one_shot_counts_as_foreign_if_our_record_does_not_mention_it(menu, trial, todo, foreign):
     assert is_foreign_one_shot(menu, Decision(trial=trial, todo=todo)) is foreign
 
 

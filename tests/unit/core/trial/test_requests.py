@@ -204,7 +204,7 @@ def test_refused_command_gives_reason_and_changes_nothing(name: str) -> None:
 
 
 @pytest.mark.parametrize("event", [HOLD, BACK_NOW, BLESS])
-def test_hold_roll_back_and_bless_are_refused_in_observe_mode(event: Event) -> None:
+def test_observe_mode_refuses_the_commands_hold_rollback_and_bless(event: Event) -> None:
     assert why_request_refused(TRYING, event, OBSERVE) == NOT_ARMED
     assert step(TRYING, event, OBSERVE).trial == TRYING
 

@@ -70,7 +70,7 @@ def test_failed_boot_set_is_rearmed_when_kernel_accepts_new_cni_programs() -> No
     assert todo_of(armed).endswith("BootOnce new")
 
 
-def test_boot_set_is_tried_once_per_set_of_cni_programs() -> None:
+def test_failed_boot_set_is_tried_only_once_per_version_of_cni_programs() -> None:
     again = back(refused("newer", tried_again(back(refused("old")), "new")))
     assert again.condemned[0].programs == ("old", "new", "newer")
     assert again.cures == ()

@@ -7,7 +7,7 @@ import pytest
 from tests.unit.core.trial.stalled_trial import GOOD, MENU, NEW
 from trialboot.core.facts import Unknown
 from trialboot.core.trial.rollback_check import (
-    why_restart_may_not_load_boot_set,
+    why_reboot_may_not_load_known_good,
     why_rollback_waits,
 )
 
@@ -44,4 +44,4 @@ def test_rollback_waits_if_other_work_is_running_or_unknown(work, why):
     ],
 )
 def test_rollback_requires_that_next_boot_loads_intact_known_good(change, faults, why):
-    assert why_restart_may_not_load_boot_set(replace(PINNED, **change), GOOD, faults) == why
+    assert why_reboot_may_not_load_known_good(replace(PINNED, **change), GOOD, faults) == why

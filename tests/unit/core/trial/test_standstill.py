@@ -41,7 +41,7 @@ def test_stalled_trial_is_rolled_back(phase: Phase) -> None:
     assert why_no_reboot_after_stall(replace(NOW, trial=replace(TRIAL, phase=phase))) == ""
 
 
-def test_stalled_boot_is_rolled_back_if_known_good_has_same_systemd_unit_argument() -> None:
+def test_systemd_unit_argument_does_not_block_rollback_if_known_good_has_it_too() -> None:
     good = replace(GOOD, command_line="ro systemd.unit=node.target")
     own = replace(OWN, arguments=f"ro trialboot.boot={good.fingerprint}")
     now = replace(

@@ -19,10 +19,10 @@ from trialboot.core.verify.contract import (
     NO_AMENDMENTS,
     Amendments,
     Contract,
+    cni_promise_if_agents_stable,
     current_cni_promise,
     learn_contract,
     renew_contract,
-    stable_cni_promise,
     with_non_network_promises,
 )
 from trialboot.core.verify.facts import Observation
@@ -30,7 +30,7 @@ from trialboot.core.verify.judging import Sample, VerdictTimeLimits, judge_sampl
 from trialboot.core.verify.reach import (
     check_api_server,
     excuse_control_plane_outage,
-    mark_if_cause_is_external,
+    mark_if_cause_may_be_external,
 )
 from trialboot.core.verify.running import (
     check_cni_agents,
@@ -116,7 +116,7 @@ def expected(story: Story) -> Told:
 
 def promise(node: Node) -> Contract:
     """Return the contract that is learned from a healthy node."""
-    cni = stable_cni_promise(node.cni)
+    cni = cni_promise_if_agents_stable(node.cni)
     assert not isinstance(cni, Unknown), cni
     made = learn_contract(
         node.network,
@@ -197,7 +197,7 @@ def told(story: Story) -> Told:
             if contract:
                 last = _observation(story.shows[-1])
                 verdict = excuse_control_plane_outage(verdict, story.api, contract, last)
-                verdict = mark_if_cause_is_external(verdict, story.api, contract, last)
+                verdict = mark_if_cause_may_be_external(verdict, story.api, contract, last)
             return _told(story, contract, verdict, int(sample.at))
     return Told(outcome=None, at=0)
 

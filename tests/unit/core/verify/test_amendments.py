@@ -29,14 +29,14 @@ from trialboot.core.verify.contract import (
     CniPromise,
     Contract,
     apply_amendments,
+    cni_promise_if_agents_stable,
+    contract_lines_with_subjects,
     current_cni_promise,
     iter_promises,
     learn_contract,
     line_matches_any_pattern,
     parse_promise_line,
-    promise_subjects_and_lines,
     renew_contract,
-    stable_cni_promise,
 )
 from trialboot.core.verify.facts import Cni
 from trialboot.core.verify.network_summary import summarize_network
@@ -134,7 +134,7 @@ LEARNED: dict[str, list[str]] = {
 
 @pytest.mark.parametrize("name", LEARNED)
 def test_contract_learned_from_healthy_node_has_expected_lines(name: str) -> None:
-    assert [line for _, line in promise_subjects_and_lines(promise(ALL[name]))] == LEARNED[name]
+    assert [line for _, line in contract_lines_with_subjects(promise(ALL[name]))] == LEARNED[name]
 
 
 @pytest.mark.parametrize("name", ALL)
@@ -149,14 +149,14 @@ def test_program_attached_twice_to_one_pod_is_counted_once() -> None:
     assert promise(doubled).pod_roles == promise(CILIUM).pod_roles
 
 
-def test_contract_renewal_keeps_absent_pod_interface_classes() -> None:
+def test_renewed_contract_keeps_promises_for_kinds_of_pods_that_are_absent_now() -> None:
     kept = renew_contract(promise(CILIUM), promise(CALICO_EBPF))
     assert kept.pods == (("cali*", 2), ("lxc*", 3))
     assert {role.pods for role in kept.pod_roles} == {"cali*", "lxc*"}
 
 
-def test_contract_line_keys_omit_counts_and_values() -> None:
-    named = dict(promise_subjects_and_lines(promise(CILIUM)))
+def test_subject_of_contract_line_omits_counts_and_values() -> None:
+    named = dict(contract_lines_with_subjects(promise(CILIUM)))
     assert named["pods: lxc*|skb|ingress|cil_from_container"].endswith(": on 3")
     assert named["sysctl: net.ipv4.ip_forward"].endswith(" = 1")
     assert named["agent: cilium-agent"] == "agent: cilium-agent"
@@ -179,7 +179,7 @@ def test_unresponsive_gateway_is_recorded_as_silent_in_contract() -> None:
     assert [line for line in lines if "gateway:" in line] == ["gateway: IPv4 on eth0: silent"]
 
 
-def test_ebpf_attach_mechanism_is_stored_separately_from_role() -> None:
+def test_how_ebpf_program_is_attached_is_stored_separately_from_its_role() -> None:
     ways = dict(promise(CILIUM).ways)
     assert ways["dev:eth0|skb|ingress|cil_from_netdev"] == "tc"
     assert ways["pod:lxc*|skb|ingress|cil_from_container"] == "tc"
@@ -266,7 +266,7 @@ PROMISED: list[tuple[Cni, CniPromise | Unknown]] = [
 def test_cni_is_learned_only_after_agents_ran_five_minutes(
     there: Cni, promised: CniPromise | Unknown
 ) -> None:
-    assert stable_cni_promise(there) == promised
+    assert cni_promise_if_agents_stable(there) == promised
 
 
 def test_cni_is_identified_while_agent_is_still_starting() -> None:
@@ -307,7 +307,7 @@ PARSED: list[tuple[str, Promise]] = [
 
 
 @pytest.mark.parametrize(("line", "item"), PARSED)
-def test_valid_added_contract_line_is_parsed(line: str, item: Promise) -> None:
+def test_valid_contract_line_added_by_operator_is_parsed(line: str, item: Promise) -> None:
     assert parse_promise_line(line) == item
 
 
@@ -426,10 +426,10 @@ AMENDED: list[tuple[Amendments, set[str], set[str]]] = [
 def test_amendments_add_and_remove_expected_contract_lines(
     amendments: Amendments, gone: set[str], new: set[str]
 ) -> None:
-    before = {line for _, line in promise_subjects_and_lines(promise(FLANNEL))}
+    before = {line for _, line in contract_lines_with_subjects(promise(FLANNEL))}
     after = {
         line
-        for _, line in promise_subjects_and_lines(apply_amendments(promise(FLANNEL), amendments))
+        for _, line in contract_lines_with_subjects(apply_amendments(promise(FLANNEL), amendments))
     }
     assert (before - after, after - before) == (gone, new)
 

@@ -97,7 +97,7 @@ def test_every_check_has_description_and_unknown_check_uses_its_name() -> None:
     assert describe_check("tomorrow") == "tomorrow"
 
 
-def test_all_checks_passed_reason_is_kept_if_no_check_is_idle() -> None:
+def test_verdict_still_says_all_checks_passed_if_no_check_is_idle() -> None:
     checks = tuple(Check(name=name, answer=CheckAnswer.PASS, notes=("n",)) for name in "ab")
     sound = Verdict(outcome=Outcome.SOUND, reasons=("all 2 checks passed",), checks=checks)
     assert mark_untested_checks(sound) == replace(sound, notes=("n", "n"))

@@ -11,13 +11,13 @@ from trialboot.core.verify.cni import (
     PROGRAMS,
     SPLAT,
     CniProfile,
+    bpf_program_owner,
     canonical_program_name,
     classify_pod_link,
     detect_cni_profiles,
     is_per_peer_link,
     is_temporary_link,
-    pod_network_program_owners,
-    program_owner,
+    owners_of_pod_network_programs,
 )
 
 SAME_IF_CUT = {"calico_connect_", "calico_sendmsg_", "calico_recvmsg_"}
@@ -65,7 +65,7 @@ def test_legacy_program_names_are_normalized_and_others_kept(shown: str, name: s
 def test_program_name_normalization_is_idempotent(program: str) -> None:
     name = canonical_program_name(program)
     assert canonical_program_name(name) == name
-    assert program_owner(name) in {*(p.name for p in PROFILES), "systemd", "tools", "other"}
+    assert bpf_program_owner(name) in {*(p.name for p in PROFILES), "systemd", "tools", "other"}
 
 
 OWNERS = {
@@ -84,7 +84,7 @@ OWNERS = {
 
 @pytest.mark.parametrize(("program", "owner"), OWNERS.items())
 def test_program_owner_is_derived_from_name(program: str, owner: str) -> None:
-    assert program_owner(program) == owner
+    assert bpf_program_owner(program) == owner
 
 
 @pytest.mark.parametrize(
@@ -100,7 +100,7 @@ def test_program_owner_is_derived_from_name(program: str, owner: str) -> None:
 def test_unrecognized_ebpf_programs_are_checked_only_if_no_known_cni_is_present(
     programs: tuple[str, ...], owners: set[str]
 ) -> None:
-    assert pod_network_program_owners(programs) == owners
+    assert owners_of_pod_network_programs(programs) == owners
 
 
 @pytest.mark.parametrize("profile", PROFILES, ids=lambda p: p.name)
@@ -160,7 +160,7 @@ def test_chained_cnis_have_a_profile_each(
         ("", None, False, False),
     ],
 )
-def test_interface_name_determines_whether_link_is_pod_temporary_or_per_peer(
+def test_pod_links_temporary_links_and_per_peer_links_are_recognized_by_name(
     name: str, pods: str | None, *, temporary: bool, peer: bool
 ) -> None:
     assert (classify_pod_link(name), is_temporary_link(name), is_per_peer_link(name)) == (

@@ -27,8 +27,8 @@ from trialboot.core.verify.checks import compare_with_contract
 from trialboot.core.verify.contract import NO_AMENDMENTS, Amendments
 from trialboot.core.verify.earlier_failures import (
     BrokenPromise,
-    apply_earlier_failures,
     broken_promises_at_last_verdict,
+    mark_undecided_if_failed_earlier,
 )
 from trialboot.core.verify.facts import Agent, Cni, Gateway, Network, Sysctl
 from trialboot.core.verify.judging import Sample, VerdictTimeLimits, judge_samples
@@ -167,7 +167,7 @@ def test_gateway_failure_clears_only_when_gateway_answers() -> None:
     assert watch(silent, silent, forgotten, WHOLE, learned=WHOLE)[0].outcome is Outcome.SOUND
 
 
-def test_wrong_sysctl_failure_is_not_cleared_when_sysctl_disappears() -> None:
+def test_failure_for_wrong_sysctl_value_is_not_cleared_when_sysctl_disappears() -> None:
     right = replace(NETWORK, sysctls=(LASTING,))
     wrong = replace(NETWORK, sysctls=(replace(LASTING, value="0"),))
     gone = replace(NETWORK, sysctls=())
@@ -175,7 +175,7 @@ def test_wrong_sysctl_failure_is_not_cleared_when_sysctl_disappears() -> None:
     assert watch(wrong, wrong, right, learned=right)[0].outcome is Outcome.SOUND
 
 
-def test_lost_remote_route_failure_clears_when_routes_return() -> None:
+def test_failure_for_lost_remote_routes_clears_when_they_return() -> None:
     many = tuple(route(f"10.{n}.0.0/24", protocol=BIRD) for n in range(3))
     learned = replace(NETWORK, routes=(DEFAULT, *many))
     lost = replace(NETWORK, routes=(DEFAULT,))
@@ -226,7 +226,9 @@ def test_agent_not_yet_started_is_not_remembered_as_failure() -> None:
 
 def test_reasons_for_many_earlier_failures_are_truncated() -> None:
     many = [BrokenPromise("pods", f"{number}") for number in range(MAX_REASONS + 1)]
-    (found,) = apply_earlier_failures((Check(name="pods", answer=CheckAnswer.PASS),), many)
+    (found,) = mark_undecided_if_failed_earlier(
+        (Check(name="pods", answer=CheckAnswer.PASS),), many
+    )
     assert len(found.reasons) == MAX_REASONS + 1
     assert found.reasons[-1] == "... and 1 more of the check «pods»"
     assert len(found.broken) == MAX_REASONS + 1

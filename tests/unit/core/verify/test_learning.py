@@ -68,7 +68,7 @@ def test_pod_network_is_expected_if_cni_config_or_kubelet_exists(
         ),
     ],
 )
-def test_missing_contract_reason_includes_wait_for_recently_started_agents(
+def test_reason_for_missing_contract_says_how_long_to_wait_for_new_agents(
     agents: tuple[object, ...], expected: Unlearned
 ) -> None:
     assert (

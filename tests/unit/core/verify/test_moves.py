@@ -542,7 +542,7 @@ STORIES = {**HARMLESS, **OPEN, **WORSE}
 
 
 @pytest.mark.parametrize("story", STORIES.values(), ids=STORIES)
-def test_link_address_and_subnet_changes_get_expected_verdict(story: Story) -> None:
+def test_changes_to_links_addresses_and_subnets_get_expected_verdict(story: Story) -> None:
     assert told(story) == expected(story)
 
 

@@ -69,8 +69,8 @@ Row = Callable[[], None]
 
 EQUIVALENT: dict[str, str] = {
     (
-        "route_summary.virtual_ip_prefixes: one.link in links and one not in virtual -> one"
-        " not in virtual"
+        "route_summary.kernel_routes_for_virtual_ips: one.link in links and one not in "
+        "virtual -> one not in virtual"
     ): "the same, only slower",
     (
         "cluster_promises.learn_cluster_promises: 'the API server has no report of this "
@@ -91,8 +91,8 @@ EQUIVALENT: dict[str, str] = {
         "routing._without_attributes: replace(one, more=()) if one.more else one -> "
         "replace(one, more=())"
     ): "the same, only slower",
-    "contract.stable_cni_promise: 60 -> 61": "seconds are told in whole minutes",
-    "contract.stable_cni_promise: 60 -> 59": "as above",
+    "contract.cni_promise_if_agents_stable: 60 -> 61": "seconds are told in whole minutes",
+    "contract.cni_promise_if_agents_stable: 60 -> 59": "as above",
     "route_summary.links_in_rule: words.startswith(OUTPUT) -> True": "the other words of a "
     "rule are "
     "names of no link",

@@ -11,7 +11,7 @@ from trialboot.core.verify.facts import Address, Network, Route, empty_if_unknow
 from trialboot.core.verify.peers import (
     default_gateways,
     is_pingable_address,
-    pod_network_addresses,
+    own_addresses_in_pod_network,
     remote_bridge_addresses,
     remote_tunnel_addresses,
     route_mtu_for_address,
@@ -65,12 +65,12 @@ def test_unreadable_network_yields_no_tunnel_endpoints(part: str) -> None:
         ("aws", (), []),
     ],
 )
-def test_remote_bridge_and_local_pod_addresses_are_found_in_recorded_networks(
+def test_remote_bridges_and_own_pod_network_addresses_are_found_in_recorded_networks(
     name: str, bridges: tuple[str, ...], sources: list[str]
 ) -> None:
     network, _ = recorded(name)
     assert remote_bridge_addresses(network, ()) == bridges
-    assert [one.address for one in pod_network_addresses(network)] == sources
+    assert [one.address for one in own_addresses_in_pod_network(network)] == sources
 
 
 @pytest.mark.parametrize(
@@ -100,7 +100,7 @@ def test_node_without_bridge_keeps_known_peers_only_if_still_routed() -> None:
 
 def test_uplink_bridge_does_not_count_as_pod_network() -> None:
     bridged = with_routes(HOST_GW, route("default", gateway="10.244.44.9", device="cni0"))
-    assert pod_network_addresses(bridged) == ()
+    assert own_addresses_in_pod_network(bridged) == ()
 
 
 def test_link_local_gateway_is_not_pinged() -> None:
@@ -111,7 +111,9 @@ def test_link_local_gateway_is_not_pinged() -> None:
 @pytest.mark.parametrize(
     "address", ["", "n2", "127.0.0.1", "169.254.1.1", "224.0.0.1", "::", "fe80::1"]
 )
-def test_loopback_link_local_multicast_and_invalid_addresses_are_unusable(address: str) -> None:
+def test_loopback_link_local_multicast_and_invalid_addresses_are_not_pingable(
+    address: str,
+) -> None:
     assert not is_pingable_address(address)
 
 
@@ -131,8 +133,8 @@ def test_tunnel_is_part_of_pod_network_if_it_has_routes_to_other_nodes() -> None
     address = Address(link="overlay", address="10.244.0.0/32", scope=0)
     idle = replace(FLANNEL, links=(link("overlay", "vxlan"),), addresses=(address,), routes=())
     used = with_routes(idle, route("10.244.1.0/24", gateway="10.244.1.0", device="overlay"))
-    assert pod_network_addresses(idle) == ()
-    assert pod_network_addresses(used) == (replace(address, address="10.244.0.0"),)
+    assert own_addresses_in_pod_network(idle) == ()
+    assert own_addresses_in_pod_network(used) == (replace(address, address="10.244.0.0"),)
 
 
 def test_mtu_lookup_uses_only_unicast_routes_of_main_table() -> None:
@@ -164,7 +166,7 @@ def test_pod_network_link_is_recognized_by_name_or_attached_pods(
     links = (replace(link(port, "veth"), master=name),) if port else ()
     address = Address(link=name, address="10.244.0.1/24", scope=scope)
     network = replace(FLANNEL, links=links, addresses=(address,), routes=())
-    assert bool(pod_network_addresses(network)) is counts
+    assert bool(own_addresses_in_pod_network(network)) is counts
 
 
 def test_peers_are_limited_to_256_subnets_around_own_pod_subnet() -> None:

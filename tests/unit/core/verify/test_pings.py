@@ -9,9 +9,9 @@ from trialboot.core.facts import Unknown
 from trialboot.core.verify.pings import (
     Group,
     Ping,
+    contract_lines_for_ping_baseline,
+    is_ping_failure_possibly_external,
     judge_pings,
-    may_ping_group_fail_externally,
-    ping_subjects_and_lines,
     update_ping_baseline,
 )
 from trialboot.core.verify.proof import (
@@ -108,7 +108,7 @@ def test_unanswered_pings_without_history_are_only_noted() -> None:
     )
 
 
-def test_learned_pod_pings_are_kept_while_node_is_drained() -> None:
+def test_pods_stay_in_ping_baseline_while_node_is_drained() -> None:
     learned = update_ping_baseline((DNS, WEB, node("10.244.1.0")), ())
     drained = update_ping_baseline((node("10.244.2.0"),), learned)
     assert drained == (
@@ -165,7 +165,7 @@ def test_message_truncates_long_list_of_targets() -> None:
 
 
 @pytest.mark.parametrize("group", [Group.API, Group.DNS, Group.FULL_SIZE, Group.EGRESS])
-def test_ping_group_with_one_silent_target_fails_and_quotes_its_error(group: Group) -> None:
+def test_ping_group_whose_only_target_is_silent_fails_and_quotes_its_error(group: Group) -> None:
     before = Ping(group=group, family="IPv4", names=("it",), answered=True)
     now = replace(before, answered=False, why="10.96.0.1 port 443: no answer")
     (reason,) = lost((before,), (now,))
@@ -184,7 +184,7 @@ def test_each_answering_ping_group_becomes_a_contract_line() -> None:
         "ping nodes IPv4 10.244.2.0",
         "ping pods IPv4 coredns",
     )
-    assert [line for _, line in ping_subjects_and_lines(stored)] == [
+    assert [line for _, line in contract_lines_for_ping_baseline(stored)] == [
         "reach: own pods over IPv4: coredns",
         "reach: other nodes over IPv4: 10.244.1.0, 10.244.2.0",
         "reach: full MTU over IPv4: n2 at 1450",
@@ -209,7 +209,7 @@ def test_each_answering_ping_group_becomes_a_contract_line() -> None:
 def test_only_dns_and_mtu_failures_count_as_possibly_external(
     subject: str, elsewhere: bool
 ) -> None:
-    assert may_ping_group_fail_externally(subject) is elsewhere
+    assert is_ping_failure_possibly_external(subject) is elsewhere
 
 
 def test_new_ping_results_replace_baseline_only_for_their_group() -> None:

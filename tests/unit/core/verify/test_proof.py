@@ -16,9 +16,9 @@ from trialboot.core.verify.proof import (
     Target,
     Way,
     check_active_proof,
+    fill_in_service_address,
     judge_each_traffic_kind,
     parse_target,
-    resolve_service_target,
     update_reachability_baseline,
 )
 from trialboot.core.verify.verdict import Check, CheckAnswer
@@ -84,12 +84,12 @@ def test_arbitrary_text_parses_to_target_or_raises_value_error(text: str) -> Non
 def test_service_target_is_expanded_to_its_address() -> None:
     told = Way(means=TCP, address="10.43.0.1", port=443)
     target = parse_target("service ping://10.0.0.9")
-    assert resolve_service_target(target, told) == Target(
+    assert fill_in_service_address(target, told) == Target(
         text="service ping://10.0.0.9 (10.43.0.1:443)",
         ways=(told, Way(means=PING, address="10.0.0.9")),
     )
-    assert resolve_service_target(target, None) == target
-    assert resolve_service_target(parse_target("gateway"), told) == parse_target("gateway")
+    assert fill_in_service_address(target, None) == target
+    assert fill_in_service_address(parse_target("gateway"), told) == parse_target("gateway")
 
 
 def proof(*pods: str, **reached: str) -> Proof:
@@ -209,5 +209,5 @@ def test_each_probe_group_fails_only_if_it_succeeded_before(
     )
 
 
-def test_no_answers_are_reported_when_nothing_was_sent() -> None:
+def test_no_traffic_is_judged_when_nothing_was_sent() -> None:
     assert judge_each_traffic_kind(Proof(pods=()), BEFORE) == {}

@@ -38,8 +38,8 @@ from trialboot.core.verify.proof import Proof, judge_each_traffic_kind
 from trialboot.core.verify.reach import (
     check_api_server,
     excuse_control_plane_outage,
-    mark_if_cause_is_external,
-    mark_unexplained_packet_loss_certain,
+    mark_if_cause_may_be_external,
+    mark_ping_loss_as_clear_failure,
 )
 from trialboot.core.verify.verdict import Check, CheckAnswer, Verdict
 from trialboot.core.words import Outcome
@@ -298,7 +298,7 @@ FAILS = Check(name="links", answer=CheckAnswer.FAIL)
 def test_packet_loss_is_clear_failure_only_if_no_other_check_fails(
     slow: Check, others: tuple[Check, ...], clear: tuple[str, ...]
 ) -> None:
-    assert mark_unexplained_packet_loss_certain((slow,), others) == (replace(slow, clear=clear),)
+    assert mark_ping_loss_as_clear_failure((slow,), others) == (replace(slow, clear=clear),)
 
 
 @pytest.mark.parametrize(
@@ -315,7 +315,7 @@ def test_dns_and_remote_mount_failures_are_marked_as_external(
     verdict = Verdict(
         outcome=Outcome.WORSE, reasons=(), checks=(replace(LOST, broken=(subject,)),)
     )
-    marked = mark_if_cause_is_external(
+    marked = mark_if_cause_may_be_external(
         verdict, None, replace(contract(), mounts=mounts), observation()
     )
     assert marked == replace(verdict, elsewhere=elsewhere)

@@ -36,7 +36,7 @@ IPSET = "ipset v7.11: Kernel and userspace incompatible: settype hash:ip"
     ],
     ids=range(10),
 )
-def test_log_quote_spans_from_kernel_error_to_end_of_field(line: str, quote: str) -> None:
+def test_refusal_is_quoted_from_kernel_error_to_end_of_log_field(line: str, quote: str) -> None:
     assert extract_refusal_quote(line) == quote
 
 

@@ -369,7 +369,7 @@ STORIES = {**HARMLESS, **WORSE}
 
 
 @pytest.mark.parametrize("story", STORIES.values(), ids=STORIES)
-def test_route_and_rule_attribute_changes_get_expected_verdict(story: Story) -> None:
+def test_changed_attribute_of_route_or_rule_gives_expected_verdict(story: Story) -> None:
     assert told(story) == expected(story)
 
 

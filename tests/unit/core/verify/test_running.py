@@ -140,7 +140,7 @@ def test_service_is_healthy_only_if_active_without_restarts() -> None:
         ("bpf_set_retval is not supported", False),
     ],
 )
-def test_kernel_refusal_messages_are_matched_and_classified_as_decisive_or_weak(
+def test_log_line_about_kernel_refusal_is_recognized_and_rated_decisive_or_not(
     line: str, *, decisive: bool
 ) -> None:
     assert REFUSAL.search(line)
@@ -260,7 +260,7 @@ def test_new_kernel_refusal_fails_agent_check_only_while_it_repeats(name: str) -
     assert check_cni_agents(promise, cni) == check
 
 
-def test_crash_loop_is_not_conclusive_if_kernel_refusal_was_seen_before() -> None:
+def test_crash_loop_is_not_conclusive_if_same_refusal_is_usual_on_sound_boots() -> None:
     looping = refused(0, age=5.0, restarts=3)
     new, usual = check_cni_agents(CLEAN, looping), check_cni_agents(USUAL, looping)
     assert (new.answer, new.conclusive) == (CheckAnswer.FAIL, True)
@@ -312,7 +312,7 @@ def test_agent_of_known_cni_is_awaited_when_no_contract_exists(name: str) -> Non
     assert bool(found.idle) == (not empty_if_unknown(cni.agents))
 
 
-def test_refusals_missing_from_verdict_reasons_are_listed_once() -> None:
+def test_logged_refusal_is_listed_once_unless_a_reason_already_quotes_it() -> None:
     proxy = Agent(name="kube-proxy", age=99.0, restarts=0, image="", refusals=("old", "quoted"))
     cni = Cni(configuration=None, agents=(proxy, proxy))
     assert find_unreported_refusals(cni, ("no DNS", "it said: quoted")) == (

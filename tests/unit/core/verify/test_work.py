@@ -20,12 +20,12 @@ from trialboot.core.facts import Unknown
 from trialboot.core.verify.cluster_checks import (
     build_cluster_checks,
     is_cluster_view_refresh_due,
-    mark_unmet_checks_as_waiting,
+    mark_pods_and_resources_as_awaited,
 )
 from trialboot.core.verify.cluster_view import ClusterView, NodePod, PodContainer
 from trialboot.core.verify.contract import (
     Amendments,
-    promise_subjects_and_lines,
+    contract_lines_with_subjects,
     with_non_network_promises,
 )
 from trialboot.core.verify.facts import Observation
@@ -340,13 +340,13 @@ STORIES: dict[str, Story] = {
 
 
 @pytest.mark.parametrize("story", STORIES.values(), ids=STORIES)
-def test_readiness_workload_and_resource_changes_get_expected_verdict(story: Story) -> None:
+def test_change_in_readiness_workloads_or_resources_gives_expected_verdict(story: Story) -> None:
     assert told(story) == expected(story)
 
 
 def new_lines(learned: object) -> list[str]:
-    old = {line for _, line in promise_subjects_and_lines(promise(CILIUM))}
-    return [line for _, line in promise_subjects_and_lines(learned) if line not in old]
+    old = {line for _, line in contract_lines_with_subjects(promise(CILIUM))}
+    return [line for _, line in contract_lines_with_subjects(learned) if line not in old]
 
 
 def test_contract_lists_readiness_workloads_containers_and_resources() -> None:
@@ -410,7 +410,7 @@ def test_workload_failure_is_clear_only_if_container_runtime_refused_it() -> Non
     assert checks[1].clear == ("workload: daemonset ns/csi",)
 
 
-def test_set_of_running_workloads_must_settle_only_during_trial() -> None:
+def test_running_workloads_must_stop_changing_only_during_trial() -> None:
     trial, rest = (
         build_cluster_checks(promise(node()), HEALTHY, on_trial=on)[1] for on in (True, False)
     )
@@ -418,7 +418,7 @@ def test_set_of_running_workloads_must_settle_only_during_trial() -> None:
     assert not trial.may_recover
 
 
-def test_host_network_pods_add_no_pod_network_line_to_contract() -> None:
+def test_contract_promises_no_pod_network_if_all_pods_use_host_network() -> None:
     learned = promise(with_pods(ETCD))
     assert not learned.running_pods
     assert build_cluster_checks(learned, AWAY, on_trial=True)[1].reasons == (
@@ -428,11 +428,11 @@ def test_host_network_pods_add_no_pod_network_line_to_contract() -> None:
 
 def test_failing_workload_and_resource_checks_are_marked_as_waiting() -> None:
     broken = replace(view(unready(CSI), ETCD), unready="PLEG")
-    waiting = mark_unmet_checks_as_waiting(
+    waiting = mark_pods_and_resources_as_awaited(
         build_cluster_checks(promise(node()), broken, on_trial=True)
     )
     assert [check.waits for check in waiting] == [False, True, True]
-    healthy = mark_unmet_checks_as_waiting(
+    healthy = mark_pods_and_resources_as_awaited(
         build_cluster_checks(promise(node()), HEALTHY, on_trial=True)
     )
     assert not any(check.waits for check in healthy)

@@ -107,7 +107,9 @@ def test_corrupt_decision_record_is_unknown_and_left_untouched(tmp_path: Path) -
     assert record.read_text() == "garbage"
 
 
-def test_missing_initrd_makes_boot_space_and_early_watchdog_unknown(tmp_path: Path) -> None:
+def test_needed_boot_space_and_initrd_watchdog_are_unknown_if_initrd_is_missing(
+    tmp_path: Path,
+) -> None:
     host = debian(tmp_path)
     (tmp_path / f"boot/initrd.img-{OLD}").unlink()
     seen = look(host)

@@ -10,7 +10,7 @@ from trialboot.core.facts import Unknown
 from trialboot.features.doctor import safeguards
 from trialboot.features.doctor.rules.facts import GrubConfigFacts
 from trialboot.features.doctor.safeguards import (
-    find_earlier_grub_menu_scripts,
+    find_grub_scripts_before_ours,
     menu_requires_password,
 )
 from trialboot.host.door import Host
@@ -57,11 +57,13 @@ def test_grub_scripts_adding_entries_before_trialboot_are_listed() -> None:
         + section("09_trialboot", "menuentry 'ours' {", "}")
         + section("10_linux", "menuentry 'theirs' {", "}")
     )
-    assert find_earlier_grub_menu_scripts(text) == ("/etc/grub.d/06_mine", "/etc/grub.d/08_more")
-    assert find_earlier_grub_menu_scripts(PLAIN) == ()
+    assert find_grub_scripts_before_ours(text) == ("/etc/grub.d/06_mine", "/etc/grub.d/08_more")
+    assert find_grub_scripts_before_ours(PLAIN) == ()
 
 
-def test_only_drop_ins_after_trialboot_cfg_override_grub_default(node: BootHost) -> None:
+def test_drop_in_that_sets_grub_default_is_reported_only_if_it_sorts_after_ours(
+    node: BootHost,
+) -> None:
     for name, text in {
         "00-a.cfg": "GRUB_DEFAULT=0\n",
         "trialboot-panic.cfg": "GRUB_CMDLINE_LINUX=x\n",
@@ -111,7 +113,7 @@ def test_free_space_is_measured_for_directory_not_yet_created(node: BootHost) ->
     assert (found.needed, found.free > 0) == (7, True)
 
 
-def test_free_space_is_unknown_if_root_does_not_exist() -> None:
+def test_free_space_is_unknown_if_no_parent_directory_exists() -> None:
     assert isinstance(
         safeguards.read_free_space(Host(root=Path("/nowhere/at/all")), "/x"), Unknown
     )
@@ -120,19 +122,19 @@ def test_free_space_is_unknown_if_root_does_not_exist() -> None:
 def test_rescue_and_boot_check_units_are_detected_by_symlinks(node: BootHost) -> None:
     missing = safeguards.find_missing_rescue_unit_symlinks(node.host)
     assert len(missing) == 3
-    assert not safeguards.is_boot_check_enabled(node.host)
+    assert not safeguards.is_boot_check_service_enabled(node.host)
     links = (*missing, "boot-complete.target.requires/trialboot-boot-check.service")
     for link in links:
         place = node.root / "etc/systemd/system" / link
         place.parent.mkdir(parents=True, exist_ok=True)
         place.symlink_to("/usr/lib/systemd/system/x.service")
     assert safeguards.find_missing_rescue_unit_symlinks(node.host) == ()
-    assert safeguards.is_boot_check_enabled(node.host)
+    assert safeguards.is_boot_check_service_enabled(node.host)
 
 
 def test_kernel_release_protected_from_autoremove_is_read_from_apt_config(node: BootHost) -> None:
     def kept() -> str | Unknown | None:
-        return safeguards.read_apt_protected_release(
+        return safeguards.read_release_kept_from_autoremove(
             node.host, apt_protection.FOLDER, apt_protection.FILE
         )
 
@@ -182,7 +184,7 @@ def test_loaded_kexec_kernel_and_enabled_kexec_tools_are_reported(node: BootHost
         ({"kexec": "LOAD_KEXEC=true\n", "kexec.d/off.cfg": "LOAD_KEXEC=false\n"}, "kexec"),
     ],
 )
-def test_last_load_kexec_assignment_wins(
+def test_last_assignment_to_load_kexec_variable_wins(
     node: BootHost, files: dict[str, str], is_on_in: str
 ) -> None:
     node.write("/sbin/kexec")

@@ -74,7 +74,7 @@ def said(server):
     return parse_board(server.board, "").entry_for_node("node-a")
 
 
-def test_first_node_posts_trying_entry_then_gets_permission_and_is_cordoned(down, server):
+def test_first_node_announces_its_trial_then_gets_permission_and_is_cordoned(down, server):
     asked = down.asks()
     assert asked.permission.answer is Answer.GO
     assert asked.fingerprint == ARMED.candidate.boot_set.fingerprint
@@ -116,7 +116,7 @@ def alone(down):
 
 
 @pytest.mark.parametrize("others", [Said.TRYING, Said.WORSE])
-def test_go_alone_exemption_overrides_denial_and_posts_trying_entry(alone, server, others):
+def test_go_alone_exemption_overrides_denial_and_trial_is_still_announced(alone, server, others):
     server.add_board({"node.worker-1": serialize_entry(says("worker-1", others))})
     asked = alone.asks()
     assert asked.permission.answer is Answer.GO
@@ -167,7 +167,7 @@ def test_deleted_board_ends_fleet_membership(down, server):
     assert is_candidate_waiting(down.host, ARMED)
 
 
-def test_waiting_candidate_sends_no_request_after_board_is_deleted(down, server):
+def test_node_with_waiting_candidate_sends_no_request_after_board_is_deleted(down, server):
     candidate = ARMED.candidate
     store.save(down.host, store.MEMBERSHIP, Membership())
     waiting = Waiting(entry=candidate.entry, fingerprint=candidate.boot_set.fingerprint)
@@ -281,7 +281,7 @@ def test_permission_is_not_requested_again_after_turn_was_used(down, server):
     assert (down.asks(), sent(server)) == (None, [])
 
 
-def test_retry_takes_effect_at_the_next_reboot(down, server):
+def test_retry_gives_permission_at_next_reboot_even_before_board_is_polled(down, server):
     """Also before the next look at the board."""
     server.add_board({MINE: serialize_entry(says("node-a", Said.WORSE))})
     assert down.asks().permission.answer is Answer.FAILED

@@ -13,7 +13,7 @@ from trialboot.core.facts import Unknown
 from trialboot.core.gate.board import Permission
 from trialboot.core.words import Answer
 from trialboot.features.fleet.fleetlock_client import (
-    read_node_id,
+    read_fleetlock_node_id,
     release_slot,
     request_pre_reboot_slot,
 )
@@ -108,6 +108,6 @@ def test_tls_requires_system_ca_and_matching_hostname(
 
 def test_node_id_is_derived_from_machine_id(tmp_path: Path):
     host = Host(root=tmp_path)
-    assert read_node_id(host) == Unknown("/etc/machine-id: No such file or directory")
+    assert read_fleetlock_node_id(host) == Unknown("/etc/machine-id: No such file or directory")
     write(tmp_path, "/etc/machine-id", "0123456789abcdef0123456789abcdef\n")
-    assert read_node_id(host) == "583627a932274834a8ebd99f4ed41c0d"
+    assert read_fleetlock_node_id(host) == "583627a932274834a8ebd99f4ed41c0d"

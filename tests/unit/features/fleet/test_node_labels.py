@@ -111,7 +111,7 @@ def test_uninstall_on_never_armed_node_sends_no_request(host: Host, server: ApiS
     assert server.log == []
 
 
-def test_label_patch_403_is_only_logged_and_503_is_retried(
+def test_label_update_is_retried_after_http_503_but_403_is_only_logged(
     host: Host, server: ApiServer, capsys: pytest.CaptureFixture[str]
 ) -> None:
     deliver(host, BLESSED)
@@ -125,7 +125,7 @@ def test_label_patch_403_is_only_logged_and_503_is_retried(
     assert metadata(server)["labels"]["trialboot.io/phase"] == "armed"
 
 
-def test_retry_annotation_applies_only_to_matching_failure_token(
+def test_retry_annotation_takes_effect_only_while_its_token_matches_the_failure(
     host: Host, server: ApiServer
 ) -> None:
     deliver(host, RECOVERED)

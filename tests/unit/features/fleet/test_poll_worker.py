@@ -30,7 +30,7 @@ from trialboot.core.words import Answer, Said
 from trialboot.features.fleet import ask_worker, poll_worker
 from trialboot.features.fleet.rules.messages import parse_board, serialize_entry
 from trialboot.features.fleet.rules.poll import Looked
-from trialboot.features.fleet.stored_state import LOOKED, read_reason_permission_is_missing
+from trialboot.features.fleet.stored_state import LOOKED, read_why_candidate_lacks_permission
 from trialboot.host.door import Host
 from trialboot.writers import reboot_flag, store
 
@@ -88,7 +88,7 @@ def test_node_needs_no_permission_if_board_rbac_was_never_applied(
     assert asked(host).fingerprint == trials.NEW.boot_set.fingerprint
     membership = store.load_fleet_membership(host)
     assert (membership.seen, membership.looked_at) == (False, asked(host).at)
-    assert read_reason_permission_is_missing(host, WAITING) == ""
+    assert read_why_candidate_lacks_permission(host, WAITING) == ""
 
 
 def test_missing_kubelet_credential_is_an_error_only_for_fleet_member(
@@ -132,14 +132,14 @@ def test_unreachable_api_server_denies_permission_once_board_was_seen(
     server.refuse_connections()
     with pytest.raises(ClusterAwayError):
         poll_worker.work(host)
-    assert read_reason_permission_is_missing(host, WAITING) == ""
+    assert read_why_candidate_lacks_permission(host, WAITING) == ""
     server.accept_connections()
     poll_worker.work(host)
     looked_at = store.load_fleet_membership(host).looked_at
     server.refuse_connections()
     with pytest.raises(ClusterAwayError):
         poll_worker.work(host)
-    assert "did not answer" in read_reason_permission_is_missing(host, WAITING)
+    assert "did not answer" in read_why_candidate_lacks_permission(host, WAITING)
     assert store.load_fleet_membership(host).looked_at == looked_at
 
 
@@ -151,7 +151,7 @@ def test_lost_read_access_denies_permission_and_raises_error(
     with pytest.raises(RefusedError, match="no right to read"):
         poll_worker.work(host)
     assert store.load_fleet_membership(host).seen
-    assert "no right to read" in read_reason_permission_is_missing(host, WAITING)
+    assert "no right to read" in read_why_candidate_lacks_permission(host, WAITING)
 
 
 def test_disabling_node_integration_ends_membership_without_requests(
@@ -186,27 +186,27 @@ def test_forbidden_version_request_does_not_fail_the_poll(host: Host, server: Ap
 # --- the answer, and the entry ------------------------------------------------------------------
 
 
-def test_answer_names_node_on_trial_and_lists_related_entries(
+def test_waiting_node_learns_who_tries_first_and_stores_only_related_board_entries(
     host: Host, server: ApiServer
 ) -> None:
     first, other = says("worker-1", Said.TRYING), says("worker-2", Said.SOUND, 0, "kernel 1")
     server.add_board({f"node.{entry.node}": serialize_entry(entry) for entry in (first, other)})
     poll_worker.work(host)
     assert sent(server) == ["GET"]
-    assert read_reason_permission_is_missing(host, WAITING) == "worker-1 tries it first"
+    assert read_why_candidate_lacks_permission(host, WAITING) == "worker-1 tries it first"
     assert (asked(host).candidate, asked(host).entries) == (NEW, (first,))
 
 
 def test_boot_set_changed_since_arming_gets_no_permission(host: Host) -> None:
     store.save(host, store.OUTLOOK, replace(OUTLOOK, wanted=trials.OTHER, parts=NEW.parts))
     poll_worker.work(host)
-    assert "was not read since it was armed" in read_reason_permission_is_missing(host, WAITING)
+    assert "was not read since it was armed" in read_why_candidate_lacks_permission(host, WAITING)
 
 
 @pytest.mark.parametrize(
     ("trial", "word"), [(BLESSED, Said.SOUND), (trials.BACK, Said.WORSE), (trials.STEADY, None)]
 )
-def test_trial_result_replaces_trying_entry(
+def test_board_entry_changes_from_trying_to_the_trial_result(
     host: Host, server: ApiServer, trial: Trial, word: Said | None
 ) -> None:
     server.add_board({MINE: serialize_entry(says("node-a", Said.TRYING))})
@@ -219,7 +219,7 @@ def test_trial_result_replaces_trying_entry(
     assert "PATCH" not in sent(server)
 
 
-def test_trying_entry_is_kept_while_record_is_from_previous_boot(
+def test_board_entry_still_says_trying_while_trial_record_is_from_previous_boot(
     host: Host, server: ApiServer
 ) -> None:
     server.add_board({MINE: serialize_entry(says("node-a", Said.TRYING))})
@@ -248,7 +248,9 @@ def looked(host: Host) -> Looked:
     return found
 
 
-def test_candidate_armed_in_earlier_boot_requests_reboot(host: Host, server: ApiServer) -> None:
+def test_reboot_is_requested_if_candidate_was_armed_in_earlier_boot(
+    host: Host, server: ApiServer
+) -> None:
     poll_worker.work(host)
     assert (said(server), looked(host).calls) == (Said.NEXT, True)
 
@@ -269,7 +271,9 @@ def test_clock_years_ahead_does_not_cause_reboot_request(host: Host, server: Api
     assert not has_called(host, server)
 
 
-def test_candidate_armed_in_this_boot_requests_no_reboot(host: Host, server: ApiServer) -> None:
+def test_no_reboot_is_requested_if_candidate_was_armed_in_this_boot(
+    host: Host, server: ApiServer
+) -> None:
     remembers(host, replace(WAITING, story=(replace(ARMED, at=host.timestamp()),)))
     poll_worker.work(host)
     assert not has_called(host, server)

@@ -204,7 +204,9 @@ def test_unstarted_or_hung_poll_is_retried(desk: FleetDesk) -> None:
     assert desk.loop.pop_due_timers() == [desk.fleet.start]
 
 
-def test_corrupt_membership_record_is_reported_without_crashing(desk: FleetDesk) -> None:
+def test_invalid_timestamp_in_membership_record_is_reported_without_crashing(
+    desk: FleetDesk,
+) -> None:
     desk.remembers(Membership(seen=True, looked_at="yesterday"))
     assert desk.later(HOUR / 2) == []
     (trouble,) = desk.publisher.trouble_lines
@@ -250,7 +252,7 @@ def test_denial_reason_is_exposed_until_permission_is_given(desk: FleetDesk) -> 
     assert desk.fleet.why_no_permission == ""
 
 
-def test_reboot_required_flag_exists_only_while_node_has_its_turn(desk: FleetDesk) -> None:
+def test_node_sets_reboot_required_flag_only_while_it_has_its_turn(desk: FleetDesk) -> None:
     flag = desk.host.path(reboot_flag.FLAG)
     desk.arms()
     desk.calls = True
@@ -322,7 +324,7 @@ def test_recalled_node_sets_reboot_required_only_in_its_turn(
     assert desk.host.exists(reboot_flag.FLAG) is is_raised
 
 
-def test_node_with_go_alone_exemption_needs_no_reservation(desk: FleetDesk) -> None:
+def test_node_needs_no_reservation_if_operator_lets_it_bypass_the_fleet(desk: FleetDesk) -> None:
     desk.arms()
     desk.more = {"must_reserve": True}
     desk.later(20)

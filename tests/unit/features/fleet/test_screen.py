@@ -42,7 +42,7 @@ def waiting(*entries: Entry, why: str = FIRST) -> list[str]:
     return lines(asked=asked, is_member=True, no_permission=why)
 
 
-def test_unknown_cohort_is_not_marked_as_another_kind_of_node() -> None:
+def test_node_is_labelled_as_another_kind_only_if_both_kinds_are_known() -> None:
     entries = (says("a", Said.SOUND, like=""), says("b", Said.SOUND, like="mlx5"))
     asked = replace(ASKED, candidate=replace(BOTH, parts=(KERNEL,)), entries=entries)
     known = lines(asked=asked, is_member=True, no_permission=FIRST)
@@ -68,13 +68,11 @@ def test_screen_of_large_fleet_lists_failures_first_and_summarizes_the_rest() ->
         ({"is_member": True, "asked": replace(ASKED, fingerprint="f" * 64)}, NOT_KNOWN),
     ],
 )
-def test_screen_shows_no_board_or_unknown_if_answer_is_missing_or_stale(
-    view: Any, said: str
-) -> None:
+def test_headline_explains_a_missing_or_stale_fleet_answer(view: Any, said: str) -> None:
     assert lines(**view)[0] == said
 
 
-def test_screen_shows_no_board_status_if_state_file_lacks_fleet_key() -> None:
+def test_headline_says_there_is_no_board_if_state_file_lacks_fleet_key() -> None:
     made = state(trial(Phase.STEADY))
     del made["fleet"]
     assert render_fleet_screen(made, "")[0].state == "NO BOARD"
@@ -115,16 +113,16 @@ def test_screen_of_recalled_node_shows_which_node_goes_first() -> None:
         ("firmware x13 505c6d608bf4", "13 changes of kind firmware"),
     ],
 )
-def test_change_part_is_shown_without_its_digest(part: str, shown: str) -> None:
+def test_each_part_of_a_change_is_shown_without_its_digest(part: str, shown: str) -> None:
     assert format_change_part(part) == shown
 
 
-def test_go_alone_exemption_is_shown_as_cleared_by_operator() -> None:
+def test_headline_says_cleared_if_operator_lets_node_bypass_the_fleet() -> None:
     reboot = lines(asked=ASKED, is_member=True)[0]
     assert reboot == f"CLEARED: by the operator's decision, although {FIRST}"
 
 
-def test_screen_shows_no_answer_status_and_reason_if_board_is_unreachable() -> None:
+def test_headline_gives_the_reason_if_board_is_unreachable() -> None:
     away = replace(ASKED, permission=Permission(answer=Answer.AWAY, why="no route to host"))
     said = lines(asked=away, is_member=True, no_permission="no route to host")
     assert said[0] == "NO ANSWER: no route to host"

@@ -82,7 +82,7 @@ def test_poll_acquires_no_slot_and_marks_reservation_as_required(node: Node) -> 
     assert node.slots == set()
 
 
-def test_may_reboot_command_is_denied_until_a_slot_is_free(node: Node) -> None:
+def test_reboot_permission_is_denied_until_a_lock_slot_is_free(node: Node) -> None:
     node.slots.add("a node that has failed")
     assert "gives no slot" in node.may_reboot().permission.why
     node.slots.clear()

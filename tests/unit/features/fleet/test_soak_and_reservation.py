@@ -14,7 +14,7 @@ from tests.fakes.pki import PKI
 from tests.unit.core.trial.outlooks import OUTLOOK
 from tests.unit.features.fleet.rules.nodes import BLESSED, CLAIM, WAITING
 from tests.unit.features.fleet.rules.samples import NEW
-from trialboot.cluster.view import parse_pods
+from trialboot.cluster.view import parse_pods_that_should_run
 from trialboot.core.gate.board import Asked, Entry, Membership
 from trialboot.core.trial.values import Decision, Trial
 from trialboot.core.verify.cluster_promises import Resource
@@ -107,7 +107,7 @@ def test_lost_gpu_blocks_soak_even_after_contract_is_relearned(soaking: Node) ->
     assert why_unconfirmed(soaking.poll(31)) is None
 
 
-def test_pod_application_volumes_and_start_time_are_parsed() -> None:
+def test_parsed_pod_has_application_name_start_time_and_volume_flag() -> None:
     metadata = {
         "namespace": "ns",
         "name": "db-5d8f-x7k2p",
@@ -122,7 +122,7 @@ def test_pod_application_volumes_and_start_time_are_parsed() -> None:
         }
         for source in ("persistentVolumeClaim", "configMap")
     ]
-    claim, config = parse_pods({"items": items}, "node-a")
+    claim, config = parse_pods_that_should_run({"items": items}, "node-a")
     assert (claim.application, claim.bound_at) == ("ns/db", "2026-01-01T12:00:00Z")
     assert (claim.has_volumes, config.has_volumes) == (True, False)
 
@@ -133,7 +133,7 @@ def reserve(node: Node, minute: int) -> Entry | None:
     return node.poll(minute)
 
 
-def test_control_plane_reserves_no_turn_unless_may_reboot_command_is_run(
+def test_polling_alone_reserves_no_turn_for_control_plane_node(
     control_plane: Node,
 ) -> None:
     assert control_plane.poll(0) is None
@@ -157,7 +157,7 @@ def test_shutdown_uses_reservation_if_api_server_is_down(
     assert control_plane.shut_down_without_api_server(minute) is answer
 
 
-def test_closed_gate_ends_a_reservation(control_plane: Node) -> None:
+def test_reservation_ends_when_operator_closes_the_gate_on_the_board(control_plane: Node) -> None:
     reserve(control_plane, 0)
     control_plane.server.change_board({"gate": "closed"})
     assert control_plane.poll(10) is None

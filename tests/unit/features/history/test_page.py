@@ -17,9 +17,9 @@ from trialboot.core.verify.verdict import Check, CheckAnswer, Verdict
 from trialboot.features.history.page import render_trial_page
 from trialboot.features.history.rules.boots import End, History, PastBoot
 from trialboot.features.history.rules.past_trial import (
-    find_last_failure_or_trial_index,
     find_trial_for_boot_index,
     format_trial_headline,
+    index_of_last_failure_or_trial,
 )
 from trialboot.features.history.timeline import MAX_DOTS
 
@@ -59,7 +59,7 @@ class Page(HTMLParser):
 
 
 def page_of(history: History, node: str = "node-7") -> Page:
-    told = find_trial_for_boot_index(history, find_last_failure_or_trial_index(history))
+    told = find_trial_for_boot_index(history, index_of_last_failure_or_trial(history))
     return Page(render_trial_page(told, node, "2026-12-22T08:00:00Z"))
 
 
@@ -157,7 +157,7 @@ def test_undecided_checks_are_listed_once_and_idle_checks_omitted() -> None:
         assert "Connections from pods" not in page.texts
 
 
-def test_timeline_markers_are_capped_for_long_event_list() -> None:
+def test_number_of_markers_in_timeline_diagram_is_capped() -> None:
     good, bad, back = incident().history
     story = tuple(Moment(at=f"{n:03}", boot=GOOD_BOOT, text=f"moment {n}") for n in range(40))
     page = page_of((good, replace(bad, story=story), back))

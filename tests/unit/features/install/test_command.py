@@ -105,7 +105,7 @@ def machine(tmp_path: Path) -> Machine:
     return Machine(tmp_path / "root")
 
 
-def test_install_writes_enables_and_starts_the_daemon(machine: Machine) -> None:
+def test_install_writes_files_then_enables_and_starts_the_daemon(machine: Machine) -> None:
     machine.write("/etc/apt/apt.conf.d/01autoremove", "")
     ran = machine.install()
     unit = machine.read(DAEMON)
@@ -166,7 +166,9 @@ def test_install_from_source_checkout_is_refused(machine: Machine) -> None:
         machine.install(command.current_python_environment())
 
 
-def test_next_install_retries_enable_and_start_if_enabling_units_failed(machine: Machine) -> None:
+def test_second_install_enables_and_starts_units_if_first_failed_to_enable_them(
+    machine: Machine,
+) -> None:
     machine.refused = "systemctl --no-reload enable"
     with pytest.raises(HostError, match="not now"):
         machine.install()

@@ -101,7 +101,7 @@ def test_objects_beyond_file_count_limit_are_skipped_and_reported(tmp_path: Path
     assert left_out == ("3 more: 512 files and 128 MiB are read",)
 
 
-def test_no_log_object_files_are_listed_before_debug_object_files(tmp_path: Path) -> None:
+def test_calico_objects_without_logging_are_listed_before_debug_builds(tmp_path: Path) -> None:
     folder = agent(tmp_path, 12)
     for name in ("to_wep_debug.o", "to_wep_no_log.o"):
         write(tmp_path, f"{folder}/{name}")

@@ -76,7 +76,7 @@ def judged(host: Host, found: LoadTest) -> CheckAnswer:
     return load_test.judge_stored_load_test(host).answer
 
 
-def test_objects_are_loaded_when_saved_and_loaded_again_on_new_kernel(tmp_path: Path) -> None:
+def test_objects_are_loaded_once_on_saving_and_again_on_new_kernel(tmp_path: Path) -> None:
     before = Kernel()
     keep_objects_for_load_test(node(tmp_path), seconds=9, ask=before.ask)
     assert before.asked == [b"lxc", b"sock"]
@@ -162,7 +162,7 @@ def test_objects_not_tried_before_timeout_get_unknown_result(tmp_path: Path) -> 
     assert found.objects[1].result == Unknown("the time for the load test was up before its turn")
 
 
-def test_damaged_copy_gets_unknown_result(tmp_path: Path) -> None:
+def test_object_gets_unknown_result_if_its_stored_copy_is_damaged(tmp_path: Path) -> None:
     keep_objects_for_load_test(node(tmp_path), seconds=9, ask=Kernel().ask)
     for copy in (tmp_path / object_store.FOLDER.strip("/")).iterdir():
         copy.write_bytes(b"x")
@@ -310,7 +310,7 @@ def test_object_is_reloaded_only_when_a_new_program_comes_into_use(
     assert made.asked[1:] == [("bpf_lxc.o", used)]
 
 
-def test_damaged_object_copy_is_replaced_without_reloading(tmp_path: Path) -> None:
+def test_damaged_copy_of_object_is_replaced_without_loading_it_again(tmp_path: Path) -> None:
     made = Node(tmp_path, "cil_from_container")
     made.keep()
     (copy,) = made.host.path(object_store.FOLDER).iterdir()

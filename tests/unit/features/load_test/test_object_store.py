@@ -25,7 +25,7 @@ def test_reading_damaged_or_missing_object_returns_unknown(host: Host) -> None:
     )
 
 
-def test_delete_objects_except_keeps_only_listed_objects(host: Host) -> None:
+def test_cleanup_deletes_all_stored_objects_except_the_listed_ones(host: Host) -> None:
     object_store.delete_objects_except(host, ())
     one, other = object_store.store_object(host, b"one"), object_store.store_object(host, b"other")
     object_store.delete_objects_except(host, {one})

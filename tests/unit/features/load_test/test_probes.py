@@ -98,7 +98,7 @@ def test_missing_kernel_btf_is_reported(tmp_path: Path) -> None:
     assert asked(tmp_path)["BTF of the kernel"].log == ("there is no /sys/kernel/btf/vmlinux",)
 
 
-def test_refusal_of_second_program_fails_only_prog_array_probe(tmp_path: Path) -> None:
+def test_only_prog_array_probe_fails_if_kernel_refuses_one_of_its_programs(tmp_path: Path) -> None:
     def kernel(command: int, attributes: Attributes) -> int:
         attach = struct.unpack_from("=I", attributes, 68) if len(attributes) >= 72 else (0,)
         if command != MAP_CREATE and attach == (14,):
@@ -145,7 +145,7 @@ def _root() -> None:
         (NO_MARK_1_8_7, 'ip6tables v1.8.7 (nf_tables): unknown option "--set-xmark"'),
     ],
 )
-def test_mark_probe_fails_if_ip6tables_works_but_lacks_mark_target(
+def test_fwmark_probe_fails_if_ip6tables_works_but_lacks_mark_target(
     tmp_path: Path, answer: ProgramResult, line: str
 ) -> None:
     found = asked(tmp_path, mark=answer)[MARK]
@@ -166,12 +166,12 @@ def test_mark_probe_fails_if_ip6tables_works_but_lacks_mark_target(
         (None, TAKEN, "cannot be started: No such file or directory"),
     ],
 )
-def test_mark_probe_is_unknown_if_ip6tables_does_not_work(
+def test_fwmark_probe_gives_unknown_if_ip6tables_does_not_work(
     tmp_path: Path, mark: ProgramResult | None, other: ProgramResult, why: str
 ) -> None:
     assert why in asked(tmp_path, mark=mark, other=other)[MARK].why
 
 
 @pytest.mark.usefixtures("_root")
-def test_mark_probe_passes_if_ip6tables_accepts_the_rule(tmp_path: Path) -> None:
+def test_fwmark_probe_passes_if_ip6tables_accepts_the_rule(tmp_path: Path) -> None:
     assert asked(tmp_path)[MARK] == Accepted()

@@ -50,7 +50,7 @@ def test_full_queue_drops_oldest_deliveries(host):
     assert taken(host)[:2] == ["3", "4"]
 
 
-def test_unwritable_queue_falls_back_to_run_and_keeps_order(host):
+def test_unwritable_queue_falls_back_to_runtime_directory_and_keeps_order(host):
     full(host, queue.FOLDER)
     queue.enqueue_deliveries(host, [delivery("one")])
     assert len(list(host.path(queue.BESIDE).iterdir())) == 1

@@ -100,7 +100,7 @@ def test_empty_queue_starts_no_worker(desk: NoticeDesk) -> None:
     assert desk.starts == []
 
 
-def test_decision_made_just_before_crash_is_queued_after_restart(desk: NoticeDesk) -> None:
+def test_event_missed_because_daemon_crashed_is_queued_after_restart(desk: NoticeDesk) -> None:
     desk.learns(TRIAL)
     desk.trial = BLESSED
     desk.begins()

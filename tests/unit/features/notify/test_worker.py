@@ -168,7 +168,7 @@ def test_event_stays_queued_if_json_file_cannot_be_written(host):
     assert queue.has_pending_deliveries(host)
 
 
-def test_requested_test_event_is_sent_once_to_every_program(host):
+def test_every_program_gets_one_test_notification_on_request(host):
     for name in ("10-a", "20-b"):
         program(host, name, 'echo "$1 $2" >>$log')
     host.path(worker.TEST).touch()

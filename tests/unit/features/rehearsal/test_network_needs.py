@@ -44,7 +44,7 @@ def test_network_steps_are_skipped_if_module_tree_is_missing(tmp_path: Path) -> 
     assert _read(tmp_path) == NetworkNeeds()
 
 
-def test_next_module_tree_is_used_even_if_running_kernel_has_no_modules(
+def test_modules_of_next_kernel_are_used_even_if_running_kernel_has_none(
     tmp_path: Path,
 ) -> None:
     _node(tmp_path)

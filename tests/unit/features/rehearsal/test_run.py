@@ -33,13 +33,13 @@ from trialboot.features.load_test.rules.result import RefusedProgram as RefusedB
 from trialboot.features.rehearsal.guest.image import GuestContents, write_initramfs
 from trialboot.features.rehearsal.last_result import (
     RECORD,
+    add_rehearsal_result_to_changes,
     can_rehearse,
-    read_changes_with_rehearsal_result,
 )
 from trialboot.features.rehearsal.rules.guest import FOLDER, Guest, NetworkNeeds, Plan, Report
 from trialboot.features.rehearsal.rules.result import LostProgram, Rehearsal
 from trialboot.features.rehearsal.rules.root_disk import RootDisk
-from trialboot.features.rehearsal.run import read_root_disk_spec, rehearse
+from trialboot.features.rehearsal.run import plan_guest_root_disk, rehearse
 from trialboot.writers import store
 
 OLD, NEW = "6.12-old", "7.2-new"
@@ -133,7 +133,7 @@ def _rehearse(guests: Guests, outlook: Outlook = OUTLOOK) -> Rehearsal:
     return found
 
 
-def test_passing_rehearsal_is_not_repeated_and_removes_its_files(guests: Guests) -> None:
+def test_passing_rehearsal_boots_only_the_new_kernel_and_removes_its_files(guests: Guests) -> None:
     found = _rehearse(guests)
     assert (found.release, found.programs, found.taken, found.unknown) == (NEW, "cni-1", 1, "")
     assert guests.kernels == ["new", "new"]  # with its own initrd, and with ours
@@ -226,9 +226,11 @@ def test_raid_root_is_emulated_as_one_disk_with_same_driver(host: BootHost) -> N
     host.write(f"/{array.relative_to(host.root)}/md/level", "raid1\n")
     _link(host, "/sys/devices/pci0/0000:00:1f.2/driver", "/sys/bus/pci/drivers/ahci")
     _link(host, "/sys/dev/block/9:0", str(array.relative_to(host.root)))
-    assert read_root_disk_spec(host.host, "root=UUID=1-2 ro") == Unknown("mke2fs is not installed")
+    assert plan_guest_root_disk(host.host, "root=UUID=1-2 ro") == Unknown(
+        "mke2fs is not installed"
+    )
     host.write("/usr/sbin/mke2fs")
-    assert read_root_disk_spec(host.host, "root=UUID=1-2 ro") == RootDisk(
+    assert plan_guest_root_disk(host.host, "root=UUID=1-2 ro") == RootDisk(
         root="UUID=1-2", uuid="1-2", label="top", driver="ahci"
     )
 
@@ -275,13 +277,11 @@ CANDIDATE = Candidate(parts=("kernel",), like="c")
 
 def test_rehearsal_is_due_only_if_enabled_and_qemu_is_installed(host: BootHost) -> None:
     assert not can_rehearse(host.host)
-    assert not read_changes_with_rehearsal_result(host.host, WANTED, (ROW,), None).is_due
+    assert not add_rehearsal_result_to_changes(host.host, WANTED, (ROW,), None).is_due
     host.write("/usr/bin/qemu-system-x86_64")
-    found = read_changes_with_rehearsal_result(host.host, WANTED, (ROW,), None)
+    found = add_rehearsal_result_to_changes(host.host, WANTED, (ROW,), None)
     assert (found.is_due, found.rows, found.sentence) == (True, (ROW,), "")
-    only_settings = read_changes_with_rehearsal_result(
-        host.host, WANTED, (ROW,), None, runs=WANTED
-    )
+    only_settings = add_rehearsal_result_to_changes(host.host, WANTED, (ROW,), None, runs=WANTED)
     assert not only_settings.is_due, "else it would begin again each minute"
     host.write("/etc/trialboot/trialboot.toml", "rehearsal.enabled = false")
     assert not can_rehearse(host.host)
@@ -292,13 +292,13 @@ def test_rehearsal_is_due_only_if_enabled_and_qemu_is_installed(host: BootHost) 
 def test_stored_result_is_valid_until_cni_programs_change(host: BootHost) -> None:
     host.write("/usr/bin/qemu-system-x86_64")
     store.save(host.host, RECORD, SHOWN)
-    found = read_changes_with_rehearsal_result(host.host, WANTED, (ROW,), None)
+    found = add_rehearsal_result_to_changes(host.host, WANTED, (ROW,), None)
     assert (found.is_due, found.taken_with) == (False, "cni-1")
     assert found.sentence == f"Rehearsed: {NEW} accepted 1 eBPF object."
     store.save(host.host, RECORD, replace(SHOWN, programs="cni-0"))
-    assert read_changes_with_rehearsal_result(host.host, WANTED, (ROW,), None).is_due
+    assert add_rehearsal_result_to_changes(host.host, WANTED, (ROW,), None).is_due
     assert (
-        read_changes_with_rehearsal_result(host.host, Fingerprint("other"), (ROW,), None).sentence
+        add_rehearsal_result_to_changes(host.host, Fingerprint("other"), (ROW,), None).sentence
         == ""
     )
 
@@ -308,10 +308,10 @@ def test_refusal_of_locally_compiled_program_is_downgraded_if_other_node_passed(
 ) -> None:
     refused = LostProgram(name="sock.o", program="cil_sock", why="EINVAL: no", shipped=False)
     store.save(host.host, RECORD, replace(SHOWN, refused=(refused,)))
-    (row, _) = read_changes_with_rehearsal_result(host.host, WANTED, (ROW,), CANDIDATE).rows
+    (row, _) = add_rehearsal_result_to_changes(host.host, WANTED, (ROW,), CANDIDATE).rows
     assert row.risk is Risk.DANGER
     entry = Entry(node="node-b", said=Said.SOUND, at="", candidate=CANDIDATE)
     permission = Permission(answer=Answer.GO, why="")
     store.save(host.host, store.ASKED, Asked(at="", permission=permission, entries=(entry,)))
-    rows = read_changes_with_rehearsal_result(host.host, WANTED, (ROW,), CANDIDATE).rows
+    rows = add_rehearsal_result_to_changes(host.host, WANTED, (ROW,), CANDIDATE).rows
     assert {each.risk for each in rows} == {Risk.CAUTION}

@@ -42,7 +42,9 @@ def _subjects(root: Path) -> Saved:
     return dump_network_state(folder_host(root, run=_answer))
 
 
-def test_only_links_and_ip_rules_are_saved_without_netfilter_modules(tmp_path: Path) -> None:
+def test_only_links_and_routing_rules_are_saved_if_no_netfilter_module_is_loaded(
+    tmp_path: Path,
+) -> None:
     _node(tmp_path, *ALL)
     assert list(_subjects(tmp_path)) == ["links", "rules", "rules of IPv6"]
 

@@ -191,14 +191,14 @@ def test_docker_logs_are_read_through_kubelet_symlinks(node: Node) -> None:
     )
 
 
-def test_exec_probe_process_does_not_lower_agent_age(node: Node) -> None:
+def test_younger_process_in_same_container_does_not_lower_age_of_agent(node: Node) -> None:
     cilium(node, age=450.0)
     node.process(9000, "cilium-agent", slice_of(CILIUM, identity("a")), age=1.0)
     node.log(POD, "cilium-agent", 0)
     assert only(node).age == 450.0
 
 
-def test_service_agent_restart_count_comes_from_systemd(node: Node) -> None:
+def test_restart_count_comes_from_systemd_if_agent_runs_as_a_service(node: Node) -> None:
     node.process(33, "ovs-vswitchd", "0::/system.slice/ovs-vswitchd.service\n")
     node.units = {"ovs-vswitchd.service": 4}
     assert only(node) == Agent(name="ovs-vswitchd", age=500.0, restarts=4, image="")
@@ -299,7 +299,7 @@ def test_only_tail_of_huge_log_is_read(node: Node) -> None:
     assert len(line) == 300
 
 
-def test_streak_spans_two_logs_and_ignores_lines_from_other_boots(
+def test_streak_of_refusals_spans_two_logs_and_ignores_lines_from_other_boots(
     node: Node,
 ) -> None:
     line = "2024-05-01T{}Z stderr F Verifier error\n".format
@@ -339,7 +339,7 @@ def test_malformed_pod_log_folder_names_are_ignored(node: Node, name: bytes) -> 
     "specification",
     [b"", b"[" * 100_000, b"null", b"[1]", b'{"annotations": 7, "Config": []}', b"\xff" * 99],
 )
-def test_invalid_container_spec_yields_empty_image(node: Node, specification: bytes) -> None:
+def test_invalid_container_spec_yields_empty_image_name(node: Node, specification: bytes) -> None:
     cilium(node)
     node.write(CONTAINERD.format(identity("a")), specification)
     node.log(POD, "cilium-agent", 0)

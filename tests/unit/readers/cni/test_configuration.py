@@ -220,7 +220,7 @@ def test_unresolvable_multus_cluster_network_is_omitted(tmp_path: Path, network:
     assert plugins(tmp_path) == ("multus",)
 
 
-def test_multus_digest_changes_with_cluster_network_file(tmp_path: Path) -> None:
+def test_config_hash_changes_when_file_that_multus_refers_to_changes(tmp_path: Path) -> None:
     multus(tmp_path, clusterNetwork="k8s")
     digests = []
     for more in (b"", b" ", b""):

@@ -9,7 +9,7 @@ import pytest
 from tests.unit.readers.cni.samples import BOOT
 from trialboot.core.errors import HostError
 from trialboot.host.door import Host
-from trialboot.readers.cni.logs import parse_refusals, read_verifier_kernel_warnings
+from trialboot.readers.cni.logs import parse_bpf_refusals, read_bpf_verifier_warnings_in_dmesg
 
 
 @pytest.mark.parametrize(
@@ -32,11 +32,11 @@ from trialboot.readers.cni.logs import parse_refusals, read_verifier_kernel_warn
 def test_bpf_load_errors_of_this_boot_are_returned_without_log_prefix(
     line: str, text: str | None
 ) -> None:
-    assert [quote for _, quote in parse_refusals(line, BOOT)] == ([text] if text else [])
+    assert [quote for _, quote in parse_bpf_refusals(line, BOOT)] == ([text] if text else [])
 
 
 def test_bpf_load_errors_are_returned_newest_first() -> None:
-    assert parse_refusals("failed to probe 1\nx\nfailed to probe 2\n", BOOT) == [
+    assert parse_bpf_refusals("failed to probe 1\nx\nfailed to probe 2\n", BOOT) == [
         (None, "failed to probe 2"),
         (None, "failed to probe 1"),
     ]
@@ -63,15 +63,19 @@ def test_verifier_bug_lines_are_deduplicated_newest_first(tmp_path: Path) -> Non
     warning = "WARNING: CPU: 0 PID: 1 at kernel/bpf/verifier.c:2731 reg_bounds_sanity_check+0x1"
     lines = ["a", warning, "verifier bug: REG INVARIANTS VIOLATION (true_reg1)", warning, "b"]
     journal = Journal("\n".join(lines))
-    assert read_verifier_kernel_warnings(journal.host(tmp_path)) == (warning, lines[2])
+    assert read_bpf_verifier_warnings_in_dmesg(journal.host(tmp_path)) == (warning, lines[2])
     assert len(journal.asked) == 1
     assert {"--dmesg", "--boot"} <= set(journal.asked[0])
 
 
 def test_quote_from_long_kernel_log_line_starts_at_matching_text(tmp_path: Path) -> None:
     journal = Journal(f"{'R1=scalar() ' * 40}verifier bug: not inlined")
-    assert read_verifier_kernel_warnings(journal.host(tmp_path)) == ("verifier bug: not inlined",)
+    assert read_bpf_verifier_warnings_in_dmesg(journal.host(tmp_path)) == (
+        "verifier bug: not inlined",
+    )
 
 
 def test_unreadable_journal_yields_no_verifier_bug_lines(tmp_path: Path) -> None:
-    assert read_verifier_kernel_warnings(Journal(HostError("no journal")).host(tmp_path)) == ()
+    assert (
+        read_bpf_verifier_warnings_in_dmesg(Journal(HostError("no journal")).host(tmp_path)) == ()
+    )

@@ -84,7 +84,7 @@ def test_missing_pod_log_folder_yields_no_pods(tmp_path: Path) -> None:
     "root",
     ["/var/lib/kubelet", "/var/lib/k0s/kubelet", "/var/snap/microk8s/common/var/lib/kubelet"],
 )
-def test_container_starts_are_counted_in_every_known_kubelet_root(
+def test_container_start_count_is_read_from_any_known_kubelet_directory(
     tmp_path: Path, root: str
 ) -> None:
     node = Node(tmp_path)
@@ -104,8 +104,8 @@ def test_start_count_is_unknown_for_folder_with_too_many_files(tmp_path: Path) -
     assert pods.count_container_starts(Node(tmp_path).host, pod, "agent", BOOT) is None
 
 
-def test_boot_time_span_runs_from_kernel_start_until_now(tmp_path: Path) -> None:
-    assert pods.read_boot_time_span(Node(tmp_path).host) == BOOT
+def test_time_span_of_current_boot_is_from_kernel_start_until_now(tmp_path: Path) -> None:
+    assert pods.read_time_range_since_boot(Node(tmp_path).host) == BOOT
     assert [BOOT.includes(BEGAN + at) for at in (-1, 0, 600, 629, 700)] == [
         False,
         True,

@@ -39,7 +39,7 @@ def test_restart_count_excludes_earlier_boots(tmp_path: Path) -> None:
     assert (container(node).restarts, container(node).has_started) == (2, True)
 
 
-def test_container_runs_are_unknown_when_proc_is_unreadable(tmp_path: Path) -> None:
+def test_container_age_and_restarts_are_unknown_if_proc_is_unreadable(tmp_path: Path) -> None:
     node = Node(tmp_path)
     (tmp_path / "proc/uptime").unlink()
     assert isinstance(with_container_age_and_restarts(node.host, VIEW), Unknown)

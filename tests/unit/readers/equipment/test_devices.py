@@ -87,7 +87,7 @@ def test_firmware_version_is_read_for_each_device_kind(
     assert read_device_firmware_versions(host(tmp_path, files)) == ((device,), ())
 
 
-def test_host_without_firmware_files_yields_no_devices_or_errors(tmp_path: Path) -> None:
+def test_host_exposing_no_firmware_versions_yields_no_devices_or_errors(tmp_path: Path) -> None:
     files = {
         "proc/cpuinfo": "processor\t: 0\n",
         "sys/block/vda/device/vendor": "0x1af4\n",

@@ -20,7 +20,7 @@ DONE = ended(3)
 NAME = "pci/0000:3b:00.0"
 
 
-def test_stored_firmware_version_is_reported_with_running_version() -> None:
+def test_both_flashed_and_running_firmware_versions_are_reported() -> None:
     assert read_devlink_firmware_versions(kernel(FOUND + ended(2), WAITING + DONE)) == (
         (
             Device(kind="devlink", name=f"{NAME} fw.mgmt", running="7.2.1", stored="7.4.0"),

@@ -48,7 +48,7 @@ def host(root: Path, bus: Bus) -> Host:
     return Host(root=root, call=bus.call)
 
 
-def test_updates_pending_reboot_are_read(tmp_path: Path) -> None:
+def test_firmware_updates_that_wait_for_a_reboot_are_listed(tmp_path: Path) -> None:
     bus = Bus(owned=True, rows=ROWS)
     assert read_pending_firmware_updates(host(tmp_path, bus)) == (WAITING, ())
     assert bus.asked == [

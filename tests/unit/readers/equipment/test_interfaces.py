@@ -105,7 +105,9 @@ def test_module_name_comes_from_sysfs_and_other_fields_from_ethtool(tmp_path: Pa
     )
 
 
-def test_lower_devices_inherit_default_route_flag(tmp_path: Path) -> None:
+def test_devices_under_a_bond_bridge_or_vlan_inherit_its_default_route_flag(
+    tmp_path: Path,
+) -> None:
     net = Net(tmp_path)
     net.routes(IPV4, IPV6)
     net.add("bond0.7", lower=("bond0",))

@@ -169,14 +169,16 @@ def _make_no_known_good_yet_row(host: DoctorFacts, kept: KnownGoodFacts | None) 
 # --- the menu -----------------------------------------------------------------------------------
 
 
-def check_known_good_entry(host: DoctorFacts) -> DoctorRow | None:
+def check_known_good_entry_is_first(host: DoctorFacts) -> DoctorRow | None:
     """Judge whether our entry is the first of the menu, or will be."""
     if isinstance(host.menu, Unknown):
         return None
-    return _check_grub_scripts(host.grub) or _check_known_good_entry_in_menu(host, host.menu)
+    return _check_our_grub_script_runs_first(host.grub) or _check_known_good_entry_in_menu(
+        host, host.menu
+    )
 
 
-def _check_grub_scripts(grub: GrubConfigFacts | Unknown | None) -> DoctorRow | None:
+def _check_our_grub_script_runs_first(grub: GrubConfigFacts | Unknown | None) -> DoctorRow | None:
     """Return which of GRUB's scripts keeps our entry from being the first one."""
     if grub is None:
         return None
@@ -311,7 +313,7 @@ def check_free_space_in_boot(host: DoctorFacts) -> DoctorRow:
     return fine(text)
 
 
-def check_kexec(host: DoctorFacts) -> DoctorRow:
+def check_kexec_does_not_bypass_loader(host: DoctorFacts) -> DoctorRow:
     """Judge whether a reboot may bypass the boot loader, and so not start a trial."""
     if host.kexec:
         why = "; ".join(host.kexec)

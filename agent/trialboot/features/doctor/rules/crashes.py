@@ -3,7 +3,7 @@
 from trialboot.features.doctor.rules.facts import DoctorFacts, DoctorRow, fine, note
 
 
-def check_crash_evidence(host: DoctorFacts) -> DoctorRow | None:
+def check_panic_logs_are_saved(host: DoctorFacts) -> DoctorRow | None:
     """Judge whether a panic can be distinguished from a power cut."""
     keepers = host.keepers
     if keepers is None:

@@ -8,7 +8,7 @@ from trialboot.core.loaders.menu import GRUB_BLS, SYSTEMD_BOOT, Menu
 from trialboot.core.safety import (
     hardware_watchdog_obstacles,
     initrd_watchdog_obstacles,
-    panic_reset_obstacles,
+    obstacles_to_reboot_after_panic,
     runtime_watchdog_obstacles,
 )
 from trialboot.features.doctor.rules.facts import (
@@ -51,7 +51,7 @@ def _row_from_problems(
 def check_panic_argument(which: str, host: DoctorFacts) -> DoctorRow:
     """Judge whether a panic of the `running` or the `next` kernel ends in a reset."""
     command_line = host.running if which == "running" else host.following
-    against = panic_reset_obstacles(which, command_line)
+    against = obstacles_to_reboot_after_panic(which, command_line)
     return _row_from_problems(
         against, "panic= is set", _remedy_for_missing_panic_argument(host), command_line
     )
@@ -60,7 +60,7 @@ def check_panic_argument(which: str, host: DoctorFacts) -> DoctorRow:
 def _remedy_for_missing_panic_argument(host: DoctorFacts) -> str:
     """Return the next step to get panic= onto the running command line."""
     loader = host.menu.loader if isinstance(host.menu, Menu) else ""
-    if not panic_reset_obstacles("next", host.following):
+    if not obstacles_to_reboot_after_panic("next", host.following):
         return "set from the next boot on"
     if loader == SYSTEMD_BOOT:
         return "add panic=10 to /etc/kernel/cmdline: see by-hand.md"
@@ -142,7 +142,7 @@ def check_lockup_sysctls(host: DoctorFacts) -> DoctorRow | None:
     return note(text, f"if you want that: printf '%s\\n' {lines} >{file}; sysctl --system")
 
 
-def check_rescue_mode(host: DoctorFacts) -> DoctorRow:
+def check_rollback_from_rescue_mode(host: DoctorFacts) -> DoctorRow:
     """Judge whether a trial that ends in emergency or rescue mode is still rolled back."""
     if isinstance(host.rescue, Unknown):
         return unknown(host.rescue.why)
@@ -169,7 +169,7 @@ def check_last_drill(host: DoctorFacts) -> DoctorRow | None:
     return warning(text, "trialboot drill, once that is repaired")
 
 
-def check_contract(host: DoctorFacts) -> DoctorRow | None:
+def check_contract_is_ready_for_trials(host: DoctorFacts) -> DoctorRow | None:
     """Judge whether a trial could be judged by what this node's network promises."""
     if host.no_trial is None:
         return None
@@ -194,7 +194,7 @@ def check_rehearsal_support(host: DoctorFacts) -> DoctorRow | None:
     return note("off: QEMU is not installed (124 MB on Debian 12)", f"apt install {guest.package}")
 
 
-def check_free_space_in_root(host: DoctorFacts) -> DoctorRow:
+def check_free_space_in_state_dir(host: DoctorFacts) -> DoctorRow:
     """Judge whether there is room to store decisions."""
     if isinstance(host.root, Unknown):
         return unknown(host.root.why)
@@ -204,7 +204,7 @@ def check_free_space_in_root(host: DoctorFacts) -> DoctorRow:
     return fine(text)
 
 
-def check_boot_complete_target(host: DoctorFacts) -> DoctorRow:
+def check_boot_complete_awaits_verdict(host: DoctorFacts) -> DoctorRow:
     """Judge whether boot-complete.target waits for the verdict: some boot loaders count tries."""
     if host.gate:
         return fine("waits for the verdict where boots are counted")
@@ -251,7 +251,7 @@ def check_units_enabled(host: DoctorFacts) -> DoctorRow | None:
     return fine("each boot starts them")
 
 
-def check_installed_files(host: DoctorFacts) -> DoctorRow | None:
+def check_installed_files_match_build(host: DoctorFacts) -> DoctorRow | None:
     """Judge whether units and hooks installed without a package match this build."""
     if host.is_current is None:
         return None

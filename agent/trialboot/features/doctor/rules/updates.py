@@ -33,17 +33,17 @@ _RED_HAT: Final = regex(r".*\.(?:el|fc|amzn)\d+(?:_\d+)*\.(?:x86_64|aarch64)")
 _NONE: Final = "none will come"
 
 
-def check_kernel_updates(host: DoctorFacts) -> DoctorRow | None:
+def check_host_receives_kernel_updates(host: DoctorFacts) -> DoctorRow | None:
     """Judge whether the package manager would install the next kernel."""
     kernels = host.kernels
     if isinstance(kernels, Unknown):
         return unknown(kernels.why)
     if isinstance(kernels, AptKernels):
-        return _check_apt_updates(kernels)
-    return _check_dnf_updates(kernels) if kernels else None
+        return _check_apt_installs_new_kernels(kernels)
+    return _check_dnf_installs_new_kernels(kernels) if kernels else None
 
 
-def _check_apt_updates(kernels: AptKernels) -> DoctorRow | None:
+def _check_apt_installs_new_kernels(kernels: AptKernels) -> DoctorRow | None:
     metapackages = [each.name for each in kernels.installed if is_metapackage(each.name)]
     if following := [name for name in metapackages if name not in kernels.held]:
         return fine(f"they come with {', '.join(following)}")
@@ -65,7 +65,7 @@ def _check_apt_updates(kernels: AptKernels) -> DoctorRow | None:
     return warning(f"{_NONE}: no kernel metapackage is installed", remedy)
 
 
-def _check_dnf_updates(kernels: DnfKernels) -> DoctorRow | None:
+def _check_dnf_installs_new_kernels(kernels: DnfKernels) -> DoctorRow | None:
     patterns = [pattern for pattern in kernels.excluded if fnmatchcase("kernel", pattern)]
     if not patterns or not _RED_HAT.fullmatch(kernels.running):
         return None

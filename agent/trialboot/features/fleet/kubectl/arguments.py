@@ -84,7 +84,9 @@ def _run_command(kubectl: Kubectl, given: dict[str, Any]) -> list[Block]:
     if given.get("cancel"):
         return commands.cancel_recall(kubectl, change)
     run: dict[str, Callable[[], list[Block]]] = {
-        "status": lambda: commands.show_rollout_status(kubectl, all_nodes=given.get("all", False)),
+        "status": lambda: commands.render_rollout_status(
+            kubectl, all_nodes=given.get("all", False)
+        ),
         "why": lambda: commands.explain_node(kubectl, given["node"]),
         "pause": lambda: commands.pause_rollout(kubectl),
         "resume": lambda: commands.resume_rollout(kubectl),

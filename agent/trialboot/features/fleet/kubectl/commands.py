@@ -29,7 +29,7 @@ from trialboot.features.fleet.rules.overview import (
     RolloutStage,
     derive_node_statuses,
 )
-from trialboot.features.fleet.rules.settings import parse_rules, split_recall_setting
+from trialboot.features.fleet.rules.settings import parse_rollout_rules, split_recall_setting
 from trialboot.features.fleet.rules.summary import RETRY
 from trialboot.host.kubectl import Kubectl
 from trialboot.report.layout import Block, Command, Headline, Table, Tone
@@ -38,7 +38,7 @@ Confirm: TypeAlias = Callable[[Sequence[Block]], None]
 """Shows what will be done, and raises `TrialbootError` unless the user agrees."""
 
 
-def show_rollout_status(kubectl: Kubectl, *, all_nodes: bool) -> list[Block]:
+def render_rollout_status(kubectl: Kubectl, *, all_nodes: bool) -> list[Block]:
     """Return the state of the rollout."""
     found, board = _read_statuses_and_board(kubectl)
     return render_status_screen(found, board, kubectl.timestamp(), all_nodes=all_nodes)
@@ -54,7 +54,7 @@ def explain_node(kubectl: Kubectl, name: str) -> list[Block]:
 
 def pause_rollout(kubectl: Kubectl) -> list[Block]:
     """Close the gate."""
-    before = _require_board(kubectl).board.rules.gate
+    before = _read_board_or_raise(kubectl).board.rules.gate
     board = patch_board(kubectl, {"gate": Gate.CLOSED})
     was = "; the gate was open" if before is Gate.OPEN else ""
     return [
@@ -67,7 +67,7 @@ def pause_rollout(kubectl: Kubectl) -> list[Block]:
 
 def resume_rollout(kubectl: Kubectl) -> list[Block]:
     """Make the nodes take turns again."""
-    _require_board(kubectl)
+    _read_board_or_raise(kubectl)
     board = patch_board(kubectl, {"gate": Gate.ASKS})
     if board.rules.gate is not Gate.ASKS:
         raise TrialbootError(f"a mistake on the board stops all nodes: {'; '.join(board.unread)}")
@@ -105,11 +105,11 @@ def request_retry(kubectl: Kubectl, name: str, confirm: Confirm) -> list[Block]:
 
 def recall_change(kubectl: Kubectl, change: str, confirm: Confirm) -> list[Block]:
     """Add a change to the board's recalls."""
-    part, stored = _parse_change_part(change), _require_board(kubectl)
+    part, stored = _parse_change_part(change), _read_board_or_raise(kubectl)
     if part not in stored.board.rules.recall:
         found = derive_node_statuses(read_nodes(kubectl), stored.board, kubectl.timestamp())
         confirm(_preview_recall(part, found, stored.board))
-        _write_recalls(kubectl, lambda texts: [*texts, part])
+        _edit_recalls_on_board(kubectl, lambda texts: [*texts, part])
     text = f"no node tries {part}; those that accepted it go back, and ask for a reboot in turn"
     return [Headline(Tone.WARNING, "RECALLED", text), "", Command("kubectl trialboot status")]
 
@@ -117,9 +117,9 @@ def recall_change(kubectl: Kubectl, change: str, confirm: Confirm) -> list[Block
 def cancel_recall(kubectl: Kubectl, change: str) -> list[Block]:
     """Remove a change from the board's recalls."""
     part = _parse_change_part(change)
-    if part not in _require_board(kubectl).board.rules.recall:
+    if part not in _read_board_or_raise(kubectl).board.rules.recall:
         raise TrialbootError(f"{part} is not recalled")
-    _write_recalls(
+    _edit_recalls_on_board(
         kubectl, lambda texts: [text for text in texts if _parse_recall_setting(text) != (part,)]
     )
     text = f"nodes may try {part}; those that went back need «kubectl trialboot retry NODE»"
@@ -139,7 +139,7 @@ def _find_node_status(found: Sequence[NodeRolloutStatus], name: str) -> NodeRoll
     raise TrialbootError(f"this cluster has no node «{name}»")
 
 
-def _require_board(kubectl: Kubectl) -> StoredBoard:
+def _read_board_or_raise(kubectl: Kubectl) -> StoredBoard:
     stored = read_stored_board(kubectl)
     if stored is None:
         raise TrialbootError(
@@ -149,7 +149,7 @@ def _require_board(kubectl: Kubectl) -> StoredBoard:
 
 
 def _parse_recall_setting(text: str) -> tuple[str, ...]:
-    return parse_rules({"recall": text})[0].recall
+    return parse_rollout_rules({"recall": text})[0].recall
 
 
 def _parse_change_part(text: str) -> str:
@@ -160,9 +160,9 @@ def _parse_change_part(text: str) -> str:
     return parts[0]
 
 
-def _write_recalls(kubectl: Kubectl, edit: Callable[[list[str]], list[str]]) -> None:
+def _edit_recalls_on_board(kubectl: Kubectl, edit: Callable[[list[str]], list[str]]) -> None:
     """Edit the list of recalls as it is now: nodes may have written while the user was asked."""
-    stored = _require_board(kubectl)
+    stored = _read_board_or_raise(kubectl)
     texts = edit(split_recall_setting(stored.data.get("recall", "")))
     patch_board(kubectl, {"recall": ", ".join(texts) or None}, stored.board.version)
 

@@ -229,8 +229,8 @@ def _failure_headlines(fleet: _NodesByStage, rules: Rules) -> Iterator[_Answer]:
     going = fleet.nodes_in_stages(RolloutStage.TRYING, RolloutStage.SOAKING, RolloutStage.CLEARED)
     for first in (*blocked, *fleet.nodes_in_stages(RolloutStage.FAILED))[:1]:
         failed, exposed = (
-            _nodes_with_overlapping_change(fleet.nodes_in_stages(RolloutStage.FAILED), first),
-            _nodes_with_overlapping_change(going, first),
+            _nodes_sharing_part_of_change(fleet.nodes_in_stages(RolloutStage.FAILED), first),
+            _nodes_sharing_part_of_change(going, first),
         )
         where = f" on {_format_node_names_from_statuses(failed)}" if failed else ""
         text = f"{format_change(first.parts) or 'a change'} has failed{where}"
@@ -243,7 +243,7 @@ def _failure_headlines(fleet: _NodesByStage, rules: Rules) -> Iterator[_Answer]:
             yield Headline(Tone.BAD, "STOPPED", f"{text}{more}"), command
 
 
-def _nodes_with_overlapping_change(
+def _nodes_sharing_part_of_change(
     found: Iterable[NodeRolloutStatus], one: NodeRolloutStatus
 ) -> list[NodeRolloutStatus]:
     return [each for each in found if each is one or {*each.parts} & {*one.parts}]

@@ -57,15 +57,17 @@ def decide_permission(  # noqa: PLR0911  a table: the first row that fits is the
     - `control_plane`: the node lets a worker of its cohort go first.
     - `reserved`: the node has its turn already. Only a failure or the operator can end that.
     """
-    if permission := _permission_from_gate_or_recall(board.rules, candidate):
+    if permission := _answer_forced_by_board_settings(board.rules, candidate):
         return permission
     own = (e for e in board.reports_by(node) if e.candidate.parts == candidate.parts)
     if failed := next((each for each in own if each.said is Said.WORSE), None):
-        return _make_failed_answer(
+        return _make_change_blocked_answer(
             f"{_describe_failure(failed, 'this node')}; «trialboot retry» forgives it"
         )
     others = [
-        e for e in board.reports_by_others(node) if is_entry_about_change_parts(e, candidate.parts)
+        e
+        for e in board.reports_by_others(node)
+        if is_entry_about_any_change_part(e, candidate.parts)
     ]
     successes = confirmed_successes_on_other_nodes(board, node, candidate, now)
     old = [success for success in successes if seconds_between(success.at, now) >= late]
@@ -74,7 +76,9 @@ def decide_permission(  # noqa: PLR0911  a table: the first row that fits is the
     failed_on, alike = count_distinct_nodes(failures), count_distinct_nodes(proven)
     if failed_on >= (board.rules.failures if alike >= ENOUGH else 1):
         more = f", and on {failed_on - 1} more" if failed_on > 1 else ""
-        return _make_failed_answer(f"{_describe_failure(failures[0], failures[0].node)}{more}")
+        return _make_change_blocked_answer(
+            f"{_describe_failure(failures[0], failures[0].node)}{more}"
+        )
     if alike >= ENOUGH:
         return Permission(answer=Answer.GO, why=f"proven by {alike} nodes like this one")
     if reserved:
@@ -90,7 +94,7 @@ def decide_permission(  # noqa: PLR0911  a table: the first row that fits is the
     against = (
         _describe_node_ahead_in_queue(first, board.rules, now)
         if first
-        else _why_wait_for_outage_to_end(others)
+        else _why_shared_faults_block_rollout(others)
     )
     worker = (
         find_waiting_worker_node(others, candidate, now) if control_plane and not proven else None
@@ -146,7 +150,7 @@ def reports_for_change_parts(board: Board, parts: Sequence[str]) -> tuple[Entry,
         said
         for e in board.entries
         for said in e.all_reports
-        if is_entry_about_change_parts(said, parts)
+        if is_entry_about_any_change_part(said, parts)
     )
 
 
@@ -155,9 +159,9 @@ def count_distinct_nodes(entries: Iterable[Entry]) -> int:
     return len({entry.node for entry in entries})
 
 
-def _permission_from_gate_or_recall(rules: Rules, candidate: Candidate) -> Permission | None:
+def _answer_forced_by_board_settings(rules: Rules, candidate: Candidate) -> Permission | None:
     if part := find_recalled_change_part(rules, candidate.parts):
-        return _make_failed_answer(f"the operator has recalled {part}")
+        return _make_change_blocked_answer(f"the operator has recalled {part}")
     match gate := rules.gate:
         case Unknown():
             return _make_wait_answer(f"the gate of the fleet is not known: {gate.why}")
@@ -173,14 +177,14 @@ def _make_wait_answer(why: str) -> Permission:
     return Permission(answer=Answer.WAIT, why=why)
 
 
-def _make_failed_answer(why: str) -> Permission:
+def _make_change_blocked_answer(why: str) -> Permission:
     return Permission(answer=Answer.FAILED, why=why)
 
 
 # --- what an entry means for a candidate --------------------------------------------------------
 
 
-def is_entry_about_change_parts(entry: Entry, parts: Sequence[str]) -> bool:
+def is_entry_about_any_change_part(entry: Entry, parts: Sequence[str]) -> bool:
     """Return whether an entry is about one of these parts; one without parts is about any."""
     own = entry.candidate.parts
     return not own or not {*own}.isdisjoint(parts)
@@ -212,7 +216,7 @@ def is_confirmed_success(entry: Entry, rules: Rules, now: Timestamp) -> bool:
     return is_confirmed and seconds_between(entry.at, now) >= rules.soak
 
 
-def is_fresh_reboot_request(entry: Entry, now: Timestamp) -> bool:
+def is_unexpired_reboot_request(entry: Entry, now: Timestamp) -> bool:
     """Return whether an entry is a `next` that has not expired."""
     return entry.said is Said.NEXT and seconds_between(entry.at, now) < NEXT_LASTS
 
@@ -226,7 +230,7 @@ def _does_entry_hold_rollout_turn(
         case Said.SOUND:
             return not is_confirmed_success(entry, board.rules, now)
         case Said.NEXT:
-            return calls and not entry.volunteers and is_fresh_reboot_request(entry, now)
+            return calls and not entry.volunteers and is_unexpired_reboot_request(entry, now)
         case Said.WORSE | Said.REFUSED:
             return False
 
@@ -240,9 +244,9 @@ def _find_entry_ahead_in_queue(
         if first := next(alike, None):
             return first
     for part in candidate.parts:
-        trying = [entry for entry in busy if is_entry_about_change_parts(entry, (part,))]
+        trying = [entry for entry in busy if is_entry_about_any_change_part(entry, (part,))]
         proven_by = count_distinct_nodes(
-            entry for entry in settled if is_entry_about_change_parts(entry, (part,))
+            entry for entry in settled if is_entry_about_any_change_part(entry, (part,))
         )
         if count_distinct_nodes(trying) >= max(1, proven_by):
             return trying[0]
@@ -256,7 +260,7 @@ def find_waiting_worker_node(
     entries: Iterable[Entry], candidate: Candidate, now: Timestamp
 ) -> Entry | None:
     """Return the entry of a worker of this cohort that waits with all parts of a candidate."""
-    workers = (e for e in entries if is_fresh_reboot_request(e, now) and not e.control_plane)
+    workers = (e for e in entries if is_unexpired_reboot_request(e, now) and not e.control_plane)
     alike = (e for e in workers if e.candidate.like == candidate.like)
     return next((e for e in alike if {*candidate.parts} <= {*e.candidate.parts}), None)
 
@@ -284,7 +288,7 @@ def _describe_failure(entry: Entry, node: str) -> str:
     return f"{what}: {entry.why}" if entry.why else what
 
 
-def _why_wait_for_outage_to_end(others: Sequence[Entry]) -> str:
+def _why_shared_faults_block_rollout(others: Sequence[Entry]) -> str:
     """Return why to wait for the end of faults from elsewhere; empty if few nodes have one."""
     lasting = [entry for entry in others if entry.said is Said.TRYING and entry.shared]
     if count_distinct_nodes(lasting) < MAX_ELSEWHERE:

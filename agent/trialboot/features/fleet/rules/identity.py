@@ -52,7 +52,9 @@ def identify_changed_parts(
         "argument": _identify_cmdline_changes(before, after),
     }
     parts = sorted(
-        part for kind, found in kinds.items() for part in _collapse_parts_if_too_many(kind, found)
+        part
+        for kind, found in kinds.items()
+        for part in _collapse_to_digest_if_oversized(kind, found)
     )
     return tuple(parts) or (_identify_initrd_change(after, packages),)
 
@@ -89,7 +91,7 @@ def compute_cohort_id(
 # --- what differs -------------------------------------------------------------------------------
 
 
-def _collapse_parts_if_too_many(kind: str, found: Iterable[str]) -> list[str]:
+def _collapse_to_digest_if_oversized(kind: str, found: Iterable[str]) -> list[str]:
     parts = sorted({replace_unprintable(part) for part in found})
     if len(parts) <= MAX_OF_A_KIND and sum(map(json_size, parts)) <= ROOM[kind]:
         return parts

@@ -14,7 +14,7 @@ from trialboot.core.facts import Unknown
 from trialboot.core.gate.board import ANY, Board, Candidate, Entry
 from trialboot.core.timestamp import NEVER, parse_rfc3339_time
 from trialboot.core.words import Said
-from trialboot.features.fleet.rules.settings import parse_rules
+from trialboot.features.fleet.rules.settings import parse_rollout_rules
 
 NAMESPACE: Final = "trialboot-system"
 NAME: Final = "trialboot-fleet"
@@ -43,7 +43,9 @@ def entry_key(node: str) -> str:
 def parse_board(data: Mapping[str, str], version: str) -> Board:
     """Parse the data of the ConfigMap whose `resourceVersion` is given."""
     said = {key: _parse_entry(key, data[key]) for key in sorted(data) if _entry_author(key)}
-    rules, mistakes = parse_rules({key: data[key] for key in sorted(data) if key not in said})
+    rules, mistakes = parse_rollout_rules(
+        {key: data[key] for key in sorted(data) if key not in said}
+    )
     found = {**mistakes, **said}
     return Board(
         rules=rules,
@@ -116,11 +118,11 @@ def _parse_report(key: str, found: Mapping[str, Any]) -> Entry | Unknown:
         at=time,
         candidate=candidate,
         why=_truncate_reason(why),
-        boot_set=_sanitize_short_value(_string_or_empty(found, "set")),
+        boot_set=_truncate_and_sanitize(_string_or_empty(found, "set")),
         unless=unless,
         shared=found.get("shared") is True and said in {Said.TRYING, Said.WORSE},
         soaking=soaking,
-        boot=_sanitize_short_value(_string_or_empty(found, "boot")),
+        boot=_truncate_and_sanitize(_string_or_empty(found, "boot")),
         volunteers=found.get("volunteers") is True,
         control_plane=found.get("control_plane") is True,
     )
@@ -159,7 +161,7 @@ def _entry_to_dict(entry: Entry) -> dict[str, Any]:
     row = {
         "is": Said.TRYING if entry.soaking else entry.said,
         "at": entry.at,
-        "like": _sanitize_short_value(entry.candidate.like),
+        "like": _truncate_and_sanitize(entry.candidate.like),
         "parts": list(
             _truncate_parts_to_size_limit(map(replace_unprintable, entry.candidate.parts))
         ),
@@ -199,7 +201,7 @@ def _truncate_reason(text: str) -> str:
     return text if len(text) <= _LONGEST_WHY else f"{text[: _LONGEST_WHY - 1]}…"
 
 
-def _sanitize_short_value(text: str) -> str:
+def _truncate_and_sanitize(text: str) -> str:
     return replace_unprintable(text[:_LONGEST_WORD])
 
 

@@ -21,11 +21,11 @@ from trialboot.features.fleet.rules.decision import (
     decide_permission,
     find_recalled_change_part,
     is_confirmed_success,
-    is_fresh_reboot_request,
+    is_unexpired_reboot_request,
     reports_for_change_parts,
 )
 from trialboot.features.fleet.rules.messages import NOTE
-from trialboot.features.fleet.rules.recall import is_non_trial_reboot_report
+from trialboot.features.fleet.rules.recall import is_report_on_non_trial_reboot
 from trialboot.features.fleet.rules.summary import NodeSummary
 
 SILENT_TRIAL: Final = 900.0
@@ -126,7 +126,7 @@ def _derive_node_status(
     said = (
         each
         for each in (board.reports_by(node.name) if board else ())
-        if not is_non_trial_reboot_report(each)
+        if not is_report_on_non_trial_reboot(each)
     )
     reports = sorted(said, key=lambda each: each.at, reverse=True)
     stages = (
@@ -245,7 +245,7 @@ def _predict_permission(
 ) -> Permission:
     """Return a node's answer at a time; with `confirmed`, if each soak ends well and in time."""
     if confirmed:
-        board = replace(board, entries=tuple(map(_assume_soaks_confirmed, board.entries)))
+        board = replace(board, entries=tuple(map(_with_healthy_soaks_confirmed, board.entries)))
     return decide_permission(
         board,
         node.name,
@@ -257,10 +257,10 @@ def _predict_permission(
     )
 
 
-def _assume_soaks_confirmed(entry: Entry) -> Entry:
+def _with_healthy_soaks_confirmed(entry: Entry) -> Entry:
     soaking = entry.soaking and bool(entry.why)
     return replace(
-        entry, soaking=soaking, earlier=tuple(map(_assume_soaks_confirmed, entry.earlier))
+        entry, soaking=soaking, earlier=tuple(map(_with_healthy_soaks_confirmed, entry.earlier))
     )
 
 
@@ -291,7 +291,7 @@ def _status_from_reports(
         about = replace(found, parts=last.candidate.parts)
         if last.said in _FAILURES or last.shared:
             return replace(about, stage=RolloutStage.FAILED, why=last.why)
-        if is_fresh_reboot_request(last, now):
+        if is_unexpired_reboot_request(last, now):
             return replace(about, stage=RolloutStage.CLEARED, why="it has requested its reboot")
     return found
 
@@ -305,7 +305,7 @@ def summarize_changes(
         each
         for entry in board.entries
         for each in entry.all_reports
-        if not is_non_trial_reboot_report(each)
+        if not is_report_on_non_trial_reboot(each)
     )
     reports = sorted(said, key=lambda each: each.at, reverse=True)
     own = (each.parts for each in found if each.stage is not RolloutStage.RECALLED)

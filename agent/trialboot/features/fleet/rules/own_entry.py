@@ -11,7 +11,7 @@ from typing import Final
 
 from trialboot.core.dataclass import dataclass
 from trialboot.core.facts import Unknown
-from trialboot.core.gate.armed import candidate_if_armed, to_fleet_candidate
+from trialboot.core.gate.armed import candidate_if_armed, wanted_boot_set_as_fleet_candidate
 from trialboot.core.gate.board import ENOUGH, Board, Candidate, Claim, Entry, Gate
 from trialboot.core.nextboot.objection import objection_for_change
 from trialboot.core.timestamp import NEVER, Timestamp, seconds_between
@@ -22,13 +22,13 @@ from trialboot.core.words import Control, Outcome, Phase, Said, short_fingerprin
 from trialboot.features.fleet.rules.decision import (
     count_distinct_nodes,
     is_confirmed_success,
-    is_fresh_reboot_request,
     is_proven_on_enough_nodes,
+    is_unexpired_reboot_request,
 )
 from trialboot.features.fleet.rules.messages import MAX_BYTES, serialize_entry
 from trialboot.features.fleet.rules.recall import (
-    current_non_trial_reboot_report,
-    is_non_trial_reboot_report,
+    is_report_on_non_trial_reboot,
+    own_report_on_non_trial_reboot,
 )
 from trialboot.features.fleet.rules.soak import SoakObservation, advance_soak
 
@@ -84,9 +84,9 @@ def build_own_entry(board: Board, this: ThisNode, *, now: Timestamp) -> Entry | 
     wanted = this.wanted if trial.phase is Phase.ARMED else None
     waits = None if isinstance(wanted, Unknown) else wanted
     said = [
-        exempt_candidate_from_failure_report(each, waits)
+        narrow_failure_to_allow_candidate(each, waits)
         for each in board.reports_by(node)
-        if not is_non_trial_reboot_report(each)
+        if not is_report_on_non_trial_reboot(each)
     ]
     result, reserved = (
         _build_trial_result_report(board, said, this, now),
@@ -96,12 +96,12 @@ def build_own_entry(board: Board, this: ThisNode, *, now: Timestamp) -> Entry | 
         result = None
     due = (
         reserved or _pending_reboot_request(said, trial, now),
-        result and exempt_candidate_from_failure_report(result, waits),
+        result and narrow_failure_to_allow_candidate(result, waits),
         this.refused,
     )
     named = (replace(entry, node=node) for entry in due if entry)
     new = list(_drop_redundant_reports(board, said, named, now))
-    back = filter(None, (current_non_trial_reboot_report(board, node, trial, now),))
+    back = filter(None, (own_report_on_non_trial_reboot(board, node, trial, now),))
     return merge_reports_into_entry(
         *new, *select_still_valid_reports(said, new, board, trial, now), *back
     )
@@ -135,7 +135,9 @@ def build_entry_for_permitted_trial(board: Board, this: ThisNode, claim: Claim) 
     told = build_own_entry(board, this, now=claim.at)
     entry = replace(_build_trial_started_report(claim), node=this.node)
     before = (
-        [each for each in told.all_reports if not is_non_trial_reboot_report(each)] if told else []
+        [each for each in told.all_reports if not is_report_on_non_trial_reboot(each)]
+        if told
+        else []
     )
     return merge_reports_into_entry(
         entry, *select_still_valid_reports(before, (entry,), board, this.trial, claim.at)
@@ -167,7 +169,7 @@ def _drop_redundant_reports(
 def _pending_reboot_request(said: Iterable[Entry], trial: Trial, now: Timestamp) -> Entry | None:
     """Return the node's reboot request, as long as its candidate waits; None without one."""
     call = next((each for each in said if each.said is Said.NEXT), None)
-    lasts = call and trial.phase is Phase.ARMED and is_fresh_reboot_request(call, now)
+    lasts = call and trial.phase is Phase.ARMED and is_unexpired_reboot_request(call, now)
     return call if lasts else None
 
 
@@ -184,7 +186,7 @@ def _build_trial_result_report(
     if _is_permitted_trial_in_progress(trial, claim, now):
         return entry
     if trial.known_good and trial.known_good.fingerprint == claim.fingerprint:
-        return _build_proven_candidate_report(
+        return _build_report_on_blessed_candidate(
             board, said, this, claim, replace(entry, said=Said.SOUND, at=now)
         )
     return None
@@ -244,7 +246,7 @@ def _is_permitted_trial_in_progress(trial: Trial, claim: Claim, now: Timestamp) 
     return trial.running is None or seconds_between(claim.at, now) < LEAVE_LASTS
 
 
-def _build_proven_candidate_report(
+def _build_report_on_blessed_candidate(
     board: Board, said: Iterable[Entry], this: ThisNode, claim: Claim, sound: Entry
 ) -> Entry:
     """Return a node's report on a candidate that it has proven: `sound`, unless it broke since.
@@ -291,7 +293,7 @@ def build_rehearsal_refusal_report(trial: Trial, outlook: Outlook | None) -> Ent
     """
     if trial.refused is None or outlook is None or isinstance(outlook.wanted, Unknown):
         return None
-    candidate, rows = to_fleet_candidate(outlook), outlook.changes
+    candidate, rows = wanted_boot_set_as_fleet_candidate(outlook), outlook.changes
     is_same = outlook.wanted.boot_set.fingerprint == trial.refused.fingerprint
     if candidate is None or isinstance(rows, Unknown) or not is_same:
         return None
@@ -371,7 +373,7 @@ def _is_failure_withdrawn(bad: Entry, trial: Trial) -> bool:
     )
 
 
-def exempt_candidate_from_failure_report(bad: Entry, wanted: Candidate | None) -> Entry:
+def narrow_failure_to_allow_candidate(bad: Entry, wanted: Candidate | None) -> Entry:
     """Narrow a failure report so that it does not block the candidate now armed on the same node.
 
     Otherwise nodes on which the same change has failed would wait for one another. The same change

@@ -27,7 +27,7 @@ from trialboot.features.fleet.rules.own_entry import (
 )
 from trialboot.features.fleet.rules.recall import (
     decide_non_trial_reboot_permission,
-    is_non_trial_reboot_report,
+    is_report_on_non_trial_reboot,
 )
 
 CONTROL_PLANE: Final = "control plane"
@@ -69,7 +69,7 @@ class Looked:
         return self.role == CONTROL_PLANE if self.role else None
 
 
-def trial_for_current_boot(trial: Trial, boot: BootId) -> Trial:
+def without_stale_running_boot_set(trial: Trial, boot: BootId) -> Trial:
     """Return the trial, with `running` unknown if the trial has not seen this boot yet."""
     return trial if trial.boot == boot else replace(trial, running=None)
 
@@ -79,7 +79,7 @@ def decide_entry_and_permission(board: Board, this: ThisNode, *, now: Timestamp)
     result = _decide_candidate_permission(board, this, now)
     turn, report = decide_non_trial_reboot_permission(board, this.node, this.trial, now)
     entry = (
-        _with_report_replaced(result.entry, report, is_non_trial_reboot_report)
+        _with_report_replaced(result.entry, report, is_report_on_non_trial_reboot)
         if report
         else result.entry
     )
@@ -115,11 +115,11 @@ def _decide_candidate_permission(board: Board, this: ThisNode, now: Timestamp) -
     can_call = this.must_call and permission.is_granted and not had_its_turn
     if can_call and (turn := may(calls=True)).is_granted:
         return _with_reboot_request(result, this, wanted, now, claims=turn.claims)
-    return _volunteer_to_go_first(result, settled, this, wanted, now)
+    return _update_offer_to_go_first(result, settled, this, wanted, now)
 
 
 def _is_reboot_request(report: Entry) -> bool:
-    return report.said is Said.NEXT and not is_non_trial_reboot_report(report)
+    return report.said is Said.NEXT and not is_report_on_non_trial_reboot(report)
 
 
 def _find_reboot_request(entry: Entry | None) -> Entry | None:
@@ -160,7 +160,7 @@ def _with_reboot_request(
     )
 
 
-def _volunteer_to_go_first(
+def _update_offer_to_go_first(
     result: PollDecision, board: Board, this: ThisNode, wanted: Candidate, now: Timestamp
 ) -> PollDecision:
     """Report one worker of each cohort as able to go first, so the control plane waits."""
@@ -186,7 +186,7 @@ def _volunteer_to_go_first(
     return replace(result, entry=_with_report_replaced(entry, report, _is_reboot_request))
 
 
-def build_poll_record(
+def build_state_for_next_poll(
     board: Board, this: ThisNode, result: PollDecision, *, boot: BootId, now: Timestamp
 ) -> Looked:
     """Return the state to store for the next poll, once this poll's entry is written."""
@@ -194,7 +194,7 @@ def build_poll_record(
     soak = board.rules.soak
     last = Looked(boot=boot, entry=result.entry, soak=soak, calls=result.calls, role=role)
     entry, claim = (
-        _build_own_entry_for_empty_board(last, replace(this, observed=None), now),
+        _build_entry_ignoring_other_nodes(last, replace(this, observed=None), now),
         this.claim,
     )
     if entry and claim:
@@ -220,11 +220,13 @@ def has_own_entry_changed(last: Looked | None, this: ThisNode, *, now: Timestamp
     A `trying` entry without a reason does not count, because the node wrote it before the reboot.
     """
     last = last or Looked(boot=this.trial.boot)
-    entry = _build_own_entry_for_empty_board(last, this, now)
+    entry = _build_entry_ignoring_other_nodes(last, this, now)
     return entry != last.entry and not (entry and entry.is_under_way and not entry.why)
 
 
-def _build_own_entry_for_empty_board(last: Looked, this: ThisNode, now: Timestamp) -> Entry | None:
+def _build_entry_ignoring_other_nodes(
+    last: Looked, this: ThisNode, now: Timestamp
+) -> Entry | None:
     """Return the entry that a node would write if no other node had one."""
     entries = (last.entry,) if last.entry else ()
     board = Board(rules=Rules(soak=last.soak), entries=entries, version="")

@@ -18,7 +18,7 @@ from trialboot.core.trial.values import Trial, is_known_good
 from trialboot.core.words import Answer, Control, Outcome, Phase
 from trialboot.features.fleet.rules.own_entry import LEAVE_LASTS, ThisNode
 from trialboot.features.fleet.rules.poll import Looked, has_own_entry_changed
-from trialboot.features.fleet.rules.reservation import Reservation, reservation_renewed_at
+from trialboot.features.fleet.rules.reservation import Reservation, reservation_time_if_still_valid
 
 SOON, RARELY = 600.0, 3600.0
 """Seconds between two polls while a candidate waits; `RARELY` once it has failed somewhere."""
@@ -65,7 +65,7 @@ def seconds_until_next_poll(known: LocalFleetState, *, now: Timestamp) -> float:
         claim=membership.claim,
         wanted=wanted,
         refused=known.refused,
-        reserved=reservation_renewed_at(known.reservation, now),
+        reserved=reservation_time_if_still_valid(known.reservation, now),
     )
     if membership.seen and (
         has_own_entry_changed(known.last, this, now=now) or _needs_fresh_fleet_answer(known)
@@ -138,7 +138,7 @@ def seconds_until_slot_release(
     if has_given and asked_at <= known.membership.looked_at <= now:
         return None
     trial, claim = known.trial, known.membership.claim
-    if reservation_renewed_at(known.reservation, now):
+    if reservation_time_if_still_valid(known.reservation, now):
         return SOON
     if trial.boot != boot or why_keep_fleetlock_slot(trial, claim, now=now, uptime=uptime):
         return SOON

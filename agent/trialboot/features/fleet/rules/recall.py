@@ -48,19 +48,21 @@ def why_recall_impossible(trial: Trial, recall: Recall) -> str:
     return why_cannot_recall_now(trial, recall.fingerprint)
 
 
-def is_non_trial_reboot_report(report: Entry) -> bool:
+def is_report_on_non_trial_reboot(report: Entry) -> bool:
     """Return whether a report is about a reboot that tries nothing."""
     return any(part.startswith(_RETURN) for part in report.candidate.parts)
 
 
-def current_non_trial_reboot_report(
+def own_report_on_non_trial_reboot(
     board: Board, node: str, trial: Trial, now: Timestamp
 ) -> Entry | None:
     """Return a node's report on its return, without taking a new turn; None if it has none.
 
     The turn lasts until the boot after it is sound.
     """
-    own = next((each for each in board.reports_by(node) if is_non_trial_reboot_report(each)), None)
+    own = next(
+        (each for each in board.reports_by(node) if is_report_on_non_trial_reboot(each)), None
+    )
     if own is None or not _is_report_unexpired(own, now):
         return None
     is_sound = trial.judged is not None and trial.judged.outcome is Outcome.SOUND
@@ -81,7 +83,7 @@ def decide_non_trial_reboot_permission(
         (
             e
             for e in board.reports_by(node)
-            if is_non_trial_reboot_report(e) and e.said is Said.NEXT
+            if is_report_on_non_trial_reboot(e) and e.said is Said.NEXT
         ),
         None,
     )
@@ -90,7 +92,7 @@ def decide_non_trial_reboot_permission(
     others = [
         e
         for e in board.reports_by_others(node)
-        if is_non_trial_reboot_report(e) and _is_report_unexpired(e, now)
+        if is_report_on_non_trial_reboot(e) and _is_report_unexpired(e, now)
     ]
     going = [each for each in others if each.said is Said.NEXT]
     back = count_distinct_nodes(

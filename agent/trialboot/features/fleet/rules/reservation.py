@@ -11,7 +11,7 @@ from typing import Final
 from trialboot.core.boot_set import Fingerprint
 from trialboot.core.dataclass import dataclass
 from trialboot.core.facts import BootId
-from trialboot.core.gate.armed import IN_VAIN, candidate_armed_time, candidate_if_armed
+from trialboot.core.gate.armed import IN_VAIN, candidate_if_armed, time_when_candidate_was_armed
 from trialboot.core.timestamp import NEVER, Timestamp, seconds_between
 from trialboot.core.trial.values import Choice, Trial
 from trialboot.core.words import Phase
@@ -54,11 +54,11 @@ def has_reboot_skipped_candidate(trial: Trial, now: Timestamp, uptime: float) ->
     """Return whether the candidate was armed before this boot, so that a reboot has missed it."""
     return (
         candidate_if_armed(trial) is not None
-        and seconds_between(candidate_armed_time(trial), now) > uptime
+        and seconds_between(time_when_candidate_was_armed(trial), now) > uptime
     )
 
 
-def reservation_renewed_at(reservation: Reservation | None, now: Timestamp) -> Timestamp:
+def reservation_time_if_still_valid(reservation: Reservation | None, now: Timestamp) -> Timestamp:
     """Return when a current reservation was last renewed; empty if it is not valid now."""
     if reservation is None or not reservation.is_held:
         return NEVER
@@ -67,7 +67,7 @@ def reservation_renewed_at(reservation: Reservation | None, now: Timestamp) -> T
     )
 
 
-def why_no_more_reboot_requests(reservation: Reservation | None) -> str:
+def why_stop_requesting_reboots(reservation: Reservation | None) -> str:
     """Return why no further reboot is requested for the armed candidate; or empty."""
     return IN_VAIN if reservation and reservation.missed >= MAX_MISSED else ""
 

@@ -22,9 +22,9 @@ _SEPARATOR: Final = regex(r",\s|\n")
 _LONGEST_QUOTE: Final = 40
 
 
-def parse_rules(data: Mapping[str, str]) -> tuple[Rules, dict[str, Unknown]]:
+def parse_rollout_rules(data: Mapping[str, str]) -> tuple[Rules, dict[str, Unknown]]:
     """Return the rules, and the mistakes by their keys."""
-    gate = _parse_gate(data.get("gate", Gate.ASKS))
+    gate = _parse_gate_setting(data.get("gate", Gate.ASKS))
     soak = _parse_soak_duration(data["soak"]) if "soak" in data else _DEFAULT.soak
     failures = _parse_failure_limit(data["failures"]) if "failures" in data else _DEFAULT.failures
     recall = [*map(_parse_recall_item, split_recall_setting(data.get("recall", "")))]
@@ -57,7 +57,7 @@ def _describe_unknown_setting(key: str) -> Unknown:
     return Unknown("no such setting")
 
 
-def _parse_gate(text: str) -> Gate | Unknown:
+def _parse_gate_setting(text: str) -> Gate | Unknown:
     try:
         return Gate(text.strip())
     except ValueError:

@@ -85,7 +85,7 @@ def _describe_stuck_applications(
     old = (pod for pod in own if seconds_between(pod.bound_at, now) >= patience)
     stuck = {pod.application: pod for pod in old if pod.application not in started}
     with_volumes = [
-        pod for pod in stuck.values() if pod.has_volumes and _are_all_containers_uncreated(pod)
+        pod for pod in stuck.values() if pod.has_volumes and _has_only_uncreated_containers(pod)
     ]
     if len(with_volumes) >= MIN_APPLICATIONS:
         yield f"pods with volumes do not start: {_format_pod_names(with_volumes)}"
@@ -96,10 +96,10 @@ def _describe_stuck_applications(
 def _is_pod_stuck_starting(pod: NodePod) -> bool:
     """Return whether no program of a pod was started, though its image is not what it lacks."""
     is_refused = any({one.trouble, one.last_end} & RUNTIME_REFUSES for one in pod.containers)
-    return not pod.is_ready and (is_refused or _are_all_containers_uncreated(pod))
+    return not pod.is_ready and (is_refused or _has_only_uncreated_containers(pod))
 
 
-def _are_all_containers_uncreated(pod: NodePod) -> bool:
+def _has_only_uncreated_containers(pod: NodePod) -> bool:
     pending = [one for one in pod.containers if one.is_lasting or one.last_end != "Completed"]
     return bool(pending) and all(one.trouble in _NOT_CREATED for one in pending)
 

@@ -13,7 +13,7 @@ from typing import Any, Final
 from trialboot.core.candidate import Candidate
 from trialboot.core.dataclass import dataclass
 from trialboot.core.facts import Unknown
-from trialboot.core.gate.armed import candidate_armed_time, candidate_if_armed
+from trialboot.core.gate.armed import candidate_if_armed, time_when_candidate_was_armed
 from trialboot.core.regex import regex
 from trialboot.core.sha256 import sha256
 from trialboot.core.timestamp import NEVER, Timestamp, parse_rfc3339_time
@@ -116,7 +116,7 @@ def build_node_summary(
         waits=True,
         held=held[:_LONGEST_REASON],
         alone=has_lock or is_exempt,
-        since=candidate_armed_time(trial) if candidate_if_armed(trial) else NEVER,
+        since=time_when_candidate_was_armed(trial) if candidate_if_armed(trial) else NEVER,
         late=int(late),
     )
 

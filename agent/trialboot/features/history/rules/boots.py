@@ -143,10 +143,10 @@ def _record_failed_boot_set(
 ) -> History:
     """Mark the boot of a failed boot set, or add one if none is known."""
     if any(_is_history_entry_for_failure(past, failed) for past in history):
-        return tuple(_add_shared_fault_to_boot(past, failed) for past in history)
+        return tuple(_with_shared_fault_as_reason(past, failed) for past in history)
     if len(history) >= MAX_BOOTS and failed.at < history[1].at:
         return history  # already dropped; the first entry may be the boot that reported it
-    boot = _find_failed_boot_id(trial, failed)
+    boot = _find_id_of_failed_boot(trial, failed)
     last = history[-1] if history else None
     if last and _did_failure_occur_in_boot(last, boot, failed):
         ended = replace(
@@ -163,7 +163,7 @@ def _is_history_entry_for_failure(past: PastBoot, failed: Condemned) -> bool:
     return past.condemned_at == failed.at and past.fingerprint == failed.fingerprint
 
 
-def _add_shared_fault_to_boot(past: PastBoot, failed: Condemned) -> PastBoot:
+def _with_shared_fault_as_reason(past: PastBoot, failed: Condemned) -> PastBoot:
     """Add to the boot of a failed boot set that the known-good had the same fault, if it had."""
     is_shared = failed.is_shared and _is_history_entry_for_failure(past, failed)
     return replace(past, why=failed.why) if is_shared else past
@@ -173,7 +173,7 @@ def _failure_reason_not_in_verdict(failed: Condemned) -> str:
     return failed.why if failed.is_shared or not failed.reasons else ""
 
 
-def _find_failed_boot_id(trial: Trial, failed: Condemned) -> BootId:
+def _find_id_of_failed_boot(trial: Trial, failed: Condemned) -> BootId:
     """Return the boot in which a boot set has failed; NO_BOOT if trialboot never ran in it."""
     if trial.running and trial.running.boot_set.fingerprint == failed.fingerprint:
         return trial.boot

@@ -29,7 +29,7 @@ class PastTrial:
         return tuple(dict.fromkeys(moments))
 
 
-def find_last_failure_or_trial_index(history: History) -> int:
+def index_of_last_failure_or_trial(history: History) -> int:
     """Return the index of the last failed trial, or else of the last trial or the last boot.
 
     The history must not be empty.
@@ -43,13 +43,13 @@ def find_last_failure_or_trial_index(history: History) -> int:
 def find_trial_for_boot_index(history: History, place: int) -> PastTrial:
     """Return the trial to which the boot at this index of the history belongs."""
     if history[place].end in {End.RECOVERED, End.STRANDED}:
-        place = _find_previous_failed_boot_index(history, place)
+        place = _index_of_previous_failed_boot(history, place)
     boot = history[place]
     after = _collect_boots_until_recovery(history[place + 1 :]) if boot.end in FAILED else ()
     return PastTrial(boot=boot, before=history[place - 1] if place else None, after=after)
 
 
-def _find_previous_failed_boot_index(history: History, place: int) -> int:
+def _index_of_previous_failed_boot(history: History, place: int) -> int:
     """Return the index of the failed boot that caused a rollback; `place` if it is not known."""
     for earlier in range(place, -1, -1):
         if history[earlier].condemned_at:
@@ -74,7 +74,7 @@ def last_unsound_verdict(past: PastBoot) -> Verdict | None:
     return bad[-1] if bad else None
 
 
-def format_boot_end_reason(past: PastBoot) -> str:
+def format_reason_for_boot_outcome(past: PastBoot) -> str:
     """Return the first reason for the end of a boot, and how many more there are; or empty."""
     if past.why:
         return past.why

@@ -41,7 +41,7 @@ def patch_object_for_libbpf(raw: bytes) -> bytes:
         _drop_initial_map_values(content, sections)
         for section in sections:
             if section.name == ".BTF":
-                _replace_unsupported_pinning(content, section)
+                _replace_unsupported_map_pinning(content, section)
             if section.kind == bpf_elf.SYMBOLS:
                 _make_programs_global(content, sections, bpf_elf.read_symbols(content, section))
     except (struct.error, IndexError, OverflowError) as error:
@@ -70,7 +70,7 @@ def _drop_initial_map_values(content: bytearray, sections: list[bpf_elf.Section]
             struct.pack_into("<Q", content, table + number * SECTION.size + _SIZE_AT, 0)
 
 
-def _replace_unsupported_pinning(content: bytearray, section: bpf_elf.Section) -> None:
+def _replace_unsupported_map_pinning(content: bytearray, section: bpf_elf.Section) -> None:
     """Replace each pinning mode that libbpf does not support with pinning by name."""
     types, strings = parse_btf_types(content, section.offset)
     members = dict(_find_pinning_struct_members(content, types, strings))

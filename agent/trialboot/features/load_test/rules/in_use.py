@@ -10,7 +10,7 @@ from collections.abc import Collection, Iterable, Sequence
 from typing import Final
 
 from trialboot.core.dataclass import dataclass
-from trialboot.core.verify.cni import PROGRAMS, program_owner
+from trialboot.core.verify.cni import PROGRAMS, bpf_program_owner
 from trialboot.features.load_test.rules.result import Accepted, KeptObject
 
 XDP: Final = 6  # BPF_PROG_TYPE_XDP
@@ -37,7 +37,7 @@ class LoadedProgram:
     """Only the first characters of the name are known."""
 
 
-def programs_in_recognized_objects(objects: Iterable[Collection[str]]) -> frozenset[str]:
+def programs_of_objects_with_entry_point(objects: Iterable[Collection[str]]) -> frozenset[str]:
     """Return the programs of those objects that have a known entry point."""
     return frozenset(name for names in objects if _ENTRIES.intersection(names) for name in names)
 
@@ -76,7 +76,7 @@ def find_programs_in_use(
 def _may_be_loaded_on_demand(program: str) -> bool:
     """Return whether a program may be needed that is not loaded now."""
     return program in _POD_PROGRAMS or (
-        program_owner(program) != "other" and program not in _ENTRIES
+        bpf_program_owner(program) != "other" and program not in _ENTRIES
     )
 
 

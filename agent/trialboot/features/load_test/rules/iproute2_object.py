@@ -139,7 +139,7 @@ class _Parser:
         ]
         self._functions = {(one.section, one.value): one for one in functions}
         programs = tuple(
-            self._link_program(one)
+            self._join_program_with_its_callees(one)
             for one in functions
             if self._sections[one.section].name != ".text"
         )
@@ -248,7 +248,7 @@ class _Parser:
                     used.add(symbol.section)
         return used
 
-    def _link_program(self, entry: bpf_elf.Symbol) -> BpfProgramCode:
+    def _join_program_with_its_callees(self, entry: bpf_elf.Symbol) -> BpfProgramCode:
         """Concatenate a program and all functions that it calls."""
         code = bytearray()
         references: list[MapReference] = []

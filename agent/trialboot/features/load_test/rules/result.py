@@ -172,7 +172,7 @@ def judge_load_test(
         passed = replace(passed, untried=(f"load test: {words}",))
     if manifest is None or not isinstance(test, LoadTest) or test.boot != boot:
         return passed
-    reasons, notes = _describe_refusals_by_severity(manifest, test)
+    reasons, notes = _format_refusals_as_reasons_or_notes(manifest, test)
     notes += [
         *_iter_verifier_limit_warnings(test),
         *_describe_newly_refused_features(manifest, test),
@@ -189,16 +189,18 @@ def describe_untried_objects(
     """Return which objects were not tried on the running kernel, and why; empty if all were."""
     if manifest.boot == boot or (isinstance(test, LoadTest) and test.not_needed):
         # The kernel that runs is the one on which they were kept.
-        return format_untried_object_count(
+        return format_untried_objects_with_reasons(
             [(kept.name, kept.control) for kept in manifest.objects]
         )
     if isinstance(test, LoadTest) and test.boot == boot:
-        return format_untried_object_count([(tried.name, tried.result) for tried in test.objects])
+        return format_untried_objects_with_reasons(
+            [(tried.name, tried.result) for tried in test.objects]
+        )
     why = test.why if isinstance(test, Unknown) else "it did not run in this boot"
     return f"not tested: {why}"
 
 
-def format_untried_object_count(results: Collection[tuple[str, Result]]) -> str:
+def format_untried_objects_with_reasons(results: Collection[tuple[str, Result]]) -> str:
     """Return `3 of 4 objects could not be tried: ...`; empty if all have a result."""
     names: dict[str, list[str]] = {}
     for path, result in results:
@@ -234,7 +236,7 @@ def downgrade_harmless_refusal_to_note(
     return replace(check, answer=CheckAnswer.PASS, reasons=(), notes=notes, conclusive=False)
 
 
-def _describe_refusals_by_severity(
+def _format_refusals_as_reasons_or_notes(
     manifest: Manifest, test: LoadTest
 ) -> tuple[list[str], list[str]]:
     """Return refusals that prove that the CNI cannot work on this kernel, and notes on others."""

@@ -65,7 +65,7 @@ class Known:
     """A problem was reported, and its end has not been reported yet."""
 
 
-def is_boot_set_keep_or_pin_pending(decision: Decision) -> bool:
+def must_still_keep_or_pin_boot_set(decision: Decision) -> bool:
     """Return whether a boot set is still to be kept or pinned, which may fail."""
     return any(isinstance(action, Keep | PinKnownGood) for action in decision.todo)
 

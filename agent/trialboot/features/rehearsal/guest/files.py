@@ -39,7 +39,7 @@ class InitramfsBuilder:
             f"{self._resolve_and_add_symlinks(folder)}/{name}", _FILE | permissions, content
         )
 
-    def add_host_file_at(self, path: str, target: str) -> None:
+    def add_host_file_at_other_path(self, path: str, target: str) -> None:
         """Add a file of this host at another path."""
         with suppress(OSError):
             self.add_file(target, self._host.path(path).read_bytes())

@@ -48,7 +48,9 @@ def add_kernel_modules(
     wanted |= {path for each in tuple(wanted) for path in needs[each]}
     files.add_host_file(_MODPROBE)
     for path in (*_INDEXES, *sorted(wanted)):
-        files.add_host_file_at(f"{tree.folder}/{path}", f"/lib/modules/{tree.release}/{path}")
+        files.add_host_file_at_other_path(
+            f"{tree.folder}/{path}", f"/lib/modules/{tree.release}/{path}"
+        )
 
 
 def _is_module_autoloaded(path: str) -> bool:

@@ -15,8 +15,8 @@ from trialboot.features.rehearsal.rules.pod_path import (
     SERVICE,
     SERVICE_PORT,
     PodPathConfig,
-    build_node_ip_commands,
-    build_pod_ip_commands,
+    build_node_network_setup_commands,
+    build_pod_network_setup_commands,
     build_service_nat_commands,
 )
 from trialboot.host.door import Host
@@ -46,18 +46,18 @@ def _set_up_network(host: Host, way: PodPathConfig) -> tuple[NewNamespace, NewNa
             f"link add wire type veth peer name wire netns {other.path}",
             f"link add pod type veth peer name eth0 netns {pod.path}",
         ]
-        _run_ip_batch(host, [*wires, *build_node_ip_commands(way, 0)])
+        _run_iproute2_batch(host, [*wires, *build_node_network_setup_commands(way, 0)])
         host.path("/proc/sys/net/ipv4/ip_forward").write_text("1", encoding="ascii")
         for command in build_service_nat_commands(way):
             _run_command_or_raise(host, command)
     with other.enter():
-        _run_ip_batch(host, build_node_ip_commands(way, 1))
+        _run_iproute2_batch(host, build_node_network_setup_commands(way, 1))
     with pod.enter():
-        _run_ip_batch(host, build_pod_ip_commands())
+        _run_iproute2_batch(host, build_pod_network_setup_commands())
     return pod, other
 
 
-def _run_ip_batch(host: Host, lines: list[str]) -> None:
+def _run_iproute2_batch(host: Host, lines: list[str]) -> None:
     """Run `ip` commands as one batch, from an anonymous file in memory."""
     text = os.memfd_create("commands")
     try:

@@ -99,7 +99,7 @@ def _build_link_test_step(name: str, kind: _LinkRecipe, data: Mapping[str, Any])
     if kind.above:
         lines = [f"link add {_PARENT} type veth", f"link set {_PARENT} up", *lines]
     shown = " ".join([name, *options])
-    return _build_ip_batch_step(f"link of type {shown}", lines)
+    return _build_step_from_iproute2_commands(f"link of type {shown}", lines)
 
 
 def _link_option_arguments(kind: _LinkRecipe, data: Mapping[str, Any]) -> Iterator[str]:
@@ -123,7 +123,7 @@ _DEFAULTS: Final[Mapping[str, tuple[object, ...]]] = {
 """Default values, which need no argument."""
 
 
-def _build_ip_batch_step(name: str, lines: list[str], *family: str) -> Step:
+def _build_step_from_iproute2_commands(name: str, lines: list[str], *family: str) -> Step:
     """Return a step of several commands of `ip`, in a network namespace of its own.
 
     The namespace avoids conflicts: some modules create a link when they are loaded.
@@ -159,7 +159,7 @@ def build_routing_rule_test_steps(text: str, family: int) -> tuple[Step, ...]:
         selected = " ".join(_SELECTORS[name] for name in kind)
         lines.append(f"rule add {selected} table 2004 priority {number}")
     by = ", ".join(sorted({name for kind in kinds for name in kind}))
-    return (_build_ip_batch_step(f"IPv{family} rules by {by}", lines, f"-{family}"),)
+    return (_build_step_from_iproute2_commands(f"IPv{family} rules by {by}", lines, f"-{family}"),)
 
 
 def _parse_json_objects(text: str) -> Iterator[Mapping[str, Any]]:

@@ -39,7 +39,7 @@ Saved: TypeAlias = Mapping[str, str | Unknown]
 
 def build_network_test_steps(saved: Saved) -> tuple[Step, ...]:
     """Return a step for each kind of link, rule, set and service in the saved output."""
-    texts = _filter_successful_tool_outputs(saved)
+    texts = _drop_outputs_of_failed_tools(saved)
     way = choose_pod_traffic_path(parse_link_kinds(texts.get(LINKS, "")), texts)
     return (
         *build_link_test_steps(texts.get(LINKS, "")),
@@ -53,7 +53,7 @@ def build_network_test_steps(saved: Saved) -> tuple[Step, ...]:
     )
 
 
-def _filter_successful_tool_outputs(saved: Saved) -> dict[str, str]:
+def _drop_outputs_of_failed_tools(saved: Saved) -> dict[str, str]:
     return {subject: text for subject, text in saved.items() if isinstance(text, str)}
 
 
@@ -78,9 +78,9 @@ def _build_firewall_test_steps(texts: Mapping[str, str]) -> Iterator[Step]:
 _IPVS_RESTORE: Final = ("sh", "-c", "ip link set lo up ; exec ipvsadm --restore")
 
 
-def find_native_nft_tables(listed: str, saved: Saved) -> tuple[tuple[str, str], ...]:
+def find_nft_tables_not_from_iptables(listed: str, saved: Saved) -> tuple[tuple[str, str], ...]:
     """Return the tables of `nft list tables`, as family and name, that iptables did not save."""
-    texts = _filter_successful_tool_outputs(saved)
+    texts = _drop_outputs_of_failed_tools(saved)
     others = {
         (family, line[1:].strip())
         for tool, family in _FAMILIES.items()

@@ -71,7 +71,7 @@ _DNAT_MARKERS: Final[Mapping[str, str]] = {
 }  # fmt: skip
 
 
-def build_pod_ip_commands() -> list[str]:
+def build_pod_network_setup_commands() -> list[str]:
     """Return the commands of `ip` in the pod's namespace."""
     return [
         f"addr add {_POD_ADDRESS}/24 dev eth0",
@@ -80,7 +80,7 @@ def build_pod_ip_commands() -> list[str]:
     ]
 
 
-def build_node_ip_commands(way: PodPathConfig, number: int) -> list[str]:
+def build_node_network_setup_commands(way: PodPathConfig, number: int) -> list[str]:
     """Return the commands of `ip` in the namespace of a node: 0 has the pod, 1 the server."""
     node, other = _NODES[number], _NODES[1 - number]
     lines = ["link set lo up", f"addr add {node}/24 dev wire", f"link set wire mtu {_WIRE_MTU} up"]

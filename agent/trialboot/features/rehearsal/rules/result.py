@@ -22,7 +22,7 @@ from trialboot.features.load_test.rules.result import (
     Accepted,
     Manifest,
     find_refusals,
-    format_untried_object_count,
+    format_untried_objects_with_reasons,
 )
 from trialboot.features.rehearsal.rules.guest import Report, map_failed_steps_to_errors
 
@@ -108,7 +108,7 @@ def add_guest_results_to_rehearsal(
     found = replace(
         found,
         taken=sum(isinstance(each.result, Accepted) for each in first.test.objects),
-        untried=_describe_undecided_objects(manifest, first),
+        untried=_describe_untried_bpf_objects(manifest, first),
         steps=sum(not done.why for done in first.steps),
     )
     if has_guest_passed_all_tests(manifest, first):
@@ -117,7 +117,7 @@ def add_guest_results_to_rehearsal(
         doubts = [report.why for report in (again, control) if isinstance(report, Unknown)]
         return replace(found, unknown=f"it refuses something, and {'; '.join(doubts)}")
     refused = tuple(_find_newly_refused_programs(manifest, first, again, control))
-    lost = tuple(_find_new_module_and_step_failures(first, again, control))
+    lost = tuple(_find_regressed_modules_and_steps(first, again, control))
     unmade = map_failed_steps_to_errors([*first.modules, *first.steps]).keys() - {
         each.name for each in lost
     }
@@ -125,12 +125,12 @@ def add_guest_results_to_rehearsal(
         found,
         refused=refused,
         lost=lost,
-        untried=_describe_undecided_objects(manifest, first, {each.name for each in refused}),
+        untried=_describe_untried_bpf_objects(manifest, first, {each.name for each in refused}),
         unmade=tuple(sorted(unmade)),
     )
 
 
-def _describe_undecided_objects(
+def _describe_untried_bpf_objects(
     manifest: Manifest | None, report: Report, proven: Collection[str] = ()
 ) -> str:
     """Return which objects are neither accepted nor certainly refused, and why.
@@ -143,7 +143,7 @@ def _describe_undecided_objects(
         if each.name not in proven
     }
     tried = report.test.objects
-    return format_untried_object_count(
+    return format_untried_objects_with_reasons(
         [(each.name, doubts.get(each.digest, each.result)) for each in tried]
     )
 
@@ -165,7 +165,7 @@ def _find_newly_refused_programs(
             )
 
 
-def _find_new_module_and_step_failures(
+def _find_regressed_modules_and_steps(
     first: Report, again: Report, control: Report
 ) -> Iterator[Lost]:
     """Yield the modules and steps that fail in both guests but not under the running kernel."""
@@ -184,7 +184,9 @@ def _find_new_module_and_step_failures(
 # --- what it means for the next boot ------------------------------------------------------------
 
 
-def rehearsal_to_changes(rehearsal: Rehearsal, *, proven: str = "") -> tuple[Change, ...]:
+def list_rehearsal_failures_as_changes(
+    rehearsal: Rehearsal, *, proven: str = ""
+) -> tuple[Change, ...]:
     """Return what a rehearsal adds to the changes of the next boot.
 
     `proven` names a node like this one whose network works with the same boot set. In that case

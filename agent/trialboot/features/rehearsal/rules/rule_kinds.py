@@ -22,7 +22,7 @@ _MAX_KIND_LENGTH: Final = 4096
 """The characters of a rule that determine its kind: a set in it may have thousands of members."""
 
 
-def deduplicate_chains_by_kind(chains: Chains, fixed: Iterable[str]) -> dict[str, list[str]]:
+def merge_similar_chains_and_rules(chains: Chains, fixed: Iterable[str]) -> dict[str, list[str]]:
     """Return the chains that differ in kind, each with one rule of each kind.
 
     All `fixed` chains are kept, because the kernel calls them. A jump to a dropped chain is
@@ -39,7 +39,7 @@ def deduplicate_chains_by_kind(chains: Chains, fixed: Iterable[str]) -> dict[str
             stand_ins[name] = name
             rules: dict[str, str] = {}
             for rule in chains[name]:
-                kind, written = _classify_and_rewrite_rule(rule, chains, representative_of)
+                kind, written = _classify_rule_and_redirect_jumps(rule, chains, representative_of)
                 rules.setdefault(kind, written)
             own_name = name if name in staying else ""
             stand_ins[name] = by_kind.setdefault((own_name, frozenset(rules)), name)
@@ -52,7 +52,7 @@ def deduplicate_chains_by_kind(chains: Chains, fixed: Iterable[str]) -> dict[str
     return kept
 
 
-def _classify_and_rewrite_rule(
+def _classify_rule_and_redirect_jumps(
     rule: str, chains: Chains, stand_in: Callable[[str], str]
 ) -> tuple[str, str]:
     """Return the kind of a rule, and the rule with its jumps redirected to kept chains.
@@ -98,11 +98,11 @@ def shorten_iptables_tables(text: str, sets: frozenset[str]) -> dict[str, str]:
     """
     return {
         name: _shorten_iptables_table(name, lines, sets)
-        for name, lines in _split_iptables_save(text)
+        for name, lines in _split_iptables_dump_into_tables(text)
     }
 
 
-def _split_iptables_save(text: str) -> Iterator[tuple[str, list[str]]]:
+def _split_iptables_dump_into_tables(text: str) -> Iterator[tuple[str, list[str]]]:
     name, lines = "", list[str]()
     for line in text.splitlines():
         if line.startswith("*"):
@@ -125,7 +125,7 @@ def _shorten_iptables_table(table: str, lines: list[str], sets: frozenset[str]) 
         named = _SET.findall(f" {rule}")
         if name in chains and not _NODE_ONLY.search(f" {rule}") and sets.issuperset(named):
             chains[name].append(rule)
-    kept = deduplicate_chains_by_kind(
+    kept = merge_similar_chains_and_rules(
         chains, [name for name, policy in policies.items() if policy != "-"]
     )
     return "\n".join([
@@ -179,7 +179,7 @@ def _shorten_nft_table(table: str) -> str:
         if rules and rules[0].startswith(_BASE):
             fixed[name] = rules.pop(0)
         chains[name] = rules
-    kept = deduplicate_chains_by_kind(chains, fixed)
+    kept = merge_similar_chains_and_rules(chains, fixed)
     written = "\n".join(
         "\n".join([f"\tchain {name} {{", *([fixed[name]] if name in fixed else []), *rules, "\t}"])
         for name, rules in kept.items()

@@ -440,7 +440,7 @@ def test_missing_safeguard_is_reported_with_affected_failure_type_and_fix(
     assert found.next_step.startswith(next_step)
 
 
-def test_recovery_summary_refers_only_to_existing_rows() -> None:
+def test_summary_of_survivable_failures_refers_only_to_existing_doctor_rows() -> None:
     assert set(ROWS) >= SUBJECTS
 
 

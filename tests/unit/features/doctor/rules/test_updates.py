@@ -7,13 +7,13 @@ import pytest
 from tests.unit.features.doctor.rules.hosts import WELL, kernels
 from trialboot.core.facts import Package
 from trialboot.features.doctor.rules.facts import AptKernels, DnfKernels, DoctorRow, Severity
-from trialboot.features.doctor.rules.updates import check_kernel_updates
+from trialboot.features.doctor.rules.updates import check_host_receives_kernel_updates
 
 DEBIAN = "6.1.0-56-amd64"
 
 
 def judged(found: AptKernels | DnfKernels) -> DoctorRow | None:
-    return check_kernel_updates(replace(WELL, kernels=found))
+    return check_host_receives_kernel_updates(replace(WELL, kernels=found))
 
 
 @pytest.mark.parametrize(

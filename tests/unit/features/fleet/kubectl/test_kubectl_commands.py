@@ -8,7 +8,7 @@ from trialboot.features.fleet.kubectl import commands
 from trialboot.features.fleet.rules.summary import RETRY
 
 
-def test_pause_closes_gate_and_resume_restores_default_gate() -> None:
+def test_pause_sets_rollout_gate_to_closed_and_resume_resets_it() -> None:
     laptop, before = Laptop("soak"), SAMPLES["soak"].board
     assert (laptop.type("pause"), laptop.board) == (0, {**before, "gate": "closed"})
     assert (laptop.type("resume"), laptop.board) == (0, {**before, "gate": "asks"})
@@ -64,7 +64,9 @@ def test_recall_added_concurrently_during_confirmation_is_kept() -> None:
         ("steady", f"recall --cancel {NEW}", "is not recalled"),
     ],
 )
-def test_refused_command_writes_nothing(sample: str, line: str, error: str) -> None:
+def test_rejected_plugin_command_changes_nothing_in_cluster(
+    sample: str, line: str, error: str
+) -> None:
     laptop = Laptop(sample)
     assert (laptop.type(line), laptop.patches) == (1, 0)
     assert error in " ".join(laptop.text.split())

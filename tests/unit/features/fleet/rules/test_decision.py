@@ -48,17 +48,17 @@ def test_reports_for_a_change_include_earlier_results_of_a_node() -> None:
 # --- the gate -----------------------------------------------------------------------------------
 
 
-def test_open_gate_gives_permission_despite_failures() -> None:
+def test_open_rollout_gate_gives_permission_despite_failures() -> None:
     permission = answer(says("a", Said.WORSE), rules=Rules(gate=Gate.OPEN))
     assert permission == Permission(answer=Answer.GO, why="the gate of the fleet is open")
 
 
-def test_closed_gate_denies_permission_despite_successes() -> None:
+def test_closed_rollout_gate_denies_permission_despite_successes() -> None:
     permission = answer(*proofs(ENOUGH), rules=Rules(gate=Gate.CLOSED))
     assert permission == wait("the gate of the fleet is closed")
 
 
-def test_unknown_gate_value_makes_nodes_wait() -> None:
+def test_nodes_wait_if_rollout_gate_has_invalid_value() -> None:
     permission = answer(rules=Rules(gate=Unknown("«opened» is none")))
     assert permission == wait("the gate of the fleet is not known: «opened» is none")
 
@@ -166,7 +166,7 @@ def test_entry_with_unknown_candidate_matches_every_change() -> None:
     assert answer(replace(unread, said=Said.WORSE), *proofs(2)).answer is Answer.FAILED
 
 
-def test_board_note_without_cohort_can_report_failure_but_not_success() -> None:
+def test_handwritten_note_without_cohort_can_block_but_not_fully_prove_a_change() -> None:
     assert answer(*proofs(3), says("note.x", Said.WORSE, like="")) == failed("it failed on note.x")
     good = [says(f"note.{n}", Said.SOUND, like="") for n in range(ENOUGH)]
     assert answer(*good).claims
@@ -179,7 +179,7 @@ def late(*entries: Entry, since: str = "") -> Permission:
     return decide_permission(board(*entries), "me", NEW, now=at(600), late=3600.0, since=since)
 
 
-def test_delayed_node_waits_until_a_success_is_old_enough() -> None:
+def test_node_configured_to_go_late_waits_until_a_success_is_old_enough() -> None:
     follows = wait("this node follows others (fleet.late_seconds), and no success is old enough")
     assert late() == follows
     assert late(*proofs(ENOUGH, 541)) == follows
@@ -189,7 +189,7 @@ def test_delayed_node_waits_until_a_success_is_old_enough() -> None:
     )
 
 
-def test_delayed_node_goes_first_after_delay_if_no_other_node_has_change() -> None:
+def test_node_configured_to_go_late_stops_waiting_for_others_after_its_delay() -> None:
     assert late(since=at(541)).answer is Answer.WAIT
     assert late(since=at(540)) == turn("this node tries it first")
     assert decide_permission(board(), "me", NEW, now=at(600), since=at(601)).claims, (

@@ -10,7 +10,10 @@ from trialboot.core.gate.board import Entry, Rules
 from trialboot.core.words import Said
 from trialboot.features.fleet.rules.decision import decide_permission
 from trialboot.features.fleet.rules.messages import parse_board, serialize_entry
-from trialboot.features.fleet.rules.poll import build_poll_record, decide_entry_and_permission
+from trialboot.features.fleet.rules.poll import (
+    build_state_for_next_poll,
+    decide_entry_and_permission,
+)
 
 WORKER = waiting_node("worker", is_control_plane=False)
 MASTER = waiting_node("master", is_control_plane=True)
@@ -87,6 +90,8 @@ def test_control_plane_role_is_stored_for_use_at_shutdown(role: bool | None) -> 
     this = replace(WORKER, is_control_plane=role)
     result = decide_entry_and_permission(board(), this, now=at(0))
     assert (
-        build_poll_record(board(), this, result, boot=this.trial.boot, now=at(0)).is_control_plane
+        build_state_for_next_poll(
+            board(), this, result, boot=this.trial.boot, now=at(0)
+        ).is_control_plane
         is role
     )

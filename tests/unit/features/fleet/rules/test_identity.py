@@ -139,14 +139,14 @@ def test_only_added_or_removed_kernel_arguments_are_listed_as_changes() -> None:
     assert parts(after, before) == ("argument mitigations=off", "no argument quiet")
 
 
-def test_overlong_kernel_argument_is_replaced_by_summary() -> None:
+def test_overlong_kernel_argument_is_replaced_by_digest() -> None:
     (part,) = parts(with_words(f"ro isolcpus={'1,' * 300}", BEFORE))
     assert part.startswith("argument x1 ")
     (part,) = parts(with_words(f"ro isolcpus={'1,' * 280}", BEFORE))
     assert part.startswith("argument isolcpus=")
 
 
-def test_initrd_is_identified_by_its_source_packages() -> None:
+def test_initrd_is_identified_by_the_packages_it_is_built_from() -> None:
     kmod, editor = (Package(name=n, architecture="amd64", version="1") for n in ("kmod", "vim"))
     newer = replace(kmod, version="2")
     (part,) = parts(INITRD, BEFORE, kmod, editor)

@@ -78,7 +78,7 @@ def test_waiting_node_shows_end_time_only_for_time_based_waits(name: str, until:
     assert read(SAMPLES[name])[0][1].until == until
 
 
-def test_delayed_node_is_shown_with_end_time_of_its_delay() -> None:
+def test_node_configured_to_go_late_is_shown_with_end_of_its_delay() -> None:
     late = node("w2", replace(ARMED, late=7200, since=at(30)))
     assert standing(late, report("w1", Said.SOUND, 10)).until == at(130)
     assert standing(late).until == at(150)
@@ -105,7 +105,7 @@ def test_node_with_reserved_turn_is_shown_as_trying() -> None:
     assert (found.stage, found.why) == ("trying", "it has its turn")
 
 
-def test_node_is_shown_as_failed_even_if_board_entry_is_still_trying() -> None:
+def test_node_is_shown_as_failed_even_if_its_board_entry_still_says_trying() -> None:
     assert standing(node("w1", RECOVERED), report("w1", Said.TRYING, 55)).stage == "failed"
 
 
@@ -115,7 +115,7 @@ def test_earlier_failure_is_not_attributed_to_running_trial() -> None:
     assert standing(node("w1", ON_TRIAL, "TrialUnsure", "no pods")).why == "no pods"
 
 
-def test_board_does_not_affect_stage_of_exempt_unidentified_or_unarmed_change() -> None:
+def test_stage_ignores_board_if_node_goes_alone_or_change_is_unknown_or_unarmed() -> None:
     assert standing(node("w2", replace(ARMED, alone=True)), FAILURE).stage == "cleared"
     assert standing(node("w2", replace(ARMED, parts=()))).stage == "waiting"
     assert standing(node("w2", replace(ARMED, phase=Phase.STEADY))).stage == "held"

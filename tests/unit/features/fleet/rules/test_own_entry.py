@@ -37,7 +37,11 @@ from trialboot.features.fleet.rules.own_entry import (
     build_rehearsal_refusal_report,
     merge_reports_into_entry,
 )
-from trialboot.features.rehearsal.rules.result import LostProgram, Rehearsal, rehearsal_to_changes
+from trialboot.features.rehearsal.rules.result import (
+    LostProgram,
+    Rehearsal,
+    list_rehearsal_failures_as_changes,
+)
 
 BAD = replace(mine(Said.WORSE), why="bad")
 """As `trials.condemned` has it."""
@@ -59,13 +63,13 @@ def say(
 # --- trying -------------------------------------------------------------------------------------
 
 
-def test_trying_entry_expires_if_permission_is_unused_for_ten_minutes() -> None:
+def test_entry_that_says_trying_expires_if_permission_is_unused_for_ten_minutes() -> None:
     assert say(trials.WAITING, minute=10) == TRYING
     assert say(trials.WAITING, TRYING, minute=19) == TRYING
     assert say(trials.WAITING, TRYING, minute=20) is None
 
 
-def test_trying_entry_is_kept_while_running_boot_set_is_unknown() -> None:
+def test_entry_that_says_trying_is_kept_while_running_boot_set_is_unknown() -> None:
     assert say(replace(trials.WAITING, running=None), TRYING, minute=600) == TRYING
 
 
@@ -81,14 +85,14 @@ def test_trial_is_not_posted_to_board_if_gate_is_open_or_change_is_proven() -> N
     assert say(trials.TRYING, rules=Rules(gate=Gate.CLOSED)) == TRYING
 
 
-def test_trying_entry_is_removed_without_permission_or_candidate() -> None:
+def test_entry_that_says_trying_is_removed_if_node_lacks_permission_or_candidate() -> None:
     for trial in (trials.STEADY, trials.WAITING, trials.TRYING, trials.BLESSED):
         assert say(trial, TRYING, claim=None) is None
     assert say(trials.STEADY, TRYING) is None
     assert say(Trial(), TRYING) is None
 
 
-def test_trying_entry_is_removed_when_another_candidate_is_armed() -> None:
+def test_entry_that_says_trying_is_removed_when_another_candidate_is_armed() -> None:
     assert say(replace(trials.WAITING, candidate=trials.OTHER), TRYING, minute=11) is None
 
 
@@ -154,7 +158,7 @@ def test_failure_is_not_written_if_cohort_has_enough_failures() -> None:
     assert say(trials.BACK, *bad[1:], mine(Said.WORSE, 0, FIRMWARE, KERNEL)) == BAD
 
 
-def test_failure_is_reported_for_claimed_change_even_if_files_changed() -> None:
+def test_failure_of_permitted_trial_is_reported_even_if_candidate_files_changed() -> None:
     failed = replace(trials.condemned(trials.OTHER), at=at(10))
     trial = replace(trials.BACK, candidate=trials.OTHER, condemned=(failed,))
     booted = short_fingerprint(trials.OTHER.boot_set.fingerprint)
@@ -183,7 +187,7 @@ def test_failure_entry_is_kept_if_new_candidate_has_same_parts() -> None:
     assert say(REARMED, BAD, wanted=NEW) == BAD
 
 
-def test_failure_does_not_block_candidate_containing_same_possible_fix() -> None:
+def test_failure_does_not_block_others_from_trying_same_change_plus_possible_fix() -> None:
     told = say(REARMED, BAD, wanted=BOTH.candidate)
     assert told == replace(BAD, unless=(FIRMWARE,))
     assert decide_permission(board(told), "other", BOTH.candidate, now=at(30)).claims
@@ -217,7 +221,9 @@ PROGRAM = LostProgram(name="sock.o", program="cil_sock", why="EINVAL: no", shipp
 SHOWN = Rehearsal(
     fingerprint=trials.NEW.boot_set.fingerprint, release="", programs="", at="", refused=(PROGRAM,)
 )
-REFUSING = replace(OUTLOOK, changes=rehearsal_to_changes(SHOWN), parts=NEW.parts, like=NEW.like)
+REFUSING = replace(
+    OUTLOOK, changes=list_rehearsal_failures_as_changes(SHOWN), parts=NEW.parts, like=NEW.like
+)
 REFUSED = replace(trials.STEADY, refused=trials.REFUSED)
 
 
@@ -365,7 +371,7 @@ def test_node_with_several_matching_reports_is_counted_once() -> None:
 # --- room ---------------------------------------------------------------------------------------
 
 
-def test_oversized_entry_keeps_newest_failures_first() -> None:
+def test_oversized_entry_is_trimmed_in_favour_of_newest_failures() -> None:
     long = "x" * 150
     failures = [says("me", Said.WORSE, n, f"kernel {n} {long}") for n in range(30)]
     proofs = [says("me", Said.SOUND, 100 + n, f"kernel {n}") for n in range(5)]

@@ -26,10 +26,10 @@ from trialboot.features.fleet.rules.own_entry import ThisNode
 from trialboot.features.fleet.rules.poll import (
     Looked,
     PollDecision,
-    build_poll_record,
+    build_state_for_next_poll,
     decide_entry_and_permission,
     has_own_entry_changed,
-    trial_for_current_boot,
+    without_stale_running_boot_set,
 )
 
 WAITING = ThisNode(node="me", trial=trials.WAITING, claim=None, wanted=NEW, since=at(0))
@@ -97,7 +97,7 @@ def test_node_with_corrupt_record_leaves_its_entry_unchanged() -> None:
 # --- calling for the reboot ---------------------------------------------------------------------
 
 
-def test_node_needing_reboot_announces_turn_and_requests_reboot() -> None:
+def test_node_that_needs_reboot_requests_it_and_announces_that_on_board() -> None:
     finding = look(CALLING)
     assert (finding.entry, finding.calls) == (NEXT, True)
     again = look(CALLING, NEXT, minute=90)
@@ -115,7 +115,7 @@ def test_node_without_permission_does_not_request_reboot() -> None:
     assert (finding.entry, finding.calls) == (NEXT, False)
 
 
-def test_widely_proven_change_requests_reboot_without_writing_board_entry() -> None:
+def test_reboot_for_widely_proven_change_is_requested_without_board_entry() -> None:
     finding = look(CALLING, *others(Said.SOUND))
     assert (finding.entry, finding.calls) == (None, True)
 
@@ -144,7 +144,7 @@ def test_failure_is_listed_before_reboot_request_in_entry() -> None:
     )
 
 
-def test_node_with_claimed_turn_does_not_request_reboot() -> None:
+def test_node_already_permitted_to_start_its_trial_requests_no_reboot() -> None:
     finding = look(replace(CALLING, claim=CLAIM), TRYING, minute=11)
     assert (finding.entry, finding.calls) == (TRYING, False)
 
@@ -175,7 +175,7 @@ def test_node_has_nothing_new_to_publish_after_a_poll(
 ) -> None:
     seen: Board = board(*entries, rules=Rules(soak=60.0))
     finding = decide_entry_and_permission(seen, member, now=at(12))
-    last = build_poll_record(seen, member, finding, boot=trials.HERE, now=at(12))
+    last = build_state_for_next_poll(seen, member, finding, boot=trials.HERE, now=at(12))
     assert (last.boot, last.calls) == (trials.HERE, finding.calls)
     nameless = replace(member, node="")  # between two looks nobody asks for the node's name
     for minute in (12, 13, 100):
@@ -194,8 +194,8 @@ def test_trial_result_needs_publishing_but_running_trial_does_not() -> None:
 
 
 def test_running_boot_set_is_unknown_if_record_is_from_another_boot() -> None:
-    assert trial_for_current_boot(trials.WAITING, trials.HERE) == trials.WAITING
-    assert trial_for_current_boot(trials.WAITING, trials.LATER).running is None
+    assert without_stale_running_boot_set(trials.WAITING, trials.HERE) == trials.WAITING
+    assert without_stale_running_boot_set(trials.WAITING, trials.LATER).running is None
 
 
 # --- the law of the reboot ----------------------------------------------------------------------

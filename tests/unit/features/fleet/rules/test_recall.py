@@ -95,7 +95,7 @@ def test_recalled_nodes_take_turns_even_with_different_previous_kernels() -> Non
     assert not may_go(poll("b", going("a"), *returned(2), trial=other))
 
 
-def test_concurrent_rollbacks_are_limited_to_completed_rollback_count() -> None:
+def test_concurrent_rollbacks_are_limited_to_number_of_completed_ones() -> None:
     assert may_go(poll("c", going("a"), *returned(2)))
     assert not may_go(poll("c", going("a"), going("b"), *returned(2)))
     last = poll("c", *returned(ENOUGH))
@@ -104,7 +104,7 @@ def test_concurrent_rollbacks_are_limited_to_completed_rollback_count() -> None:
     assert may_go(decide_entry_and_permission(hurry, this_node(RECALLED), now=at(60)))
 
 
-def test_recall_turn_expires_if_node_is_not_rebooted() -> None:
+def test_recalled_node_loses_its_turn_if_it_is_not_rebooted_in_time() -> None:
     later = "2026-01-03T00:00:00Z"
     own = poll("a", going("a"), now=later)
     assert (may_go(own), own.entry) == (False, None)

@@ -19,8 +19,8 @@ from trialboot.features.fleet.rules.reservation import (
     release_reservation,
     renew_reservation,
     reservation_for_this_boot,
-    reservation_renewed_at,
-    why_no_more_reboot_requests,
+    reservation_time_if_still_valid,
+    why_stop_requesting_reboots,
 )
 
 HELD = renew_reservation(None, WAITING, trials.NEW, at(10))
@@ -30,12 +30,12 @@ RESERVED = waiting_node(reserved=at(10))
 
 def test_reservation_expires_after_an_hour_or_a_reboot() -> None:
     found = [
-        reservation_renewed_at(reservation_for_this_boot(HELD, WAITING), at(minute))
+        reservation_time_if_still_valid(reservation_for_this_boot(HELD, WAITING), at(minute))
         for minute in (9, 10, 69, 70)
     ]
     assert found == ["", at(10), at(10), ""]
-    assert not reservation_renewed_at(reservation_for_this_boot(HELD, SECOND), at(11))
-    assert not reservation_renewed_at(release_reservation(HELD), at(11))
+    assert not reservation_time_if_still_valid(reservation_for_this_boot(HELD, SECOND), at(11))
+    assert not reservation_time_if_still_valid(release_reservation(HELD), at(11))
 
 
 def test_reservation_ends_on_blessing_or_new_candidate_or_retry() -> None:
@@ -70,10 +70,10 @@ def test_reserved_turn_is_revoked_only_by_failure_or_closed_gate() -> None:
 
 def test_reboot_requests_stop_after_two_reservations_lead_to_no_trial() -> None:
     once = reservation_for_this_boot(HELD, SECOND)
-    assert not why_no_more_reboot_requests(once)
+    assert not why_stop_requesting_reboots(once)
     again = renew_reservation(once, SECOND, trials.NEW, at(30))
-    assert why_no_more_reboot_requests(reservation_for_this_boot(again, THIRD)) == IN_VAIN
-    assert not why_no_more_reboot_requests(
+    assert why_stop_requesting_reboots(reservation_for_this_boot(again, THIRD)) == IN_VAIN
+    assert not why_stop_requesting_reboots(
         reservation_for_this_boot(release_reservation(again), THIRD)
     )
     result = decide_entry_and_permission(
@@ -82,7 +82,7 @@ def test_reboot_requests_stop_after_two_reservations_lead_to_no_trial() -> None:
     assert (result.permission.why, result.calls) == (IN_VAIN, False)
 
 
-def test_reboot_is_not_requested_after_unanswered_permission_requests_at_shutdown() -> None:
+def test_node_stops_expecting_fleet_answer_at_shutdown_after_unanswered_requests() -> None:
     once = increment_unanswered_shutdowns(None, WAITING, trials.NEW, at(10))
     twice = increment_unanswered_shutdowns(once, SECOND, trials.NEW, at(20))
     for control_plane, expected in ((True, [False, True, True]), (False, [False, False, True])):
@@ -93,7 +93,7 @@ def test_reboot_is_not_requested_after_unanswered_permission_requests_at_shutdow
         assert found == expected
 
 
-def test_candidate_armed_before_current_boot_is_overdue() -> None:
+def test_candidate_still_armed_from_earlier_boot_counts_as_skipped_by_reboot() -> None:
     armed = replace(WAITING, story=(Moment(at=at(0), boot=WAITING.boot, text="armed"),))
     assert [has_reboot_skipped_candidate(armed, at(10), uptime) for uptime in (599, 600)] == [
         True,

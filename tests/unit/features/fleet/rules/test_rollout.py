@@ -22,7 +22,7 @@ from trialboot.core.words import Said
 from trialboot.features.fleet.rules import decision, own_entry
 from trialboot.features.fleet.rules.own_entry import ThisNode
 from trialboot.features.fleet.rules.poll import (
-    build_poll_record,
+    build_state_for_next_poll,
     decide_entry_and_permission,
     has_own_entry_changed,
 )
@@ -97,7 +97,7 @@ def test_repeated_poll_is_idempotent_and_leaves_nothing_to_publish(nature: str) 
         found = decide_entry_and_permission(seen, member, now=NOW)
         settled = seen.with_entry(name, found.entry)
         assert decide_entry_and_permission(settled, member, now=NOW).entry == found.entry
-        last = build_poll_record(settled, member, found, boot=HERE, now=NOW)
+        last = build_state_for_next_poll(settled, member, found, boot=HERE, now=NOW)
         assert not has_own_entry_changed(last, member, now=NOW)
 
 

@@ -91,7 +91,7 @@ def test_external_fault_is_never_posted_as_failure_and_its_entry_is_removed() ->
 
 
 @pytest.mark.parametrize("story", [CUT_OFF_ON_BOTH, BROKEN_ON_BOTH, (*CUT_OFF_ON_BOTH, SOUND)])
-def test_known_good_comparison_result_is_published_promptly_and_once(
+def test_verdict_of_known_good_after_rollback_is_published_promptly_and_once(
     story: tuple[Step, ...],
 ) -> None:
     for polled, is_news in ((story[:-1], True), (story, False)):
@@ -118,7 +118,9 @@ def test_entry_lists_failure_before_shared_fault_for_backward_compatibility() ->
 
 
 @pytest.mark.parametrize("value", ['"yes"', "1", "null"])
-def test_trying_entry_with_invalid_shared_flag_still_makes_other_nodes_wait(value: str) -> None:
+def test_other_nodes_still_wait_for_a_trial_if_its_shared_fault_flag_is_invalid(
+    value: str,
+) -> None:
     found = parse_board({"node.a": f'{{"is":"trying","shared":{value}}}'}, "1")
     assert answer(found).answer is Answer.WAIT
 

@@ -78,7 +78,7 @@ def test_summary_includes_local_holds_exemptions_and_failures() -> None:
     assert build_node_summary(RECALLED, CHANGED).returns
 
 
-def test_retry_token_changes_only_on_failure_crash_or_retry() -> None:
+def test_token_for_retry_requests_changes_only_on_failure_crash_or_retry() -> None:
     again = replace(RECOVERED, forgiven_at=at(1))
     tokens = [
         build_node_summary(trial, None).token for trial in (BLESSED, CRASHED, RECOVERED, again)

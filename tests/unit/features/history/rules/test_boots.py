@@ -62,7 +62,7 @@ def test_each_boot_is_recorded_with_expected_outcome(
     assert ends(played(*steps)) == expected
 
 
-def test_unidentified_boot_after_trial_gets_its_own_outcome() -> None:
+def test_verdict_on_later_unidentified_boot_is_not_credited_to_the_trial() -> None:
     node = played(*ON_TRIAL)
     node.boot, node.started = C, at(6)
     node.tell(Booted(at=at(6), boot=C, running=Unknown("no permission"), once_pending=False))
@@ -113,7 +113,7 @@ def test_failure_missing_from_timeline_gets_minimal_history_entry() -> None:
     assert (failed.story, failed.known_good, failed.summary) == ((), "", "")
 
 
-def test_manual_rollback_is_recorded_as_failed_without_trial() -> None:
+def test_manual_rollback_is_recorded_as_a_failure_but_not_as_a_trial() -> None:
     node = played(*ARMED)
     failed = Condemned(
         fingerprint=GOOD.boot_set.fingerprint, release="6.1-good", why="by hand", at=at(5)
@@ -189,7 +189,7 @@ NOW = RunningBoot(
 )
 
 
-def test_update_without_verdict_keeps_recorded_outcome() -> None:
+def test_recorded_outcome_is_kept_if_history_is_updated_without_a_verdict() -> None:
     past = PastBoot(boot=A, at=at(1), release="6.1-good", end=End.SOUND)
     trial = Trial(boot=A, running=GOOD, story=(Moment(at=at(2), boot=A, text="seen"),))
     (kept,) = update_history((past,), trial, NOW)

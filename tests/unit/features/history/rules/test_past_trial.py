@@ -13,10 +13,10 @@ from trialboot.core.words import Outcome
 from trialboot.features.history.rules.boots import End, PastBoot
 from trialboot.features.history.rules.past_trial import (
     PastTrial,
-    find_last_failure_or_trial_index,
     find_trial_for_boot_index,
-    format_boot_end_reason,
+    format_reason_for_boot_outcome,
     format_trial_headline,
+    index_of_last_failure_or_trial,
 )
 
 
@@ -62,7 +62,7 @@ def test_headline_describes_each_trial_outcome(story: str, sentence: str) -> Non
     history = played(*steps).history
     assert (
         format_trial_headline(
-            find_trial_for_boot_index(history, find_last_failure_or_trial_index(history)), "n"
+            find_trial_for_boot_index(history, index_of_last_failure_or_trial(history)), "n"
         )
         == sentence
     )
@@ -91,9 +91,9 @@ def test_headline_describes_history_of_a_single_boot(boot: PastBoot, sentence: s
 
 def test_trial_lookup_prefers_failed_trial_then_any_trial_then_last_boot() -> None:
     sound, blessed = past(End.SOUND), past(End.BLESSED, trial=True)
-    assert find_last_failure_or_trial_index((sound, failed(), blessed, sound)) == 1
-    assert find_last_failure_or_trial_index((sound, blessed, sound)) == 1
-    assert find_last_failure_or_trial_index((sound, sound)) == 1
+    assert index_of_last_failure_or_trial((sound, failed(), blessed, sound)) == 1
+    assert index_of_last_failure_or_trial((sound, blessed, sound)) == 1
+    assert index_of_last_failure_or_trial((sound, sound)) == 1
 
 
 def test_rollback_boot_is_grouped_with_the_failed_trial() -> None:
@@ -124,14 +124,18 @@ def test_boots_after_failed_trial_are_grouped_until_recovery_or_next_trial() -> 
     )
 
 
-def test_boot_end_reason_shows_failure_rather_than_sound_verdict() -> None:
+def test_reason_for_boot_outcome_prefers_a_failure_to_a_sound_verdict() -> None:
     sound, worse = (
         Judgement(boot=BootId("a"), at="", verdict=Verdict(outcome=outcome, reasons=reasons))
         for outcome, reasons in ((Outcome.SOUND, ("all passed",)), (Outcome.WORSE, ("a", "b")))
     )
-    assert format_boot_end_reason(past(End.SOUND)) == ""
-    assert format_boot_end_reason(past(End.SOUND, verdicts=(sound,))) == "all passed"
-    assert format_boot_end_reason(past(End.SOUND, verdicts=(worse, sound))) == "a (and 1 more)"
+    assert format_reason_for_boot_outcome(past(End.SOUND)) == ""
+    assert format_reason_for_boot_outcome(past(End.SOUND, verdicts=(sound,))) == "all passed"
     assert (
-        format_boot_end_reason(past(End.CONDEMNED, why="by hand", verdicts=(sound,))) == "by hand"
+        format_reason_for_boot_outcome(past(End.SOUND, verdicts=(worse, sound)))
+        == "a (and 1 more)"
+    )
+    assert (
+        format_reason_for_boot_outcome(past(End.CONDEMNED, why="by hand", verdicts=(sound,)))
+        == "by hand"
     )

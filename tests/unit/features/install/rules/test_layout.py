@@ -56,7 +56,7 @@ def test_files_left_by_interrupted_install_can_be_overwritten() -> None:
         assert plan_file_changes({"a": "newest"}, {"a": found}, during).write == ("a",)
 
 
-def test_file_list_orders_subdirectories_before_their_parents() -> None:
+def test_subdirectories_come_before_their_parents_in_installed_files_list() -> None:
     text = format_installed_files_list(listed(**{"/a/b/c": "2 1"}), ["/a", "/a/b", "/x"])
     assert text == "1 /a/b/c\n2 /a/b/c\nfolder /a/b\nfolder /a\nfolder /x\n"
 

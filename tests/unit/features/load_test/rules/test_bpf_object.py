@@ -88,12 +88,12 @@ def all_foreign() -> bytearray:
     return content
 
 
-def test_cilium_specific_pinning_is_patched_to_pin_by_name() -> None:
+def test_cilium_specific_map_pinning_mode_is_replaced_by_the_libbpf_one() -> None:
     assert sorted(map(str, pinnings(bytearray(CILIUM)))) == ["1", "16"]
     assert pinnings(bytearray(patch_object_for_libbpf(CILIUM))) == [BY_NAME, BY_NAME]
 
 
-def test_other_valid_pinning_is_used_if_no_map_is_pinned_by_name() -> None:
+def test_map_gets_a_valid_pinning_mode_even_if_no_map_is_pinned_by_name() -> None:
     assert pinnings(bytearray(patch_object_for_libbpf(bytes(all_foreign()))))[0] in (0, 1)
 
 
@@ -109,7 +109,7 @@ def test_object_is_rejected_if_no_btf_type_encodes_a_valid_pinning_value() -> No
         patch_object_for_libbpf(bytes(content))
 
 
-def test_non_numeric_pinning_is_not_patched() -> None:
+def test_map_pinning_mode_is_not_patched_if_it_is_not_a_number() -> None:
     content = bytearray(CILIUM)
     types, members = btf_of(content)
     plain = next(
@@ -163,7 +163,7 @@ def test_truncated_section_is_rejected(offset: int, size: int, why: str) -> None
         patch_object_for_libbpf(bytes(content))
 
 
-def test_map_relocation_to_non_function_is_not_patched() -> None:
+def test_relocation_in_maps_section_is_not_patched_unless_it_points_to_a_function() -> None:
     content = bytearray(CILIUM)
     sections = bpf_elf.read_sections(content)
     table = next(section for section in sections if section.name == ".rel.maps")

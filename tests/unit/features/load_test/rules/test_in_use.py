@@ -9,7 +9,7 @@ from trialboot.features.load_test.rules.in_use import (
     XDP,
     LoadedProgram,
     find_programs_in_use,
-    programs_in_recognized_objects,
+    programs_of_objects_with_entry_point,
     select_objects_for_used_programs,
 )
 from trialboot.features.load_test.rules.result import Accepted, AcceptedProgram, KeptObject
@@ -59,8 +59,8 @@ def test_programs_in_use_are_matched_by_name_and_type(
     assert find_programs_in_use(f"/var/run/cilium/state/{name}", declared, loaded) == used
 
 
-def test_program_name_shared_by_two_objects_does_not_mark_object_as_used() -> None:
-    claimed = programs_in_recognized_objects([(*HOST, "notify"), ("notify", "own")])
+def test_object_is_unused_if_its_only_loaded_program_is_also_in_another_object() -> None:
+    claimed = programs_of_objects_with_entry_point([(*HOST, "notify"), ("notify", "own")])
     assert claimed == {*HOST, "notify"}
     assert find_programs_in_use("a.o", ("notify", "own"), [_loaded("notify")], claimed) == set()
     both = [_loaded("notify"), _loaded("own")]

@@ -85,7 +85,9 @@ def test_subprog_statistics_are_excluded_from_refusal_log() -> None:
         ([], "did not say why"),
     ],
 )
-def test_failure_not_caused_by_verifier_is_unknown(messages: list[str], why: str) -> None:
+def test_load_failure_not_caused_by_verifier_gives_unknown_result(
+    messages: list[str], why: str
+) -> None:
     found = parse_libbpf_failure_log(messages, NAMES)
     assert isinstance(found, Unknown)
     assert why in found.why

@@ -18,7 +18,7 @@ from trialboot.features.load_test.rules.result import (
     Tried,
     downgrade_harmless_refusal_to_note,
     find_refusals,
-    format_untried_object_count,
+    format_untried_objects_with_reasons,
     judge_load_test,
 )
 
@@ -200,22 +200,24 @@ OLD, LATE = Unknown("its maps are not known"), Unknown("the time was up")
 
 def test_untried_objects_are_grouped_by_reason() -> None:
     results = [("/s/1/bpf_lxc.o", OLD), ("/s/2/bpf_lxc.o", OLD), ("/s/h.o", LATE), ("t.o", TOOK)]
-    assert format_untried_object_count(results) == (
+    assert format_untried_objects_with_reasons(results) == (
         "3 of 4 objects could not be tried: bpf_lxc.o (its maps are not known); "
         "h.o (the time was up)"
     )
 
 
 def test_long_list_of_untried_objects_is_abbreviated() -> None:
-    words = format_untried_object_count([(f"{number}.o", LATE) for number in range(6)])
+    words = format_untried_objects_with_reasons([(f"{number}.o", LATE) for number in range(6)])
     assert words == (
         "6 of 6 objects could not be tried: 0.o, 1.o, 2.o, 3.o, 2 more (the time was up)"
     )
 
 
 def test_untried_objects_message_is_singular_for_one_and_empty_for_none() -> None:
-    assert format_untried_object_count([("a.o", OLD)]).startswith("1 of 1 object could not")
-    assert format_untried_object_count([("a.o", TOOK), ("b.o", REFUSED)]) == ""
+    assert format_untried_objects_with_reasons([("a.o", OLD)]).startswith(
+        "1 of 1 object could not"
+    )
+    assert format_untried_objects_with_reasons([("a.o", TOOK), ("b.o", REFUSED)]) == ""
 
 
 # --- what the CNI itself shows -------------------------------------------------------------------
@@ -250,6 +252,6 @@ def test_refusal_becomes_a_note_if_cni_has_changed() -> None:
 
 
 @pytest.mark.parametrize("changed", [True, False])
-def test_passed_check_is_unchanged_by_refusal_downgrade(*, changed: bool) -> None:
+def test_downgrading_harmless_refusals_leaves_a_passed_check_unchanged(*, changed: bool) -> None:
     passed = Check(name="load", answer=CheckAnswer.PASS, notes=("head-room",))
     assert downgrade_harmless_refusal_to_note(passed, WHOLE, changed=changed) == passed

@@ -41,7 +41,7 @@ from trialboot.features.notify.rules.notification import (
     Known,
     NotifiedEvent,
     format_notification_line,
-    is_boot_set_keep_or_pin_pending,
+    must_still_keep_or_pin_boot_set,
     notification_to_json,
 )
 
@@ -124,9 +124,9 @@ def test_repeated_or_uneventful_step_produces_no_notification(before, event, pol
 
 def test_blessed_event_is_not_sent_if_boot_set_cannot_be_saved_to_vault():
     decision = step(TRYING, judged(SOUND), ARMED)
-    assert is_boot_set_keep_or_pin_pending(decision)
+    assert must_still_keep_or_pin_boot_set(decision)
     after = step(decision.trial, UNKEPT, ARMED)
-    assert not is_boot_set_keep_or_pin_pending(after)
+    assert not must_still_keep_or_pin_boot_set(after)
     assert after.trial.phase is Phase.STEADY
     assert derive_notifications(Known(trial=TRYING), Known(trial=after.trial), AT) == ()
 
@@ -139,8 +139,8 @@ def test_blessed_event_is_not_sent_if_boot_set_cannot_be_saved_to_vault():
         (Reboot("worse", HERE), False),
     ],
 )
-def test_pending_keep_or_pin_action_is_detected(action, is_unkept):
-    assert is_boot_set_keep_or_pin_pending(Decision(trial=TRYING, todo=(action,))) is is_unkept
+def test_pending_action_to_keep_or_pin_a_boot_set_is_detected(action, is_unkept):
+    assert must_still_keep_or_pin_boot_set(Decision(trial=TRYING, todo=(action,))) is is_unkept
 
 
 def test_rollback_to_damaged_known_good_sends_failed_and_stranded_events():
@@ -194,7 +194,7 @@ def test_recovered_event_is_not_followed_by_resolved_event():
     assert tell_all(going, back, recovered, recovered) == ["trial-failed", "recovered"]
 
 
-def test_network_drill_produces_no_network_worse_event():
+def test_worse_verdict_during_network_drill_produces_no_notification():
     drill = Drill(failure=Failure.NETWORK, at=AT, boot=BootId("before"), cut_off=HERE)
     cut_off = Known(trial=replace(STEADY, drill=drill))
     worse = replace(cut_off, trial=replace(cut_off.trial, judged=WORSE))

@@ -31,7 +31,7 @@ def _link(kind: str, **data: object) -> dict[str, object]:
         (_link("wireguard"), "wireguard", None),
     ],
 )
-def test_link_test_step_preserves_options_that_need_kernel_support(
+def test_link_is_recreated_with_the_options_that_need_kernel_support(
     link: dict[str, object], name: str, made: str | None
 ) -> None:
     (step,) = build_link_test_steps(json.dumps([link, link]))

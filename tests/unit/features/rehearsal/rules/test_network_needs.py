@@ -3,7 +3,7 @@
 from trialboot.core.facts import Unknown
 from trialboot.features.rehearsal.rules.network_needs import (
     build_network_test_steps,
-    find_native_nft_tables,
+    find_nft_tables_not_from_iptables,
     find_out_of_tree_modules,
     select_modules_to_load,
 )
@@ -42,7 +42,7 @@ def test_saved_network_is_converted_to_test_steps_with_readable_names() -> None:
 
 def test_nft_tables_already_saved_by_iptables_are_excluded() -> None:
     listed = "table ip mangle\ntable ip6 mangle\ntable inet host\n\n"
-    assert find_native_nft_tables(listed, {"ip6tables-nft": MARK, "nft": ""}) == (
+    assert find_nft_tables_not_from_iptables(listed, {"ip6tables-nft": MARK, "nft": ""}) == (
         ("ip", "mangle"),
         ("inet", "host"),
     )

@@ -4,8 +4,8 @@ import pytest
 
 from trialboot.features.rehearsal.rules.pod_path import (
     PodPathConfig,
-    build_node_ip_commands,
-    build_pod_ip_commands,
+    build_node_network_setup_commands,
+    build_pod_network_setup_commands,
     build_pod_traffic_step,
     build_service_nat_commands,
     choose_pod_traffic_path,
@@ -35,7 +35,7 @@ def test_overlay_and_nat_tool_are_chosen_to_match_the_node(
     assert choose_pod_traffic_path(kinds, texts) == way
 
 
-def test_step_name_states_overlay_and_nat_tool() -> None:
+def test_name_of_step_includes_overlay_and_nat_tool() -> None:
     named = build_pod_traffic_step(PodPathConfig("geneve", "nft"))
     assert named.name == "packets of a pod to a Service over geneve, by nft"
     assert named.command == ("/pod", "geneve", "nft")
@@ -47,18 +47,21 @@ def test_step_name_states_overlay_and_nat_tool() -> None:
 
 def test_overlay_endpoint_is_created_on_both_nodes() -> None:
     way = PodPathConfig("geneve", "iptables-nft")
-    assert build_node_ip_commands(way, 0)[-3:] == [
+    assert build_node_network_setup_commands(way, 0)[-3:] == [
         "link add overlay type geneve id 7 remote 192.0.2.2",
         "addr add 10.2.0.1/24 dev overlay",
         "link set overlay up",
     ]
-    assert "link add overlay type geneve id 7 remote 192.0.2.1" in build_node_ip_commands(way, 1)
-    assert build_pod_ip_commands()[-1] == "route add default via 10.1.0.1"
+    assert (
+        "link add overlay type geneve id 7 remote 192.0.2.1"
+        in build_node_network_setup_commands(way, 1)
+    )
+    assert build_pod_network_setup_commands()[-1] == "route add default via 10.1.0.1"
 
 
-def test_service_targets_node_address_if_there_is_no_overlay() -> None:
+def test_service_forwards_to_node_address_if_there_is_no_overlay() -> None:
     way = PodPathConfig("none", "iptables-legacy")
-    assert not any("overlay" in line for line in build_node_ip_commands(way, 1))
+    assert not any("overlay" in line for line in build_node_network_setup_commands(way, 1))
     assert build_service_nat_commands(way)[0][-1] == "192.0.2.2:8080"
 
 
@@ -79,6 +82,6 @@ def test_only_packets_of_the_pod_are_masqueraded() -> None:
 
 @pytest.mark.parametrize("node", [0, 1])
 def test_link_between_the_nodes_has_room_for_overlay_headers(node: int) -> None:
-    assert "link set wire mtu 1600 up" in build_node_ip_commands(
+    assert "link set wire mtu 1600 up" in build_node_network_setup_commands(
         PodPathConfig("vxlan", "nft"), node
     )

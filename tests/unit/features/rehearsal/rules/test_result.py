@@ -42,7 +42,7 @@ from trialboot.features.rehearsal.rules.result import (
     has_guest_passed_all_tests,
     is_rehearsal_due,
     keep_earlier_refusal_if_undecided,
-    rehearsal_to_changes,
+    list_rehearsal_failures_as_changes,
     summarize_rehearsal,
     were_programs_and_initrd_accepted,
     why_rehearsal_must_wait,
@@ -139,7 +139,7 @@ def test_failed_network_step_is_a_caution_only_if_it_works_on_running_kernel() -
     assert summarize_rehearsal(found) == (
         "Rehearsed: 7.2 refused 1 network feature. 1 network feature could not be tried: wg."
     )
-    (row,) = rehearsal_to_changes(found)
+    (row,) = list_rehearsal_failures_as_changes(found)
     assert (row.risk, row.why) == (Risk.CAUTION, "Unknown device type")
     assert list_objections([row]) == ()
 
@@ -167,7 +167,7 @@ def _refused(*, shipped: bool) -> Rehearsal:
 
 
 def test_refusal_of_shipped_program_is_objection_even_if_other_node_passed() -> None:
-    rows = rehearsal_to_changes(_refused(shipped=True), proven="node-b")
+    rows = list_rehearsal_failures_as_changes(_refused(shipped=True), proven="node-b")
     assert list_objections(rows) == (
         "in a rehearsal its kernel refused the CNI's program cil_sock of sock.o (EINVAL: no)",
     )
@@ -176,16 +176,16 @@ def test_refusal_of_shipped_program_is_objection_even_if_other_node_passed() -> 
 
 def test_refusal_of_locally_compiled_program_is_caution_if_other_node_passed() -> None:
     found = _refused(shipped=False)
-    (objection,) = list_objections(rehearsal_to_changes(found))
+    (objection,) = list_objections(list_rehearsal_failures_as_changes(found))
     assert "compiles it on this node" in objection
-    (row,) = rehearsal_to_changes(found, proven="node-b")
+    (row,) = list_rehearsal_failures_as_changes(found, proven="node-b")
     assert (row.risk, list_objections([row])) == (Risk.CAUTION, ())
     assert "node-b keeps its network with this boot set" in row.why
 
 
 def test_initrd_unpack_failure_is_an_objection() -> None:
     found = replace(FOUND, initrd="ZSTD-compressed data is truncated", taken=1)
-    rows = rehearsal_to_changes(found)
+    rows = list_rehearsal_failures_as_changes(found)
     assert list_objections(rows) == (
         "in a rehearsal its kernel could not use its initrd: ZSTD-compressed data is truncated",
     )
@@ -270,7 +270,7 @@ def test_console_summary_prefers_panic_message_over_last_line() -> None:
     assert find_failure_line_in_console("") == ""
 
 
-def test_native_guest_uses_kvm_and_host_cpu() -> None:
+def test_qemu_uses_kvm_and_host_cpu_unless_guest_is_emulated() -> None:
     guest = Guest(kernel="/boot/vmlinuz", initrd="/guest.cpio", words="rdinit=/none")
     emulated, native = (
         " ".join(build_qemu_command(g, "/f")) for g in (guest, replace(guest, native=True))
@@ -312,7 +312,7 @@ UDEV = {"ID_FS_TYPE": "ext4", "ID_FS_UUID": "1-2", "ID_FS_LABEL": "cloudimg"}
 
 
 @pytest.mark.parametrize("root", ["UUID=1-2", "LABEL=cloudimg"])
-def test_guest_root_disk_copies_host_uuid_label_and_driver(root: str) -> None:
+def test_root_disk_of_guest_has_same_uuid_label_and_driver_as_on_host(root: str) -> None:
     disk = RootDisk(root=root, uuid="1-2", label="cloudimg", driver="nvme")
     assert choose_root_disk(f"quiet root={root} ro", UDEV, frozenset({"nvme"})) == disk
     guest = Guest(

@@ -5,7 +5,7 @@ import pytest
 from trialboot.features.rehearsal.rules.rule_kinds import (
     build_ipset_restore_scripts,
     build_ipvsadm_restore_scripts,
-    deduplicate_chains_by_kind,
+    merge_similar_chains_and_rules,
     parse_ipset_names,
     shorten_iptables_tables,
     shorten_nft_tables,
@@ -57,7 +57,7 @@ COMMIT
     ],
 )
 def test_rules_with_different_matches_or_targets_are_both_kept(one: str, other: str) -> None:
-    assert deduplicate_chains_by_kind({"A": [one, other, one]}, ["A"]) == {"A": [one, other]}
+    assert merge_similar_chains_and_rules({"A": [one, other, one]}, ["A"]) == {"A": [one, other]}
 
 
 @pytest.mark.parametrize(
@@ -72,12 +72,12 @@ def test_rules_with_different_matches_or_targets_are_both_kept(one: str, other: 
     ],
 )
 def test_rules_differing_only_in_addresses_names_or_ports_are_merged(one: str, other: str) -> None:
-    assert deduplicate_chains_by_kind({"A": [one, other]}, ["A"]) == {"A": [one]}
+    assert merge_similar_chains_and_rules({"A": [one, other]}, ["A"]) == {"A": [one]}
 
 
 def test_identical_base_chains_are_not_merged() -> None:
     chains = {"INPUT": ["-j DROP"], "FORWARD": ["-j DROP"], "MINE": ["-j DROP"], "YOURS": []}
-    assert list(deduplicate_chains_by_kind(chains, ["INPUT", "FORWARD"])) == [
+    assert list(merge_similar_chains_and_rules(chains, ["INPUT", "FORWARD"])) == [
         "INPUT",
         "FORWARD",
         "MINE",
@@ -88,7 +88,7 @@ def test_identical_base_chains_are_not_merged() -> None:
 def test_similar_chains_of_different_depth_are_not_merged_into_a_loop() -> None:
     """Chains of different depth differ, also where their rules look alike."""
     chains = {"A1": ["-j B1"], "B1": ["-j C1"], "C1": ["-j DROP"]}
-    assert deduplicate_chains_by_kind(chains, []) == {
+    assert merge_similar_chains_and_rules(chains, []) == {
         "C1": ["-j DROP"],
         "B1": ["-j C1"],
         "A1": ["-j B1"],
