@@ -161,7 +161,7 @@ def _booted_entry_command_line(context: NextBootContext) -> str:
 
 
 def _find_booted_set_by_menu_entry(context: NextBootContext, line: str, trial: Trial) -> BootedSet:
-    if found := _booted_candidate_if_boot_unmounted(context, line, trial):
+    if found := _infer_candidate_without_boot_partition(context, line, trial):
         return found
     menu_entry = _entry_for_command_line(context, line)
     entry, detail = menu_entry.id, read_boot_set_details(context, menu_entry)
@@ -185,7 +185,7 @@ def _entry_for_command_line(context: NextBootContext, line: str) -> MenuEntry:
     return next(each for each in menu.entries if each.id == entry)
 
 
-def _booted_candidate_if_boot_unmounted(
+def _infer_candidate_without_boot_partition(
     context: NextBootContext, line: str, trial: Trial
 ) -> BootedSet | None:
     """Return the armed candidate if it was due to boot and a boot partition is not mounted."""

@@ -65,7 +65,7 @@ def test_empty_firmware_tree_is_intact_even_if_host_folder_is_missing(node):
     assert known(intact(node, boot_set, node.sources())) == node.sources()
 
 
-def test_boot_set_parts_located_in_vault_include_device_tree(node):
+def test_vault_paths_of_boot_set_include_device_tree(node):
     boot_set = replace(node.boot_set(), devicetree=sha256(b"tree"))
     assert remains.locate_boot_set_parts_in_vault(node.host, boot_set).devicetree.endswith(
         "/devicetree.dtb"

@@ -1,8 +1,8 @@
 """Builds the journal of package transactions from the hooks' notes and the package database.
 
 Notes show when and why packages change; the difference of the package database shows what has
-changed. `apply_notes_to_package_journal` adds the notes, and `reconcile` the difference.
-Both may be repeated with the same input. At most one transaction is open at any time.
+changed. `apply_notes_to_package_journal` adds the notes, `merge_database_diff_into_journal` the
+difference. Both may be repeated with the same input. At most one transaction is open at any time.
 """
 
 from collections.abc import Iterable, Sequence

@@ -74,7 +74,7 @@ def test_one_shot_is_deferred_only_for_candidate_needing_permission(trial, asks,
     assert one_shot.waiting_record_instead_of_one_shot(trial, asks=asks) == waiting
 
 
-def test_record_of_deferred_one_shot_is_kept_only_in_armed_phase():
+def test_record_of_waiting_for_permission_is_kept_only_in_armed_phase():
     kept = [
         phase
         for phase in Phase

@@ -110,7 +110,7 @@ def test_dns_is_awaited_only_while_local_dns_pods_may_be_starting() -> None:
         assert not is_waiting_for_dns_pods(cluster, before, ())
 
 
-def test_ping_group_from_baseline_is_reported_as_untried_if_not_pinged_now() -> None:
+def test_previously_pinged_targets_are_reported_as_not_tried_when_skipped() -> None:
     before = update_ping_baseline(send(PingOrder(), FLANNEL), ())
     assert [
         line.partition(",")[0] for line in describe_untried_ping_groups((), None, before, ())

@@ -144,7 +144,7 @@ def test_failure_is_listed_before_reboot_request_in_entry() -> None:
     )
 
 
-def test_node_already_permitted_to_start_its_trial_requests_no_reboot() -> None:
+def test_no_reboot_is_requested_if_node_already_has_trial_permission() -> None:
     finding = look(replace(CALLING, claim=CLAIM), TRYING, minute=11)
     assert (finding.entry, finding.calls) == (TRYING, False)
 
