@@ -113,6 +113,17 @@ def _mutable_again(node: Node) -> None:
     node.exec(f"chattr -i {_GRUBENV} && systemctl restart trialbootd")
 
 
+def _make_room(node: Node) -> None:
+    """Check that the full disk is reported and no reboot is asked for, then free the disk."""
+    state = node.wait_state(
+        "the change is held back, and the full disk is reported",
+        lambda s: s["next"] and s["next"]["held_back"] and "No space" in " ".join(s["trouble"]),
+    )
+    assert state["next"]["boots_another"] is False
+    assert node.trialboot("may-reboot", check=False).startswith("no")
+    node.exec("rm /filler && systemctl restart trialbootd")
+
+
 def _remove_firmware(node: Node) -> None:
     node.apt("purge firmware-toynic")
     node.wait_phase("armed")
@@ -174,6 +185,14 @@ _FAULTS = (
         prepare=_install_and("cat /dev/zero > /boot/filler; sync"),
         starts=AT_MOST_ONCE,
         ends=UNTRIED,
+    ),
+    Fault(
+        name="root-full-at-arming",
+        begin="steady",
+        prepare=_install_and("cat /dev/zero > /filler; sync; cat /dev/zero >> /filler; sync"),
+        act=_make_room,
+        starts=NEVER,
+        ends=frozenset({"armed"}),
     ),
     Fault(
         name="grubenv-immutable-at-arming",

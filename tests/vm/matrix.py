@@ -215,12 +215,13 @@ if __name__ == "__main__":
 EVERYWHERE = ("nothing", "panic-early", "vmlinuz-missing")
 """The faults of the hosts other than the base host, which has all but what it is not made for."""
 UNPROTECTED = "unprotected"
-MORE = {"separate-boot": ("boot-full-at-arming",)}
+BOOT_FULL = "boot-full-at-arming"
+MORE = {"separate-boot": (BOOT_FULL,)}
 
 
 def _faults_of(host: Host) -> tuple[str, ...]:
     if host is BASE:
-        return tuple(name for name in FAULTS if name != UNPROTECTED)
+        return tuple(name for name in FAULTS if name not in {UNPROTECTED, BOOT_FULL})
     if host.level == "none":
         return (UNPROTECTED,)
     return (*EVERYWHERE, *MORE.get(host.name, ()))

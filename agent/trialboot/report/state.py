@@ -324,8 +324,12 @@ def _next_boot_to_json(view: StateSources) -> dict[str, Any] | None:
         "sentence": outlook.sentence,
         "loads": None if isinstance(outlook.next_entry, Unknown) else outlook.next_entry,
         "once": outlook.once_pending,
-        "held_back": why_change_held_back(trial, outlook, no_permission=no_permission),
-        "boots_another": will_next_boot_set_differ(trial, outlook, no_permission=no_permission),
+        "held_back": why_change_held_back(
+            trial, outlook, no_permission=no_permission, is_current=not view.outdated
+        ),
+        "boots_another": will_next_boot_set_differ(
+            trial, outlook, no_permission=no_permission, is_current=not view.outdated
+        ),
         "wanted": _boot_choice_to_json(outlook.wanted)
         if isinstance(outlook.wanted, Choice)
         else None,

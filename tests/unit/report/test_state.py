@@ -207,3 +207,10 @@ def test_may_reboot_command_shows_how_long_change_will_wait_for_contract() -> No
         f"  {HELD}",
         "to do: nothing («trialboot next»)",
     ]
+
+
+def test_unarmed_change_is_held_back_only_once_the_daemon_has_decided_on_it() -> None:
+    decided = state(trial(Phase.STEADY))["next"]
+    assert (decided["held_back"], decided["boots_another"]) == ("it is not armed yet", False)
+    early = state(trial(Phase.STEADY), outdated="a package run is under way")["next"]
+    assert (early["held_back"], early["boots_another"]) == ("", True)

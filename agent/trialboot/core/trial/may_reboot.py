@@ -48,12 +48,15 @@ def reboot_obstacles(
     - `armed`: the operator wants each change tried.
     - `without_change`: the setting of that name.
     """
+    outdated = why_outlook_outdated(package_run, stale=stale)
     return (
         *_pending_work_obstacles(package_run, unfinished=unfinished, stale=stale),
-        *_package_obstacles(outlook, why_outlook_outdated(package_run, stale=stale)),
+        *_package_obstacles(outlook, outdated),
         *_phase_obstacles(trial),
         *(_unprotected_boot_obstacles(trial, outlook) if armed else ()),
-        *_next_boot_obstacles(trial, outlook, no_permission, without_change=without_change),
+        *_next_boot_obstacles(
+            trial, outlook, no_permission, without_change=without_change, is_current=not outdated
+        ),
         *((no_permission,) if trial.wants_reboot and no_permission else ()),
     )
 
@@ -124,12 +127,19 @@ def _unprotected_boot_obstacles(trial: Trial, outlook: Outlook | None) -> Iterat
 
 
 def _next_boot_obstacles(
-    trial: Trial, outlook: Outlook | None, no_permission: str, *, without_change: bool
+    trial: Trial,
+    outlook: Outlook | None,
+    no_permission: str,
+    *,
+    without_change: bool,
+    is_current: bool,
 ) -> Iterator[str]:
     if outlook is None:
         yield "what the next boot loads was not looked at yet"
         return
-    held_back = why_change_held_back(trial, outlook, no_permission=no_permission)
+    held_back = why_change_held_back(
+        trial, outlook, no_permission=no_permission, is_current=is_current
+    )
     if held_back and not isinstance(outlook.next_entry, Unknown):
         is_waived = without_change and _is_change_on_hold_or_failed(trial, outlook)
         if trial.phase in AT_REST and not is_waived:  # otherwise `_phase_obstacles` has a reason

@@ -15,6 +15,7 @@ from trialboot.core.trial.outlook import Outlook
 from trialboot.core.trial.values import Choice, Trial
 from trialboot.core.words import KNOWN_GOOD, Control, Phase
 
+_NOT_ARMED: Final = "it is not armed yet"
 _PHASES: Final[Mapping[Phase, str]] = MappingProxyType(
     {
         Phase.TRIAL: "this boot is on trial, and not proven yet",
@@ -23,10 +24,13 @@ _PHASES: Final[Mapping[Phase, str]] = MappingProxyType(
 )
 
 
-def why_change_held_back(trial: Trial, outlook: Outlook | None, *, no_permission: str = "") -> str:
+def why_change_held_back(
+    trial: Trial, outlook: Outlook | None, *, no_permission: str = "", is_current: bool = False
+) -> str:
     """Return why the next boot is the known-good instead of the wanted boot set; or empty.
 
     `no_permission` is why the fleet makes an armed candidate wait; empty if it may be tried.
+    `is_current` says that the outlook is up to date, so its change should have been armed by now.
     """
     good = trial.known_good
     if outlook is None or good is None or not trial.pinned or _wants_reboot_without_trial(trial):
@@ -34,9 +38,11 @@ def why_change_held_back(trial: Trial, outlook: Outlook | None, *, no_permission
     if trial.phase is Phase.ARMED:
         return _why_change_waits_for_fleet(trial, outlook, no_permission)
     why = _why_change_not_armed(trial, outlook, good)
-    if why or trial.phase is not Phase.CONDEMNED:
+    if why:
         return why
-    return "the known-good has to prove itself first" if outlook.changes else ""
+    if trial.phase is Phase.CONDEMNED:
+        return "the known-good has to prove itself first" if outlook.changes else ""
+    return _NOT_ARMED if is_current and _is_arming_overdue(trial, outlook, good) else ""
 
 
 def _wants_reboot_without_trial(trial: Trial) -> bool:
@@ -50,7 +56,7 @@ def _why_change_waits_for_fleet(trial: Trial, outlook: Outlook, no_permission: s
     if isinstance(wanted, Unknown) or candidate is None or not no_permission:
         return no_permission
     is_armed = wanted.boot_set.fingerprint == candidate.boot_set.fingerprint
-    return no_permission if is_armed else "it is not armed yet"
+    return no_permission if is_armed else _NOT_ARMED
 
 
 def _why_change_not_armed(trial: Trial, outlook: Outlook, good: BootSet) -> str:
@@ -68,6 +74,18 @@ def _why_change_not_armed(trial: Trial, outlook: Outlook, good: BootSet) -> str:
     return _PHASES.get(trial.phase) or _why_boot_set_not_retried(trial, outlook.wanted.boot_set)
 
 
+def _is_arming_overdue(trial: Trial, outlook: Outlook, good: BootSet) -> bool:
+    """Return whether the known-good boots next although nothing speaks against the change.
+
+    That lasts while the decision to arm cannot be stored. A host that does not know what runs, or
+    what would change, arms nothing either, but it may need the reboot to find out.
+    """
+    wanted, changes = outlook.wanted, outlook.changes
+    if trial.running is None or isinstance(changes, Unknown) or outlook.next_entry != KNOWN_GOOD:
+        return False
+    return bool(changes) and isinstance(wanted, Choice) and wanted.boot_set != good
+
+
 def _why_boot_set_not_retried(trial: Trial, wanted: BootSet) -> str:
     """Return why a boot set gets no further trial by itself; empty if it has had none."""
     failed = next((c for c in trial.condemned if c.fingerprint == wanted.fingerprint), None)
@@ -81,7 +99,7 @@ def _why_boot_set_not_retried(trial: Trial, wanted: BootSet) -> str:
 
 
 def will_next_boot_set_differ(
-    trial: Trial, outlook: Outlook | None, *, no_permission: str = ""
+    trial: Trial, outlook: Outlook | None, *, no_permission: str = "", is_current: bool = False
 ) -> bool | None:
     """Return whether the next boot loads a different boot set than this one; None if not known."""
     if outlook is None:
@@ -94,7 +112,8 @@ def will_next_boot_set_differ(
         return False if isinstance(running, Choice) and running.entry == KNOWN_GOOD else None
     good, is_back = trial.known_good, trial.pinned and outlook.changes == ()
     if good is None or not (
-        is_back or why_change_held_back(trial, outlook, no_permission=no_permission)
+        is_back
+        or why_change_held_back(trial, outlook, no_permission=no_permission, is_current=is_current)
     ):
         return None if isinstance(outlook.changes, Unknown) else bool(outlook.changes)
     loads = _boot_set_of_foreign_one_shot(outlook) or good

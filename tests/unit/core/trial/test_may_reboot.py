@@ -6,14 +6,14 @@ from typing import Any
 import pytest
 
 from tests.unit.core.trial import outlooks
-from tests.unit.core.trial.samples import GOOD, LACKING, NEW, REFUSED, SOUND, condemned
+from tests.unit.core.trial.samples import GOOD, LACKING, NEW, REFUSED, SOUND, STEADY, condemned
 from trialboot.core.facts import Unknown
 from trialboot.core.nextboot.change import Change
 from trialboot.core.packages.transaction import Condition, HalfDone
-from trialboot.core.trial.may_reboot import reboot_obstacles
+from trialboot.core.trial.may_reboot import NOT_LOOKED_AT, reboot_obstacles
 from trialboot.core.trial.outlook import Outlook
 from trialboot.core.trial.values import Hold, Trial
-from trialboot.core.words import Area, Phase, Risk
+from trialboot.core.words import KNOWN_GOOD, Area, Phase, Risk
 
 OUTLOOK = replace(outlooks.OUTLOOK, running=NEW, changes=())
 ELSEWHERE = Change(
@@ -229,3 +229,9 @@ def test_failed_boot_set_blocks_reboot_unless_known_good_is_pinned() -> None:
     trial = Trial(condemned=(condemned(GOOD), condemned(NEW)))
     assert reasons(trial) == ("the next boot loads 6.1-new, which failed its trial: bad",)
     assert reasons(replace(trial, pinned=True)) == ()
+
+
+def test_reboot_is_refused_while_a_change_could_not_be_armed() -> None:
+    unarmed = replace(outlooks.OUTLOOK, next_entry=KNOWN_GOOD)
+    assert reasons(STEADY, unarmed) == ("it is not armed yet",)
+    assert reasons(STEADY, unarmed, stale=True) == (NOT_LOOKED_AT,)

@@ -29,6 +29,7 @@ HELD_UNTIL = replace(STEADY, hold=Hold(at="", why="freeze", until="2026-01-05T06
 HINDERED = replace(STEADY, refused=replace(REFUSED, obstacles=("no one-shot",)))
 FAILED = replace(STEADY, condemned=(condemned(NEW),))
 ONE_SHOT = replace(ROW, kind=Kind.ONE_SHOT, area=Area.LOADER)
+UNARMED = replace(OUTLOOK, next_entry=KNOWN_GOOD)
 CALM = replace(OUTLOOK, wanted=GOOD, changes=())
 
 
@@ -56,6 +57,43 @@ def test_held_back_change_has_reason_and_does_not_require_reboot(
 ) -> None:
     assert why_change_held_back(trial, OUTLOOK) == why
     assert will_next_boot_set_differ(trial, OUTLOOK) is another
+
+
+@pytest.mark.parametrize(
+    ("trial", "why", "another"),
+    [
+        (STEADY, "it is not armed yet", False),
+        (replace(RECOVERED, condemned=(condemned(OTHER),)), "it is not armed yet", False),
+        (replace(STEADY, running=None), "", True),
+        (replace(BACK, condemned=()), "the known-good has to prove itself first", False),
+    ],
+)
+def test_change_that_could_not_be_armed_does_not_require_reboot(
+    trial: Trial, why: str, another: object
+) -> None:
+    """With a full disk, kured would otherwise reboot into the known-good again and again."""
+    assert why_change_held_back(trial, UNARMED, is_current=True) == why
+    assert will_next_boot_set_differ(trial, UNARMED, is_current=True) is another
+
+
+def test_change_is_not_held_back_before_the_daemon_has_decided_on_it() -> None:
+    """The notice at the end of a package run comes first, and names the change."""
+    assert why_change_held_back(STEADY, UNARMED) == ""
+    assert will_next_boot_set_differ(STEADY, UNARMED) is True
+
+
+@pytest.mark.parametrize(
+    "other",
+    [
+        {"changes": Unknown("no menu")},
+        {"changes": ()},
+        {"wanted": GOOD},
+        {"next_entry": NEW.entry},
+    ],
+    ids=lambda other: next(iter(other)),
+)
+def test_arming_is_not_overdue_unless_known_good_boots_in_place_of_a_known_change(other) -> None:
+    assert why_change_held_back(STEADY, replace(UNARMED, **other), is_current=True) == ""
 
 
 def test_nothing_is_held_back_when_known_good_is_wanted() -> None:
