@@ -7,7 +7,7 @@ from collections.abc import Callable, Container, Mapping
 from contextlib import suppress
 from dataclasses import dataclass
 from types import MappingProxyType
-from typing import Literal
+from typing import Any, Literal
 
 from tests.vm.errors import AgentGone, CommandFailed
 from tests.vm.node import CONFIG, CONFIGURATION, Node
@@ -19,6 +19,8 @@ RECOVERED = frozenset({"recovered"})
 # The loader lost the one-shot: the candidate was not tried, and whether it is tried again or given
 # up is not what these cells ask.
 UNTRIED = frozenset({"recovered", "steady", "armed"})
+# One large write leaves some blocks free.
+_FILL_ROOT = "cat /dev/zero > /filler; sync; while head -c 4096 /dev/zero >> /filler; do :; done"
 # No verdict before the test has done what it came for.
 _LONG_TRIAL = f"""\
 sed -i -E 's/^(minimum_settle_seconds|deadline_seconds) = .*/\\1 = 900/' {CONFIGURATION}
@@ -115,10 +117,18 @@ def _mutable_again(node: Node) -> None:
 
 def _make_room(node: Node) -> None:
     """Check that the full disk is reported and no reboot is asked for, then free the disk."""
+
+    def is_reported(state: dict[str, Any]) -> bool:
+        # A few free blocks are enough to store that the vault has no room.
+        obstacles = state["refused"]["obstacles"] if state["refused"] else []
+        text = " ".join([*state["trouble"], *obstacles])
+        return "No space left" in text or "the vault needs" in text
+
     state = node.wait_state(
         "the change is held back, and the full disk is reported",
-        lambda s: s["next"] and s["next"]["held_back"] and "No space" in " ".join(s["trouble"]),
+        lambda s: s["next"] and s["next"]["held_back"] and is_reported(s),
     )
+    node.show("status")
     assert state["next"]["boots_another"] is False
     assert node.trialboot("may-reboot", check=False).startswith("no")
     node.exec("rm /filler && systemctl restart trialbootd")
@@ -189,7 +199,7 @@ _FAULTS = (
     Fault(
         name="root-full-at-arming",
         begin="steady",
-        prepare=_install_and("cat /dev/zero > /filler; sync; cat /dev/zero >> /filler; sync"),
+        prepare=_install_and(_FILL_ROOT),
         act=_make_room,
         starts=NEVER,
         ends=frozenset({"armed"}),
