@@ -113,6 +113,8 @@ def test_systemd_units_stay_below_memory_limits_on_large_node(
             for number in range(FIRMWARE_FILES):
                 write(place, f"usr/lib/firmware/vendor{number % 200}/{number}.bin", str(number))
             write(place, "etc/trialboot/trialboot.toml", f"{SETTINGS}deadline_seconds = 1\n")
+            # A verification that began before keeps its deadline of ten minutes.
+            wait_until(node, lambda state: not state["verifying"])
             machine.run(("ip", "route", "flush", "proto", "static"))
             node.install(f"linux-image-{NEW}")
             wait_until(node, lambda state: f"{FIRMWARE_FILES} firm" in state["next"]["sentence"])

@@ -62,8 +62,9 @@ def test_armed_node_upgrades_to_debian_13_and_new_kernel_is_blessed(node: Node) 
     assert main_process(node) == daemon
     machine.run(("systemctl", "restart", "trialbootd.service"), timeout=120)
     machine.wait_for(("trialboot", "status", "--short"), "armed: ", timeout=120)
-    failed = machine.run(("systemctl", "list-units", "--failed", "--no-legend", "trialboot*"))
-    assert failed == "", machine.run(("journalctl", "--no-pager", "--unit=trialboot*"))
+    # A worker that started while Python was half replaced has failed; its next run must succeed.
+    list_failed = "echo failed=$(systemctl list-units --failed --no-legend 'trialboot*')."
+    machine.wait_for(("sh", "-c", list_failed), "failed=.", timeout=120)
 
     # Without a probation the last boot below uses the kept files.
     folder = "/etc/trialboot/trialboot.d"
