@@ -2,6 +2,7 @@
 
 import shutil
 from collections.abc import Iterator
+from dataclasses import replace
 from pathlib import Path
 
 import pytest
@@ -16,6 +17,8 @@ from tests.vm.rehearsing import RehearsingNode, kernel_of, outlook_of
 from tests.vm.stories import BAD, GOOD
 from trialboot.core.nextboot.compare import list_objections
 from trialboot.core.words import Outcome
+from trialboot.features.load_test.object_store import MANIFEST
+from trialboot.features.load_test.rules.result import Accepted, Manifest
 from trialboot.features.rehearsal.last_result import RECORD
 from trialboot.features.rehearsal.rules.guest import FOLDER
 from trialboot.features.rehearsal.rules.result import Rehearsal, list_rehearsal_failures_as_changes
@@ -71,6 +74,10 @@ def test_rehearsal_fails_if_next_kernel_refuses_old_cilium_program(
         node.write(f"/run/cilium/state/{name}", build(source))
     judge(machine, Outcome.SOUND)
     start(machine, "keep-objects")
+    # They were tried on the kernel of this test's host, which may be as new as the next one.
+    kept = load(machine, MANIFEST, Manifest)
+    accepted = tuple(replace(each, control=Accepted()) for each in kept.objects)
+    MANIFEST.save(node.host, replace(kept, objects=accepted))
 
     outlook = outlook_of(node.runs, node.wants, machine.boot_id())
     store.save(node.host, store.OUTLOOK, outlook, mode=0o644)
