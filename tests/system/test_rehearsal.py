@@ -74,10 +74,10 @@ def test_rehearsal_fails_if_next_kernel_refuses_old_cilium_program(
         node.write(f"/run/cilium/state/{name}", build(source))
     judge(machine, Outcome.SOUND)
     start(machine, "keep-objects")
-    # They were tried on the kernel of this test's host, which may be as new as the next one.
+    # They were tried on the kernel of this test's host, which may be newer than the next one.
     kept = load(machine, MANIFEST, Manifest)
     accepted = tuple(replace(each, control=Accepted()) for each in kept.objects)
-    MANIFEST.save(node.host, replace(kept, objects=accepted))
+    MANIFEST.save(node.host, replace(kept, release=image.kernels[GOOD], objects=accepted))
 
     outlook = outlook_of(node.runs, node.wants, machine.boot_id())
     store.save(node.host, store.OUTLOOK, outlook, mode=0o644)
