@@ -28,8 +28,8 @@ _EQUIVALENT = {
     "fips.write_hmac_file: not is_fips_enabled(boot_set.command_line) -> False": _NOT_FIPS,
     "fips.why_fips_boot_would_halt: without not is_fips_enabled(boot_set.command_line)": _NOT_FIPS,
     (
-        "linked_modules.resolve_links_in_draft: "
-        "hash_file_tree(resolve_external_module_links(host, source, tree, cache)) == added -> True"
+        "linked_modules.replace_module_symlinks_in_draft: hash_file_tree("
+        "resolve_symlinks_leaving_module_tree(host, source, tree, cache)) == added -> True"
     ): "verify_hashes compares the draft with this identity next, and refuses it either way",
     "module_trees.list_missing_module_files: without bool(missing)": _SLOWER,
     "module_trees._restore_whole_module_tree: remove_folder(draft) -> pass": (

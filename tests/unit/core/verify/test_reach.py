@@ -139,7 +139,7 @@ STORIES: dict[str, Story] = {
         elsewhere=True,
     ),
     "cut off, and the gateway is silent too": worse(
-        CILIUM, silent(CILIUM), CUT_OFF, NO_GATEWAY, api=SILENT, answered_before=True
+        CILIUM, silent(CILIUM), NO_GATEWAY, CUT_OFF, api=SILENT, answered_before=True
     ),
     "a dead card is the first reason, and does not wait for the deadline": worse(
         CILIUM,
