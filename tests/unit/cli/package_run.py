@@ -1,4 +1,4 @@
-"""The state of a steady host whose outlook a package run may have outdated."""
+"""The state of a host whose outlook a package run may have outdated."""
 
 from typing import Any
 
@@ -10,4 +10,5 @@ PACKAGE_RUN = "a package run is under way (apt)"
 
 
 def seen(*changes: Change, outdated: str = "") -> dict[str, Any]:
-    return state(trial(Phase.STEADY), outlook=outlook(changes=changes), outdated=outdated)
+    phase = Phase.ARMED if changes else Phase.STEADY
+    return state(trial(phase), outlook=outlook(changes=changes), outdated=outdated)

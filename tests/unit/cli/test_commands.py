@@ -148,7 +148,8 @@ def test_next_command_exits_1_on_changes_only_with_exit_code_option(
     shell: Shell, rows: tuple[str, ...], option: list[str], code: int
 ) -> None:
     changes = tuple(Change(area=Area.INITRD, subject=s, before="a", after="b") for s in rows)
-    shell.knows(state(trial(Phase.STEADY), outlook=outlook(changes=changes)))
+    phase = Phase.ARMED if changes else Phase.STEADY
+    shell.knows(state(trial(phase), outlook=outlook(changes=changes)))
     assert shell.run("next", *option) == code
 
 

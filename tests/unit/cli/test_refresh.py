@@ -38,7 +38,7 @@ def test_next_command_waits_for_refresh_of_outdated_snapshot(shell: Shell) -> No
     old = seen(outdated=NOT_LOOKED_AT)
     code, waited = ask(shell, old, old, seen(CHANGE))
     assert (code, waited < 1) == (1, True)
-    assert "kernel  6.1 → 6.2" in shell.out
+    assert "kernel    6.1 → 6.2" in shell.out
     assert "outdated" not in shell.out
     assert shell.err.splitlines() == ["waiting: the next boot is being looked at"]
 
@@ -47,7 +47,7 @@ def test_next_command_waits_for_first_snapshot_after_daemon_start(shell: Shell) 
     started = {**seen(), "next": None}
     code, waited = ask(shell, started, started, seen(CHANGE))
     assert (code, waited < 1) == (1, True)
-    assert "kernel  6.1 → 6.2" in shell.out
+    assert "kernel    6.1 → 6.2" in shell.out
 
 
 def test_next_command_reports_outdated_after_60_second_timeout(shell: Shell) -> None:
