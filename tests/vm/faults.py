@@ -7,7 +7,7 @@ from collections.abc import Callable, Container, Mapping
 from contextlib import suppress
 from dataclasses import dataclass
 from types import MappingProxyType
-from typing import Any, Literal
+from typing import Literal
 
 from tests.vm.errors import AgentGone, CommandFailed
 from tests.vm.node import CONFIG, CONFIGURATION, Node
@@ -19,8 +19,19 @@ RECOVERED = frozenset({"recovered"})
 # The loader lost the one-shot: the candidate was not tried, and whether it is tried again or given
 # up is not what these cells ask.
 UNTRIED = frozenset({"recovered", "steady", "armed"})
-# One large write leaves some blocks free.
-_FILL_ROOT = "cat /dev/zero > /filler; sync; while head -c 4096 /dev/zero >> /filler; do :; done"
+# Like a log that keeps growing, it also takes the blocks that a reboot frees: a few are enough for
+# the daemon's records. One large write leaves some free.
+_FILLER_UNIT = """\
+[Unit]
+Before=trialbootd.service
+[Service]
+ExecStartPre=sh -c 'cat /dev/zero >> /filler; sync; while printf %%4096s >> /filler; do :; done'
+ExecStart=sh -c 'while sleep 1; do while printf %%4096s >> /filler; do :; done; done'
+StandardError=null
+TimeoutStartSec=infinity
+[Install]
+WantedBy=multi-user.target
+"""
 # No verdict before the test has done what it came for.
 _LONG_TRIAL = f"""\
 sed -i -E 's/^(minimum_settle_seconds|deadline_seconds) = .*/\\1 = 900/' {CONFIGURATION}
@@ -115,23 +126,22 @@ def _mutable_again(node: Node) -> None:
     node.exec(f"chattr -i {_GRUBENV} && systemctl restart trialbootd")
 
 
+def _install_and_fill_root(node: Node) -> None:
+    node.write("/etc/systemd/system/filler.service", _FILLER_UNIT)
+    node.exec("systemctl enable filler.service")
+    _install_and("systemctl start filler.service")(node)
+
+
 def _make_room(node: Node) -> None:
     """Check that the full disk is reported and no reboot is asked for, then free the disk."""
-
-    def is_reported(state: dict[str, Any]) -> bool:
-        # A few free blocks are enough to store that the vault has no room.
-        obstacles = state["refused"]["obstacles"] if state["refused"] else []
-        text = " ".join([*state["trouble"], *obstacles])
-        return "No space left" in text or "the vault needs" in text
-
     state = node.wait_state(
         "the change is held back, and the full disk is reported",
-        lambda s: s["next"] and s["next"]["held_back"] and is_reported(s),
+        lambda s: s["next"] and s["next"]["held_back"] and "No space" in " ".join(s["trouble"]),
     )
     node.show("status")
     assert state["next"]["boots_another"] is False
     assert node.trialboot("may-reboot", check=False).startswith("no")
-    node.exec("rm /filler && systemctl restart trialbootd")
+    node.exec("systemctl stop filler && rm /filler && systemctl restart trialbootd")
 
 
 def _remove_firmware(node: Node) -> None:
@@ -199,7 +209,7 @@ _FAULTS = (
     Fault(
         name="root-full-at-arming",
         begin="steady",
-        prepare=_install_and(_FILL_ROOT),
+        prepare=_install_and_fill_root,
         act=_make_room,
         starts=NEVER,
         ends=frozenset({"armed"}),
