@@ -10,8 +10,10 @@ from typing import Final
 import pytest
 
 from tests.fakes.folder import folder_host, write
+from tests.unit.boot_hosts import FEDORA_OLD
 from tests.unit.loaders.asked import protection_of
 from tests.unit.loaders.host_folder import make_node
+from tests.unit.loaders.machines import fedora
 from trialboot.core.errors import HostError
 from trialboot.core.words import Level
 from trialboot.host.door import Host
@@ -43,6 +45,14 @@ def node_host(root, *, file_system="ext4", usec=30_000_000):
 def test_plain_partition_with_panic_and_watchdog_gives_full_protection(tmp_path):
     found = protection_of(Grub(node_host(tmp_path)))
     assert (found.level, found.reasons) == (Level.FULL, ())
+
+
+def test_missing_hmac_of_running_kernel_is_an_obstacle_only_until_one_is_kept(tmp_path):
+    machine = fedora(tmp_path)
+    write(tmp_path, "/proc/cmdline", f"BOOT_IMAGE=/vmlinuz-{FEDORA_OLD} ro fips=1\n")
+    write(tmp_path, f"/boot/.vmlinuz-{FEDORA_OLD}.hmac", "")
+    assert "would halt in FIPS mode" in " ".join(protection_of(machine.loader).reasons)
+    assert "FIPS" not in " ".join(protection_of(machine.pin()).reasons)
 
 
 def test_protection_is_panic_only_without_watchdog_in_initrd(tmp_path):

@@ -169,7 +169,7 @@ def learn_contract(
     parts: dict[str, Any] = {f.name: getattr(summary, f.name) for f in fields(summary)}
     for name, part in parts.items():
         if isinstance(part, Unknown):
-            return Unknown(f"{_PART_LABELS.get(name, name.replace('_', ' '))}: {part.why}")
+            return Unknown(f"{_PART_LABELS.get(name, name)}: {part.why}")
     return Contract(
         format=FORMAT,
         learned_at=at,

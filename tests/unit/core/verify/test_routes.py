@@ -268,6 +268,11 @@ WORSE: dict[str, Story] = {
         "route fd08::/64 via fd07:1::1 dev eth0 table 254 (IPv6) is gone",
         "route fd09::/64 dev eth1 table 254 (IPv6) is gone",
     ),
+    "a router advertises a default route, and no prefix any more": worse(
+        CALICO.plus(routes=(PREFIXES[0], replace(ADVERTISED, expires=True))),
+        CALICO.plus(routes=(replace(ADVERTISED, expires=True),)),
+        "route fd07:1::/64 dev eth0 table 254 (IPv6) is gone",
+    ),
     "no router advertises a prefix any more": worse(
         CALICO.plus(routes=(PREFIXES[0],)),
         CALICO.plus(routes=(route("fd08::/64", family=INET6),)),

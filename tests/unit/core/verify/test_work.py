@@ -177,19 +177,22 @@ STORIES: dict[str, Story] = {
     },
     "a pod has recovered from its crashes": same(node(), with_pods(running(CSI, 120, 3), ETCD)),
     "a pod has crashed twice": same(node(), with_pods(running(CSI, 30, 2), ETCD)),
-    "an init container has ended, after many attempts": same(
-        node(),
-        with_pods(
-            replace(
-                CSI,
-                containers=(
-                    PodContainer(name="init", is_lasting=False, restarts=5),
-                    *CSI.containers,
+    **{
+        f"an init container {state}, after many attempts": same(
+            node(),
+            with_pods(
+                replace(
+                    CSI,
+                    containers=(
+                        PodContainer(name="init", is_lasting=False, restarts=5, age=age),
+                        *CSI.containers,
+                    ),
                 ),
+                ETCD,
             ),
-            ETCD,
-        ),
-    ),
+        )
+        for state, age in (("has ended", None), ("runs again", 60))
+    },
     "a pod has to run for half a minute": same(
         node(), *[with_pods(running(CSI, 29), ETCD)] * 4, node(), at=100
     ),
