@@ -97,10 +97,9 @@ def _on_snapshot_before_drill(
     if not why:
         return drill.on_snapshot(trial, event, wanted, good)
     off = drill.cancel_drill(trial, event.at, why)
-    # The current one-shot belongs to the drill, and is deleted or replaced in any case.
     after = _on_snapshot_at_rest(off.trial, replace(event, once=None), wanted, good)
-    is_replaced = any(isinstance(action, BootOnce) for action in after.todo)
-    return after if is_replaced else replace(after, todo=(*off.todo, *after.todo))
+    # The drill's one-shot is deleted even right before a `BootOnce`, which observe mode may skip.
+    return replace(after, todo=(*after.todo[:-1], *off.todo, *after.todo[-1:]))
 
 
 def _find_foreign_one_shot(trial: Trial, event: Seen | UnknownForLong) -> Choice | None:

@@ -362,10 +362,13 @@ def _fall_back_to_previous_known_good(trial: Trial, event: KeepFailed, policy: P
     good, before = trial.known_good, trial.previous
     words = f"the known-good {good.release if good else ''} is damaged: {event.why}"
     running = trial.running if event.boot == trial.boot else None
-    if not policy.armed or running is None or is_known_good(trial, running):
-        return Decision(
-            trial=with_timeline_entry(trial, event.at, words)
-        )  # no candidate runs any more
+    if not policy.armed or running is None:
+        return Decision(trial=with_timeline_entry(trial, event.at, words))
+    if is_known_good(trial, running):
+        # No reboot is needed, and the next snapshot repairs it. The actions that were to follow
+        # the pin are still due: the cluster has not been told of the failure.
+        rest = end_trial_as_failed(trial, event.at, last_failure_reason(trial)).todo
+        return Decision(trial=with_timeline_entry(trial, event.at, words), todo=rest)
     if before is None or is_failed_boot_set(trial, before):
         return mark_stranded(trial, event.at, f"{words}; no further reboot will be made")
     words = f"{before.release} is the known-good again, because {words}"

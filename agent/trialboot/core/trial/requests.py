@@ -222,7 +222,8 @@ def _is_already_blessed(trial: Trial, running: Choice) -> bool:
 def _bless_without_trial(trial: Trial, at: Timestamp, running: Choice, words: str) -> Decision:
     """Bless the running boot set without a trial, after it was picked or booted by hand."""
     fingerprint, release = running.boot_set.fingerprint, running.boot_set.release
-    before = trial.previous if is_known_good(trial, running) else pinned_boot_set(trial)
+    # If the running one cannot be kept, `previous` counts as pinned again.
+    before = pinned_boot_set(trial) if trial.pinned else None
     forget = (ForgetOnce(),) if one_shot_for_probation(trial) else ()
     if forget and is_previous_known_good_running(
         trial

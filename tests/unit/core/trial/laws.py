@@ -474,15 +474,22 @@ class Laws:
             same = (world.node is Cordon.OURS) == world.cordoned
             self.demand(same, "the Node object does not say what the trial wishes")
         if world.by in {Start.ONCE, Start.DEFAULT}:
-            self.demand(trial.phase is not Phase.CONDEMNED, "condemned, and there it stays")
             in_doubt = self.nature(world, running) is Nature.UNSURE
+            waits = in_doubt and running == self.known_good(world)
+            self.demand(
+                trial.phase is not Phase.CONDEMNED or waits, "condemned, and there it stays"
+            )
             self.demand(trial.phase is not Phase.TRIAL or in_doubt, "a trial does not end")
-        if running == self.known_good(world):
+        if self._is_sound_known_good(world, running):
             self.demand(trial.phase in AT_REST, f"the sound known-good stays {trial.phase}")
         pinned = self.default(world) or running
         named = not trial.pinned or pinned == world.default or pinned in world.damaged
         self.demand(named, "unbootable: the default is another one for ever")
         self._check_one_shot(world)
+
+    def _is_sound_known_good(self, world: World, name: str) -> bool:
+        """Return whether a boot set is the known-good, and no bad one blessed by hand."""
+        return name == self.known_good(world) and self.nature(world, name) is Nature.SOUND
 
     def _check_one_shot(self, world: World) -> None:
         trial = self.trial(world)
@@ -528,7 +535,7 @@ class Laws:
 
     def _check_taking_pods(self, world: World, running: str) -> None:
         at_rest = self.trial(world).phase is Phase.STEADY
-        if running == self.known_good(world):
+        if self._is_sound_known_good(world, running):
             self.demand(not world.cordoned, "the sound known-good runs cordoned for ever")
         if self.nature(world, running) is Nature.SOUND and at_rest:
             self.demand(not world.cordoned, "a sound boot set runs cordoned for ever")

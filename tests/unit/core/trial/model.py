@@ -800,6 +800,8 @@ class Model(Laws):
         if world.full and not may_execute_unsaved_decision(self.shelf.decisions[stored]):
             told = f"{words}; the disk is full"
             return [(told, world._replace(stage=Stage.FINISH))]
+        if decision.trial.phase is Phase.CONDEMNED and world.running == self.known_good(world):
+            world = world._replace(lags=world.default != world.running)
         return self.perform(self._stored(world, stored), words, then)
 
     def _forgotten(self, world: World, needed: frozenset[str]) -> World:

@@ -15,7 +15,6 @@ from tests.unit.core.trial.samples import (
     NEW,
     OBSERVE,
     OTHER,
-    PIN_AND_TRY,
     SOUND,
     STEADY,
     UNKEPT,
@@ -177,7 +176,7 @@ def test_network_drill_reboots_if_cancelled_or_vault_fails_and_refuses_rollback(
 @pytest.mark.parametrize(
     ("event", "policy", "todo", "text"),
     [
-        (seen(NEW, OWN), ARMED, PIN_AND_TRY, "armed: "),
+        (seen(NEW, OWN), ARMED, "PinKnownGood good, Keep new, ForgetOnce, BootOnce new", "armed"),
         (
             seen(OWN, OTHER),
             ARMED,

@@ -355,7 +355,9 @@ TABLE = {
         replace(WAITING, candidate=None), booted(GOOD), "steady"
     ),
     "unkept, on trial": Case(TRYING, UNKEPT, "trial"),
-    "unkept, condemned, and the known-good runs": Case(BACK, UNKEPT, "condemned"),
+    "unkept, condemned, and the known-good runs": Case(
+        BACK, UNKEPT, "condemned: ForgetOnce, cordon"
+    ),
     "not secured, and there was one before": Case(
         replace(LEAVING, previous=OTHER.boot_set),
         UNKEPT,

@@ -290,6 +290,13 @@ def test_failed_probation_without_guard_changes_default_before_rebooting() -> No
     assert kinds(decision) == "PinKnownGood Tell Secure Reboot"
 
 
+def test_failed_probation_is_reported_even_if_running_previous_known_good_is_damaged() -> None:
+    failed = ended(after(BLESSED, Ending.PANIC), Ending.PANIC, OLD)
+    assert kinds(failed) == "PinKnownGood ForgetOnce Tell"
+    refused = step(failed.trial, replace(UNKEPT, boot=failed.trial.boot), POLICY)
+    assert refused.todo == failed.todo[1:]
+
+
 def test_rollback_waits_until_running_boot_set_is_known() -> None:
     trial = after(after(GUARDED, Ending.PANIC), Ending.PANIC, runs=Unknown("unread"))
     assert step(trial, seen(once=None), POLICY).todo == ()

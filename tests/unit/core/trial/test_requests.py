@@ -32,12 +32,13 @@ from trialboot.core.trial.events import (
     Event,
     GoesAlone,
     Held,
+    KeepFailed,
     Released,
     RolledBack,
 )
 from trialboot.core.trial.machine import step
 from trialboot.core.trial.requests import why_request_refused
-from trialboot.core.trial.values import Hold, Trial, is_exempt_from_permission
+from trialboot.core.trial.values import Choice, Hold, Trial, is_exempt_from_permission
 from trialboot.core.words import Phase
 
 HOLD = Held(at=AT, why="freeze until Monday")
@@ -167,6 +168,14 @@ def test_bless_can_create_first_known_good() -> None:
     decision = step(FRESH, BLESS, ARMED)
     assert todo_of(decision) == "Keep good, PinKnownGood good, uncordon"
     assert decision.trial.previous is None
+
+
+@pytest.mark.parametrize("running", [GOOD, NEW])
+def test_failed_bless_after_observe_mode_leaves_nothing_pinned(running: Choice) -> None:
+    unpinned = replace(STEADY, pinned=False, previous=OTHER.boot_set, running=running)
+    blessed = step(unpinned, BLESS, ARMED).trial
+    after = step(blessed, KeepFailed(at=AT, boot=HERE, why="no room"), ARMED).trial
+    assert (blessed.pinned, after.pinned, after.known_good) == (True, False, None)
 
 
 # --- what cannot be done ------------------------------------------------------------------------

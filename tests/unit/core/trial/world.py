@@ -202,8 +202,9 @@ class World(NamedTuple):
     drifted: bool = False
     """Somebody else has set the default since the daemon looked."""
     lags: bool = False
-    """Observe mode has skipped a pin: the default is still an earlier known-good, or the host's.
+    """A pin was not set: the default is still an earlier known-good, or the host's.
 
+    Observe mode has skipped it, or the vault has refused the known-good that runs after a failure.
     That is safe, and ends with the next snapshot: it gives the loader back or, armed, repairs it.
     """
     stray: bool = False
