@@ -76,9 +76,9 @@ def upgrade_offline(node: DnfNode) -> None:
     node.write("/var/lib/offline-update", kernel_package(new))
     node.exec("ln -s /var/lib/offline-update /system-update")
     node.begin_reboot()
-    assert node.wait_until(
-        lambda: node.read("/var/log/offline-update-boot").strip() != node.boot_id(), 600
-    )
+    # The agent also answers in the boot of the update, where the file is empty for a moment.
+    another_boot = "grep -vxFf /proc/sys/kernel/random/boot_id /var/log/offline-update-boot"
+    assert node.wait_until(lambda: node.exec(another_boot).stdout, 600)
     node.say("the offline update is over")
     assert node.exists(f"/boot/vmlinuz-{new}")
     assert (node.release(), node.starts_of(new), node.default_release()) == (old, 0, old)
