@@ -320,7 +320,8 @@ def set_up_tunnel(uplink: Uplink) -> None:
     """Build a VXLAN device with a neighbour, forwarding entry and route for each other node."""
     if TUNNEL not in {link["ifname"] for link in _links()}:
         what = ("type", "vxlan", "id", "7", "dstport", "8472", "nolearning", "dev", uplink.nic)
-        ip("link", "add", TUNNEL, *what)
+        # udev replaces a random MAC, and that deletes the neighbours that were added meanwhile.
+        ip("link", "add", TUNNEL, "address", f"0e:00:00:00:01:{os.urandom(1).hex()}", *what)
     ip("link", "set", TUNNEL, "up")
     for number, (far_end, node) in enumerate(TUNNELLED.items(), 1):
         mac = f"0e:00:00:00:00:{number:02x}"
