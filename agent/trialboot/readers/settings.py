@@ -22,6 +22,8 @@ from trialboot.host.reading import read_with_size_limit
 from trialboot.host.trees import list_tree_files
 
 _FOLDERS: Final = ("/etc", "/run", "/usr/local/lib", "/usr/lib", "/lib")
+_PERSISTENT_FOLDERS: Final = tuple(top for top in _FOLDERS if top != "/run")
+"""A reboot empties /run, so its files say nothing about the next boot."""
 _MAX_BYTES: Final = 1 << 20
 """The maximum size of a settings file, in bytes."""
 
@@ -75,7 +77,7 @@ def find_systemd_drop_in_that_sets(host: Host, key: str) -> str:
     """
     sets = re.compile(rf"^[ \t]*{re.escape(key)}[ \t]*=", re.MULTILINE)
     with reraise_oserror_as(HostError):
-        files = _list_drop_ins(host, "systemd/system.conf.d")
+        files = _list_drop_ins(host, "systemd/system.conf.d", _FOLDERS)
         return next(
             (
                 path
@@ -129,7 +131,7 @@ def _read_effective_settings(
 ) -> Iterable[Setting]:
     """Read the files of one folder name; a later value of a subject replaces the earlier one."""
     settings: dict[str, Setting] = {}
-    for path in _list_drop_ins(host, folder):
+    for path in _list_drop_ins(host, folder, _PERSISTENT_FOLDERS):
         for subject, value in parse(_read_regular_file_or_empty(host, path)):
             settings[subject] = Setting(kind=kind, subject=subject, value=value, source=path)
     return settings.values()
@@ -137,7 +139,7 @@ def _read_effective_settings(
 
 def _read_modprobe_settings(host: Host) -> Iterable[Setting]:
     settings: dict[tuple[str, str], Setting] = {}
-    for path in _list_drop_ins(host, "modprobe.d"):
+    for path in _list_drop_ins(host, "modprobe.d", _PERSISTENT_FOLDERS):
         for command, module, words in parse_modprobe_conf(_read_regular_file_or_empty(host, path)):
             kind = "modprobe option" if command == "options" else "blacklist"
             before = settings[kind, module].value if (kind, module) in settings else ""
@@ -164,10 +166,10 @@ def _hash_config_files(host: Host) -> Iterator[Setting]:
                 yield Setting(kind="file", subject=shown, value=file_sha256(path))
 
 
-def _list_drop_ins(host: Host, folder: str) -> tuple[str, ...]:
+def _list_drop_ins(host: Host, folder: str, tops: Iterable[str]) -> tuple[str, ...]:
     """Return the files of one kind in the order in which they are read. Raises `OSError`."""
     chosen: dict[str, str] = {}
-    for top in _FOLDERS:
+    for top in tops:
         place = host.path(f"{top}/{folder}")
         paths = place.iterdir() if _file_type(place) == stat.S_IFDIR else ()
         for name in (path.name for path in paths):

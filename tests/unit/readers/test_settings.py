@@ -72,8 +72,7 @@ def test_alphabetically_last_sysctl_file_wins_across_folders(tmp_path: Path) -> 
 @pytest.mark.parametrize(
     ("folders", "winner"),
     [
-        (("etc", "run", "usr/local/lib", "usr/lib"), "etc"),
-        (("run", "usr/local/lib", "usr/lib", "lib"), "run"),
+        (("etc", "usr/local/lib", "usr/lib"), "etc"),
         (("usr/local/lib", "usr/lib", "lib"), "usr/local/lib"),
         (("usr/lib", "lib"), "usr/lib"),
         (("lib",), "lib"),
@@ -87,6 +86,18 @@ def test_same_named_sysctl_files_follow_folder_precedence(
     }
     found = values(read_boot_time_settings(host(tmp_path, files)), "sysctl")
     assert (len(found), found[0]) == (2, ("a.b", winner, f"/{winner}/sysctl.d/50-a.conf"))
+
+
+def test_files_in_run_neither_set_nor_mask_anything_for_next_boot(tmp_path: Path) -> None:
+    files = {
+        "usr/lib/sysctl.d/50-a.conf": "a.b=1\n",
+        "run/sysctl.d/50-a.conf": "a.b=2\na.c=2\n",
+        "run/modprobe.d/a.conf": "blacklist vxlan\n",
+        "run/modules-load.d/a.conf": "overlay\n",
+    }
+    assert read_boot_time_settings(host(tmp_path, files)) == (
+        Setting(kind="sysctl", subject="a.b", value="1", source="/usr/lib/sysctl.d/50-a.conf"),
+    )
 
 
 def test_vendor_file_is_masked_by_dev_null_link_dangling_link_or_empty_file(

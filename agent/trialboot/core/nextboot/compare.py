@@ -222,6 +222,8 @@ def _host_config_changes_since_boot(
         is_same = (was and was.value) == (is_now and is_now.value)
         if is_same or f"{kind} {subject}".startswith((*_NOT_READ_AT_BOOT, *unread)):
             continue
+        if was and was.source.startswith("/run/"):  # releases up to 0.3.0 recorded these too
+            continue
         matters = (
             subject.replace("-", "_") in names
             if kind == "blacklist"

@@ -722,6 +722,13 @@ def test_config_file_not_read_at_boot_is_ignored(path: str) -> None:
     assert beside(settings=(now,)) == []
 
 
+def test_setting_that_older_release_recorded_from_run_is_not_reported_as_changed() -> None:
+    then = Setting(kind="sysctl", subject="net.a", value="2", source="/run/sysctl.d/a.conf")
+    hidden = replace(then, value="1", source="/usr/lib/sysctl.d/a.conf")
+    assert beside(FactsOutsideBootSet(settings_then=(then,)), settings=()) == []
+    assert beside(FactsOutsideBootSet(settings_then=(then,)), settings=(hidden,)) == []
+
+
 def test_unreadable_settings_are_not_reported_as_changed() -> None:
     assert beside(settings=BLIND) == beside(FactsOutsideBootSet(settings_then=BLIND)) == []
     now = (setting("blacklist", "vxlan", ""),)
