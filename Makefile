@@ -4,9 +4,10 @@
 PYTHON = $(shell packaging/set-up --python)
 RUN = PYTHONPATH=agent $(PYTHON)
 
-STORIES = TRIALBOOT_DEB=$$(packaging/build-deb build) $(PYTHON) -m pytest --numprocesses=2 --dist=worksteal --capture=tee-sys -v -raR --reruns=2 --only-rerun=InfrastructureError
+VM_TESTS = $(PYTHON) -m pytest --capture=tee-sys -v -raR --reruns=2 --only-rerun=InfrastructureError
+STORIES = TRIALBOOT_DEB=$$(packaging/build-deb build) $(VM_TESTS) --numprocesses=2 --dist=worksteal
 
-.PHONY: help run demo rehearse quick test test-deep test-oldest test-machines test-system test-cluster images test-stories test-arm test-long long-stories long-matrix long-system long-deep lint format picture renew bench fleet deb rpm dist clean set-up
+.PHONY: help run demo rehearse quick test test-deep test-oldest test-machines test-system test-cluster images test-stories stories-bookworm stories-trixie test-arm test-long long-stories long-matrix long-system long-deep lint format picture renew bench fleet deb rpm dist clean set-up
 
 help:  ## list the targets
 	@sed -n 's/^\([a-z-]*\):.*## /  make \1\t/p' Makefile | expand -t 22
@@ -59,16 +60,22 @@ test-system: set-up
 test-cluster: set-up  ## the part of them on a real Kubernetes cluster
 	TRIALBOOT_DEB=$$(packaging/build-deb build) $(PYTHON) -m pytest -m "system and not long" --durations=10 tests/system/cluster
 
-images test-stories: export TRIALBOOT_GUESTS = bookworm trixie
-
 # The stories and the cluster build their images themselves if this has not run.
 images: set-up
-	$(RUN) -m tests.vm.image
+	TRIALBOOT_GUESTS=bookworm $(RUN) -m tests.vm.image
 	TRIALBOOT_GUESTS=trixie $(RUN) -m tests.vm.hosts rented
 	$(RUN) -m tests.system.cluster.images
 
+# Two runs of pytest: a worker of pytest-xdist never gives up its next test, so both long stories
+# would wait for one core while the other is idle.
 test-stories: set-up
-	$(STORIES) -m "vm and not long" -k "rented_server or breaks_cni and bookworm or test_rehearsals and bookworm" tests/vm/test_rented_server_story.py tests/vm/test_stories.py tests/vm/test_rehearsals.py
+	TRIALBOOT_DEB=$$(packaging/build-deb build) $(MAKE) --jobs=2 --keep-going stories-bookworm stories-trixie
+
+stories-bookworm: set-up
+	TRIALBOOT_GUESTS=bookworm $(VM_TESTS) -m "vm and not long" -k "breaks_cni or test_rehearsals" tests/vm/test_stories.py tests/vm/test_rehearsals.py
+
+stories-trixie: set-up
+	$(VM_TESTS) -m "vm and not long" tests/vm/test_rented_server_story.py
 
 ARM = qemu-system-arm qemu-efi-aarch64 debootstrap
 
@@ -85,7 +92,7 @@ $(LONG_PARTS): export PYTEST_ADDOPTS = -p tests.resume --passed=$(abspath $(PASS
 endif
 
 long-stories: set-up  ## its part with the stories on virtual machines
-	$(PYTHON) -m pytest -m vm --capture=tee-sys -v -raR --reruns=2 --only-rerun=InfrastructureError tests/vm/test_load_stories.py tests/vm/test_healthy_reboots.py tests/vm/test_harness.py
+	$(VM_TESTS) -m vm tests/vm/test_load_stories.py tests/vm/test_healthy_reboots.py tests/vm/test_harness.py
 	$(STORIES) -m "vm and long" tests/vm/test_stories.py tests/vm/test_package_stories.py tests/vm/test_rehearsals.py tests/vm/test_rented_server_story.py
 	$(STORIES) -m vm tests/vm/test_upgrade_story.py tests/vm/test_release_upgrade_story.py tests/vm/test_ubuntu_story.py tests/vm/test_language_story.py tests/vm/test_boot_stories.py tests/vm/test_drill_story.py tests/vm/test_dracut_story.py tests/vm/test_kexec_trial.py tests/vm/test_secure_boot.py tests/vm/test_firmware_stories.py tests/vm/test_raid_story.py tests/vm/test_doctor.py tests/vm/test_boot_loader_story.py tests/vm/test_menu_on_the_esp.py tests/vm/test_installed_again.py tests/vm/test_systemd_boot.py tests/vm/test_lost_one_shots.py tests/vm/test_probation_story.py tests/vm/test_host_story.py
 	TRIALBOOT_GUESTS=trixie $(STORIES) -m vm -k good_upgrade tests/vm/test_stories.py
