@@ -42,6 +42,7 @@ from trialboot.core.verify.comparison import build_comparison_context
 from trialboot.core.verify.contract import Contract
 from trialboot.core.verify.facts import Address
 from trialboot.core.verify.promises import OWN_PODS
+from trialboot.core.verify.route_summary import is_in_local_pod_cidr
 from trialboot.core.verify.verdict import CheckAnswer
 
 OWN_GONE = "route to this node's own pods dev cilium_host table 254 is gone"
@@ -376,6 +377,12 @@ STORIES = {**HARMLESS, **WORSE}
 @pytest.mark.parametrize("story", STORIES.values(), ids=STORIES)
 def test_changed_attribute_of_route_or_rule_gives_expected_verdict(story: Story) -> None:
     assert told(story) == expected(story)
+
+
+def test_ipv4_pod_cidr_says_nothing_about_ipv6_address() -> None:
+    network = CILIUM_VXLAN.less("routes", "fd77:1::*").network
+    assert not is_in_local_pod_cidr(network, "10.78.1.5")
+    assert is_in_local_pod_cidr(network, "fd78:1::5")
 
 
 def as_learned_by_0_2_0(node: Node) -> Contract:
