@@ -9,7 +9,7 @@ from typing import Final
 
 from trialboot.core.dataclass import dataclass
 from trialboot.core.facts import Unknown
-from trialboot.core.verify.cluster_view import ClusterView, Service
+from trialboot.core.verify.cluster_view import ClusterView, NodePod, Service
 from trialboot.core.verify.contract import line_matches_any_pattern
 from trialboot.core.verify.facts import Network
 from trialboot.core.verify.peers import (
@@ -141,18 +141,25 @@ def describe_untried_ping_groups(
 def is_waiting_for_dns_pods(
     cluster: ClusterView | Unknown | None, before: tuple[str, ...], ignore: tuple[str, ...]
 ) -> bool:
-    """Return whether the DNS is owed and has no ready pod, while pods of this node still start.
-
-    They may be the DNS pods. A drained node does not wait, because none can start there.
-    """
+    """Return whether the DNS is owed and has no ready pod, while one may start on this node."""
     if not isinstance(cluster, ClusterView) or Group.DNS not in _explain_unavailable_services(
         cluster
     ):
         return False
-    is_starting = any(not (pod.is_ready or pod.in_host_network) for pod in cluster.pods)
+    is_starting = any(_may_serve_dns(pod) and not pod.is_ready for pod in cluster.pods)
     return is_starting and any(
         _is_group_expected_to_answer(Group.DNS, one, before, ignore) for one in FAMILIES
     )
+
+
+def _may_serve_dns(pod: NodePod) -> bool:
+    """Return whether a pod may be a backend of the DNS Service, which is in `kube-system`.
+
+    A drain leaves the pods of DaemonSets. They may wait for the DNS or, like kured's, for the
+    verdict, so the verdict must not wait for them, unless the DNS itself is their DaemonSet.
+    """
+    is_near = pod.name.startswith("kube-system/") and not pod.in_host_network
+    return is_near and (not pod.workload or "dns" in pod.workload)
 
 
 def _is_group_expected_to_answer(
