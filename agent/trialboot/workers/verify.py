@@ -23,6 +23,7 @@ from trialboot.report.progress import (
 )
 from trialboot.report.rows import sort_kernel_refusals_first
 from trialboot.verify import contract_store, verification
+from trialboot.verify.sample import take_host_sample
 from trialboot.workers import service
 from trialboot.writers import store
 
@@ -34,7 +35,7 @@ EBPF: Record[BpfObjects | Unknown] = Record(f"{store.STATE}/ebpf.json", _OBJECTS
 """The eBPF programs that are loaded, and what is kept of them; for people."""
 
 
-def work(host: Host) -> None:
+def work(host: Host, look: verification.Look = take_host_sample) -> None:
     """Store the verdict for the daemon, then the data that it is based on.
 
     A mistake in the configuration must not hide a loss of the network, because the operator may no
@@ -48,7 +49,7 @@ def work(host: Host) -> None:
     except ConfigError as error:
         config, mistake = read_config_ignoring_errors(host), error
     judgement, observation = verification.verify_this_boot(
-        host, config, partial(report_progress, host)
+        host, config, partial(report_progress, host), look
     )
     with suppress(OSError):
         delete_verification_progress(host)

@@ -255,7 +255,7 @@ def mark_untested_checks(verdict: Verdict) -> Verdict:
 
 def _downgrade_pass_if_untested(check: Check) -> Check:
     """Return the check with `no_verdict` instead of `pass` if it was idle or incomplete."""
-    cleared = replace(check, idle="", untried=(), clear=())
+    cleared = replace(check, idle="", untried=(), clear=(), is_proof=False, is_busy=False)
     if check.answer is not CheckAnswer.PASS or not (check.idle or check.untried):
         return cleared
     if check.untried:

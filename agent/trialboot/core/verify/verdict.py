@@ -34,7 +34,9 @@ class Check:
     """
 
     STORED_KEYS: ClassVar[dict[str, str]] = {"conclusive": "proof", "may_recover": "mends"}
-    LEFT_OUT: ClassVar[frozenset[str]] = frozenset({"idle", "untried", "clear"})
+    LEFT_OUT: ClassVar[frozenset[str]] = frozenset(
+        {"idle", "untried", "clear", "is_proof", "is_busy"}
+    )
 
     name: str
     """A `CheckName`, or the name of a check from another release."""
@@ -59,6 +61,10 @@ class Check:
     """What should have been checked, but could not be tried."""
     clear: tuple[str, ...] = ()
     """The broken subjects whose cause is clear, so that waiting for long would not help."""
+    is_proof: bool = False
+    """The kernel or the node itself shows this failure. What is late or silent is no proof."""
+    is_busy: bool = False
+    """Work that this check waits for visibly goes on, such as a pull or a driver's build."""
 
 
 def is_check_idle(check: Check) -> bool:
@@ -121,7 +127,7 @@ def truncate_reasons(words: Sequence[str], of: str) -> tuple[str, ...]:
 class Verdict:
     """The judgement of one boot."""
 
-    LEFT_OUT: ClassVar[frozenset[str]] = frozenset({"elsewhere"})
+    LEFT_OUT: ClassVar[frozenset[str]] = frozenset({"elsewhere", "in_doubt"})
 
     outcome: Outcome
     reasons: tuple[str, ...]
@@ -135,3 +141,5 @@ class Verdict:
     """`Manifest.seen` of the CNI's programs, if this kernel refuses one and that is conclusive."""
     elsewhere: bool = False
     """It is worse, but all that is broken may have its cause outside this node."""
+    in_doubt: bool = False
+    """It is worse, but no failure is proof."""
