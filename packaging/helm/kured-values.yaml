@@ -1,17 +1,31 @@
 # Values for kured's own Helm chart: kured reboots a node when trialboot says so, and the node
-# stays cordoned until its trial has ended. Every node needs trialboot 0.4.0 or newer.
+# stays cordoned until its trial has ended. Every node needs trialboot 0.5.0 or newer.
+# Some values repeat the chart's defaults, so that they hold over a kured that was set up otherwise.
 # See /usr/share/doc/trialboot/kured.md.
 
 configuration:
-  rebootSentinelCommand: trialboot kured sentinel
+  # kured asks each minute, also outside its window, so only the reboot command takes a turn.
+  rebootSentinelCommand: trialboot kured sentinel --no-reserve --reboot-required
+  rebootCommand: sh -c "trialboot kured reserve --reboot-required && systemctl reboot"
+  rebootMethod: command
   # With the default, true, the chart ignores the sentinel command.
   useRebootSentinelHostPath: false
   # A node's turn comes at any time, and kured's default is an hour.
   period: 5m
-  # Once prometheusUrl is set, each firing alert pauses kured, except these. They report
-  # long-lasting states, or nodes that wait for other nodes to reboot.
+  # Once prometheusUrl is set, these alerts pause kured, and no others: a stock Prometheus always
+  # has some firing, and most of trialboot's end only with a reboot.
   alertFiringOnly: true
-  alertFilterRegexp: ^(Watchdog|InfoInhibitor|Trialboot(Recovered|FleetStopped|FleetWaits|NotTried|OneKernel))$
+  alertFilterMatchOnly: true
+  alertFilterRegexp: ^RebootGate.*$
+
+# Both commands enter the host. kured takes a sentinel that cannot for "no reboot needed".
+containerSecurityContext:
+  privileged: true
+  allowPrivilegeEscalation: true
+
+# On a node without trialboot the pod never starts, which would stop an update of one pod at a time.
+updateStrategy: RollingUpdate
+maxUnavailable: 100%
 
 # kured uncordons its node soon after it starts, so it must not start during a trial.
 initContainers:

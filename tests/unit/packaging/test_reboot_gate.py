@@ -52,9 +52,9 @@ def test_alerts_that_block_reboots_fire_for_unready_node_or_daemonset(tmp_path: 
     promtool("test", "rules", str(tmp_path / "test.yml"))
 
 
-def test_kured_filter_ignores_alerts_that_would_block_reboots_forever() -> None:
-    """Nodes that wait for their turn get it by the reboots of others."""
-    pattern = kured.values()["configuration"]["alertFilterRegexp"]
-    ignored = {alert for alert in rules() if re.fullmatch(pattern, alert)}
-    lasting = {"TrialbootNotTried", "TrialbootOneKernel", "TrialbootRecovered"}
-    assert ignored == {*lasting, "TrialbootFleetStopped", "TrialbootFleetWaits"}
+def test_only_gate_alerts_pause_kured() -> None:
+    settings = kured.values()["configuration"]
+    assert settings["alertFilterMatchOnly"] is True
+    gates = set(re.findall(r"alert: (RebootGate\w+)", GATE.read_text()))
+    alerts = {*gates, *rules(), "Watchdog", "TargetDown", "KubeProxyDown", "CPUThrottlingHigh"}
+    assert {name for name in alerts if re.search(settings["alertFilterRegexp"], name)} == gates
