@@ -45,6 +45,7 @@ cd FOLDER/$NODE
 case "$1" in
 next) exit "$(cat next)" ;;
 may-reboot)
+  [ "$2" = --no-reserve ] || echo "$NODE" >>../turns
   read -r code rest <now
   exit "$code" ;;
 status)
@@ -67,6 +68,10 @@ cp $NODE/trial $NODE/life
 echo 1 >$NODE/now
 echo 0 >$NODE/next
 """
+LS = """\
+#!/bin/sh
+cat FOLDER/$NODE/etcd || exit 2
+"""
 # What a node is after the reboot, step by step: 0 if it may reboot again, its phase, its verdict.
 GOOD = "1 trial\n0 steady sound\n"
 BAD = "1 trial\n1 condemned\n0 recovered sound\n"
@@ -79,13 +84,15 @@ BAD_IN_OBSERVE_MODE = "0 steady\n0 steady worse\n"
 def upgrade(tmp_path):
     """Play it on nodes whose candidates fare as told; give the run and who was rebooted.
 
-    A node's `trialboot` and its reboot are programs of the test.
+    A node's `trialboot`, its `ls` and its reboot are programs of the test.
     """
     for name, text in (
         ("connections/test.py", CONNECTION + IN_FOLDER),
         ("bin/trialboot", TRIALBOOT),
         ("bin/reboot-node", REBOOT),
+        ("bin/ls", LS),
         ("rebooted", ""),
+        ("turns", ""),
     ):
         write(tmp_path, name, text.replace("FOLDER", str(tmp_path))).chmod(0o755)
 
@@ -122,7 +129,22 @@ UNCHANGED = {"next": "0", "life": "0 steady\n"}
 HELD = {"now": "3", "next": "0", "life": "3 steady\n"}
 WAITS = {"now": "3", "next": "0", "life": "3 armed\n"}
 FINE, FAILS = {"trial": GOOD}, {"trial": BAD}
+RECALLED = {"now": "3", "life": "3 recovered sound\n"}
+SERVER = {"etcd": "/var/lib/etcd", "life": "0 armed sound\n"}
 PLAYS = {
+    "a node that goes back waits for its turn": ([RECALLED], 2, []),
+    "servers follow the workers": ([SERVER | FINE, FINE], 0, [1, 0]),
+    "no server follows a worker that failed": ([SERVER | FINE, FAILS], 2, [1]),
+    "servers go one by one": (
+        [SERVER | trial for trial in (FINE, FINE, FINE, FAILS, FINE)],
+        2,
+        [0, 1, 2, 3],
+    ),
+    "no server goes while another is broken": (
+        [SERVER | FINE, SERVER | {"life": "0 steady worse\n"}],
+        2,
+        [],
+    ),
     "the others follow a canary that proved itself": ([FINE, FINE], 0, [0, 1]),
     "the second node is alone as well": ([FINE, FAILS, *[FINE] * 8], 2, [0, 1]),
     "the next play stops at a node that went back before": ([WENT_BACK, FINE], 2, []),
@@ -135,10 +157,12 @@ PLAYS = {
 
 
 @pytest.mark.parametrize(("nodes", "code", "who"), PLAYS.values(), ids=PLAYS)
-def test_upgrade_playbook_continues_only_while_nodes_succeed(upgrade, nodes, code, who):
+def test_upgrade_playbook_continues_only_while_nodes_succeed(upgrade, tmp_path, nodes, code, who):
     done, rebooted = upgrade(**{f"node{number}": node for number, node in enumerate(nodes)})
     assert done.returncode == code, done.stdout + done.stderr
     assert rebooted == [f"node{number}" for number in who]
+    if code == 0:
+        assert (tmp_path / "turns").read_text().split() == rebooted
 
 
 # --- an installation, on nodes with a systemd ---------------------------------------------------
@@ -177,6 +201,9 @@ def test_install_playbook_arms_nodes_and_is_idempotent(nodes: list[Node], tmp_pa
         package=str(tmp_path / "trialboot.deb"),
         settings=str(write(tmp_path, "settings.toml", SETTINGS)),
     )
+    observing = run(tmp_path, *words, "--extra-vars", "arm=false")
+    assert observing.returncode == 0, observing.stdout + observing.stderr
+    assert [node.state()["mode"] for node in nodes] == ["observe", "observe"]
     done = run(tmp_path, *words)
     assert done.returncode == 0, done.stdout + done.stderr
     for node in nodes:

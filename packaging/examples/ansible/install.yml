@@ -1,6 +1,7 @@
 ---
 # Installs trialboot on nodes with apt or dnf, gives them the same settings and arms them in turn.
-# Nothing is rebooted. Run it again for new nodes and for new settings.
+# With arm=false, new nodes only observe. Nothing is rebooted. Run it again for new nodes and for
+# new settings.
 - name: Install trialboot and arm it
   hosts: "{{ nodes | default('nodes') }}"
   serial: "{{ at_once | default(1) }}"
@@ -61,6 +62,7 @@
         src: "{{ settings }}"
         dest: /etc/trialboot/trialboot.d/50-fleet.toml
         mode: "0644"
+      register: written
       when: settings is defined
 
     - name: Check the settings
@@ -69,7 +71,7 @@
 
     - name: Let this host end its own failures
       ansible.builtin.command: trialboot doctor --set {{ item }}
-      loop: "{{ protection | default(['panic']) }}"
+      loop: "{{ protection | default(['panic'] if arm | default(true) | bool else []) }}"
       register: set
       changed_when: "'nothing to do' not in set.stdout + set.stderr"
 
@@ -87,6 +89,13 @@
     - name: Arm it, with the new settings
       ansible.builtin.command: trialboot arm
       changed_when: (before.stdout | from_json).mode != 'armed'
+      when: arm | default(true) | bool
+
+    - name: Load the new settings, and leave the mode as it is
+      ansible.builtin.systemd:
+        name: trialbootd
+        state: reloaded
+      when: not arm | default(true) | bool and written is changed
 
 # The first verdict takes a minute or more, so the nodes wait for it together.
 - name: Wait for the first known-good
@@ -102,3 +111,4 @@
       retries: "{{ patience | default(90) }}"
       delay: 10
       changed_when: false
+      when: arm | default(true) | bool

@@ -1,13 +1,36 @@
 ---
-# Upgrades nodes and reboots those whose next boot changes, in batches: one node, another
-# one, a tenth, and then half of them at a time. The play stops if a node does not prove its change.
-- name: Upgrade nodes
+# Upgrades nodes and reboots those whose next boot changes. Workers go in batches: one, another one,
+# a tenth, and then half of them at a time. Control plane nodes follow one by one. No node is
+# drained. The play stops if a node does not prove its change.
+- name: Tell control plane nodes from workers
   hosts: "{{ nodes | default('nodes') }}"
+  any_errors_fatal: true
+  become: true
+  gather_facts: false
+  tasks:
+    - name: Look for the files of etcd or an API server
+      ansible.builtin.command: >-
+        ls -d /etc/kubernetes/manifests/kube-apiserver.yaml /var/lib/etcd /var/lib/k0s/etcd
+        /var/lib/rancher/k3s/server/db /var/lib/rancher/rke2/server/db
+      register: found
+      changed_when: false
+      failed_when: found.rc not in [0, 1, 2]
+      check_mode: false
+      tags: always
+
+    - name: Group the nodes by their role
+      ansible.builtin.group_by:
+        key: trialboot_{{ 'servers' if control_plane | default(found.stdout != '') | bool else 'workers' }}
+      changed_when: false
+      tags: always
+
+- name: Upgrade workers
+  hosts: trialboot_workers
   serial: [1, 1, 10%, 50%]
   max_fail_percentage: 0
   become: true
   gather_facts: false
-  tasks:
+  tasks: &upgrade
     - name: Find out whether the node is of Debian's family
       ansible.builtin.stat:
         path: /etc/debian_version
@@ -32,10 +55,10 @@
       tags: packages
 
     - name: Wait until nothing speaks against a reboot
-      # Exit status 3 while nothing is armed: the change is held or refused, so waiting does not
-      # help.
+      # Exit status 3 while nothing is armed: the change may be held or refused, and waiting would
+      # not help.
       ansible.builtin.shell: >-
-        trialboot may-reboot || { test $? = 3 &&
+        trialboot may-reboot --no-reserve || { test $? = 3 &&
         case "$(trialboot status --json)" in *'"phase": "armed"'*) false ;; esac; }
       register: may_reboot
       until: may_reboot.rc == 0
@@ -49,6 +72,27 @@
       changed_when: false
       failed_when: following.rc not in [0, 1]
 
+    # Without a rollout board, nothing else would notice a server that has failed meanwhile.
+    - name: Wait until the other control plane nodes are sound
+      ansible.builtin.command: trialboot status --json
+      delegate_to: "{{ item }}"
+      loop: "{{ groups.trialboot_servers | default([]) | difference([inventory_hostname]) }}"
+      register: other
+      until: other.rc == 0 and ((other.stdout | from_json).verdict or {}).get('outcome') == 'sound'
+      retries: "{{ patience | default(30) }}"
+      delay: 10
+      changed_when: false
+      when: following.rc == 1 and 'trialboot_servers' in group_names
+
+    - name: Take this node's turn
+      ansible.builtin.command: trialboot may-reboot
+      register: turn
+      until: turn.rc == 0
+      retries: "{{ patience | default(30) }}"
+      delay: 10
+      changed_when: false
+      when: following.rc == 1
+
     - name: Reboot, and wait for the end of the trial
       ansible.builtin.reboot:
         reboot_command: "{{ reboot_command | default(omit) }}"
@@ -57,7 +101,8 @@
         test_command: >-
           state=$(trialboot status --json) &&
           if ! echo "$state" | grep -q '"phase": "stranded"'; then
-          echo "$state" | grep -q '"outcome":' && { trialboot may-reboot || test $? = 3; }; fi
+          echo "$state" | grep -q '"outcome":' &&
+          { trialboot may-reboot --no-reserve || test $? = 3; }; fi
         reboot_timeout: 3600
       when: following.rc == 1
 
@@ -82,3 +127,11 @@
       vars:
         state: "{{ status.stdout | from_json }}"
       when: following.rc == 1
+
+- name: Upgrade control plane nodes
+  hosts: trialboot_servers
+  serial: 1
+  any_errors_fatal: true
+  become: true
+  gather_facts: false
+  tasks: *upgrade
