@@ -35,9 +35,13 @@ kind: ConfigMap
 metadata:
   name: trialboot-fleet
   namespace: trialboot-system
+  # A pause, a recall and the nodes' entries are not in Git: Flux and Argo CD must leave them.
+  annotations:
+    kustomize.toolkit.fluxcd.io/ssa: merge
+    argocd.argoproj.io/sync-options: Replace=false
 ---
-# Nodes may read and change the board, with their kubelet's credential. They get no other right:
-# they cannot create or delete it, or read anything else.
+# Nodes may read and change the board, with their kubelet's credential. They cannot create or
+# delete it.
 apiVersion: rbac.authorization.k8s.io/v1
 kind: Role
 metadata:
@@ -61,6 +65,30 @@ subjects:
 roleRef:
   apiGroup: rbac.authorization.k8s.io
   kind: Role
+  name: trialboot-fleet
+---
+# Nodes may read each other's Node, to see that a control plane node is down or that a node was
+# deleted. The board works without this right, but notices neither.
+apiVersion: rbac.authorization.k8s.io/v1
+kind: ClusterRole
+metadata:
+  name: trialboot-fleet
+rules:
+  - apiGroups: [""]
+    resources: [nodes]
+    verbs: [get, list]
+---
+apiVersion: rbac.authorization.k8s.io/v1
+kind: ClusterRoleBinding
+metadata:
+  name: trialboot-fleet
+subjects:
+  - apiGroup: rbac.authorization.k8s.io
+    kind: Group
+    name: system:nodes
+roleRef:
+  apiGroup: rbac.authorization.k8s.io
+  kind: ClusterRole
   name: trialboot-fleet
 ---
 # A Role cannot express "only your own entry", but this policy can: a compromised node can write its

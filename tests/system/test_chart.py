@@ -62,11 +62,17 @@ def test_chart_renders_same_objects_as_plain_manifest(tmp_path: Path) -> None:
     assert namespace["kind"] == "Namespace"
     for wanted in others:
         one = found[wanted["kind"], wanted["metadata"]["name"]]
-        assert one["metadata"].pop("annotations") == {"helm.sh/resource-policy": "keep"}
+        if not wanted["kind"].startswith("ClusterRole"):
+            wanted["metadata"].setdefault("annotations", {})["helm.sh/resource-policy"] = "keep"
         assert one.pop("data", {}) == {}
         assert one == wanted
     dashboard = found["ConfigMap", "trialboot-dashboard"]["data"]["trialboot.json"]
     assert dashboard == (ROOT / "packaging/grafana/trialboot.json").read_text()
+
+
+def test_right_to_read_nodes_can_be_left_out(tmp_path: Path) -> None:
+    gone = rendered(tmp_path).keys() - rendered(tmp_path, "--set=readNodes=false").keys()
+    assert gone == {("ClusterRole", "trialboot-fleet"), ("ClusterRoleBinding", "trialboot-fleet")}
 
 
 def test_prometheus_operator_objects_match_plain_prometheus_config(tmp_path: Path) -> None:

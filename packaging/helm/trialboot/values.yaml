@@ -8,6 +8,9 @@ board:
   # Names or patterns of the nodes that try a change first: [worker-1, canary-*]
   first: null
 
+# Nodes may read each other's Node, to see that a control plane node is down or a node was deleted.
+readNodes: true
+
 monitoring:
   # operator:  a PrometheusRule and a ScrapeConfig, for the Prometheus Operator
   # configmap: the ConfigMap trialboot-prometheus, with prometheus.yml and the rule files
@@ -21,7 +24,7 @@ monitoring:
   # The port of trialboot-metrics.socket on the nodes, and the time between two scrapes.
   port: 9477
   interval: 30s
-  # Alerts that pause kured while a node or a DaemonSet is down. They need kube-state-metrics.
+  # Alerts that pause kured while a node or a DaemonSet is down, or Longhorn or Ceph lacks a replica.
   rebootGate: true
   # An alert for a cluster whose nodes all run the same kernel.
   oneKernel: false

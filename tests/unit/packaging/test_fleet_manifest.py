@@ -55,3 +55,18 @@ def test_admission_policy_matches_board_entry_key_and_size_limit() -> None:
     longest = next(rule for rule in policy["validations"] if "characters" in rule["message"])
     assert str(MAX_BYTES) in longest["expression"]
     assert str(MAX_BYTES) in longest["message"]
+
+
+def test_nodes_may_only_read_other_nodes() -> None:
+    found = objects()
+    role, binding = found["ClusterRole"], found["ClusterRoleBinding"]
+    assert role["rules"] == [{"apiGroups": [""], "resources": ["nodes"], "verbs": ["get", "list"]}]
+    assert binding["subjects"] == found["RoleBinding"]["subjects"]
+    assert binding["roleRef"]["name"] == role["metadata"]["name"]
+
+
+def test_board_asks_flux_and_argo_cd_to_keep_what_others_wrote() -> None:
+    assert objects()["ConfigMap"]["metadata"]["annotations"] == {
+        "kustomize.toolkit.fluxcd.io/ssa": "merge",
+        "argocd.argoproj.io/sync-options": "Replace=false",
+    }

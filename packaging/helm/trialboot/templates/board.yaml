@@ -1,6 +1,7 @@
 {{- /*
 The objects of fleet.yaml, read from that file. They outlive the release: without the Role, nodes
-cannot read the board and try no change.
+cannot read the board and try no change. Only the right to read Nodes goes, or readNodes could not
+withdraw it. That value is missing after --reuse-values, which counts as true.
 */ -}}
 {{- if ne .Release.Namespace "trialboot-system" }}
 {{- fail "the nodes look for the board in trialboot-system: add --namespace trialboot-system --create-namespace" }}
@@ -18,8 +19,12 @@ cannot read the board and try no change.
 
 {{- range .Files.Get "files/fleet.yaml" | required "files/fleet.yaml is missing" | splitList "\n---\n" }}
 {{- $object := fromYaml . }}
-{{- if ne $object.kind "Namespace" }}
-{{- $_ := set $object.metadata "annotations" (dict "helm.sh/resource-policy" "keep") }}
+{{- $readsNodes := hasPrefix "ClusterRole" $object.kind }}
+{{- if and (ne $object.kind "Namespace") (or (not $readsNodes) (ne (toString $.Values.readNodes) "false")) }}
+{{- if not $readsNodes }}
+{{- $annotations := $object.metadata.annotations | default dict }}
+{{- $_ := set $object.metadata "annotations" (set $annotations "helm.sh/resource-policy" "keep") }}
+{{- end }}
 {{- if eq $object.kind "ConfigMap" }}
 {{- $_ := set $object "data" $settings }}
 {{- end }}
