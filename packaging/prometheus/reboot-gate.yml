@@ -1,24 +1,88 @@
-# Alerts that pause reboots and should page nobody. A reboot daemon that checks alerts starts no reboot
-# while one of them fires. They need kube-state-metrics. To set up kured, see
-# /usr/share/doc/trialboot/kured.md.
+# The alerts named RebootGate* pause kured, and should page nobody. Those for nodes and DaemonSets
+# need kube-state-metrics. A rule whose metrics Prometheus lacks never fires.
+# See /usr/share/doc/trialboot/kured.md.
 
 groups:
   - name: reboot-gate
     rules:
+      # A node that is up, has been broken for an hour, and waits for a reboot: a recall or a fix.
+      # Its faults must not pause that reboot.
+      - record: node:trialboot_awaits_repair
+        expr: |
+          max by (cluster, node) (label_replace(
+            min_over_time(trialboot_verdict{outcome="worse"}[1h]) == 1
+            and trialboot_verdict{outcome="worse"} offset 1h == 1
+            and on (cluster, job, instance) trialboot_reboot_pending == 1,
+            "node", "$1", "instance", "(.+)"
+          ))
+
       - alert: RebootGateNodeNotReady
-        expr: kube_node_status_condition{condition="Ready", status="true"} == 0
+        expr: |
+          kube_node_status_condition{condition="Ready", status="true"} == 0
+          unless on (cluster, node) node:trialboot_awaits_repair
         labels:
           severity: none
         annotations:
           summary: "{{ $labels.node }} is not Ready: no other node is rebooted"
 
-      # Agents of CNIs, kube-proxy and whatever else each node needs.
+      # Agents of CNIs, kube-proxy and whatever else each node needs. kured's own pod never starts on
+      # a node without trialboot.
       - alert: RebootGateDaemonSetIncomplete
         expr: |
           kube_daemonset_status_number_unavailable{
-            namespace=~"kube-(system|flannel)|cilium.*|calico-system|tigera-operator|openshift-.*"
+            namespace=~"kube-(system|flannel)|cilium.*|calico-system|tigera-operator|openshift-.*",
+            daemonset!~".*kured.*"
           } > 0
+          unless
+          kube_daemonset_status_number_unavailable
+          <= on (cluster, namespace, daemonset) group_left ()
+          count by (cluster, namespace, daemonset) (
+            group by (cluster, namespace, daemonset, node) (label_replace(
+              kube_pod_info{created_by_kind="DaemonSet"}
+              and on (cluster, node) node:trialboot_awaits_repair
+              unless on (cluster, namespace, pod) kube_pod_status_ready{condition="true"} == 1,
+              "daemonset", "$1", "created_by_name", "(.+)"
+            ))
+          )
         labels:
           severity: none
         annotations:
           summary: "{{ $labels.daemonset }} does not run on {{ $value }} nodes: no node is rebooted"
+
+      # Up to Longhorn 1.10 the value is the state: 2 is degraded, 3 faulted. Later a label is.
+      # The storage rules look back five minutes, because a drain also moves the pods that report.
+      - alert: RebootGateLonghornDegraded
+        expr: |
+          max by (cluster, volume) (
+            max_over_time(longhorn_volume_robustness{state=""}[5m]) >= 2
+            or max_over_time(longhorn_volume_robustness{state=~"degraded|faulted"}[5m]) == 1
+          )
+        labels:
+          severity: none
+        annotations:
+          summary: "Longhorn's volume {{ $labels.volume }} lacks a replica: no node is rebooted"
+
+      # HEALTH_WARN alone does not count: noout or an old crash report keep it for weeks.
+      - alert: RebootGateCephNotClean
+        expr: |
+          count by (cluster, namespace) (
+            max_over_time((ceph_pg_total - ceph_pg_clean)[5m:30s]) > 0
+            or min_over_time(ceph_mon_quorum_status[5m]) == 0
+            or max_over_time(ceph_health_status[5m]) == 2
+          )
+        labels:
+          severity: none
+        annotations:
+          summary: "Ceph lacks a replica or a monitor, or has an error: no node is rebooted"
+
+      - alert: TrialbootRebootsPaused
+        expr: |
+          count by (cluster, gate) (label_replace(
+            ALERTS{alertname=~"RebootGate.*", alertstate="firing"}, "gate", "$1", "alertname", "(.+)"
+          ))
+        for: 6h
+        labels:
+          severity: warning
+        annotations:
+          summary: "{{ $labels.gate }} has paused all reboots for six hours"
+          runbook_url: file:///usr/share/doc/trialboot/alerts.md#trialbootrebootspaused

@@ -13,12 +13,14 @@ from tests.unit.packaging.fleet import (
 
 ROOT: Final = Path(__file__).parents[3]
 RULES: Final = sorted((ROOT / "packaging/prometheus").glob("*.rules.yml"))
+GATE: Final = ROOT / "packaging/prometheus/reboot-gate.yml"
 
 
 def rules() -> dict[str, dict[str, Any]]:
-    files = [yaml.safe_load(path.read_text(encoding="utf-8")) for path in RULES]
+    """Return the alerts that are meant for people, by name."""
+    files = [yaml.safe_load(path.read_text(encoding="utf-8")) for path in (*RULES, GATE)]
     found = [rule for file in files for group in file["groups"] for rule in group["rules"]]
-    return {rule["alert"]: rule for rule in found}
+    return {rule["alert"]: rule for rule in found if rule.get("alert", "").startswith("Trialboot")}
 
 
 def promtool(*argv: str) -> None:

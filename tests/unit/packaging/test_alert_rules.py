@@ -243,7 +243,7 @@ def test_no_alert_fires_during_healthy_reboot_trial_or_restart(tmp_path: Path, n
 
 def test_every_rule_has_a_test_a_severity_and_a_runbook_entry() -> None:
     others = {"TrialbootNotBack", "TrialbootReleaseFails"}
-    others |= {"TrialbootOneKernel", "TrialbootNotTried"}
+    others |= {"TrialbootOneKernel", "TrialbootNotTried", "TrialbootRebootsPaused"}
     others |= {f"TrialbootFleet{name}" for name in ("Stopped", "Silent", "Waits")}
     assert set(rules()) == {*TROUBLES, *others}
     headings = re.findall(r"(?m)^### (\w+)$", RUNBOOK.read_text(encoding="utf-8"))

@@ -1,60 +1,103 @@
-"""promtool plays a cluster to the alerts that hold reboots back."""
+"""promtool simulates a cluster for the alerts that hold reboots back."""
 
 import re
 from pathlib import Path
-from typing import Any
 
+import pytest
 import yaml
 
 from tests.fakes import kured
-from tests.unit.packaging.alert_rules import ROOT, promtool, rules
+from tests.unit.packaging.alert_rules import GATE, promtool, rules
 
-GATE = ROOT / "packaging/prometheus/reboot-gate.yml"
+NODE, AGENT = "RebootGateNodeNotReady", "RebootGateDaemonSetIncomplete"
+LONGHORN, CEPH = "RebootGateLonghornDegraded", "RebootGateCephNotClean"
+PAUSED = "TrialbootRebootsPaused"
+
+READY = 'kube_node_status_condition{node="n1",condition="Ready",status="true"}'
+CILIUM = 'kube_daemonset_status_number_unavailable{namespace="kube-system",daemonset="cilium"}'
+POD = 'namespace="kube-system",pod="cilium-x"'
+OWNER = 'created_by_kind="DaemonSet",created_by_name="cilium"'
+POD_READY = f'kube_pod_status_ready{{{POD},condition="true"}}'
+WORSE = 'trialboot_verdict{instance="n1",outcome="worse"}'
+PENDING = 'trialboot_reboot_pending{instance="n1"}'
+BROKEN = {
+    READY: "0x70",
+    CILIUM: "1x70",
+    f'kube_pod_info{{{POD},{OWNER},node="n1"}}': "1x70",
+    POD_READY: "0x70",
+    WORSE: "1x70",
+    PENDING: "1x70",
+}
+"""A node whose kernel has broken its CNI, and was recalled."""
+VOLUME = 'longhorn_volume_robustness{volume="v"}'
 
 
-def series(metric: str, values: str, **labels: str) -> dict[str, str]:
-    words = ",".join(f'{name}="{value}"' for name, value in labels.items())
-    return {"series": f"{metric}{{{words}}}", "values": values}
+def volume(**states: str) -> dict[str, str]:
+    return {VOLUME.replace("}", f',state="{name}"}}'): values for name, values in states.items()}
 
 
-def fires(name: str, minute: int, summary: str = "", **labels: str) -> dict[str, Any]:
-    alert = {
-        "exp_labels": {"severity": "none", **labels},
-        "exp_annotations": {"summary": summary},
-    }
-    return {"alertname": name, "eval_time": f"{minute}m", "exp_alerts": [alert] if summary else []}
+CASES: dict[str, tuple[dict[str, str], dict[int, list[str]]]] = {
+    "unready node": ({READY: "1 0 1"}, {0: [], 1: [NODE], 2: []}),
+    "missing agent": ({CILIUM: "0 1 0"}, {0: [], 1: [AGENT], 2: []}),
+    "an application's DaemonSet": ({CILIUM.replace("kube-system", "shop"): "1"}, {0: []}),
+    "node without trialboot": ({CILIUM.replace("cilium", "my-kured"): "1"}, {0: []}),
+    "broken node awaits its reboot": (BROKEN, {59: [NODE, AGENT], 61: []}),
+    "no reboot would repair it": (BROKEN | {PENDING: "0x70"}, {61: [NODE, AGENT]}),
+    "it is down": (BROKEN | {PENDING: "1x59 stale"}, {61: [NODE, AGENT]}),
+    "it was sound in between": (BROKEN | {WORSE: "1x30 0 1x40"}, {61: [NODE, AGENT]}),
+    "another node lacks the agent too": (BROKEN | {CILIUM: "2x70"}, {61: [AGENT]}),
+    "only another node lacks it": (BROKEN | {POD_READY: "1x70"}, {61: [AGENT]}),
+    "Longhorn by value": (
+        {VOLUME: "0 1 2 stale 1x5 3"},
+        {1: [], 2: [LONGHORN], 3: [LONGHORN], 8: [], 10: [LONGHORN]},
+    ),
+    "Longhorn by label": (
+        volume(unknown="1 0x9", healthy="0 1 0 1x6 0", degraded="0 0 1 0x7", faulted="0x9 1"),
+        {1: [], 2: [LONGHORN], 8: [], 10: [LONGHORN]},
+    ),
+    "Ceph recovers": (
+        {'ceph_pg_total{pool_id="1"}': "32x9", 'ceph_pg_clean{pool_id="1"}': "32 20 stale 32x6"},
+        {0: [], 1: [CEPH], 2: [CEPH], 8: []},
+    ),
+    "Ceph lacks a monitor": ({"ceph_mon_quorum_status": "1 0 1x7"}, {0: [], 1: [CEPH], 8: []}),
+    "Ceph warns, then fails": ({"ceph_health_status": "0 1 2"}, {1: [], 2: [CEPH]}),
+    "long pause": ({READY: "0x365 1x5"}, {359: [NODE], 362: [NODE, PAUSED], 368: []}),
+}
+"""The samples of each minute, and all alerts that fire in some of the minutes."""
 
 
-def test_alerts_that_block_reboots_fire_for_unready_node_or_daemonset(tmp_path: Path) -> None:
-    ready = {"condition": "Ready", "status": "true"}
-    agents = {"namespace": "kube-system", "daemonset": "cilium"}
-    node, daemon_set = "kube_node_status_condition", "kube_daemonset_status_number_unavailable"
-    not_ready = "n1 is not Ready: no other node is rebooted"
-    lacks = "cilium does not run on 1 nodes: no node is rebooted"
-    story = {
+@pytest.mark.parametrize(("samples", "firing"), CASES.values(), ids=CASES)
+def test_gate_fires_exactly_while_a_reboot_would_harm(
+    tmp_path: Path, samples: dict[str, str], firing: dict[int, list[str]]
+) -> None:
+    case = {
         "interval": "1m",
-        "input_series": [
-            series(node, "1 1 0 0 1", node="n1", **ready),
-            series(node, "1 1 1 1 1", node="n2", **ready),
-            series(node, "0 0 1 1 0", node="n1", condition="Ready", status="unknown"),
-            series(daemon_set, "0 0 0 1 0", **agents),
-            series(daemon_set, "1 1 1 1 1", namespace="shop", daemonset="cart"),
-        ],
-        "alert_rule_test": [
-            *(fires("RebootGateNodeNotReady", minute) for minute in (1, 4)),
-            fires("RebootGateNodeNotReady", 2, not_ready, node="n1", **ready),
-            fires("RebootGateDaemonSetIncomplete", 2),
-            fires("RebootGateDaemonSetIncomplete", 3, lacks, **agents),
+        "input_series": [{"series": name, "values": values} for name, values in samples.items()],
+        "promql_expr_test": [
+            {
+                "expr": 'count by (alertname) (ALERTS{alertstate="firing"})',
+                "eval_time": f"{minute}m",
+                "exp_samples": [{"labels": f'{{alertname="{one}"}}', "value": 1} for one in names],
+            }
+            for minute, names in firing.items()
         ],
     }
-    test = {"rule_files": [str(GATE)], "evaluation_interval": "1m", "tests": [story]}
+    test = {"rule_files": [str(GATE)], "evaluation_interval": "1m", "tests": [case]}
     (tmp_path / "test.yml").write_text(yaml.safe_dump(test))
     promtool("test", "rules", str(tmp_path / "test.yml"))
+
+
+def test_values_hold_over_an_unprivileged_kured_that_reboots_by_signal() -> None:
+    ours = kured.values()
+    assert ours["configuration"]["rebootMethod"] == "command"
+    # The API server refuses a privileged container that may not escalate.
+    privileges = {"privileged": True, "allowPrivilegeEscalation": True}
+    assert ours["containerSecurityContext"] == privileges
 
 
 def test_only_gate_alerts_pause_kured() -> None:
     settings = kured.values()["configuration"]
     assert settings["alertFilterMatchOnly"] is True
-    gates = set(re.findall(r"alert: (RebootGate\w+)", GATE.read_text()))
+    gates = {NODE, AGENT, LONGHORN, CEPH}
     alerts = {*gates, *rules(), "Watchdog", "TargetDown", "KubeProxyDown", "CPUThrottlingHigh"}
     assert {name for name in alerts if re.search(settings["alertFilterRegexp"], name)} == gates
