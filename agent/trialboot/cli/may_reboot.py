@@ -5,17 +5,25 @@ This does not use the state file, because a dead daemon's file could answer yes 
 
 import json
 import os
+from collections.abc import Callable, Mapping
+from contextlib import suppress
+from functools import partial
 from typing import Any, Final
 
 from trialboot.cli.daemon import call_daemon
-from trialboot.cli.refresh import read_state_after_board_poll
+from trialboot.cli.refresh import FRESH, read_state_after_board_poll
 from trialboot.cli.terminal import print_message_to_stderr, print_text_or_json
 from trialboot.core.errors import HostError, StoreError
-from trialboot.core.timestamp import seconds_between
+from trialboot.core.gate.questions import Questions, is_polled, note_question
+from trialboot.core.timestamp import Timestamp, seconds_between
+from trialboot.core.words import Phase
 from trialboot.host.door import Host
+from trialboot.host.records import Record
 from trialboot.report import screens
 from trialboot.report.next_boot import is_reboot_safe_but_not_a_trial
-from trialboot.writers.store import REBOOT_INTENT
+from trialboot.writers.store import REBOOT_INTENT, RUN
+
+State = dict[str, Any]
 
 PAUSE: Final = 10.0
 """Seconds between two queries while waiting. The daemon answers them, not the cluster."""
@@ -23,64 +31,103 @@ NO, IDLE = 1, 3
 """Exit codes: a reboot is not safe; it is safe, but it is not this node's turn."""
 RESERVE_PATIENCE: Final = 30.0
 """Seconds to wait for the reservation of this node's turn."""
-RENEW_AFTER: Final = 60.0
-"""The age of a reservation, in seconds, from which a yes renews it."""
 _NOT_RESERVED: Final = "this node's turn could not be reserved on the rollout board"
+_QUESTIONS: Final = Record(f"{RUN}/questions.json", Questions)
 
 
-def may_reboot_command(host: Host, *, as_json: bool, wait: float) -> int:
+def may_reboot_command(host: Host, *, as_json: bool, wait: float, no_reserve: bool = False) -> int:
     """Print whether a reboot is safe, and return 0 for yes, `NO` or `IDLE`. Raises `HostError`.
 
     With `wait`, use the first yes within that many seconds, or otherwise the last answer.
     """
-    state = _wait_until_reboot_allowed(host, wait) if wait else _query_state_and_reserve_turn(host)
-    print_text_or_json(
-        screens.format_may_reboot_answer(state), state["may_reboot"], for_tools=as_json
-    )
+    state = wait_for_yes(host, wait, partial(_ask, host, reserve=not no_reserve))
+    print_answer(state, as_json=as_json)
     if state["may_reboot"]["answer"]:
         return 0
-    return_waits = (state.get("fleet") or {}).get("return_waits")
-    is_idle = is_reboot_safe_but_not_a_trial(state) or state["may_reboot"]["reasons"] == [
-        return_waits
-    ]
+    fleet = state.get("fleet") or {}
+    turns = {fleet.get("return_waits"), fleet.get("quorum_waits")}
+    is_idle = is_reboot_safe_but_not_a_trial(state) or {*state["may_reboot"]["reasons"]} <= turns
     return IDLE if is_idle else NO
 
 
-def _query_state_and_reserve_turn(host: Host) -> dict[str, Any]:
-    """Return the daemon's state, with the fleet's current answer if a candidate waits."""
-    state = read_state_after_board_poll(host, lambda: _query_daemon_status(host))
-    return _reserve_turn(host, state) if _needs_new_reservation(host, state) else state
+def print_answer(state: State, *, as_json: bool = False) -> None:
+    """Print the answer in a state."""
+    lines = screens.format_may_reboot_answer(state)
+    print_text_or_json(lines, state["may_reboot"], for_tools=as_json)
 
 
-def _needs_new_reservation(host: Host, state: dict[str, Any]) -> bool:
-    """Return whether the answer is yes, but the shutdown may get no permission by itself."""
-    fleet = state.get("fleet") or {}
-    if not (state["may_reboot"]["answer"] and fleet.get("must_reserve")):
-        return False
-    since = fleet["reserved_at"]
-    return not since or seconds_between(since, host.timestamp()) >= RENEW_AFTER
+def with_reasons(state: State, *reasons: str) -> State:
+    """Return the state with these reasons against a reboot instead of its own."""
+    return {**state, "may_reboot": {"answer": not reasons, "reasons": [*reasons]}}
 
 
-def _reserve_turn(host: Host, state: dict[str, Any]) -> dict[str, Any]:
-    """Reserve the node's turn, and return the state after that: a no if it fails."""
-    try:
-        REBOOT_INTENT.save(host, host.timestamp())
-    except StoreError:
-        if os.geteuid() != 0:
-            return state  # such a caller cannot reboot either
-    end = host.monotonic() + RESERVE_PATIENCE
-    while _needs_new_reservation(host, state):
-        if host.monotonic() >= end:
-            no = {**state["may_reboot"], "answer": False, "reasons": [_NOT_RESERVED]}
-            return {**state, "may_reboot": no}
-        if host.exists(REBOOT_INTENT):  # a poll that was running already has not seen it
-            call_daemon(host, "LookAtBoard")
-        host.sleep(1.0)
-        state = _query_daemon_status(host)
+def _ask(host: Host, *, reserve: bool) -> State:
+    read = partial(query_daemon_status, host)
+    state = read_state_after_board_poll(host, read)
+    if not (reserve and state.get("fleet")) or (state["next"] or {}).get("boots_another"):
+        return settle_turn(host, state, read, reserve=reserve)
+    # Idle nodes whose sentinel is this command would hold the control plane's turn for ever.
+    stored = _QUESTIONS.load(host)
+    before = stored if isinstance(stored, Questions) else Questions()
+    state = settle_turn(host, state, read, reserve=not is_polled(before, host.timestamp()))
+    after = note_question(before, host.timestamp(), is_yes=state["may_reboot"]["answer"])
+    if (state.get("fleet") or {}).get("control_plane"):
+        with suppress(StoreError):
+            _QUESTIONS.save(host, after)
     return state
 
 
-def _query_daemon_status(host: Host) -> dict[str, Any]:
+def settle_turn(host: Host, state: State, read: Callable[[], State], *, reserve: bool) -> State:
+    """Check a yes against the other control plane nodes, and reserve the turn if that is wanted.
+
+    Return the state after that: a no if either fails.
+    """
+    end = host.monotonic() + RESERVE_PATIENCE
+    while _needs_poll(state, host.timestamp(), reserve=reserve):
+        if host.monotonic() >= end:
+            state = with_reasons(state, _NOT_RESERVED)
+            break
+        if not _request_poll(host, reserve=reserve):
+            break
+        host.sleep(1.0)
+        state = read()
+    if reserve and host.exists(REBOOT_INTENT):  # a later poll must not reserve for nobody
+        with suppress(StoreError):
+            REBOOT_INTENT.remove(host)
+    why = (state.get("fleet") or {}).get("quorum_waits")
+    return with_reasons(state, why) if why and state["may_reboot"]["answer"] else state
+
+
+def _needs_poll(state: Mapping[str, Any], now: Timestamp, *, reserve: bool) -> bool:
+    """Return whether a yes lacks a recent look at the control plane, or a recent reservation."""
+    fleet = state.get("fleet")
+    if not (fleet and state["may_reboot"]["answer"]):
+        return False
+    if not fleet["at"]:  # the node's role is not known; with a candidate the daemon has polled
+        return bool(state["phase"] != Phase.ARMED)
+    if fleet.get("control_plane") and not _is_recent(fleet["at"], now):
+        return True
+    wants_turn = reserve and fleet.get("must_reserve") and not fleet.get("quorum_waits")
+    return bool(wants_turn) and not _is_recent(fleet["reserved_at"], now)
+
+
+def _is_recent(at: Timestamp | None, now: Timestamp) -> bool:
+    return at is not None and abs(seconds_between(at, now)) < FRESH
+
+
+def _request_poll(host: Host, *, reserve: bool) -> bool:
+    """Start a poll of the board; return False for a caller who can neither poll nor reboot."""
+    try:
+        if reserve:
+            REBOOT_INTENT.save(host, host.timestamp())
+        call_daemon(host, "LookAtBoard")
+    except (StoreError, HostError):
+        return os.geteuid() == 0
+    return True
+
+
+def query_daemon_status(host: Host) -> State:
+    """Return the daemon's state. Raises `HostError`."""
     try:
         state: dict[str, Any] = json.loads(call_daemon(host, "Status"))
     except HostError as error:
@@ -88,7 +135,7 @@ def _query_daemon_status(host: Host) -> dict[str, Any]:
     return state
 
 
-def _wait_until_reboot_allowed(host: Host, seconds: float) -> dict[str, Any]:
+def wait_for_yes(host: Host, seconds: float, ask: Callable[[], State]) -> State:
     """Ask until the answer is yes or the time is over. Each new reason is printed meanwhile.
 
     It also keeps asking if the daemon does not answer, because that happens during an upgrade.
@@ -97,7 +144,7 @@ def _wait_until_reboot_allowed(host: Host, seconds: float) -> dict[str, Any]:
     while True:
         left = end - host.monotonic()
         try:
-            state = _query_state_and_reserve_turn(host)
+            state = ask()
         except HostError as error:
             if left <= 0:
                 raise

@@ -38,6 +38,9 @@ def fleet_answer_to_json(asked: Asked | None, *, is_member: bool = False) -> dic
         "return_waits": turn.why if turn and not turn.is_granted else "",
         "must_reserve": asked.must_reserve,
         "reserved_at": asked.reserved_at or None,
+        "was_missed": asked.was_missed,
+        "control_plane": asked.control_plane,
+        "quorum_waits": asked.quorum_waits,
     }
 
 

@@ -8,6 +8,7 @@ import os
 from typing import Final
 
 from trialboot.core.errors import HostError
+from trialboot.core.packages.change import has_boot_package
 from trialboot.host.door import Host
 from trialboot.host.files import reraise_oserror_as, write_durably
 
@@ -21,6 +22,17 @@ _PACKAGE: Final = "trialboot\n"
 def is_reboot_requested_by_others(host: Host) -> bool:
     """Return whether somebody else asks for a reboot."""
     return _path_or_symlink_exists(host, FLAG) and not _file_content_equals(host, FLAG, _MESSAGE)
+
+
+def is_reboot_requested_beyond_kernel(host: Host) -> bool:
+    """Return whether a person, or a package that is no part of a boot set, asks for a reboot."""
+    try:
+        names = {*host.read_text(PACKAGES).split()} - {_PACKAGE.strip()}
+    except HostError:
+        names = set()
+    if not names:
+        return is_reboot_requested_by_others(host)
+    return host.exists(FLAG) and not all(has_boot_package((name,)) for name in names)
 
 
 def set_reboot_required(host: Host) -> None:

@@ -149,3 +149,62 @@ def test_may_reboot_exits_3_while_node_waits_for_permission_to_roll_back(shell: 
     waiting = state(trial(Phase.STEADY), asked=asked, is_member=True, against_reboot=(wait.why,))
     shell.daemon = waiting
     assert shell.run("may-reboot") == 3
+
+
+@pytest.mark.parametrize(
+    ("command", "was_missed", "reserves"),
+    [
+        ("may-reboot --no-reserve", True, False),
+        ("kured sentinel", False, False),
+        ("kured sentinel", True, True),
+        ("kured sentinel --no-reserve", True, False),
+        ("kured reserve", False, True),
+    ],
+)
+def test_polled_questions_reserve_nothing(
+    tmp_path: Path, command: str, *, was_missed: bool, reserves: bool
+) -> None:
+    daemon = ControlPlane(tmp_path, reaches_board=True)
+    daemon.answer = replace(daemon.answer, was_missed=was_missed)
+    assert (daemon.run(*command.split()), bool(daemon.answer.reserved_at)) == (0, reserves)
+
+
+class IdleServer(Shell):
+    """The daemon of a control plane node without a change. It has not polled in this boot."""
+
+    waits = ""
+    answer: Asked | None = None
+
+    def _call(self, *words: Any, **_options: Any) -> str:
+        if "LookAtBoard" in words:
+            now, takes = self.host.timestamp(), self.host.exists(REBOOT_INTENT) and not self.waits
+            self.answer = Asked(
+                at=now,
+                permission=TURN,
+                control_plane=True,
+                must_reserve=True,
+                reserved_at=now if takes else "",
+                quorum_waits=self.waits,
+            )
+        made = state(trial(Phase.STEADY), asked=self.answer, is_member=True)
+        made["next"]["boots_another"] = False
+        return json.dumps(made)
+
+
+def test_idle_server_waits_for_another_with_exit_code_3(tmp_path: Path) -> None:
+    daemon = IdleServer(tmp_path)
+    daemon.waits = "the control plane node s2 is not Ready"
+    assert daemon.run("may-reboot", "--json") == 3
+    assert json.loads(daemon.out) == {"format": 1, "answer": False, "reasons": [daemon.waits]}
+    assert not daemon.host.exists(REBOOT_INTENT)
+    daemon.waits = ""
+    assert daemon.run("may-reboot", "--wait", "2m") == 0
+
+
+def test_idle_server_stops_taking_the_turn_while_it_is_polled(tmp_path: Path) -> None:
+    daemon, taken = IdleServer(tmp_path), []
+    for pause in (0, 120, 120, 120, 120, 600):
+        daemon.clock.sleep(pause)
+        assert daemon.run("may-reboot") == 0
+        taken.append(bool(daemon.answer and daemon.answer.reserved_at))
+    assert taken == [True, True, True, False, False, True]

@@ -6,7 +6,7 @@ from typing import Any
 import pytest
 
 from tests.fakes.apiserver import ApiServer
-from tests.fakes.folder import folder_host, write
+from tests.fakes.folder import Clock, folder_host, write
 from trialboot.cli.kured import kured_command
 from trialboot.cluster.kured import has_recent_kured_cordon
 from trialboot.config import PATH
@@ -23,13 +23,15 @@ def state(phase: str, outcome: str = "", *against: str, cordon: bool = False) ->
         "verdict": {"outcome": outcome} if outcome else None,
         "may_reboot": {"answer": not against, "reasons": list(against)},
         "cluster": {"cordon_wished": cordon},
-        "next": None,
+        "boot": "this",
+        "running": {"release": "2"},
     }
 
 
 AWAY = None
 TRIAL = state("trial", "", "on trial")
 FAILED = state("condemned", "", "the trial failed")
+CORDONED = state("steady", "sound", cordon=True)
 PROVEN = state("steady", "sound")
 
 
@@ -44,7 +46,9 @@ def wait(host: Host, *answers: dict[str, Any] | None, uncordon: bool = True) -> 
             raise HostError("the daemon does not run")
         return json.dumps(answer)
 
-    patient = folder_host(host.root, call=call)
+    write(host.root, "/proc/sys/kernel/random/boot_id", "this\n")
+    clock = Clock()
+    patient = folder_host(host.root, call=call, sleep=clock.sleep, monotonic=clock.monotonic)
     assert kured_command(patient, step="wait", uncordon=uncordon) == 0
     assert left == []
     return called
@@ -60,7 +64,7 @@ def is_cordoned(server: ApiServer) -> bool:
 
 
 @pytest.mark.parametrize(
-    "answers", [(AWAY, TRIAL, TRIAL, PROVEN), (FAILED, state("recovered", "sound"))]
+    "answers", [(AWAY, TRIAL, TRIAL, CORDONED, PROVEN), (FAILED, state("recovered", "sound"))]
 )
 def test_kured_cordon_is_removed_after_sound_trial_or_recovery(
     host, server, answers, capsys
@@ -77,7 +81,7 @@ def test_kured_cordon_is_removed_after_sound_trial_or_recovery(
         pytest.param((AWAY, PROVEN), id="this boot was no trial"),
         pytest.param((FAILED, state("recovered", "worse")), id="a fault lies elsewhere"),
         pytest.param((TRIAL, state("steady")), id="there is no verdict"),
-        pytest.param((TRIAL, state("steady", "sound", cordon=True)), id="a cordon is desired"),
+        pytest.param((TRIAL, *[CORDONED] * 20), id="a cordon is desired"),
     ],
 )
 def test_kured_cordon_is_kept_without_sound_verdict(host, server, answers) -> None:
@@ -114,9 +118,20 @@ def test_kured_wait_command_succeeds_even_if_uncordon_fails(host, server, capsys
     assert "left to kured" in capsys.readouterr().err
 
 
-def test_kured_wait_command_returns_while_rollback_awaits_permission(host) -> None:
-    waits = {**state("steady", "sound", "n1 goes back"), "fleet": {"return_waits": "n1 goes back"}}
-    assert wait(host, waits) == ["Status"]
+def test_kured_starts_although_a_reboot_would_not_be_safe(host) -> None:
+    assert wait(host, state("steady", "sound", "packages are half installed")) == ["Status"]
+
+
+@pytest.mark.parametrize(
+    "first",
+    [
+        {**state("armed"), "boot": "before"},
+        {**state("armed"), "running": None},
+        state("stranded", "worse", "it needs a human"),
+    ],
+)
+def test_kured_waits_while_boot_is_unidentified_or_stranded(host, first) -> None:
+    assert wait(host, first, PROVEN) == ["Status", "Status"]
 
 
 @pytest.mark.parametrize(

@@ -26,6 +26,9 @@ def test_fleet_state_contains_answer_and_lists_worst_nodes_first() -> None:
         "return_waits": "",
         "must_reserve": False,
         "reserved_at": None,
+        "was_missed": False,
+        "control_plane": False,
+        "quorum_waits": "",
     }
 
 

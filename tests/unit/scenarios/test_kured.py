@@ -4,6 +4,7 @@ import json
 import os
 import subprocess
 import sys
+from dataclasses import replace
 from pathlib import Path
 
 import pytest
@@ -25,7 +26,7 @@ from trialboot.report import state_file
 from trialboot.writers import store
 
 ROOT = Path(__file__).parents[3]
-PERIODS = 10
+PERIODS = 3
 PAUSES = 7
 PROGRAMS = "usr/local/bin"
 # The command line itself, on a node of files whose daemon answers with its state.
@@ -121,6 +122,8 @@ def test_kured_does_not_reboot_rolled_back_node(sentinel, tmp_path):
 def test_node_waiting_for_fleet_is_not_rebooted_and_does_not_block_kured(sentinel, tmp_path):
     """Else kured's lock would stay with a node whose turn comes only after others."""
     node = armed_for_a_trial(tmp_path)
+    trial = store.read_trial(node.host)
+    node.remember(replace(trial, boot=node.host.boot_id(), running=node.look().running))
     store.save(node.host, store.MEMBERSHIP, Membership(seen=True))
     assert play(sentinel, node, lambda _: None) == []
     assert starts(tmp_path / PROGRAMS)

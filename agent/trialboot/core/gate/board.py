@@ -73,7 +73,7 @@ class Entry:
     volunteers: bool = False
     """For `next`: a worker is ready to go first, but no reboot was requested."""
     control_plane: bool = False
-    """For `next`: the request is that of a control plane node."""
+    """For `next` and `trying`: the report is that of a control plane node."""
     earlier: tuple[Entry, ...] = ()
     """The node's reports on other candidates that are still valid."""
 
@@ -105,6 +105,21 @@ class Rules:
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
+class NodeFacts:
+    """What the Node objects of other nodes show. They are read only when an answer needs them."""
+
+    servers: frozenset[str] | Unknown = frozenset()
+    """The control plane nodes."""
+    unready: tuple[str, ...] = ()
+    """Those of them that are not Ready."""
+    gone: frozenset[str] = frozenset()
+    """The nodes with an entry whose Node is deleted."""
+
+
+NO_NODE_FACTS: Final = NodeFacts()
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
 class Board:
     """The fleet's whole state."""
 
@@ -116,6 +131,7 @@ class Board:
     """One sentence for each value that could not be read and was interpreted conservatively."""
     size: int = 0
     """The total size of all values, in bytes. A ConfigMap holds at most 1 MiB."""
+    nodes: NodeFacts = NO_NODE_FACTS
 
     def entry_for_node(self, node: str) -> Entry | None:
         """Return a node's entry; None if it has none."""
@@ -199,7 +215,17 @@ class Asked:
 
     STORED_KEYS: ClassVar[dict[str, str]] = {"permission": "leave"}
     LEFT_OUT: ClassVar[frozenset[str]] = frozenset(
-        {"soak", "mistakes", "recall", "return_turn", "must_reserve", "reserved_at"}
+        {
+            "soak",
+            "mistakes",
+            "recall",
+            "return_turn",
+            "must_reserve",
+            "reserved_at",
+            "was_missed",
+            "control_plane",
+            "quorum_waits",
+        }
     )
 
     at: Timestamp
@@ -220,6 +246,12 @@ class Asked:
     """`may-reboot` may only say yes once this node has reserved its turn."""
     reserved_at: Timestamp = NEVER
     """When the reservation was last renewed; empty without one."""
+    was_missed: bool = False
+    """A reboot has not tried the candidate, so the next one needs a reservation in any case."""
+    control_plane: bool = False
+    """This is a control plane node, so each reboot needs the control plane's turn."""
+    quorum_waits: str = ""
+    """Why that turn is not free; or empty."""
 
 
 def is_soak_confirmation_overdue(entry: Entry, soak: float, now: Timestamp) -> bool:

@@ -28,6 +28,7 @@ from trialboot.core.trial.values import Choice, Decision, Trial, is_exempt_from_
 from trialboot.core.words import Answer
 from trialboot.features.fleet import fleetlock_client
 from trialboot.features.fleet.board_client import read_board, update_entry_with_retries
+from trialboot.features.fleet.node_facts import read_node_facts
 from trialboot.features.fleet.rules.decision import (
     grant_by_operator_override,
     reports_for_change_parts,
@@ -201,7 +202,7 @@ def _request_turn_on_board(
                     trial, decide_entry_and_permission(board, this, now=now).permission
                 )
             )
-            if not answers[-1].claims:
+            if not (answers[-1].claims or (this.is_control_plane and answers[-1].is_granted)):
                 return board.entry_for_node(this.node)
             return build_entry_for_permitted_trial(board, this, replace(claim, at=now))
 
@@ -209,6 +210,7 @@ def _request_turn_on_board(
             board = read_board(api)
         except ClusterAwayError as error:
             raise _UnreachedError(str(error)) from error
+        board = board and replace(board, nodes=read_node_facts(api, board, this))
         settled = update_entry_with_retries(api, board, this.node, decide) if board else None
     if settled is None:
         return replace(asked, permission=_OFF)

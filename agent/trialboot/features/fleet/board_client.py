@@ -7,6 +7,7 @@ board since, the server refuses it, and the caller reads and decides again.
 import http.client
 from collections.abc import Callable, Mapping
 from contextlib import suppress
+from dataclasses import replace
 from itertools import count
 from typing import Final
 
@@ -84,7 +85,7 @@ def update_entry_with_retries(
     for attempt in count():
         if found is None:
             return None
-        entry = decide(found)
+        entry = decide(replace(found, nodes=board.nodes))
         if entry == found.entry_for_node(node):
             return found
         with suppress(ConflictError):

@@ -10,7 +10,7 @@ from typing import Final
 from trialboot.cluster.api import Api
 from trialboot.cluster.node import resolve_node_name
 from trialboot.cluster.view import has_control_plane_role, read_node_and_pods
-from trialboot.config import Config, read_config
+from trialboot.config import Config, is_armed, read_config
 from trialboot.core.dataclass import dataclass
 from trialboot.core.errors import ClusterAwayError, ClusterError, HostError
 from trialboot.core.facts import Unknown
@@ -26,6 +26,7 @@ from trialboot.features.fleet.board_client import (
     supports_admission_policies,
     update_entry_with_retries,
 )
+from trialboot.features.fleet.node_facts import read_node_facts
 from trialboot.features.fleet.rules.decision import reports_for_change_parts
 from trialboot.features.fleet.rules.own_entry import (
     ThisNode,
@@ -57,6 +58,7 @@ from trialboot.features.fleet.stored_state import (
     read_change_for_armed_candidate,
     read_control_plane_flag,
     read_reservation,
+    was_control_plane,
 )
 from trialboot.host.door import Host
 from trialboot.host.output import print_error
@@ -113,12 +115,12 @@ def _poll_board(host: Host, config: Config) -> None:
                 member = _with_node_health_if_soaking(
                     host, api, board, _read_local_node_state(host, config, api, trial, before)
                 )
+                board = replace(board, nodes=read_node_facts(api, board, member))
                 found = _update_entry_and_reservation(host, api, board, member, result)
                 seen, result = found is not None, found or result
     except ClusterError as error:
         if seen:
-            permission = Permission(answer=Answer.AWAY, why=str(error))
-            _store_fleet_answer(host, replace(without, permission=permission))
+            _store_fleet_answer(host, _without_answer(host, without, error))
             _update_fleet_membership_record(host, seen=True, at=NEVER)
         if seen or isinstance(error, ClusterAwayError):
             raise
@@ -127,6 +129,15 @@ def _poll_board(host: Host, config: Config) -> None:
     LOOKED.save(host, result.looked)
     _update_fleet_membership_record(
         host, seen=seen, at=result.asked.at, policies=result.has_policies
+    )
+
+
+def _without_answer(host: Host, asked: Asked, error: ClusterError) -> Asked:
+    """Return the answer of a poll that failed. A control plane node may be down."""
+    asked = replace(asked, permission=Permission(answer=Answer.AWAY, why=str(error)))
+    why = f"whether the other control plane nodes are up is not known: {error}"
+    return (
+        replace(asked, control_plane=True, quorum_waits=why) if was_control_plane(host) else asked
     )
 
 
@@ -140,7 +151,7 @@ def _read_local_node_state(
         read_reservation(host, trial),
     )
     is_control_plane = read_control_plane_flag(host)
-    if is_control_plane is None and candidate:
+    if is_control_plane is None:
         is_control_plane = has_control_plane_role(api, node)
     # Package hooks requested the reboot that did not try the candidate, and will not ask again.
     can_call = not expects_no_fleet_answer_at_shutdown(
@@ -186,17 +197,19 @@ def _update_entry_and_reservation(
     """
     now, trial, findings = api.server_time(), member.trial, []
     candidate, reservation = candidate_if_armed(trial), read_reservation(host, trial)
-    must_reserve = candidate is not None and bool(
-        member.is_control_plane
-        or reservation
-        or has_reboot_skipped_candidate(trial, now, host.uptime())
-    )
+    was_missed = has_reboot_skipped_candidate(trial, now, host.uptime())
+    if candidate:
+        must_reserve = bool(member.is_control_plane or reservation or was_missed)
+    else:  # observe mode writes nothing on the board
+        must_reserve = bool(member.is_control_plane) and is_armed(host) is True
     renews = must_reserve and _consume_reservation_request(host)
 
     def decide(board: Board) -> Entry | None:
         reserved = host.timestamp() if renews else member.reserved
         is_given = decide_entry_and_permission(board, member, now=now).permission.is_granted
-        this = replace(member, reserved=reserved if is_given else NEVER)
+        this = replace(
+            member, reserved=reserved if candidate and is_given else NEVER, leaves=renews
+        )
         findings.append((this, decide_entry_and_permission(board, this, now=now)))
         return findings[-1][1].entry
 
@@ -205,6 +218,7 @@ def _update_entry_and_reservation(
         return None
     (this, finding), subject = findings[-1], _select_candidate_to_report_on(member)
     _store_reservation(host, trial, this.reserved, reservation)
+    has_turn = renews and member.is_control_plane and not finding.quorum_waits
     parts = subject.parts if subject else ()
     asked = replace(
         empty.asked,
@@ -216,7 +230,10 @@ def _update_entry_and_reservation(
         recall=find_recall_of_known_good(settled.rules, trial, member.claim),
         return_turn=finding.return_turn,
         must_reserve=must_reserve,
-        reserved_at=this.reserved,
+        reserved_at=host.timestamp() if has_turn else this.reserved,
+        was_missed=was_missed,
+        control_plane=bool(member.is_control_plane),
+        quorum_waits=finding.quorum_waits,
     )
     # This query is not urgent, and a waiting node sends enough requests already.
     policies = store.load_fleet_membership(host).has_policies
@@ -318,7 +335,9 @@ def _reserve_slot_if_requested(host: Host, config: Config) -> bool:
         reserved = now if permission.is_granted else NEVER
     _store_reservation(host, trial, reserved, before)
     asked = Asked(at=now, permission=permission, fingerprint=candidate.boot_set.fingerprint)
-    _store_fleet_answer(host, replace(asked, must_reserve=True, reserved_at=reserved))
+    _store_fleet_answer(
+        host, replace(asked, must_reserve=True, was_missed=True, reserved_at=reserved)
+    )
     return bool(reserved)
 
 

@@ -179,7 +179,11 @@ class FleetPollScheduler:
         )
         trial = self._present()[0].trial
         is_exempt = is_exempt_from_permission(trial) or trial.wants_reboot
-        return replace(asked, must_reserve=False) if asked and is_exempt else asked
+        return (
+            replace(asked, must_reserve=False)
+            if asked and is_exempt and not asked.control_plane
+            else asked
+        )
 
     def _handle_board_errors_and_recall(self) -> None:
         """Report mistakes on the board, and pass a recall on to the trial."""

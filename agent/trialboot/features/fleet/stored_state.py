@@ -51,6 +51,12 @@ def read_control_plane_flag(host: Host) -> bool | None:
     return last.is_control_plane if isinstance(last, Looked) and is_current else None
 
 
+def was_control_plane(host: Host) -> bool:
+    """Return whether the last poll, in any boot, found this node in the control plane."""
+    last = LOOKED.load(host)
+    return isinstance(last, Looked) and bool(last.is_control_plane)
+
+
 def read_last_fleet_answer(host: Host) -> Asked | None:
     """Return the fleet's last answer in this boot; None if there is none."""
     asked = store.ASKED.load(host)

@@ -109,7 +109,7 @@ def test_idle_poll_sends_one_get_and_checks_server_version_only_first_time(
 ) -> None:
     remembers(host, trials.STEADY)
     poll_worker.work(host)
-    assert [request.path for request in server.log][1:] == ["/version"]
+    assert [request.path for request in server.log][1:] == ["/api/v1/nodes/node-a", "/version"]
     assert store.load_fleet_membership(host).has_policies is True
     server.log.clear()
     poll_worker.work(host)

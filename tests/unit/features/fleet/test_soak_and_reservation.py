@@ -15,6 +15,7 @@ from tests.unit.core.trial.outlooks import OUTLOOK
 from tests.unit.features.fleet.rules.nodes import BLESSED, CLAIM, WAITING
 from tests.unit.features.fleet.rules.samples import NEW
 from trialboot.cluster.view import parse_pods_that_should_run
+from trialboot.core.errors import ClusterAwayError
 from trialboot.core.gate.board import Asked, Entry, Membership
 from trialboot.core.trial.values import Decision, Trial
 from trialboot.core.verify.cluster_promises import Resource
@@ -22,6 +23,7 @@ from trialboot.core.verify.contract import Contract
 from trialboot.core.words import Answer, Said
 from trialboot.features.fleet import ask_worker, poll_worker
 from trialboot.features.fleet.rules.messages import parse_board
+from trialboot.features.fleet.rules.quorum import new_quorum_turn
 from trialboot.features.fleet.stored_state import read_last_fleet_answer, read_reservation
 from trialboot.host.door import Host
 from trialboot.writers import store
@@ -162,3 +164,27 @@ def test_reservation_ends_when_operator_closes_the_gate_on_the_board(control_pla
     control_plane.server.change_board({"gate": "closed"})
     assert control_plane.poll(10) is None
     assert control_plane.shut_down_without_api_server(11) is Answer.AWAY
+
+
+def test_idle_server_takes_the_turn_only_while_all_others_are_ready(control_plane: Node) -> None:
+    control_plane.has(BLESSED, Membership(seen=True))
+    control_plane.server.add_node("etcd-2")
+    peer = control_plane.server.nodes["etcd-2"]
+    peer["metadata"]["labels"] = {"node-role.kubernetes.io/etcd": "true"}
+    peer["status"]["conditions"][0]["status"] = "Unknown"
+    assert reserve(control_plane, 0) is None
+    peer["status"]["conditions"][0]["status"] = "True"
+    assert reserve(control_plane, 1) == new_quorum_turn("node-a", BLESSED, "2026-01-01T12:01:00Z")
+    assert control_plane.poll(4) is None
+
+
+def test_server_without_an_answer_does_not_assume_that_the_others_are_up(
+    control_plane: Node,
+) -> None:
+    control_plane.poll(0)
+    control_plane.server.refuse_connections()
+    with pytest.raises(ClusterAwayError):
+        control_plane.poll(1)
+    asked = read_last_fleet_answer(control_plane.at(1))
+    assert asked is not None
+    assert asked.quorum_waits.startswith("whether the other control plane nodes are up")

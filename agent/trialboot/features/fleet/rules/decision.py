@@ -23,6 +23,7 @@ from trialboot.core.gate.board import (
 )
 from trialboot.core.timestamp import NEVER, Timestamp, seconds_between
 from trialboot.core.words import Answer, Said
+from trialboot.features.fleet.rules.quorum import why_quorum_waits
 
 NEXT_LASTS: Final = 48 * 3600.0
 """Seconds after which the fleet stops waiting for a node that has requested its reboot."""
@@ -36,7 +37,7 @@ Each further trial would cost two reboots, and the cause may be a package that e
 _FIRST: Final = "this node tries it first"
 
 
-def decide_permission(  # noqa: PLR0911  a table: the first row that fits is the answer
+def decide_permission(
     board: Board,
     node: str,
     candidate: Candidate,
@@ -54,9 +55,36 @@ def decide_permission(  # noqa: PLR0911  a table: the first row that fits is the
       that time has passed after `since`, it stops waiting for one.
     - `since`: when the candidate was armed on this node.
     - `calls`: the node asks whether to request a reboot, and yields to nodes that did so earlier.
-    - `control_plane`: the node lets a worker of its cohort go first.
+    - `control_plane`: the node lets a worker of its cohort go first, and waits for its peers.
     - `reserved`: the node has its turn already. Only a failure or the operator can end that.
     """
+    permission = _decide_by_reports(
+        board,
+        node,
+        candidate,
+        now=now,
+        late=late,
+        since=since,
+        calls=calls,
+        control_plane=control_plane,
+        reserved=reserved,
+    )
+    why = why_quorum_waits(board, node) if control_plane and permission.is_granted else ""
+    return _make_wait_answer(why) if why else permission
+
+
+def _decide_by_reports(  # noqa: PLR0911  a table: the first row that fits is the answer
+    board: Board,
+    node: str,
+    candidate: Candidate,
+    *,
+    now: Timestamp,
+    late: float,
+    since: Timestamp,
+    calls: bool,
+    control_plane: bool,
+    reserved: bool,
+) -> Permission:
     if permission := _answer_forced_by_board_settings(board.rules, candidate):
         return permission
     own = (e for e in board.reports_by(node) if e.candidate.parts == candidate.parts)

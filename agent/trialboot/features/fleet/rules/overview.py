@@ -25,6 +25,7 @@ from trialboot.features.fleet.rules.decision import (
     reports_for_change_parts,
 )
 from trialboot.features.fleet.rules.messages import NOTE
+from trialboot.features.fleet.rules.quorum import is_quorum_turn
 from trialboot.features.fleet.rules.recall import is_report_on_non_trial_reboot
 from trialboot.features.fleet.rules.summary import NodeSummary
 
@@ -120,13 +121,15 @@ def derive_node_statuses(
     return sorted(found, key=lambda each: each.node.name)
 
 
+def _is_about_change(report: Entry) -> bool:
+    return not is_report_on_non_trial_reboot(report) and not is_quorum_turn(report)
+
+
 def _derive_node_status(
     node: ClusterNode, board: Board | None, now: Timestamp
 ) -> NodeRolloutStatus:
     said = (
-        each
-        for each in (board.reports_by(node.name) if board else ())
-        if not is_report_on_non_trial_reboot(each)
+        each for each in (board.reports_by(node.name) if board else ()) if _is_about_change(each)
     )
     reports = sorted(said, key=lambda each: each.at, reverse=True)
     stages = (
@@ -302,10 +305,7 @@ def summarize_changes(
     """Return the changes that nodes are busy with, and the last finished one; the newest first."""
     board = board or Board(rules=Rules(), entries=(), version="")
     said = (
-        each
-        for entry in board.entries
-        for each in entry.all_reports
-        if not is_report_on_non_trial_reboot(each)
+        each for entry in board.entries for each in entry.all_reports if _is_about_change(each)
     )
     reports = sorted(said, key=lambda each: each.at, reverse=True)
     own = (each.parts for each in found if each.stage is not RolloutStage.RECALLED)

@@ -26,6 +26,7 @@ from trialboot.features.fleet.rules.decision import (
     is_unexpired_reboot_request,
 )
 from trialboot.features.fleet.rules.messages import MAX_BYTES, serialize_entry
+from trialboot.features.fleet.rules.quorum import is_quorum_turn, new_quorum_turn
 from trialboot.features.fleet.rules.recall import (
     is_report_on_non_trial_reboot,
     own_report_on_non_trial_reboot,
@@ -70,6 +71,8 @@ class ThisNode:
     """When this node last renewed its reservation; empty without a valid one."""
     in_vain: str = ""
     """Why no further reboot is requested for the candidate; or empty."""
+    leaves: bool = False
+    """`may-reboot` asks for the control plane's turn."""
 
 
 def build_own_entry(board: Board, this: ThisNode, *, now: Timestamp) -> Entry | None:
@@ -139,8 +142,9 @@ def build_entry_for_permitted_trial(board: Board, this: ThisNode, claim: Claim) 
         if told
         else []
     )
+    turn = [new_quorum_turn(this.node, this.trial, claim.at)] if this.is_control_plane else []
     return merge_reports_into_entry(
-        entry, *select_still_valid_reports(before, (entry,), board, this.trial, claim.at)
+        entry, *turn, *select_still_valid_reports(before, (entry,), board, this.trial, claim.at)
     )
 
 
@@ -313,7 +317,7 @@ def merge_reports_into_entry(*said: Entry) -> Entry | None:
         return None
     newest = sorted(said, key=lambda each: each.at, reverse=True)
     first, *rest = sorted(newest, key=_report_sort_key)
-    for each in rest:
+    for each in sorted(rest, key=lambda each: not is_quorum_turn(each)):
         longer = replace(first, earlier=(*first.earlier, each))
         if len(serialize_entry(longer).encode()) <= MAX_BYTES:
             first = longer
@@ -322,6 +326,8 @@ def merge_reports_into_entry(*said: Entry) -> Entry | None:
 
 def _report_sort_key(report: Entry) -> int:
     """Return a report's place in its entry. A fault from elsewhere must not hide a failure."""
+    if is_quorum_turn(report):
+        return len(_ORDER)
     is_elsewhere = report.said is Said.TRYING and report.shared
     said = Said.TRYING if report.soaking else report.said
     return _ORDER.index(Said.SOUND if is_elsewhere else said)

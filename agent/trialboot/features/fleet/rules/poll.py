@@ -12,7 +12,7 @@ from trialboot.core.dataclass import dataclass
 from trialboot.core.facts import BootId, Unknown
 from trialboot.core.gate.armed import candidate_if_armed
 from trialboot.core.gate.board import Board, Candidate, Claim, Entry, Permission, Rules
-from trialboot.core.timestamp import Timestamp
+from trialboot.core.timestamp import Timestamp, seconds_between
 from trialboot.core.trial.values import Trial
 from trialboot.core.words import Answer, Said
 from trialboot.features.fleet.rules.decision import (
@@ -20,10 +20,17 @@ from trialboot.features.fleet.rules.decision import (
     decide_permission,
     find_waiting_worker_node,
 )
+from trialboot.features.fleet.rules.messages import NOTE
 from trialboot.features.fleet.rules.own_entry import (
     ThisNode,
     build_own_entry,
     merge_reports_into_entry,
+)
+from trialboot.features.fleet.rules.quorum import (
+    is_quorum_turn,
+    keep_quorum_turn,
+    new_quorum_turn,
+    why_quorum_waits,
 )
 from trialboot.features.fleet.rules.recall import (
     decide_non_trial_reboot_permission,
@@ -32,6 +39,8 @@ from trialboot.features.fleet.rules.recall import (
 
 CONTROL_PLANE: Final = "control plane"
 WORKER: Final = "worker"
+OVERDUE: Final = 900.0
+"""The age of a turn, in seconds, from which others check whether its Node still exists."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -44,14 +53,15 @@ class PollDecision:
     calls: bool = False
     """As in `Looked`."""
     return_turn: Permission | None = None
-    """As in `Asked`."""
+    quorum_waits: str = ""
+    """`return_turn` and `quorum_waits` are as in `Asked`."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Looked:
     """The state that one poll stores for the next. The answer is in `Asked`."""
 
-    LEFT_OUT: ClassVar[frozenset[str]] = frozenset({"role"})
+    LEFT_OUT: ClassVar[frozenset[str]] = frozenset({"role", "has_quorum_turn"})
 
     boot: BootId
     entry: Entry | None = None
@@ -62,6 +72,8 @@ class Looked:
     """This node needs a reboot that nothing else requests. Valid for this boot only."""
     role: str = ""
     """`CONTROL_PLANE` or `WORKER`; empty if it was not read in this boot."""
+    has_quorum_turn: bool = False
+    """This node holds the control plane's turn."""
 
     @property
     def is_control_plane(self) -> bool | None:
@@ -70,20 +82,48 @@ class Looked:
 
 
 def without_stale_running_boot_set(trial: Trial, boot: BootId) -> Trial:
-    """Return the trial, with `running` unknown if the trial has not seen this boot yet."""
-    return trial if trial.boot == boot else replace(trial, running=None)
+    """Return the trial, without `running` and verdict if the trial has not seen this boot yet."""
+    return trial if trial.boot == boot else replace(trial, running=None, judged=None)
+
+
+def find_nodes_to_look_up(board: Board, this: ThisNode, now: Timestamp) -> list[str]:
+    """Return the overdue nodes for which this one may be waiting: their Node may be deleted."""
+    waits = (
+        e for e in board.reports_by_others(this.node) if this.is_control_plane and e.is_under_way
+    )
+    overdue = {e.node for e in waits if seconds_between(e.at, now) >= OVERDUE}
+    return sorted(name for name in overdue if not name.startswith(NOTE))
 
 
 def decide_entry_and_permission(board: Board, this: ThisNode, *, now: Timestamp) -> PollDecision:
     """Return the entry that a node must write, and whether a reboot would try its candidate."""
     result = _decide_candidate_permission(board, this, now)
-    turn, report = decide_non_trial_reboot_permission(board, this.node, this.trial, now)
+    turn, report = decide_non_trial_reboot_permission(
+        board, this.node, this.trial, now, control_plane=bool(this.is_control_plane)
+    )
     entry = (
         _with_report_replaced(result.entry, report, is_report_on_non_trial_reboot)
         if report
         else result.entry
     )
-    return replace(result, entry=entry, return_turn=turn)
+    result = replace(result, entry=entry, return_turn=turn)
+    return _with_quorum_turn(result, board, this, now) if this.is_control_plane else result
+
+
+def _with_quorum_turn(
+    result: PollDecision, board: Board, this: ThisNode, now: Timestamp
+) -> PollDecision:
+    """Add the control plane's turn to the entry of a node that takes or keeps it."""
+    why = why_quorum_waits(board, this.node)
+    returns = result.return_turn is not None and result.return_turn.is_granted
+    is_due = result.calls or returns or bool(this.reserved)
+    turn = (
+        new_quorum_turn(this.node, this.trial, now)
+        if this.leaves and not why
+        else keep_quorum_turn(board, this.node, this.trial, now, is_due=is_due)
+    )
+    entry = _with_report_replaced(result.entry, turn, is_quorum_turn)
+    return replace(result, entry=entry, quorum_waits=why)
 
 
 def _decide_candidate_permission(board: Board, this: ThisNode, now: Timestamp) -> PollDecision:
@@ -145,7 +185,7 @@ def _with_reboot_request(
     entry = result.entry
     if entry and entry.is_under_way:  # the reboot has begun
         return result
-    if not claims:
+    if not claims and not this.is_control_plane:  # the control plane's turn ends with the request
         return replace(result, calls=True)
     before = _find_reboot_request(entry)
     called = Entry(
@@ -197,12 +237,12 @@ def build_state_for_next_poll(
         _build_entry_ignoring_other_nodes(last, replace(this, observed=None), now),
         this.claim,
     )
+    written = result.entry.all_reports if result.entry else ()
     if entry and claim:
-        written = result.entry.all_reports if result.entry else ()
         entry = merge_reports_into_entry(
             *(_backdate_unreported_success(claim, each, written) for each in entry.all_reports)
         )
-    return replace(last, entry=entry)
+    return replace(last, entry=entry, has_quorum_turn=any(map(is_quorum_turn, written)))
 
 
 def _backdate_unreported_success(claim: Claim, said: Entry, written: Sequence[Entry]) -> Entry:

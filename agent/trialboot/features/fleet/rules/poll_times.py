@@ -17,7 +17,7 @@ from trialboot.core.timestamp import Timestamp, seconds_between
 from trialboot.core.trial.values import Trial, is_known_good
 from trialboot.core.words import Answer, Control, Outcome, Phase
 from trialboot.features.fleet.rules.own_entry import LEAVE_LASTS, ThisNode
-from trialboot.features.fleet.rules.poll import Looked, has_own_entry_changed
+from trialboot.features.fleet.rules.poll import CONTROL_PLANE, Looked, has_own_entry_changed
 from trialboot.features.fleet.rules.reservation import Reservation, reservation_time_if_still_valid
 
 SOON, RARELY = 600.0, 3600.0
@@ -26,6 +26,7 @@ DAY: Final = 86400.0
 RECALL_WATCH: Final = 7 * DAY
 """Seconds after its permission for which a node that has accepted a change polls each hour."""
 _SHORTEST: Final = 15.0
+_WITH_QUORUM_TURN: Final = 60.0
 _SOAK: Final = Rules().soak
 
 
@@ -80,10 +81,11 @@ def seconds_until_next_poll(known: LocalFleetState, *, now: Timestamp) -> float:
 
 
 def _needs_fresh_fleet_answer(known: LocalFleetState) -> bool:
-    """Return whether a node that wants a reboot, or has rolled back, has not asked about that."""
+    """Return whether a node has not asked about the reboot that it wants, or has just had."""
     if known.trial.wants_reboot:
         return known.asked is None or known.asked.return_turn is None
-    return known.asked is None and known.trial.phase is Phase.RECOVERED
+    is_server = known.last is not None and known.last.role == CONTROL_PLANE
+    return known.asked is None and (is_server or known.trial.phase is Phase.RECOVERED)
 
 
 def _applicable_poll_intervals(known: LocalFleetState, now: Timestamp) -> Iterator[float]:
@@ -94,6 +96,8 @@ def _applicable_poll_intervals(known: LocalFleetState, now: Timestamp) -> Iterat
         yield RARELY if has_failed else SOON
     if trial.wants_reboot:
         yield SOON
+    if last and last.has_quorum_turn:
+        yield _WITH_QUORUM_TURN
     good = trial.known_good.fingerprint if trial.known_good else None
     if claim and claim.fingerprint == good and seconds_between(claim.at, now) < RECALL_WATCH:
         yield RARELY

@@ -23,6 +23,7 @@ from trialboot.core.trial.probation import why_cannot_recall_now
 from trialboot.core.trial.values import Trial
 from trialboot.core.words import Answer, Outcome, Said
 from trialboot.features.fleet.rules.decision import count_distinct_nodes, find_recalled_change_part
+from trialboot.features.fleet.rules.quorum import why_quorum_waits
 
 TURN_LASTS: Final = 26 * 3600.0
 """Seconds for which the others wait for a node's return: it may be rebooted only at night."""
@@ -72,12 +73,20 @@ def own_report_on_non_trial_reboot(
 
 
 def decide_non_trial_reboot_permission(
-    board: Board, node: str, trial: Trial, now: Timestamp
+    board: Board, node: str, trial: Trial, now: Timestamp, *, control_plane: bool = False
 ) -> tuple[Permission | None, Entry | None]:
     """Return whether a node may have the reboot that it wants, and a new report that says so."""
     if not trial.wants_reboot or trial.known_good is None:
         return None, None
+    if control_plane and (why := why_quorum_waits(board, node)):
+        return Permission(answer=Answer.WAIT, why=why), None
     target = Candidate(parts=(f"{_RETURN}{trial.known_good.release}",), like="")
+    return _decide_return_turn(board, node, target, now, control_plane=control_plane)
+
+
+def _decide_return_turn(
+    board: Board, node: str, target: Candidate, now: Timestamp, *, control_plane: bool
+) -> tuple[Permission, Entry | None]:
     go = Permission(answer=Answer.GO, why="it is this node's turn to reboot")
     own = next(
         (
@@ -98,9 +107,10 @@ def decide_non_trial_reboot_permission(
     back = count_distinct_nodes(
         e for e in others if e.said is Said.SOUND and e.candidate == target
     )
-    if back >= ENOUGH or board.rules.gate is Gate.OPEN:
+    all_may = back >= ENOUGH or board.rules.gate is Gate.OPEN
+    if all_may and not control_plane:  # a control plane node's request must be able to expire
         return go, None
-    if count_distinct_nodes(going) >= max(1, back):
+    if not all_may and count_distinct_nodes(going) >= max(1, back):
         return Permission(answer=Answer.WAIT, why=f"{going[0].node} is to be rebooted first"), None
     if own:
         return Permission(answer=Answer.WAIT, why="nobody rebooted this node in its turn"), None

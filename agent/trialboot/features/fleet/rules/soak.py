@@ -22,6 +22,8 @@ class SoakObservation:
     """Why the node gets no load, such as a cordon. It starts the soak again."""
     trouble: str = ""
     """What does not run here that should. It delays the confirmation while it lasts."""
+    missing_work: str = ""
+    """Which of the node's usual work was not seen; empty if all was, or it never had any."""
 
 
 def advance_soak(
@@ -35,7 +37,7 @@ def advance_soak(
     if why := _why_change_not_running(trial) or seen.out_of_service:
         at = now if report.boot or not report.soaking else report.at
         return replace(report, soaking=True, boot="", at=at, why=why)
-    boot = short_fingerprint(sha256(trial.boot.encode()))
+    boot = boot_digest(trial)
     if report.boot != boot:
         return replace(report, soaking=True, boot=boot, at=now, why="")
     if seconds_between(report.at, now) < rules.soak:
@@ -43,6 +45,11 @@ def advance_soak(
     is_sound = trial.judged is not None and trial.judged.outcome is Outcome.SOUND
     why = seen.trouble if is_sound else "its last verdict is not sound"
     return replace(report, soaking=bool(why), why=why)
+
+
+def boot_digest(trial: Trial) -> str:
+    """Return the name of the trial's boot on the board."""
+    return short_fingerprint(sha256(trial.boot.encode()))
 
 
 def _why_change_not_running(trial: Trial) -> str:

@@ -143,7 +143,7 @@ STUCK = {
         "board.rules, now) -> return True"
     ),
     "nobody is ever late enough": (
-        "decision.decide_permission: seconds_between(success.at, now) >= late -> "
+        "decision._decide_by_reports: seconds_between(success.at, now) >= late -> "
         "seconds_between(success.at, now) < late"
     ),
 }

@@ -1,0 +1,69 @@
+"""Decides which control plane node may go down: one at a time, so that etcd keeps its quorum.
+
+The control plane has one turn, whatever a reboot is for. A node holds it by a report under a part
+of its own, and gives it back itself. To the others, only the deletion of its Node ends it.
+"""
+
+from typing import Final
+
+from trialboot.core.facts import Unknown
+from trialboot.core.gate.board import Board, Candidate, Entry
+from trialboot.core.timestamp import Timestamp, seconds_between
+from trialboot.core.trial.values import AT_REST, Trial
+from trialboot.core.words import Outcome, Said
+from trialboot.features.fleet.rules.soak import boot_digest
+
+UNUSED_TURN_LASTS: Final = 180.0
+"""Seconds for which a node that has no change to try keeps the turn after a yes."""
+_TURN: Final = Candidate(parts=("reboot of a control plane node",), like="")
+
+
+def is_quorum_turn(report: Entry) -> bool:
+    """Return whether a report holds the control plane's turn."""
+    return report.candidate == _TURN
+
+
+def why_quorum_waits(board: Board, node: str) -> str:
+    """Return why a control plane node must not go down now; empty if it may.
+
+    Releases up to 0.4.0 report their trials without their role. If the Nodes cannot be read, each
+    trial may therefore be that of a control plane node.
+    """
+    servers = board.nodes.servers
+    for report in board.reports_by_others(node):
+        if not report.is_under_way or report.node in board.nodes.gone:
+            continue
+        if report.control_plane or (not isinstance(servers, Unknown) and report.node in servers):
+            return f"the control plane node {report.node} is being rebooted, or not sound yet"
+        if isinstance(servers, Unknown):
+            return f"{report.node} is on trial, and may be a control plane node: {servers.why}"
+    down = [name for name in board.nodes.unready if name != node]
+    return f"the control plane node {down[0]} is not Ready" if down else ""
+
+
+def new_quorum_turn(node: str, trial: Trial, now: Timestamp) -> Entry:
+    """Return the report with which a node takes or renews the turn."""
+    boot = boot_digest(trial)
+    return Entry(
+        node=node, said=Said.TRYING, at=now, candidate=_TURN, boot=boot, control_plane=True
+    )
+
+
+def keep_quorum_turn(
+    board: Board, node: str, trial: Trial, now: Timestamp, *, is_due: bool
+) -> Entry | None:
+    """Return a control plane node's turn after a poll; None if it has none, or gives it back.
+
+    `is_due`: it has reserved or requested its reboot. A node on trial or in a rollback takes the
+    turn without asking, because nothing delays a rollback.
+    """
+    held = next(filter(is_quorum_turn, board.reports_by(node)), None)
+    is_same_boot = held is not None and held.boot == boot_digest(trial)
+    if is_due or trial.phase not in AT_REST:
+        return held if held and (is_same_boot or not is_due) else new_quorum_turn(node, trial, now)
+    if held is None or (trial.running is None and trial.judged is None):
+        return held
+    if is_same_boot:
+        return held if seconds_between(held.at, now) < UNUSED_TURN_LASTS else None
+    is_sound = trial.judged is not None and trial.judged.outcome is Outcome.SOUND
+    return None if is_sound or held.at <= trial.forgiven_at else held

@@ -1,0 +1,94 @@
+"""One control plane node goes down at a time, whatever the reboot is for."""
+
+from dataclasses import replace
+
+import pytest
+
+from tests.unit.core.trial import samples as trials
+from tests.unit.features.fleet.rules.nodes import BLESSED, CLAIM, RECALLED, this_node, waiting_node
+from tests.unit.features.fleet.rules.own_entries import others
+from tests.unit.features.fleet.rules.samples import at, board, says
+from trialboot.core.facts import BootId, Unknown
+from trialboot.core.gate.board import Board, Entry, Gate, NodeFacts, Rules
+from trialboot.core.trial.values import Trial
+from trialboot.core.words import Phase, Said
+from trialboot.features.fleet.rules.messages import parse_board, serialize_entry
+from trialboot.features.fleet.rules.own_entry import ThisNode, build_entry_for_permitted_trial
+from trialboot.features.fleet.rules.poll import decide_entry_and_permission
+from trialboot.features.fleet.rules.quorum import new_quorum_turn, why_quorum_waits
+
+IDLE = this_node(BLESSED, claim=None, is_control_plane=True)
+WAITING = waiting_node(is_control_plane=True)
+GOING = {
+    "no change": replace(IDLE, leaves=True),
+    "flag": replace(WAITING, must_call=True),
+    "recall": replace(IDLE, trial=RECALLED),
+}
+HELD = new_quorum_turn("me", BLESSED, at(100))
+REBOOTED = replace(BLESSED, boot=BootId("next"))
+BUSY = "the control plane node me is being rebooted, or not sound yet"
+
+
+@pytest.mark.parametrize("first", GOING.values(), ids=GOING)
+@pytest.mark.parametrize(
+    "start", [board(), board(*others(Said.SOUND)), board(rules=Rules(gate=Gate.OPEN))]
+)
+def test_second_server_gets_no_yes_and_no_flag(first: ThisNode, start: Board) -> None:
+    entry = decide_entry_and_permission(start, first, now=at(100)).entry
+    assert entry is not None
+    taken = start.with_entry("me", *parse_board({"node.me": serialize_entry(entry)}, "").entries)
+    idle, flag, recall = (
+        decide_entry_and_permission(taken, replace(second, node="s2"), now="2026-06-01T00:00:00Z")
+        for second in GOING.values()
+    )
+    assert (idle.entry, idle.quorum_waits) == (None, BUSY)
+    assert (flag.entry, flag.calls, flag.permission.why) == (None, False, BUSY)
+    assert (recall.entry, recall.return_turn) == (None, flag.permission)
+    assert decide_entry_and_permission(taken, waiting_node("w"), now=at(101)).permission.is_granted
+
+
+@pytest.mark.parametrize(
+    ("trial", "minute", "expected"),
+    [
+        (BLESSED, 102, HELD),
+        (BLESSED, 103, None),
+        (replace(BLESSED, running=None, judged=None), 999, HELD),
+        (replace(REBOOTED, judged=None), 999, HELD),
+        (replace(REBOOTED, judged=trials.WORSE), 999, HELD),
+        (replace(REBOOTED, phase=Phase.CONDEMNED), 999, HELD),
+        (replace(REBOOTED, judged=trials.WORSE, forgiven_at=at(200)), 999, None),
+        (REBOOTED, 101, None),
+    ],
+)
+def test_turn_is_given_back_if_unused_or_once_sound(
+    trial: Trial, minute: int, expected: Entry | None
+) -> None:
+    this = replace(IDLE, trial=trial)
+    assert decide_entry_and_permission(board(HELD), this, now=at(minute)).entry == expected
+
+
+def test_shutdown_reservation_and_rollback_hold_the_turn() -> None:
+    nodes = (
+        replace(WAITING, reserved=at(0)),
+        replace(IDLE, trial=replace(BLESSED, phase=Phase.CONDEMNED)),
+    )
+    entries = [decide_entry_and_permission(board(), each, now=at(50)).entry for each in nodes]
+    entries.append(build_entry_for_permitted_trial(board(), WAITING, CLAIM))
+    assert [why_quorum_waits(board().with_entry("me", e), "s2") for e in entries] == [BUSY] * 3
+
+
+@pytest.mark.parametrize(
+    ("nodes", "why"),
+    [
+        (NodeFacts(unready=("s2",)), ""),
+        (NodeFacts(unready=("s3",)), "the control plane node s3 is not Ready"),
+        (NodeFacts(servers=frozenset({"me"})), BUSY),
+        (NodeFacts(servers=frozenset({"me"}), gone=frozenset({"me"})), ""),
+        (
+            NodeFacts(servers=Unknown("no right")),
+            "me is on trial, and may be a control plane node: no right",
+        ),
+    ],
+)
+def test_node_objects_show_servers_that_took_no_turn(nodes: NodeFacts, why: str) -> None:
+    assert why_quorum_waits(replace(board(says("me", Said.TRYING)), nodes=nodes), "s2") == why
