@@ -134,6 +134,8 @@ class Cluster:
     """The ConfigMap of the fleet."""
     has_role: bool = False
     """The nodes may read and change the board."""
+    may_read_nodes: bool = True
+    """With that role they may also read other Nodes."""
     dns: Body | None = None
     """The Service of the cluster's DNS."""
     dns_endpoints: Body | None = None
@@ -216,6 +218,8 @@ class Cluster:
             ("PATCH", BOARD_PATH): self._patch_board,
         }
         answer = answers.get((asked.method, asked.path))
+        if answer is None and asked.method == "GET" and asked.path.startswith("/api/v1/nodes"):
+            answer = self._read_other_nodes
         if answer is None or node == user:
             raise unknown(f"what {user} is told for {asked.method} {asked.path}")
         return answer(node, asked)
@@ -229,6 +233,16 @@ class Cluster:
         if name not in self.nodes:
             raise not_found(name, "nodes")
         return Success(200, self.nodes[name])
+
+    def _read_other_nodes(self, node: str, asked: Asked) -> Success:
+        """Answer for another Node, or for all that have a label."""
+        if not (self.has_role and self.may_read_nodes):
+            raise failure(403, f"node '{node}' can read only its own Node object", kind="nodes")
+        if name := asked.path.removeprefix("/api/v1/nodes").lstrip("/"):
+            return self._get_node(name, asked)
+        label = asked.query["labelSelector"]
+        found = [one for one in self.nodes.values() if label in one["metadata"].get("labels", {})]
+        return Success(200, {"kind": "NodeList", "items": found})
 
     def _patch_node(self, name: str, asked: Asked) -> Success:
         """Change what trialboot, kubectl and the kubelet change: cordon, labels, conditions."""
