@@ -177,6 +177,7 @@ GROUPS: Final = {
                 metavar="TIME",
                 help="wait for a yes, as in 1h30m",
             ),
+            make_flag("--no-reserve", "only ask, and take no turn: for monitoring"),
         ),
         Subcommand(
             "cli.kured.kured_command",
@@ -184,11 +185,16 @@ GROUPS: Final = {
             "trialboot kured sentinel",
             make_option(
                 "step",
-                choices=["sentinel", "wait"],
-                help="sentinel: exit with 0 if kured is to reboot; wait: until no trial runs",
+                choices=["sentinel", "reserve", "wait"],
+                help="sentinel: exit with 0 if kured is to reboot; reserve: the same, and take "
+                "the turn; wait: until no trial runs",
             ),
             make_flag(
                 "--uncordon", "with wait: remove kured's cordon as soon as the trial is proven"
+            ),
+            make_flag("--no-reserve", "with sentinel: never take a turn; the reboot command does"),
+            make_flag(
+                "--reboot-required", "with sentinel, reserve: also reboot for /run/reboot-required"
             ),
         ),
         Subcommand(
