@@ -1,0 +1,26 @@
+"""Ranks the findings of a bad boot, so that every output leads with the same cause."""
+
+from collections.abc import Iterable
+from typing import Final
+
+from trialboot.core.regex import regex
+
+_REFUSAL: Final = regex(r"^the kernel refused |^load test: .* refuse[sd]")
+"""Matches the reasons that quote the kernel. They explain the others."""
+_STATISTICS: Final = regex(r" \| processed \d+ insns \(limit \d+\)(?: [a-z_]+ \d+)*")
+"""The last line of the eBPF verifier's log, which says nothing about a refusal."""
+
+
+def sort_cause_first(findings: Iterable[str]) -> list[str]:
+    """Return the reasons and evidence of a verdict, with the kernel's own refusals first."""
+    ranked = sorted(findings, key=lambda finding: not _REFUSAL.match(finding))
+    # In front, «it» no longer follows the unit that it refers to.
+    return [
+        _STATISTICS.sub("", why).replace("refused it: ", "refused a program: ") for why in ranked
+    ]
+
+
+def summarize_cause(findings: Iterable[str]) -> str:
+    """Return the cause, and how many other findings there are; empty without any."""
+    cause, *others = sort_cause_first(findings) or [""]
+    return f"{cause} (and {len(others)} more)" if others else cause
