@@ -99,7 +99,7 @@ def figures() -> list[dict[str, Any]]:
 def _measure(size: Size) -> Cost:
     held = _furnish(size)
     print(f"bench: sampling {size}", file=sys.stderr)
-    memory = min(_sample(size) for _ in range(_ROUNDS))
+    memory = least(_ROUNDS, lambda: _sample(size))
     cost = Cost(
         sample=_least(_SAMPLE),
         memory=memory,

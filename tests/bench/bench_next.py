@@ -118,7 +118,8 @@ def _next(host: Host) -> None:
     told = io.StringIO()
     with redirect_stdout(told):
         assert cli.main(["next", "--now"], host) == 0
-    assert f"release: {OLD} → {NEW}" in told.getvalue(), told.getvalue()
+    assert f"{OLD} → {NEW}" in told.getvalue(), told.getvalue()
+    assert "damaged" not in told.getvalue(), told.getvalue()
 
 
 @contextmanager

@@ -47,8 +47,8 @@ def python_ms(code: str, *arguments: str) -> float:
 
 
 def least(rounds: int, measure: Callable[[], float]) -> float:
-    """Give the least of several rounds: what the work itself costs."""
-    return min(measure() for _ in range(rounds))
+    """Return the least of several rounds, or of TRIALBOOT_ROUNDS: what the work itself costs."""
+    return min(measure() for _ in range(int(os.environ.get("TRIALBOOT_ROUNDS") or rounds)))
 
 
 def cpu_ms(

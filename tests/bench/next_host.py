@@ -16,6 +16,7 @@ from tests.fakes.module_files import PACK, SIGNATURE, depmod, install, load, mod
 from tests.unit.loaders.host_folder import INITRAMFS, Mkconfig
 from tests.unit.workers.debian_host import ARGUMENTS, BOOT, NEW, OLD
 from trialboot.core.trial.values import Choice, Decision, Trial
+from trialboot.core.words import KNOWN_GOOD
 from trialboot.loaders.grub import Grub
 from trialboot.nextboot import snapshot
 from trialboot.nextboot.outlook import read_outlook
@@ -178,6 +179,7 @@ def _make_known_good(root: Path) -> None:
     )
     boot_sets.store_boot_set_in_vault(host, good, sources, cache)
     Grub(host).install(parts.boot_files(host, good.fingerprint))
+    Grub(host).make_default(KNOWN_GOOD)
     hash_cache.save(host, cache)
     trial = Trial(known_good=good, pinned=True, running=outlook.running)
     store.save_decision(host, Decision(trial=replace(trial, boot=outlook.boot)))
