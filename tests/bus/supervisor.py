@@ -218,25 +218,34 @@ class Timedate(dbus.service.Object):  # type: ignore[misc]
         return not (self._script.root / "clock-is-free").exists()
 
 
+class Supervisor:
+    """Owns the names of systemd, logind and timedated on a bus, and answers when it is served."""
+
+    def __init__(self, address: str, script: Script) -> None:
+        self._glib = ctypes.CDLL("libglib-2.0.so.0")
+        self._glib.g_main_context_iteration.argtypes = (ctypes.c_void_p, ctypes.c_int)
+        self.connection = dbus.bus.BusConnection(address, mainloop=DBusGMainLoop())
+        self.systemd = Systemd(self.connection, script)
+        self._others = Logind(self.connection, script), Timedate(self.connection, script)
+        for name in (SYSTEMD, LOGIND, TIMEDATE):
+            self.connection.request_name(name)
+
+    def serve(self) -> None:
+        """Answer the calls that have arrived, end the jobs that are due, and wait a moment."""
+        while self._glib.g_main_context_iteration(None, 0):
+            pass
+        self.systemd.end_jobs()
+        self.systemd.tell_of_the_start()
+        self.connection.flush()
+        select.select([self.connection.get_unix_fd()], [], [], _TURN)
+
+
 def main(address: str, root: Path) -> None:
     ctypes.CDLL(None).prctl(_PR_SET_PDEATHSIG, signal.SIGKILL)
-    glib = ctypes.CDLL("libglib-2.0.so.0")
-    glib.g_main_context_iteration.argtypes = (ctypes.c_void_p, ctypes.c_int)
-    DBusGMainLoop(set_as_default=True)
-    connection = dbus.bus.BusConnection(address)
-    script = Script(root)
-    systemd, _logind = Systemd(connection, script), Logind(connection, script)
-    _timedate = Timedate(connection, script)
-    for name in (SYSTEMD, LOGIND, TIMEDATE):
-        connection.request_name(name)
+    supervisor = Supervisor(address, Script(root))
     (root / "calls.jsonl").touch()
     while True:
-        while glib.g_main_context_iteration(None, 0):
-            pass
-        systemd.end_jobs()
-        systemd.tell_of_the_start()
-        connection.flush()
-        select.select([connection.get_unix_fd()], [], [], _TURN)
+        supervisor.serve()
 
 
 if __name__ == "__main__":
