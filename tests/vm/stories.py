@@ -169,7 +169,7 @@ def assert_failure_was_told(node: Node) -> None:
     """The cluster heard of the failed trial before the node left it."""
     (failed,) = node.events("TrialFailed")
     assert failed["type"] == "Warning"
-    node.say(f"the API server has an Event: {failed['message']}")
+    node.say(f"the API server has the Event {failed['reason']}")
     assert node.condition()["status"] == "False"
     node.say(f"the API server has the condition BootProven=False: {node.condition()['reason']}")
 
@@ -177,8 +177,6 @@ def assert_failure_was_told(node: Node) -> None:
 def reasons(node: Node) -> list[str]:
     """Why the last candidate was condemned."""
     told: list[str] = node.trial()["condemned"][0]["reasons"]
-    for reason in told:
-        node.say(f"  reason: {reason[:240]}")
     return told
 
 
