@@ -7,79 +7,85 @@ RUN = PYTHONPATH=agent $(PYTHON)
 VM_TESTS = $(PYTHON) -m pytest --capture=tee-sys -v -raR --reruns=2 --only-rerun=InfrastructureError
 STORIES = TRIALBOOT_DEB=$$(packaging/build-deb build) $(VM_TESTS) --numprocesses=2 --dist=worksteal
 
-.PHONY: help run demo rehearse quick test test-deep test-oldest test-machines test-system test-cluster images test-stories stories-bookworm stories-trixie test-arm test-long long-stories long-matrix long-system long-deep lint format picture renew bench fleet deb rpm dist clean set-up
+.PHONY: help tour run demo rehearse quick test test-coverage test-deep test-oldest test-machines test-system test-cluster images test-stories stories-bookworm stories-trixie test-arm test-long long-stories long-matrix long-system long-deep lint format picture renew bench fleet deb rpm dist clean set-up set-up-machines
 
 help:  ## list the targets
 	@sed -n 's/^\([a-z-]*\):.*## /  make \1\t/p' Makefile | expand -t 22
+
+tour:  ## a bad update is rolled back and a good one kept, on a simulated node
+	@packaging/libraries dbus-daemon kmod python3-pytest
+	@PYTHONPATH=agent PYTHONPYCACHEPREFIX=build/bytecode /usr/bin/python3 -m tests.tour
 
 run:  ## inspect and judge this machine once; changes nothing
 	@packaging/libraries
 	@PYTHONPATH=agent /usr/bin/python3 -B -m trialboot run --once
 
-demo: set-up  ## a bad upgrade is rolled back on a virtual machine
+demo: set-up-machines  ## a bad upgrade is rolled back on a virtual machine
 	@$(RUN) -m tests.vm.demo
 
-rehearse: set-up  ## a bad kernel is refused in a small virtual machine
+rehearse: set-up-machines  ## a bad kernel is refused in a small virtual machine
 	@$(RUN) -m tests.vm.rehearse
 
 # Tests start hundreds of Python processes, which would otherwise each compile the program again.
-quick test test-deep lint renew: export PYTHONPYCACHEPREFIX = $(CURDIR)/build/bytecode
-quick test test-deep lint renew: export PYTHONDONTWRITEBYTECODE =
+quick test test-coverage test-deep test-oldest lint renew: export PYTHONPYCACHEPREFIX = $(CURDIR)/build/bytecode
+quick test test-coverage test-deep test-oldest lint renew: export PYTHONDONTWRITEBYTECODE =
 # With several processes the rerun plugin leaves sockets open, and Python warns. Only stories need it.
-quick test test-deep lint renew: export PYTEST_ADDOPTS = -p no:rerunfailures
+quick test test-coverage test-deep test-oldest lint renew: export PYTEST_ADDOPTS = -p no:rerunfailures
 
 PLACE = tests/unit/report tests/unit/core/trial/test_machine.py
 
 quick: set-up  ## the fast tests of one place: PLACE=tests/unit/report
 	$(PYTHON) -m pytest -q -m "not hypothesis and not deep" --numprocesses=2 $(PLACE) tests/unit/test_documents.py tests/unit/test_architecture.py tests/unit/packaging/test_completions.py tests/unit/packaging/test_package_hook.py::test_hook_and_daemon_use_same_boot_package_patterns
 
+# Many tests mostly wait, so three run at a time.
+test: set-up  ## linters, types, unit and host tests
+	$(PYTHON) -m pytest -q -m "not hypothesis and not deep" --numprocesses=3 --dist=worksteal --durations=5
+
 # The coverage of the core, and then of the other trusted code, comes from their own tests, without
 # property tests, whose coverage is random.
-# Many of the other tests mostly wait, so four run at a time.
-test: set-up  ## linters, types, unit and host tests (6 minutes)
+test-coverage: set-up  ## full branch coverage of the rules and the trusted code
 	@mkdir -p build
-	$(PYTHON) -m pytest -m "core and not hypothesis and not deep" $(addprefix --cov=,agent/trialboot/core $(wildcard agent/trialboot/features/*/rules)) --cov-report= --numprocesses=2 --dist=worksteal tests/unit/core tests/unit/features/*/rules
+	$(PYTHON) -m pytest -q -m "core and not hypothesis and not deep" $(addprefix --cov=,agent/trialboot/core $(wildcard agent/trialboot/features/*/rules)) --cov-report= --numprocesses=2 --dist=worksteal tests/unit/core tests/unit/features/*/rules
 	$(PYTHON) -m coverage report --skip-covered --show-missing --fail-under=100
-	$(PYTHON) -m pytest -m "trusted and not hypothesis and not deep" $(addprefix --cov=agent/trialboot/,daemon loaders nextboot workers writers) --cov-report= --numprocesses=2 --dist=worksteal $$($(PYTHON) -m tests.mutation.trusted tests)
+	$(PYTHON) -m pytest -q -m "trusted and not hypothesis and not deep" $(addprefix --cov=agent/trialboot/,daemon loaders nextboot workers writers) --cov-report= --numprocesses=2 --dist=worksteal $$($(PYTHON) -m tests.mutation.trusted tests)
 	$(PYTHON) -m coverage report --skip-covered --show-missing --fail-under=100 $$($(PYTHON) -m tests.mutation.trusted modules)
-	$(PYTHON) -m pytest -m "(hypothesis or not (core or trusted)) and not deep" --numprocesses=4 --dist=worksteal
 
-test-deep: set-up  ## power cuts, the model of accidents, mutants (5 minutes)
-	TRIALBOOT_EXPLORE_DEPTH=5 TRIALBOOT_MUTATIONS=10 $(PYTHON) -m pytest -m deep --numprocesses=2 --dist=worksteal
+test-deep: set-up  ## property tests, power cuts, the model of accidents, mutants
+	TRIALBOOT_EXPLORE_DEPTH=5 TRIALBOOT_MUTATIONS=10 $(PYTHON) -m pytest -q -m "deep or hypothesis" --numprocesses=2 --dist=worksteal --durations=10
 
 test-oldest: set-up  ## the unit tests on Python 3.10 with the oldest libraries
 	@packaging/test-oldest
 
-test-machines: test-system test-cluster test-stories  ## CI's tests in containers and virtual machines (1 hour)
+test-machines: test-system test-cluster test-stories  ## CI's tests in containers and virtual machines
 
-test-system: set-up
+test-system: set-up-machines
 	$(RUN) -m tests.system.roots
 	TRIALBOOT_DEB=$$(packaging/build-deb build) $(PYTHON) -m pytest -m "system and not long" --numprocesses=2 --dist=worksteal --durations=10 --ignore=tests/system/cluster tests/system tests/unit/cluster tests/unit/features/fleet
 
 # One process: the tests share a cluster.
-test-cluster: set-up  ## the part of them on a real Kubernetes cluster
+test-cluster: set-up-machines  ## the part of them on a real Kubernetes cluster
 	TRIALBOOT_DEB=$$(packaging/build-deb build) $(PYTHON) -m pytest -m "system and not long" --durations=10 tests/system/cluster
 
 # The stories and the cluster build their images themselves if this has not run.
-images: set-up
+images: set-up-machines
 	TRIALBOOT_GUESTS=bookworm $(RUN) -m tests.vm.image
 	TRIALBOOT_GUESTS=trixie $(RUN) -m tests.vm.hosts rented
 	$(RUN) -m tests.system.cluster.images
 
 # Two runs of pytest: a worker of pytest-xdist never gives up its next test, so both long stories
 # would wait for one core while the other is idle.
-test-stories: set-up
+test-stories: set-up-machines
 	TRIALBOOT_DEB=$$(packaging/build-deb build) $(MAKE) --jobs=2 --keep-going stories-bookworm stories-trixie
 
-stories-bookworm: set-up
+stories-bookworm: set-up-machines
 	TRIALBOOT_GUESTS=bookworm $(VM_TESTS) -m "vm and not long" -k "breaks_cni or test_rehearsals" tests/vm/test_stories.py tests/vm/test_rehearsals.py
 
-stories-trixie: set-up
+stories-trixie: set-up-machines
 	$(VM_TESTS) -m "vm and not long" tests/vm/test_rented_server_story.py
 
 ARM = qemu-system-arm qemu-efi-aarch64 debootstrap
 
-test-arm: set-up  ## the stories on an emulated arm64 server (1 hour)
+test-arm: set-up-machines  ## the stories on an emulated arm64 server (1 hour)
 	dpkg-query --show $(ARM) > /dev/null 2>&1 || { apt-get -q update && apt-get -q -y install --no-install-recommends $(ARM); }
 	$(STORIES) -m vm tests/vm/test_arm_story.py
 
@@ -91,7 +97,7 @@ ifdef PASSED
 $(LONG_PARTS): export PYTEST_ADDOPTS = -p tests.resume --passed=$(abspath $(PASSED))
 endif
 
-long-stories: set-up  ## its part with the stories on virtual machines
+long-stories: set-up-machines  ## its part with the stories on virtual machines
 	$(VM_TESTS) -m vm tests/vm/test_load_stories.py tests/vm/test_healthy_reboots.py tests/vm/test_harness.py
 	$(STORIES) -m "vm and long" tests/vm/test_stories.py tests/vm/test_package_stories.py tests/vm/test_rehearsals.py tests/vm/test_rented_server_story.py
 	$(STORIES) -m vm tests/vm/test_upgrade_story.py tests/vm/test_release_upgrade_story.py tests/vm/test_ubuntu_story.py tests/vm/test_language_story.py tests/vm/test_boot_stories.py tests/vm/test_drill_story.py tests/vm/test_dracut_story.py tests/vm/test_kexec_trial.py tests/vm/test_secure_boot.py tests/vm/test_firmware_stories.py tests/vm/test_raid_story.py tests/vm/test_doctor.py tests/vm/test_boot_loader_story.py tests/vm/test_menu_on_the_esp.py tests/vm/test_installed_again.py tests/vm/test_systemd_boot.py tests/vm/test_lost_one_shots.py tests/vm/test_probation_story.py tests/vm/test_host_story.py
@@ -100,10 +106,10 @@ long-stories: set-up  ## its part with the stories on virtual machines
 	$(STORIES) -m vm tests/vm/test_fleet_story.py
 	$(STORIES) -m vm tests/vm/test_dnf_story.py
 
-long-matrix: set-up  ## its part with each fault on each disk layout
+long-matrix: set-up-machines  ## its part with each fault on each disk layout
 	$(STORIES) -m "vm and long" tests/vm/test_hosts.py tests/vm/test_matrix.py
 
-long-system: set-up  ## its part in containers and on the cluster
+long-system: set-up-machines  ## its part in containers and on the cluster
 	$(RUN) -m tests.system.roots
 	TRIALBOOT_DEB=$$(packaging/build-deb build) $(PYTHON) -m pytest -m "system and long" tests/system
 
@@ -116,24 +122,24 @@ lint: set-up  ## only the linters
 format: set-up  ## format the code
 	$(PYTHON) -m ruff format
 
-picture: set-up  ## draw the README's picture from a virtual machine
+picture: set-up-machines  ## draw the README's picture from a virtual machine
 	$(RUN) -m tests.vm.picture
 
 renew: PLACE = tests/unit/features/fleet/kubectl tests/unit/screens tests/unit/scenarios tests/unit/packaging/test_completions.py tests/unit/packaging/test_package_hook.py tests/unit/test_architecture.py tests/unit/test_documents.py
 renew: set-up  ## regenerate recorded screens and tables; review the diff
 	TRIALBOOT_RENEW=1 $(PYTHON) -m pytest -q --numprocesses=2 --dist=loadfile -m "not hypothesis and not deep" $(PLACE)
 
-bench: set-up  ## measure what trialboot costs, beside its peers
-	@$(RUN) -m tests.bench
+bench: set-up-machines  ## measure what trialboot costs, beside its peers; ROUNDS=1 is quicker
+	@TRIALBOOT_ROUNDS=$(ROUNDS) $(RUN) -m tests.bench
 
-fleet: set-up  ## simulate a good and a bad update on 200 nodes
+fleet: set-up  ## simulate rollouts, and a year in the life of a cluster
 	@$(RUN) -m tests.fleet
 
 deb:  ## build the .deb into build/
 	@packaging/install-build-depends
 	@packaging/build-deb build
 
-rpm: set-up  ## build the rpm into build/
+rpm: set-up-machines  ## build the rpm into build/
 	@packaging/build-rpm build
 
 dist:  ## build a release into build/dist; KEY=FILE signs it
@@ -143,6 +149,9 @@ dist:  ## build a release into build/dist; KEY=FILE signs it
 
 set-up:
 	@packaging/set-up
+
+set-up-machines:
+	@packaging/set-up --machines
 
 clean:  ## remove what was built in the checkout
 	rm -rf build .mypy_cache .ruff_cache .pytest_cache .import_linter_cache agent/.import_linter_cache .hypothesis

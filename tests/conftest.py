@@ -3,6 +3,7 @@
 import os
 import re
 from dataclasses import fields
+from functools import cache
 from pathlib import Path
 
 import pytest
@@ -32,22 +33,32 @@ _LOADERS = st.sampled_from([*GRUBS, SYSTEMD_BOOT, "another one"])
 st.register_type_strategy(Menu, st.builds(Menu, **{**_ANY, "loader": _LOADERS}))
 
 
+def pytest_configure(config):
+    if os.environ.get("TRIALBOOT_ONLY_LISTED_SKIPS"):
+        config.pluginmanager.import_plugin("tests.skips")
+
+
+@cache
+def _coverage_marker(path):
+    if any(path.is_relative_to(folder) for folder in _PURE):
+        return "core"
+    return "trusted" if any(path.is_relative_to(place) for place in _TRUSTED) else ""
+
+
 def pytest_collection_modifyitems(config, items):
     """Mark the tests that measure coverage, and start machines only for those who name them.
 
     A `-m` replaces the default of pyproject.toml, which leaves the machines out.
     """
     for item in items:
-        if any(item.path.is_relative_to(folder) for folder in _PURE):
-            item.add_marker("core")
-        elif any(item.path.is_relative_to(place) for place in _TRUSTED):
-            item.add_marker("trusted")
+        if marker := _coverage_marker(item.path):
+            item.add_marker(marker)
     named = set(re.findall(r"\w+", config.getoption("markexpr")))
     unasked = {"vm", "system"} - named
-    left_out = [item for item in items if any(item.get_closest_marker(name) for name in unasked)]
+    left_out = {item for item in items if any(item.get_closest_marker(name) for name in unasked)}
     if left_out:
-        config.hook.pytest_deselected(items=left_out)
-        items[:] = [item for item in items if item not in set(left_out)]
+        config.hook.pytest_deselected(items=list(left_out))
+        items[:] = [item for item in items if item not in left_out]
 
 
 @pytest.fixture(scope="session")

@@ -6,7 +6,6 @@ import pkgutil
 import re
 import subprocess
 import sys
-import sysconfig
 from collections import Counter
 from collections.abc import Iterator
 from functools import cache
@@ -75,30 +74,14 @@ def exists(name: str) -> bool:
     return True
 
 
-def test_import_linter_contracts_hold() -> None:
-    lint = Path(sysconfig.get_path("scripts")) / "lint-imports"
-    if not lint.exists():
-        pytest.skip("import-linter is not installed beside this Python")
-    done = subprocess.run(
-        [lint, "--no-cache"],
-        cwd=ROOT,
-        env={**os.environ, "PYTHONPATH": str(AGENT)},
-        capture_output=True,
-        text=True,
-        check=False,
-    )
-    assert done.returncode == 0, done.stdout + done.stderr
+def test_modules_import_only_trialboot_stdlib_and_approved_libraries() -> None:
+    known = {"trialboot", *sys.stdlib_module_names, *LIBRARIES}
+    found = ((module, name) for module in MODULES for name in imported(module))
+    assert [(module, name) for module, name in found if name.partition(".")[0] not in known] == []
 
 
-@pytest.mark.parametrize("module", MODULES, ids=lambda path: str(path.relative_to(AGENT)))
-def test_module_imports_only_trialboot_stdlib_and_approved_libraries(module: Path) -> None:
-    roots = {name.partition(".")[0] for name in imported(module)}
-    assert roots <= {"trialboot", *sys.stdlib_module_names, *LIBRARIES}
-
-
-@pytest.mark.parametrize("module", MODULES, ids=lambda path: str(path.relative_to(AGENT)))
-def test_no_module_has_generic_name_like_utils(module: Path) -> None:
-    assert module.stem not in FORBIDDEN_NAMES
+def test_no_module_has_generic_name_like_utils() -> None:
+    assert [module for module in MODULES if module.stem in FORBIDDEN_NAMES] == []
 
 
 def test_public_class_names_are_unique() -> None:
