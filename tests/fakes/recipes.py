@@ -5,6 +5,8 @@ import shlex
 from collections.abc import Iterator
 from pathlib import Path
 
+import yaml
+
 from tests.vm.released import Release
 
 _SENTINEL = re.compile(r"--reboot-sentinel-command='?(.*\")")
@@ -18,7 +20,11 @@ def recipes_of(release: Release, folder: Path) -> Iterator[tuple[str, str]]:
     release.unpack(folder, "docs", "packaging")
     pages = "".join(page.read_text() for page in sorted(folder.glob("docs/**/*.md")))
     for command in _SENTINEL.findall(pages):
-        yield "sentinel", f"{shlex.join(shlex.split(command))} && systemctl reboot"
+        words = shlex.split(command.strip('"') if command.startswith('"') else command)
+        yield "sentinel", f"{shlex.join(words)} && systemctl reboot"
+    for values in folder.glob("packaging/helm/kured-values.yaml"):
+        (container,) = yaml.safe_load(values.read_text())["initContainers"]
+        yield "gate", f"timeout 60 {shlex.join(container['args'])} || sleep 1"
     for command in _GATE.findall(pages):
         yield "gate", command
     for command in _ONE_LINER.findall(pages):

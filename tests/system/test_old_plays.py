@@ -85,14 +85,15 @@ def test_playbooks_of_older_releases_work_after_upgrade(node: Node, tmp_path: Pa
         code, said = play(node, tmp_path, version, "upgrade.yml")
         assert (code, node.boots) == (0, 1), said
 
-    # A node that comes from 0.3.0 has no such setting.
+    # A node that comes from 0.3.0 or later has no such setting.
     machine.run(("sh", "-ec", f"mv {SETTING} /srv/; systemctl reload trialbootd"))
     machine.wait_for(MAY_REBOOT, "code=3", timeout=60)
-    code, said = play(node, tmp_path, "0.3.0", "upgrade.yml")
-    assert (code, node.boots) == (0, 1), said
     package = str(node.place / PACKAGE[1:])
-    code, said = play(node, tmp_path, "0.3.0", "install.yml", package=package)
-    assert code == 0, said
+    for version in ("0.3.0", "0.4.0"):
+        code, said = play(node, tmp_path, version, "upgrade.yml")
+        assert (code, node.boots) == (0, 1), said
+        code, said = play(node, tmp_path, version, "install.yml", package=package)
+        assert code == 0, said
 
     machine.run(("sh", "-ec", f"mv /srv/10-upgrade.toml {SETTING}; systemctl reload trialbootd"))
     machine.run(("trialboot", "release", "--yes"))

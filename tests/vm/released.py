@@ -235,6 +235,11 @@ _RELEASES: Final = (
         commit="5eb7a6af1d3fd96f37cbb77e3f0d4b02c84c3db6",
         life=(_use_more, _bless, _hear, _survive_a_drill, _lose_sight, _condemn),
     ),
+    Release(
+        version="0.4.0",
+        commit="f932b250f4981e8f7b5688f5f765bf90fef53c3a",
+        life=(_use_more, _bless, _hear, _condemn),
+    ),
 )
 RELEASES: Final = MappingProxyType({release.version: release for release in _RELEASES})
 

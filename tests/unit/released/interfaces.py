@@ -19,6 +19,7 @@ from pathlib import Path
 from tempfile import TemporaryDirectory
 from typing import Any, Final, Union, get_args, get_origin, get_type_hints
 
+import yaml
 from prometheus_client.parser import text_string_to_metric_families
 
 from tests.fakes.folder import folder_host
@@ -36,10 +37,12 @@ from trialboot.core.facts import ApiServer, Unknown
 from trialboot.core.gate.board import Asked, Gate, Membership, Rules, Waiting
 from trialboot.core.language import Word
 from trialboot.core.nextboot.snapshot import BootedSet, StartedPrograms
+from trialboot.core.nextboot.used_modules import UsedModule
 from trialboot.core.packages.change import Package
 from trialboot.core.packages.transaction import Transaction
 from trialboot.core.record import field_names_by_stored_key as stored_keys
 from trialboot.core.record import stored_class_name as stored_name
+from trialboot.core.trial.boot_end import Ends
 from trialboot.core.trial.downtime import Absence
 from trialboot.core.trial.drill import Order
 from trialboot.core.trial.events import Judgement
@@ -47,6 +50,7 @@ from trialboot.core.trial.marks import Foretold
 from trialboot.core.trial.node import DesiredState
 from trialboot.core.trial.outlook import Outlook
 from trialboot.core.trial.values import Decision, Trial
+from trialboot.core.verify.cluster_view import ClusterView
 from trialboot.core.verify.contract import Amendments, Contract
 from trialboot.core.verify.operator_checks import CheckLevel
 from trialboot.core.verify.operator_checks import judge_operator_check_exit as judge_result
@@ -56,9 +60,13 @@ from trialboot.core.verify.verdict import Verdict
 from trialboot.core.words import Outcome, Said
 from trialboot.daemon import bus, journal
 from trialboot.features.doctor.screen import diagnosis_to_json as json_of
+from trialboot.features.fleet.kubectl import arguments as plugin
+from trialboot.features.fleet.rules import summary
 from trialboot.features.fleet.rules.messages import entry_key
 from trialboot.features.fleet.rules.messages import serialize_entry as entry_text
 from trialboot.features.fleet.rules.poll import Looked
+from trialboot.features.fleet.rules.reservation import Reservation
+from trialboot.features.fleet.rules.soak_checks import SoakBaseline
 from trialboot.features.history.history_file import HISTORY
 from trialboot.features.history.rules.boots import PastBoot
 from trialboot.features.load_test.rules.result import LoadTest, Manifest
@@ -76,6 +84,7 @@ RECORDS: Final = (
     Decision, DesiredState, Delivered, Trouble, Contract, Transaction, Package, Outlook, Judgement,
     BootedSet, Manifest, LoadTest, Proof, PastBoot, Known, Delivery, Order, Rehearsal, ApiServer,
     Membership, Waiting, Asked, Looked, Absence, Foretold, StartedPrograms, Unlearned, PodsSeen,
+    Ends, Reservation, SoakBaseline, UsedModule, ClusterView,
 )  # fmt: skip
 _FREE_LABELS: Final = ("version", "mode", "running", "known_good", "program", "release")
 _JSON: Final = {str: "text", bool: "truth", int: "number", float: "number", type(None): "null"}
@@ -99,6 +108,10 @@ def collect() -> dict[str, list[str]]:
         "journal": _journal(),
         "cluster": (node.OWNERSHIP, node.CONDITION, node.REPORTER),
         "board of the fleet": _board(),
+        "labels and annotations": _node_summary(),
+        "kubectl plugin": _command_line(plugin._build_parser()),
+        "alerts": _alerts(),
+        "values of the chart": _chart_values(),
         "units": (path.name for path in (SOURCE / "systemd").iterdir()),
         "installed files": _installed(),
         "entry points": _entry_points(),
@@ -257,7 +270,7 @@ def _operators_programs() -> Iterator[str]:
 
 def _keys(value: Any, place: str = "") -> Iterator[str]:
     """List the keys of plain JSON values with what they hold."""
-    if isinstance(value, dict) and not place.endswith((".checks", "counters")):
+    if isinstance(value, dict) and not place.endswith((".checks", "counters", "by_release")):
         for key, item in value.items():
             yield from _keys(item, f"{place}.{key}" if place else key)
     elif isinstance(value, list):
@@ -311,8 +324,8 @@ def _words(hint: Any) -> Iterator[str]:
 
 def _metrics() -> Iterator[str]:
     """List the metrics with their labels, and with the values of those that have a fixed set."""
-    page = render(samples.measured(), 0.0).decode()
-    for family in text_string_to_metric_families(page):
+    pages = (render(one, 0.0).decode() for one in (samples.measured(), samples.troubled()))
+    for family in (one for page in pages for one in text_string_to_metric_families(page)):
         for sample in family.samples:
             labels = sorted(
                 name if name in _FREE_LABELS else f'{name}="{value}"'
@@ -359,6 +372,21 @@ def _board() -> Iterator[str]:
         entry = replace(samples.ENTRY, said=said)
         yield f"{entry_key('NAME')}: is {said}"
         yield from (f"{entry_key('NAME')}: {key}" for key in json.loads(entry_text(entry)))
+
+
+def _node_summary() -> Iterator[str]:
+    yield from (summary.PHASE, summary.KNOWN_GOOD, summary.WAITING, summary.RETRY)
+    yield from (f"{summary.SUMMARY}: {row}" for row in _fields_of(summary.NodeSummary))
+
+
+def _alerts() -> Iterator[str]:
+    for file in (SOURCE / "packaging/prometheus").glob("*.yml"):
+        yield from re.findall(r"- alert: (\w+)", file.read_text())
+
+
+def _chart_values() -> Iterator[str]:
+    values = yaml.safe_load((SOURCE / "packaging/helm/trialboot/values.yaml").read_text())
+    yield from (f"{table}.{key}" for table, keys in values.items() for key in keys)
 
 
 def _bus() -> Iterator[str]:

@@ -9,6 +9,10 @@ wrote elsewhere:
 
 `0.3.0/first-verdict` is from the disk of a virtual machine that was stopped after its first sound
 verdict, while the pin worker ran. 0.1.0 has no parts, only the records of one moment.
+
+The parts of 0.4.0 were written by its code on folders, with given samples and a simulated clock:
+`probation`, `crashed` and `failed-on-probation` by its daemon, the others by its verification,
+state machine and workers on a board. The folder's own path was taken out of them.
 """
 
 from pathlib import Path

@@ -23,8 +23,9 @@ from trialboot.core.boot_set import Fingerprint
 from trialboot.core.facts import BootId, EntryId, ProgramSize, Unknown
 from trialboot.core.packages.change import PackageChange
 from trialboot.core.packages.transaction import Transaction
-from trialboot.core.trial.values import Drill, Drilled, Failure, Hold, Trial
-from trialboot.core.words import Level, Phase
+from trialboot.core.trial.boot_end import BootEnd, Crashes, Ending, Ends
+from trialboot.core.trial.values import Comparison, Drill, Drilled, Failure, Hold, Probation, Trial
+from trialboot.core.words import Control, Level, Phase
 from trialboot.features.doctor.rules.diagnosis import Diagnosis
 from trialboot.features.doctor.rules.facts import DoctorRow, Severity
 from trialboot.features.history.rules.boots import History
@@ -48,7 +49,9 @@ REHEARSALS: Final = {
     ),
     "not known": replace(_TAKEN, unknown="u"),
 }
-ENTRY: Final = FAILED
+ENTRY: Final = replace(
+    FAILED, shared=True, soaking=True, boot="b", volunteers=True, control_plane=True
+)
 NOTICE: Final = Notification(
     event=NotifiedEvent.TEST, text="t", at=AT, boot="b", kernel="k", candidate="c", reasons=("r",)
 )
@@ -58,6 +61,7 @@ def states() -> Iterator[dict[str, Any]]:
     """Give states that together have each key with a value."""
     yield full_state()
     yield busy()
+    yield troubled()
     unknown = Unknown("why")
     yield state(Trial(), outlook=outlook(changes=unknown, wanted=unknown))
 
@@ -91,6 +95,27 @@ def busy() -> dict[str, Any]:
         away=1.0,
         asked=ASKED,
         no_permission="n",
+    )
+
+
+def troubled() -> dict[str, Any]:
+    """Return the state of a node with a crash on probation, a shared fault and a reservation."""
+    boot, shared = BootId("b"), Comparison(result=Control.ELSEWHERE)
+    made = trial(
+        Phase.RECOVERED,
+        candidate=NEW,
+        condemned=tuple(replace(one, comparison=shared) for one in condemned("r")),
+        probation=Probation(blessed=GOOD, since=AT, crashes=1, abrupt_ends=1),
+    )
+    end = BootEnd(boot=boot, found_in=boot, at=AT, release="r", how=Ending.PANIC, lines=("l",))
+    other = PackageChange(name="containerd", architecture="amd64", before="1", after="2")
+    run = Transaction(key="k", manager="apt", boot=boot, opened_at=1.0, time=AT, changes=(other,))
+    return state(
+        made,
+        transactions=(run,),
+        last_sound_start=AT,
+        ends=Ends(boot=boot, ends=(end,), crashes=(Crashes(release="r", count=1),)),
+        asked=replace(ASKED, reserved_at=AT),
     )
 
 

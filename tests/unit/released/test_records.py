@@ -1,7 +1,7 @@
 """What a released version has left on a node opens whole, and keeps its values.
 
-Its daemon wrote the records on a virtual machine (see `lives.py`). These are all files that are
-read again, but for the cache of hashes.
+Its own code wrote the records (see `lives.py`). These are the files that are read again,
+but for the cache of hashes.
 """
 
 import json
@@ -19,15 +19,20 @@ from trialboot.core.nextboot.snapshot import BootedSet, StartedPrograms
 from trialboot.core.packages.transaction import Transaction
 from trialboot.core.record import to_json_value as plain
 from trialboot.core.trial.actions import Keep, PinKnownGood, Tell
+from trialboot.core.trial.boot_end import Ends
+from trialboot.core.trial.downtime import Absence
 from trialboot.core.trial.drill import Order
 from trialboot.core.trial.events import Judgement
 from trialboot.core.trial.node import DesiredState
 from trialboot.core.trial.outlook import Outlook
 from trialboot.core.trial.values import Decision
+from trialboot.core.verify.cluster_view import ClusterView
 from trialboot.core.verify.contract import Contract
 from trialboot.core.verify.proof import Proof
 from trialboot.core.words import Phase
 from trialboot.features.fleet.rules.poll import Looked
+from trialboot.features.fleet.rules.reservation import Reservation
+from trialboot.features.fleet.rules.soak_checks import SoakBaseline
 from trialboot.features.history.rules.boots import PastBoot
 from trialboot.features.load_test.rules.result import LoadTest, Manifest
 from trialboot.features.notify.rules.notification import Delivery, Known
@@ -36,13 +41,16 @@ from trialboot.writers import store
 
 RECORDS: Final = FOLDER / "0.1.0"
 KINDS: Final[dict[str, Any]] = {
+    "absence": Absence,
     "api-server": ApiServer,
     "boot-duration": float,
+    "cluster-services": ClusterView,
     "contracts": tuple[Contract, ...],
     "counters": tuple[tuple[str, int], ...],
     "decision": Decision,
     "delivered": store.Delivered,
     "drill": Order,
+    "ends": Ends,
     "history": tuple[PastBoot, ...],
     "judgement": Judgement,
     "load-test": LoadTest,
@@ -56,11 +64,21 @@ KINDS: Final[dict[str, Any]] = {
     "ran": BootedSet,
     "reached": tuple[str, ...],
     "rehearsal": Rehearsal,
+    "reservation": Reservation,
+    "soak": SoakBaseline,
     "started": StartedPrograms,
     "transactions": tuple[Transaction, ...],
     "waiting": Waiting,
     "wish": DesiredState,
 }
+PHASES: Final = {
+    "armed": Phase.ARMED,
+    "reserved": Phase.ARMED,
+    "recovered": Phase.RECOVERED,
+    "unproven": Phase.RECOVERED,
+    "failed-on-probation": Phase.CONDEMNED,
+}
+"""The phase of each part in which the node was not steady."""
 FILES: Final = sorted(
     path
     for path in (*RECORDS.iterdir(), *FOLDER.glob("*/*/var/**/*"), *FOLDER.glob("*/*/run/**/*"))
@@ -118,7 +136,7 @@ def test_the_released_decision_says_what_it_said_then() -> None:
 @each("path", "*/var/lib/trialboot/decision.json")
 def test_the_decision_says_in_which_phase_the_node_was(path: Path) -> None:
     part = path.parents[3]
-    phase = {"armed": Phase.ARMED, "recovered": Phase.RECOVERED}.get(part.name, Phase.STEADY)
+    phase = PHASES.get(part.name, Phase.STEADY)
     trial = store.read_trial(folder_host(part))
     assert (trial.phase, trial.pinned, trial.report_only) == (phase, True, "")
 
