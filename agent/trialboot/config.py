@@ -69,6 +69,8 @@ class Mode(Word):
 class UnsureAction(Word):
     """What happens to a trial whose verdict at the deadline is unsure."""
 
+    AUTO = "auto"
+    """Roll back if a doubt gets a second trial; otherwise stay."""
     STAY = "stay"
     ROLL_BACK = "roll-back"
 
@@ -95,6 +97,9 @@ class BootConfig:
     """If this host has no one-shot, the reboot starts the candidate by kexec."""
     probation_days: float = 7.0
     """For how long after its blessing crashes bring the previous known-good back."""
+    second_trial: bool = True
+    """A trial that fails without proof is repeated once."""
+    second_trial_pause_seconds: float = 3600.0
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -106,7 +111,7 @@ class VerifyConfig:
     deadline_seconds: float = 600.0
     interval_seconds: float = 5.0
     repeat_seconds: float = 600.0
-    unsure: UnsureAction = UnsureAction.STAY
+    unsure: UnsureAction = UnsureAction.AUTO
     cordon_at_rest: bool = False
     """Cordon an armed node whose network breaks although no trial runs."""
     units: tuple[str, ...] = ()
@@ -186,11 +191,15 @@ class Config:
     @property
     def policy(self) -> Policy:
         """The part of the configuration that limits the decisions of a trial."""
+        unsure = self.verify.unsure
         return Policy(
             armed=self.mode is Mode.ARMED,
-            unsure_rolls_back=self.verify.unsure is UnsureAction.ROLL_BACK,
+            unsure_rolls_back=unsure is UnsureAction.ROLL_BACK
+            or (unsure is UnsureAction.AUTO and self.boot.second_trial),
             cordon_at_rest=self.verify.cordon_at_rest,
             probation_seconds=self.boot.probation_days * _DAY,
+            second_trial=self.boot.second_trial,
+            pause_seconds=self.boot.second_trial_pause_seconds,
         )
 
 

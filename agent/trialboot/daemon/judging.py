@@ -75,7 +75,7 @@ class VerdictHandler:
         self._cancellations = 0
         trial = self._runner.decision.trial
         if verification_began_too_early(
-            trial, self._runner.boot, began_unknown=self._began_unknown
+            self._runner.judged_trial, self._runner.boot, began_unknown=self._began_unknown
         ):
             journal.log("what runs was not known when this verification began: once more")
             self._discard_judgement_and_reverify(0)
@@ -125,7 +125,7 @@ class VerdictHandler:
         is_canceled = result == CANCELED
         self._cancellations += is_canceled
         is_excused = may_retry_after_worker_failure(
-            self._runner.decision.trial,
+            self._runner.judged_trial,
             cancellations=self._cancellations if is_canceled else 0,
             seconds_left=self._settings.config.verify.deadline_seconds - self._host.uptime(),
         )

@@ -91,10 +91,15 @@ class NodeReconciler:
         """Start the worker if the Node's labels may be outdated. A new verdict changes none."""
         change = outlook and (outlook.parts, outlook.like)
         present = (replace(trial, judged=None, story=()), change)
-        if present != self._labelled and self._load_desired_state():
+        if present != self._labelled:
+            self.update_labels()
+        self._labelled = present
+
+    def update_labels(self) -> None:
+        """Start the worker for the Node's labels and summary, if this node writes its Node."""
+        if self._load_desired_state():
             self._has_news = True
             self.request_worker_run()
-        self._labelled = present
 
     def consume_retry_request(self) -> bool:
         """Return whether the worker has found a request for a retry, and delete its note."""

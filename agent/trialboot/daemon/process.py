@@ -18,6 +18,7 @@ from trialboot.core.trial.node import DesiredState
 from trialboot.core.trial.outlook import Outlook
 from trialboot.core.trial.values import Decision
 from trialboot.daemon import journal
+from trialboot.daemon.behind import BehindClock
 from trialboot.daemon.bus import Bus, Manager, Triggers
 from trialboot.daemon.jobs import DaemonContext, Jobs
 from trialboot.daemon.judging import VERIFY, VerdictHandler
@@ -71,6 +72,7 @@ class Daemon:
         """The operator's requests that have not been passed to the trial yet."""
         self._failed: dict[str, Task] = {}
         """The tasks that failed with a host error, by the name in their trouble."""
+        self._behind = BehindClock(host)
         self._loop = loop = Loop(host)
         self._watchdog = loop.create_timer(self._ping_watchdog)
         self._next_render = loop.create_timer(self._start_rendering_metrics)
@@ -126,6 +128,7 @@ class Daemon:
                 self._run_task(task)
             self._dispatch_ended_jobs()
             self._run_task(self._fleet.reschedule_if_changed)
+            self._run_task(self._update_behind)
             # This comes last, because a message that arrives during a blocking call is queued in
             # libdbus, and does not end the sleep.
             self._bus.dispatch_messages()
@@ -209,6 +212,18 @@ class Daemon:
     def _start_rendering_metrics(self) -> None:
         self._jobs.start(RENDER)
         self._next_render.set(RENDER_AGAIN)
+
+    def _update_behind(self) -> None:
+        """Update the clock of being behind, but not from the files of an unfinished change."""
+        runner, before = self._runner, self._behind.behind
+        if runner.outlook is None or self._snapshots.stale or self._snapshots.disturbed:
+            return
+        if self._behind.update(
+            runner.decision.trial, runner.outlook, self._fleet.why_no_permission
+        ):
+            runner.node.update_labels()
+        if self._behind.behind != before:
+            self._publisher.write_state_file()
 
     # --- workers that have ended
 

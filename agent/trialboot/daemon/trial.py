@@ -4,6 +4,7 @@ An action that fails is performed again later.
 """
 
 from collections.abc import Callable, Sequence
+from contextlib import suppress
 from dataclasses import replace
 from typing import Final, Protocol
 
@@ -19,8 +20,8 @@ from trialboot.core.errors import (
     VaultRoomError,
 )
 from trialboot.core.facts import BootId, Unknown
-from trialboot.core.timestamp import Timestamp
-from trialboot.core.trial import events, judging, requests
+from trialboot.core.timestamp import NEVER, Timestamp, seconds_between
+from trialboot.core.trial import doubt, events, judging, requests
 from trialboot.core.trial.actions import Action, BootOnce, Repair
 from trialboot.core.trial.after_downgrade import is_placeholder_record
 from trialboot.core.trial.counters import counter_to_increment
@@ -33,12 +34,13 @@ from trialboot.core.trial.execution import (
 from trialboot.core.trial.guard import updated_snapshot_if_guard_ended
 from trialboot.core.trial.hold_expiry import is_hold_expired, seconds_until_expiry_check
 from trialboot.core.trial.mode import keep_one_shot_deletion_if_skipped, may_run_pin_worker
+from trialboot.core.trial.observed import as_judged, observe_boot, observe_verdict
 from trialboot.core.trial.outlook import (
     Outlook,
     make_booted_event,
     make_event_if_cni_programs_accepted,
 )
-from trialboot.core.trial.values import Decision, Policy
+from trialboot.core.trial.values import Decision, Policy, Trial
 from trialboot.core.words import Phase
 from trialboot.daemon import journal, performing
 from trialboot.daemon.clock import ClockWatch, UnknownBootSetTimer
@@ -103,12 +105,14 @@ class TrialRunner:
         self._retry = loop.create_timer(self.finish_pending_actions)
         self._unknown_for_long = loop.create_timer(snapshots.start)
         self._hold_end = loop.create_timer(snapshots.start)
+        self._pause_end = loop.create_timer(snapshots.start)
         self._give_back = loop.create_timer(snapshots.start)
         self._snapshots = snapshots
         self._settings = settings
         self._observer = observer
         self.boot: BootId = tools.host.boot_id()
         self.decision = decision
+        self.observed = store.load_observed(tools.host)
         self.outlook: Outlook | None = None
         """What the last snapshot has found."""
         self.node = NodeReconciler(tools, lambda: settings.config.node.enabled)
@@ -147,6 +151,19 @@ class TrialRunner:
     def probation_seconds(self) -> float:
         """How long a probation lasts."""
         return self._settings.config.policy.probation_seconds
+
+    @property
+    def judged_trial(self) -> Trial:
+        """The trial for the rules on verifications, which treat an observed boot as on trial."""
+        return as_judged(self.observed, self.decision.trial)
+
+    @property
+    def second_trial_at(self) -> Timestamp:
+        """When the last failed boot set is armed again; empty if it is not."""
+        trial = self.decision.trial
+        if not trial.condemned or self.mode is not Mode.ARMED:
+            return NEVER
+        return doubt.second_trial_at(trial, trial.condemned[-1], self._policy)
 
     def on_node_worker_ended(self, result: str) -> None:
         """Handle the end of the node worker: the time out of service, a request for a retry."""
@@ -235,6 +252,8 @@ class TrialRunner:
             self.process_event(again)
         self._report_if_boot_set_stays_unknown(outlook)
         self._schedule_hold_expiry(outlook.taken_at)
+        if self.second_trial_at > outlook.taken_at:
+            self._pause_end.set(seconds_between(outlook.taken_at, self.second_trial_at) + 1)
 
     def _report_if_boot_set_stays_unknown(self, outlook: Outlook) -> None:
         """Pass on that the wanted boot set has been unknown for a day."""
@@ -285,8 +304,23 @@ class TrialRunner:
                 return False  # `finish_pending_actions` retries, and a snapshot follows
             event = possible
         is_done = self._run_actions_or_schedule_retry(event)
+        self._observe(event)
         self._publish_decision_change(before)
         return is_done or self.decision != before
+
+    def _observe(self, event: Event) -> None:
+        """Record what a boot or a verdict would have meant to an armed node."""
+        observed, trial, outlook = self.observed, self.decision.trial, self.outlook
+        if isinstance(event, events.Judgement):
+            observed = observe_verdict(observed, trial, event, self._policy)
+        elif isinstance(event, events.Booted) and outlook:
+            observed = observe_boot(observed, trial, event, outlook.wanted, self._policy)
+            observed = replace(observed, entry=outlook.good_entry)
+        if observed != self.observed:
+            # The verify worker reads the record, so only what is stored counts.
+            with suppress(StoreError):
+                store.OBSERVED.save(self._host, observed)
+                self.observed = observed
 
     @property
     def _policy(self) -> Policy:

@@ -9,7 +9,7 @@ from pathlib import Path
 from typing import Final
 
 from trialboot.core.facts import BootId
-from trialboot.core.trial.boot_end import EndedBoot, Evidence, record_boot_ends
+from trialboot.core.trial.boot_end import EndedBoot, Evidence, is_unrecorded_boot, record_boot_ends
 from trialboot.core.trial.values import Trial
 from trialboot.host.door import Host
 from trialboot.readers.crashes import read_crash_logs, was_reset_by_watchdog
@@ -23,9 +23,14 @@ def record_how_earlier_boots_ended(host: Host, trial: Trial) -> None:
     boot, before = host.boot_id(), store.load_boot_ends(host)
     if before and before.boot == boot:
         return
-    files = [path for path in host.path(UPTIMES).glob("*") if path.stem != boot]
+    listed = list(host.path(UPTIMES).glob("*"))
+    files = [path for path in listed if path.stem != boot]
+    boots = _read_ended_boots(files)
+    if before and is_unrecorded_boot(trial.boot, before, [path.stem for path in listed]):
+        # An older release ran meanwhile, whose shutdown renames nothing.
+        boots = tuple(ended for ended in boots if ended.shut_down)
     found = Evidence(
-        boots=_read_ended_boots(files),
+        boots=boots,
         dumps=read_crash_logs(host),
         by_watchdog=was_reset_by_watchdog(host),
         after_drill=trial.drill is not None and trial.drill.entry is not None,

@@ -11,6 +11,7 @@ from typing import Final
 
 from trialboot.core.errors import StoreError
 from trialboot.core.facts import BootId, Unknown
+from trialboot.core.kernel import Kernel
 from trialboot.core.timestamp import Timestamp
 from trialboot.core.trial.marks import Foretold, Mark, parse_mark
 from trialboot.host.door import Host
@@ -33,6 +34,16 @@ def read_marks(host: Host, running: BootId) -> tuple[Mark, ...]:
 def list_marked_boot_ids(host: Host) -> set[BootId]:
     """Return the boots that left a mark since the last one-shot was set, including this one."""
     return {BootId(path.stem) for path in host.path(MARKS).glob(f"*{_ENDING}")}
+
+
+def read_silent_seconds(host: Host, kernel: Kernel) -> float:
+    """Return the seconds from the last mark or shutdown to this boot's start; 0 without either."""
+    marks = (path for path in host.path(MARKS).glob(f"*{_ENDING}") if path.stem != kernel.boot)
+    gaps = []
+    for path in (host.path(FORETOLD), *marks):
+        with suppress(OSError):
+            gaps.append(max(kernel.boot_time - path.stat().st_mtime, 0.0))
+    return min(gaps, default=0.0)
 
 
 def _read_mark(path: Path) -> Mark | Unknown:

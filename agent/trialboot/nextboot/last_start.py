@@ -16,7 +16,11 @@ from trialboot.core.trial.values import Trial, one_shot_for_probation
 from trialboot.core.words import Phase
 from trialboot.host.door import Host
 from trialboot.loaders.one_shots.carriers import why_one_shot_may_be_lost
-from trialboot.nextboot.boot_marks import read_marks, read_predicted_boot_entry
+from trialboot.nextboot.boot_marks import (
+    read_marks,
+    read_predicted_boot_entry,
+    read_silent_seconds,
+)
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -27,6 +31,7 @@ class LastBootFacts:
     unproven: str = ""
     needed_by: str = ""
     misled: str = ""
+    silent_seconds: float = 0.0
 
 
 def read_how_this_boot_started(
@@ -61,4 +66,5 @@ def read_how_this_boot_started(
         unproven=unproven,
         needed_by=find_other_job_that_used_a_boot(marks),
         misled=misled,
+        silent_seconds=read_silent_seconds(host, kernel) if trial.candidate else 0.0,
     )

@@ -53,6 +53,7 @@ from trialboot.nextboot.detail import (
     read_boot_set_details,
     read_kept_boot_set_details,
 )
+from trialboot.nextboot.good_entry import find_good_entry
 from trialboot.nextboot.kept_boots import read_known_good_boot_history
 from trialboot.nextboot.last_start import read_how_this_boot_started
 from trialboot.nextboot.read_errors import try_read, value_or_raise_host_error
@@ -161,6 +162,8 @@ def read_outlook(
         unproven=start.unproven,
         needed_by=start.needed_by,
         misled=start.misled,
+        silent_seconds=start.silent_seconds,
+        good_entry=find_good_entry(context, trial),
         damage=find_known_good_damage(context, trial, base),
         crowded=detect_previous_set_crowded_out(context, trial),
         not_seen=unseen,

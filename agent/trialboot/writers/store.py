@@ -18,10 +18,12 @@ from trialboot.core.trial.after_downgrade import (
     is_placeholder_record,
     restore_pre_downgrade_decision,
 )
+from trialboot.core.trial.behind import Behind
 from trialboot.core.trial.boot_end import Ends
 from trialboot.core.trial.downtime import Absence
 from trialboot.core.trial.events import Judgement
 from trialboot.core.trial.node import DesiredState, Notice
+from trialboot.core.trial.observed import Observed
 from trialboot.core.trial.outlook import Outlook
 from trialboot.core.trial.values import Decision, Trial
 from trialboot.core.verify.unlearned import Unlearned
@@ -57,6 +59,10 @@ REACHED: Final = Record(f"{STATE}/reached.json", tuple[str, ...])
 """The targets that pods have reached on the last sound boot."""
 ENDS: Final = Record(f"{STATE}/ends.json", Ends)
 """How the last boots ended."""
+BEHIND: Final = Record(f"{STATE}/behind.json", Behind)
+"""Since when this node has had an update that it does not run. No file: it has none."""
+OBSERVED: Final = Record(f"{STATE}/observed.json", Observed)
+"""What an armed node would have done with the changed boots of observe mode."""
 COUNTERS: Final = Record(f"{STATE}/counters.json", tuple[tuple[str, int], ...])
 PACKAGES: Final = Record(f"{STATE}/packages.json", tuple[Package, ...])
 """The package list whose changes are all in the journal of transactions."""
@@ -145,6 +151,18 @@ def load_boot_ends(host: Host) -> Ends | None:
     """Return how the last boots ended; None without a readable record."""
     ends = ENDS.load(host)
     return ends if isinstance(ends, Ends) else None
+
+
+def load_behind(host: Host) -> Behind | None:
+    """Return the update that this node does not run; None without a readable record."""
+    behind = BEHIND.load(host)
+    return behind if isinstance(behind, Behind) else None
+
+
+def load_observed(host: Host) -> Observed:
+    """Return the observed boots; an empty record if none can be read."""
+    observed = OBSERVED.load(host)
+    return observed if isinstance(observed, Observed) else Observed()
 
 
 def load_or_recover_decision(host: Host) -> Decision:

@@ -105,7 +105,7 @@ def _convert_value(hint: Any, value: Any, name: str) -> Any:
     if is_dataclass(hint):
         raise ValueError(f"{name} is a section: write [{name}]")
     if not _is_valid_for_type(hint, value):
-        raise ValueError(f"{name} must be {_describe_expected_value(hint, value)}")
+        raise ValueError(f"{name} must be {_describe_expected_value(hint, value, name)}")
     if isinstance(value, list):
         return tuple(item.strip() for item in value)
     return value.strip() if hint is str else hint(value)
@@ -121,7 +121,7 @@ def _is_valid_for_type(hint: Any, value: Any) -> bool:
     return isinstance(value, list) and all(isinstance(item, str) for item in value)
 
 
-def _describe_expected_value(hint: Any, value: Any) -> str:
+def _describe_expected_value(hint: Any, value: Any, name: str) -> str:
     """Return what a value must be, what it is instead, and what was probably meant."""
     from trialboot.core.formats import suggestions  # noqa: PLC0415  only needed after an error
 
@@ -131,6 +131,8 @@ def _describe_expected_value(hint: Any, value: Any) -> str:
         meant = suggestions.find_closest_word_with_same_initial(
             value, [str(word) for word in hint]
         )
+    elif name.endswith("_days"):
+        wanted, meant = "a number of days", suggestions.guess_days(value)
     else:
         wanted, guess = {
             float: ("a number of seconds", suggestions.guess_seconds),

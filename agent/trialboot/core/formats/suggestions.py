@@ -99,6 +99,12 @@ def guess_seconds(value: Any) -> float | None:
     return int(amount) if amount.is_integer() else amount
 
 
+def guess_days(value: Any) -> float | None:
+    """Return the days meant by a value such as `"3"` or `"3 days"`; None if unclear."""
+    time = _TIME.fullmatch(value.strip().lower()) if isinstance(value, str) else None
+    return guess_seconds(time[1]) if time and time[2] in {"", "d", "day", "days"} else None
+
+
 def guess_string(value: Any) -> str | None:
     """Return the string meant by an unquoted number; None for any other value."""
     is_number = isinstance(value, int | float) and not isinstance(value, bool)

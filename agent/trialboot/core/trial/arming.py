@@ -5,7 +5,7 @@ from dataclasses import replace
 from trialboot.core.boot_set import BootSet
 from trialboot.core.facts import Unknown
 from trialboot.core.timestamp import Timestamp
-from trialboot.core.trial import drill, guard
+from trialboot.core.trial import doubt, drill, guard
 from trialboot.core.trial.actions import Action, BootOnce, ForgetOnce, Keep, PinKnownGood, Unpin
 from trialboot.core.trial.events import Seen, UnknownForLong
 from trialboot.core.trial.hold_expiry import end_hold_if_expired
@@ -42,8 +42,21 @@ def on_snapshot(trial: Trial, event: Seen, policy: Policy) -> Decision:
         return (
             first  # the same snapshot then counts again: `guard.updated_snapshot_if_guard_ended`
         )
+    trial = _forget_lost_one_shots(doubt.end_pause_if_due(trial, event, policy), event)
     rest = _reconcile_one_shot(_on_snapshot_while_pinned(trial, event, good), event, good)
     return rest if rest.todo else guard.set_guard(rest.trial, event)
+
+
+def _forget_lost_one_shots(trial: Trial, event: Seen) -> Trial:
+    """Give a host that has lost its one-shots a new chance with each new update."""
+    refused, wanted = trial.refused, event.wanted
+    if (
+        refused
+        and isinstance(wanted, Choice)
+        and refused.fingerprint != wanted.boot_set.fingerprint
+    ):
+        return replace(trial, loses_once="")
+    return trial
 
 
 def on_next_boot_unknown_too_long(trial: Trial, event: UnknownForLong) -> Decision:
@@ -239,6 +252,8 @@ def _arm_candidate(trial: Trial, at: Timestamp, wanted: Choice, good: BootSet) -
         f"{wanted.summary or wanted.boot_set.release} "
         f"({short_fingerprint(wanted.boot_set.fingerprint)})"
     )
+    if first := doubt.first_doubt(trial, wanted.boot_set.fingerprint):
+        name += f", for a second trial; the first ended in doubt: {first.why}"
     return Decision(
         trial=with_timeline_entry(trial, at, f"armed: {name}"),
         todo=_make_arming_actions(good, wanted),

@@ -50,6 +50,14 @@ class BootEnd:
         """Whether there is proof that the boot crashed."""
         return self.is_abrupt and self.how is not Ending.UNKNOWN
 
+    @property
+    def cause(self) -> str:
+        """What a crash showed, in one line."""
+        if self.how is Ending.WATCHDOG:
+            return "the watchdog reset the machine"
+        panics = (line for line in self.lines if "panic" in line)
+        return next(panics, self.lines[0] if self.lines else "a panic")
+
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Crashes:
@@ -134,6 +142,11 @@ def record_boot_ends(before: Ends | None, found: Evidence, boot: BootId, at: Tim
         dumps=(*known.dumps, *(dump.identity for dump in dumps))[-MAX_DUMPS:],
         crashes=tuple(Crashes(release=r, count=n) for r, n in crashes.items())[-MAX_ENDS:],
     )
+
+
+def is_unrecorded_boot(boot: BootId, record: Ends, listed: Sequence[str]) -> bool:
+    """Return whether a boot is neither in the record, nor `listed` as having come up."""
+    return boot not in {record.boot, *listed, *(end.boot for end in record.ends if end.boot)}
 
 
 def _assign_crash_dumps_to_boot(

@@ -3,7 +3,7 @@
 from dataclasses import replace
 
 from trialboot.core.facts import Unknown
-from trialboot.core.trial import drill
+from trialboot.core.trial import doubt, drill
 from trialboot.core.trial.actions import Action, ForgetOnce
 from trialboot.core.trial.ending import end_trial_as_failed, mark_stranded
 from trialboot.core.trial.events import FALLBACK, PICKED, Booted
@@ -81,7 +81,7 @@ def _on_boot_while_armed(trial: Trial, event: Booted, running: Choice) -> Decisi
     if is_known_good(trial, running):
         return _on_known_good_booted_instead(trial, event)
     if is_failed_boot_set(trial, running.boot_set):
-        words = f"{running.boot_set.release} was booted, which has failed here: no second trial"
+        words = f"{running.boot_set.release} was booted, which has failed here: not on trial"
         trial = with_timeline_entry(without_candidate(trial), event.at, words)
         return Decision(trial=trial, todo=(ForgetOnce(),))
     if not _is_armed_candidate_running(trial, event, running):
@@ -118,7 +118,8 @@ def _on_candidate_one_shot_gone(trial: Trial, event: Booted) -> Decision:
         )
         return _disarm_candidate(trial, event, words)
     if event.instead == FALLBACK:
-        return _fail_candidate(trial, event, "could not be loaded by the boot loader")
+        why = f"{_candidate_release(trial)} could not be loaded by the boot loader"
+        return end_trial_as_failed(replace(trial, once_lost=False), event.at, why)
     if event.needed_by:
         words = (
             f"{event.needed_by} used the boot of {_candidate_release(trial)}, which is tried "
@@ -127,19 +128,20 @@ def _on_candidate_one_shot_gone(trial: Trial, event: Booted) -> Decision:
         return _disarm_candidate(trial, event, words)
     if event.unproven:
         return _on_possibly_lost_one_shot(trial, event)
-    ends = "a panic, a hang, emergency mode or a power cut"
-    return _fail_candidate(
-        trial, event, f"was started, and ended before trialboot ran in it: {ends}"
-    )
+    how = "was started, and ended before trialboot ran in it"
+    return _fail_candidate(trial, event, how, "a panic, a hang, emergency mode or a power cut")
 
 
-def _fail_candidate(trial: Trial, event: Booted, how: str) -> Decision:
-    trial = replace(trial, once_lost=False)
-    return end_trial_as_failed(trial, event.at, f"{_candidate_release(trial)} {how}")
+def _fail_candidate(trial: Trial, event: Booted, how: str, guess: str = "") -> Decision:
+    """Fail a candidate that ended without a verdict. `guess` stands in for an unknown cause."""
+    release = _candidate_release(trial)
+    cause = doubt.why_end_is_final(trial, event, release)
+    why = ": ".join(filter(None, (f"{release} {how}", cause or guess)))
+    return end_trial_as_failed(replace(trial, once_lost=False), event.at, why, in_doubt=not cause)
 
 
 def _on_possibly_lost_one_shot(trial: Trial, event: Booted) -> Decision:
-    """Retry a candidate whose one-shot vanished; after a second loss, stop trials on this host."""
+    """Retry a candidate whose one-shot vanished; after a second loss, wait for a new one."""
     if not trial.once_lost:
         words = f"{_candidate_release(trial)} is tried once more, because {event.unproven}"
         return _disarm_candidate(replace(trial, once_lost=True), event, words)
@@ -195,9 +197,7 @@ def _on_boot_during_trial(trial: Trial, event: Booted, running: Choice) -> Decis
             "after that"
         )
         return Decision(trial=with_timeline_entry(without_candidate(trial), event.at, words))
-    return end_trial_as_failed(
-        trial, event.at, f"{_candidate_release(trial)} went down before it was proven"
-    )
+    return _fail_candidate(trial, event, "went down before it was proven")
 
 
 def _candidate_release(trial: Trial) -> str:

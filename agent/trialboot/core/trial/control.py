@@ -1,7 +1,7 @@
 """Compares a failed trial with the boot of the known-good after it: the control experiment.
 
 The change is not to blame if the known-good has every fault that the candidate had. It is not
-proven either, so its boot set stays among those that are not tried again (ADR 23).
+proven either, so the trial counts as a doubt (ADR 23).
 """
 
 from dataclasses import replace
@@ -37,6 +37,7 @@ def with_shared_fault(trial: Trial, verdict: Verdict) -> Trial:
         why=f"{SAME_FAULT}: {summarize_verdict_reasons(verdict)}",
         reasons=(*verdict.reasons, *verdict.evidence),
         comparison=Comparison(result=Control.ELSEWHERE if verdict.elsewhere else Control.NODE),
+        in_doubt=True,
     )
     return replace(trial, condemned=(*trial.condemned[:-1], shared))
 

@@ -4,7 +4,7 @@ from dataclasses import replace
 
 from trialboot.core.boot_set import BootSet
 from trialboot.core.timestamp import Timestamp
-from trialboot.core.trial import control, drill, guard
+from trialboot.core.trial import control, doubt, drill, guard
 from trialboot.core.trial.actions import (
     Action,
     ForgetOnce,
@@ -137,7 +137,7 @@ def bless_candidate(trial: Trial, at: Timestamp, why: str, policy: Policy) -> De
     if proven is None:
         return Decision(trial=trial)
     trial = replace(
-        without_candidate(trial),
+        without_candidate(doubt.without_doubts(trial)),
         known_good=proven.boot_set,
         pinned=True,
         previous=trial.known_good,
@@ -161,7 +161,13 @@ def _roll_back(trial: Trial, event: Judgement) -> Decision:
         control.start_comparison_with_known_good(event.verdict),
     )
     decision = end_trial_as_failed(
-        trial, event.at, words, reasons, programs, comparison=comparison
+        trial,
+        event.at,
+        words,
+        reasons,
+        programs,
+        comparison=comparison,
+        in_doubt=doubt.is_doubtful(event.verdict),
     )
     if trial.known_good is None:
         return decision  # nothing to go back to
@@ -188,6 +194,7 @@ def end_trial_as_failed(
     refused_programs: str = "",
     *,
     comparison: Comparison | None = None,
+    in_doubt: bool = False,
 ) -> Decision:
     """End a trial, and record that its boot set has failed."""
     candidate = trial.candidate
@@ -200,6 +207,7 @@ def end_trial_as_failed(
             reasons=reasons,
             programs=(refused_programs,) if refused_programs else (),
             comparison=comparison,
+            in_doubt=in_doubt,
         )
         trial = add_failed_boot_set(trial, failed)
     trial = with_timeline_entry(replace(trial, phase=Phase.CONDEMNED), at, f"failed: {why}")
@@ -223,37 +231,45 @@ def _on_verdict_after_rollback(trial: Trial, event: Judgement) -> Decision:
     match event.verdict.outcome:
         case Outcome.SOUND:
             return mark_recovered(trial, event.at, running.boot_set, "has passed its checks")
-        case Outcome.WORSE if trial.phase is Phase.CONDEMNED:
+        case Outcome.WORSE if trial.phase is Phase.CONDEMNED or event.verdict.elsewhere:
             return _on_worse_verdict_after_rollback(trial, event)
+        case Outcome.UNSURE if trial.phase is Phase.CONDEMNED:
+            return _on_unsure_verdict_after_rollback(trial, event, running.boot_set)
         case Outcome.WORSE | Outcome.UNSURE:
             return Decision(trial=trial)
+
+
+def _on_unsure_verdict_after_rollback(trial: Trial, event: Judgement, good: BootSet) -> Decision:
+    """End the cordon: the known-good has served before, and nothing speaks against it."""
+    why = (
+        f"back on {good.release}, with no fault found: {summarize_verdict_reasons(event.verdict)}"
+    )
+    return _end_rollback(trial, event.at, "RecoveredUnsure", why)
 
 
 def _on_worse_verdict_after_rollback(trial: Trial, event: Judgement) -> Decision:
     """Decide what a worse verdict on the known-good says about the change, and about the node."""
     verdict, reason = event.verdict, summarize_verdict_reasons(event.verdict)
     candidates, own = control.last_candidate_faults(trial), control.list_verdict_faults(verdict)
-    common = candidates & own
-    if not common:
-        how = "fails too, in another way" if candidates else "fails too"
-        return mark_stranded(trial, event.at, f"the known-good {how}: {reason}")
-    why = f"the known-good has only a part of the candidate's faults: {reason}"
-    if common == candidates:
+    why = f"the known-good fails too{', in another way' if candidates else ''}: {reason}"
+    if candidates and candidates <= own:
         trial, why = control.with_shared_fault(trial, verdict), f"{SAME_FAULT}: {reason}"
+    elif candidates & own:
+        why = f"the known-good has only a part of the candidate's faults: {reason}"
     if not verdict.elsewhere:
         return mark_stranded(trial, event.at, why)
     why = f"{why}; its cause may lie outside this node, which is not kept cordoned"
-    trial = with_timeline_entry(
-        replace(trial, phase=Phase.RECOVERED), event.at, f"recovered: {why}"
-    )
-    tell = make_node_update_action(
-        trial, event.at, "FaultElsewhere", _prefix_with_kernel_release(trial, why)
-    )
+    return _end_rollback(trial, event.at, "FaultElsewhere", why)
+
+
+def _end_rollback(trial: Trial, at: Timestamp, reason: str, why: str) -> Decision:
+    trial = with_timeline_entry(replace(trial, phase=Phase.RECOVERED), at, f"recovered: {why}")
+    tell = make_node_update_action(trial, at, reason, _prefix_with_kernel_release(trial, why))
     return Decision(trial=trial, todo=(tell,))
 
 
 def mark_recovered(trial: Trial, at: Timestamp, good: BootSet, why: str) -> Decision:
-    """End a rollback on the known-good; the failed boot set is not tried again."""
+    """End a rollback on a known-good that has proven itself."""
     trial = replace(trial, phase=Phase.RECOVERED)
     trial = with_timeline_entry(trial, at, f"recovered: {good.release} {why}")
     unproven = "; the change is not proven" if is_last_failure_a_shared_fault(trial) else ""

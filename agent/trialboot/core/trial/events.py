@@ -49,6 +49,8 @@ class Booted:
     """The boot of the drill, once it was made to fail."""
     ends: tuple[BootEnd, ...] = ()
     """How the last boots ended, the oldest first."""
+    silent_seconds: float = 0.0
+    """From the last sign of life before this boot to its start, if that may have been a hang."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)

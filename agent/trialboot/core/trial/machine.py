@@ -12,7 +12,7 @@ A change usually takes one of these paths (`LEGAL` lists every move):
 
 `condemned` is the released name of "failed". If the known-good fails too, or is damaged and has no
 usable predecessor, the phase becomes `stranded`: the node stays cordoned and is not rebooted. If
-both boots have a fault that may lie outside the node, the phase becomes `recovered` instead.
+the known-good's fault may lie outside the node, the phase becomes `recovered` instead.
 
 Every decision must obey the following laws (see also tests/unit/core/trial/laws.py).
 
@@ -24,14 +24,13 @@ Rollback:
   automatically. Without a change, a bad verdict causes no reboot.
 - Every `Reboot` action leads to a kept boot set whose hashes were checked just before. If the
   candidate cannot mount these files, the check at the previous shutdown counts.
-- Missing information leads neither to a blessing nor to a reboot. Exception: an unsure verdict
-  rolls back if the operator has set `verify.unsure` to `roll-back`.
+- Missing information never leads to a blessing. An unsure verdict on a candidate is a doubt.
 
 Which boot sets are tried:
 
-- The fingerprint of a failed boot set is remembered and not armed again, so each candidate causes
-  at most one rollback. Exception: if its kernel refused programs of the CNI, it is tried once more
-  when the CNI has other programs that this kernel accepts.
+- A boot set that has failed with proof is not armed again. After a doubt it is, once (see
+  `doubt`), so each candidate causes at most two rollbacks. Exception: if its kernel refused
+  programs of the CNI, it is tried once more when the CNI has others that this kernel accepts.
 - A boot set that fails a pre-check is not tried, unless the operator allows that boot set.
 - A boot set that the host cannot try at all is not tried, whatever the operator allows.
 
@@ -42,10 +41,9 @@ What does not count as a failure:
   offline update.
 - A drill. It makes one boot fail on purpose, and ends with the boot after that one.
 
-A fault that the known-good shares is not laid to the change, and does not prove it either: the
-boot set waits for the operator's «retry» (see `control`).
+A fault that the known-good shares is not blamed on the change: it is a doubt (see `control`).
 
-In observe mode nothing is pinned, cordoned or rebooted.
+In observe mode nothing is pinned, cordoned or rebooted (see `observed`).
 
 `step` handles `Damaged` itself, and passes every other event to one of these modules:
 
@@ -64,7 +62,7 @@ from dataclasses import replace
 from types import MappingProxyType
 from typing import Final
 
-from trialboot.core.trial import control, drill, probation, requests
+from trialboot.core.trial import control, doubt, drill, probation, requests
 from trialboot.core.trial.actions import Repair, Tell
 from trialboot.core.trial.arming import on_next_boot_unknown_too_long, on_snapshot
 from trialboot.core.trial.booting import on_boot
@@ -135,7 +133,8 @@ class IllegalMoveError(AssertionError):
 def step(trial: Trial, event: Event, policy: Policy) -> Decision:
     """Return the new state of a trial after an event, and the actions that follow."""
     policy = replace(policy, armed=False) if trial.report_only else policy
-    return _validate_and_normalize(trial, _dispatch_event(trial, event, policy))
+    decision = _validate_and_normalize(trial, _dispatch_event(trial, event, policy))
+    return replace(decision, trial=doubt.limit_trials(decision.trial, policy))
 
 
 def _dispatch_event(trial: Trial, event: Event, policy: Policy) -> Decision:  # noqa: C901, PLR0911, PLR0912  one case for each event

@@ -12,13 +12,16 @@ from trialboot.core.protection import Protection
 from trialboot.core.timestamp import Timestamp
 from trialboot.core.trial.events import NOT_LOOKED_AT, Booted, BootPartitionFull, Cured
 from trialboot.core.trial.values import Choice, Trial, is_failed_boot_set
+from trialboot.core.words import Level
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Outlook:
     """The boot side of a snapshot, small enough for the memory of the daemon."""
 
-    LEFT_OUT: ClassVar[frozenset[str]] = frozenset({"provisional", "kept_boots"})
+    LEFT_OUT: ClassVar[frozenset[str]] = frozenset(
+        {"provisional", "kept_boots", "silent_seconds", "good_entry"}
+    )
 
     taken_at: Timestamp
     boot: BootId
@@ -72,11 +75,20 @@ class Outlook:
     """Why the base of `changes` has never booted with its present files; empty if it has."""
     kept_boots: tuple[Fingerprint, ...] = ()
     """The last boot sets that this host has booted from the known-good's entry."""
+    silent_seconds: float = 0.0
+    """From the last sign of life before this boot to its start; 0 if that is not known."""
+    good_entry: str = ""
+    """As `Observed.entry`."""
 
 
 def make_booted_event(outlook: Outlook) -> Booted:
     """Return the `Booted` event for the running boot, from an outlook."""
+    # A watchdog would have ended a hang, so such a host was without power.
+    has_watchdog = (
+        isinstance(outlook.protection, Protection) and outlook.protection.level is Level.FULL
+    )
     return Booted(
+        silent_seconds=0.0 if has_watchdog else outlook.silent_seconds,
         at=outlook.taken_at,
         boot=outlook.boot,
         running=outlook.running,

@@ -1,12 +1,14 @@
 """Decides what crashes after a blessing mean for the new known-good, and carries out a recall.
 
 For some days the known-good is on probation (ADR 25). Its first proven crash holds the fleet. The
-second, or the third end without a shutdown, brings the previous known-good back. Each such end
-that the node had in the same time before the blessing raises these limits by two.
+second, or the third incident, brings the previous known-good back. An incident is an end without a
+shutdown, or a burst of them without a trace, as when the power flaps. Each such end that the node
+had in the same time before the blessing raises these limits by two.
 """
 
 from collections.abc import Sequence
 from dataclasses import replace
+from itertools import pairwise
 from typing import Final
 
 from trialboot.core.boot_set import BootSet, Fingerprint
@@ -36,8 +38,12 @@ from trialboot.core.words import Phase
 
 CRASHES: Final = 2
 """The proven crashes that fail a probation."""
-ABRUPT_ENDS: Final = 3
-"""The ends without a shutdown, proven crashes included, that fail a probation."""
+INCIDENTS: Final = 3
+"""The incidents, proven crashes included, that fail a probation."""
+INCIDENT_SECONDS: Final = 10800.0
+"""Resets without a trace that follow one another within this time are one incident."""
+ABRUPT_ENDS: Final = 6
+"""The ends without a shutdown that fail a probation even in one incident: a reset loop."""
 ALLOWANCE: Final = 2
 """By how much each such end from before the change raises the limit."""
 
@@ -50,12 +56,25 @@ def why_crashes_block_fleet(trial: Trial) -> str:
     return _describe_crashes(probation)
 
 
-def has_failed_probation(probation: Probation) -> bool:
-    """Return whether a boot set has ended abruptly too often, for this node."""
+def has_failed_probation(probation: Probation, repeats: int) -> bool:
+    """Return whether a boot set has ended abruptly too often; `repeats` began no new incident."""
+    unusual = probation.abrupt_ends - ALLOWANCE * probation.usual_abrupt_ends
     return (
         probation.crashes >= CRASHES + ALLOWANCE * probation.usual_crashes
-        or probation.abrupt_ends >= ABRUPT_ENDS + ALLOWANCE * probation.usual_abrupt_ends
+        or unusual - repeats >= INCIDENTS
+        or unusual >= ABRUPT_ENDS
     )
+
+
+def _count_repeated_resets(trial: Trial, probation: Probation, ends: Sequence[BootEnd]) -> int:
+    """Count the resets without a trace that belong to the same incident as the one before."""
+    since, release = max(probation.since, trial.forgiven_at), probation.blessed.boot_set.release
+    times = [
+        end.at
+        for end in ends
+        if end.is_abrupt and not end.is_crash and end.release == release and end.at > since
+    ]
+    return sum(seconds_between(*pair) < INCIDENT_SECONDS for pair in pairwise(times))
 
 
 def _describe_crashes(probation: Probation) -> str:
@@ -127,7 +146,7 @@ def _count_abrupt_ends(
         probation,
         crashes=probation.crashes + len(crashes),
         abrupt_ends=probation.abrupt_ends + len(ends),
-        cause=_describe_crash_cause(crashes[-1]) if crashes else probation.cause,
+        cause=crashes[-1].cause if crashes else probation.cause,
     )
     return with_timeline_entry(
         replace(trial, probation=probation), event.at, _describe_crashes(probation)
@@ -145,13 +164,6 @@ def _make_unknown_boot_end(event: Booted, good: BootSet) -> BootEnd:
     return BootEnd(
         boot=event.boot, found_in=event.boot, at=event.at, release=good.release, how=Ending.UNKNOWN
     )
-
-
-def _describe_crash_cause(crash: BootEnd) -> str:
-    if crash.how is Ending.WATCHDOG:
-        return "the watchdog reset the machine"
-    panics = (line for line in crash.lines if "panic" in line)
-    return next(panics, crash.lines[0] if crash.lines else "a panic")
 
 
 def _with_crash_baseline(
@@ -185,12 +197,10 @@ def _on_one_shot_lost(trial: Trial, event: Booted, guard: Choice) -> Trial:
 def _roll_back_failed_probation(trial: Trial, event: Booted) -> Decision | None:
     """Return the way back from a failed probation; None if there is no need or no way."""
     probation, earlier, running = trial.probation, usable_previous_known_good(trial), trial.running
-    if (
-        probation is None
-        or not has_failed_probation(probation)
-        or earlier is None
-        or running is None
-    ):
+    if probation is None or earlier is None or running is None:
+        return None
+    repeats = _count_repeated_resets(trial, probation, event.ends)
+    if not has_failed_probation(probation, repeats):
         return None
     is_back = is_previous_known_good_running(trial)
     if trial.phase not in AT_REST or not (is_back or is_known_good(trial, running)):

@@ -81,7 +81,9 @@ def _is_arming_overdue(trial: Trial, outlook: Outlook, good: BootSet) -> bool:
     what would change, arms nothing either, but it may need the reboot to find out.
     """
     wanted, changes = outlook.wanted, outlook.changes
-    if trial.running is None or isinstance(changes, Unknown) or outlook.next_entry != KNOWN_GOOD:
+    # The outlook still shows the one-shot of a guard that this change has just ended.
+    is_pinned = outlook.next_entry == KNOWN_GOOD or trial.probation is not None
+    if trial.running is None or isinstance(changes, Unknown) or not is_pinned:
         return False
     return bool(changes) and isinstance(wanted, Choice) and wanted.boot_set != good
 
@@ -93,6 +95,8 @@ def _why_boot_set_not_retried(trial: Trial, wanted: BootSet) -> str:
         return ""
     if failed.recalled:
         return f"{wanted.release} is recalled and is not booted again"
+    if failed.in_doubt:
+        return f"{wanted.release} is in doubt, and gets a second trial after a pause"
     if failed.is_shared or failed.control is Control.DOUBTED:
         return f"{wanted.release} is not proven here, and is not booted again by itself"
     return f"{wanted.release} has failed here and is not booted again"

@@ -9,6 +9,7 @@ from dataclasses import replace
 from trialboot.core.boot_set import BootSet
 from trialboot.core.timestamp import Timestamp
 from trialboot.core.trial.actions import ForgetOnce
+from trialboot.core.trial.doubt import without_doubts
 from trialboot.core.trial.drill import (
     CUT_OFF,
     why_drill_cannot_be_cancelled,
@@ -88,14 +89,15 @@ def _why_rollback_or_bless_refused(trial: Trial, event: RolledBack | Blessed) ->
 
 
 def on_retry_request(trial: Trial, event: Retried) -> Decision:
-    """Forgive all failed boot sets and crashes, and withdraw what was reported to the fleet."""
+    """Forgive all failures, doubts and crashes, and withdraw what was reported to the fleet."""
     waits = trial.phase in {Phase.RECOVERED, Phase.STRANDED}
     probation = trial.probation and replace(trial.probation, crashes=0, abrupt_ends=0, cause="")
     trial = replace(trial, forgiven_at=event.at, probation=probation)
     if not (waits or trial.condemned or trial.report_only or trial.loses_once):
-        return Decision(trial=trial)
+        return Decision(trial=without_doubts(trial))
     if waits:
         trial = without_candidate(trial)
+    trial = without_doubts(trial)
     # Without any comparison, older releases can read the record again.
     blamed = tuple(replace(c, comparison=None) for c in trial.condemned if not c.is_shared)
     forgiven = blamed if trial.condemned else trial.forgiven
@@ -236,6 +238,6 @@ def _bless_without_trial(trial: Trial, at: Timestamp, running: Choice, words: st
         previous=before,
         condemned=tuple(c for c in trial.condemned if c.fingerprint != fingerprint),
     )
-    trial = with_timeline_entry(trial, at, f"blessed: {release} {words}")
+    trial = with_timeline_entry(without_doubts(trial), at, f"blessed: {release} {words}")
     tell = make_node_update_action(trial, at, "BootProven", f"{release} {words}")
     return Decision(trial=trial, todo=(*make_keep_and_pin_actions(running), *forget, tell))

@@ -33,7 +33,7 @@ def on_cni_programs_accepted(trial: Trial, event: Cured, policy: Policy) -> Deci
     trial = replace(
         trial,
         condemned=tuple(c for c in trial.condemned if c is not failed),
-        forgiven=(failed,),
+        forgiven=(*(c for c in trial.forgiven if c.in_doubt), failed),
         cures=(*_retry_records_except_boot_set(trial, failed.fingerprint), cure)[-MAX_CURES:],
     )
     words = (

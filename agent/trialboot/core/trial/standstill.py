@@ -5,7 +5,7 @@ Without a verdict the host would wait for a person forever. A plain reboot is en
 has to be written, because the boot loader's default is the known-good. There, `booting` counts the
 candidate as failed, because the record still shows a trial under way.
 
-When in doubt, the host is not rebooted. Each candidate causes at most one such reboot, because it
+When in doubt, the host is not rebooted. Each trial causes at most one such reboot, because it
 leads to the known-good. The host is never rebooted out of the known-good, nor out of another
 entry, which a person must have picked.
 """

@@ -37,6 +37,9 @@ class Policy:
     """A worse verdict cordons the node even when no trial runs. It never causes a reboot then."""
     probation_seconds: float = 0.0
     """For how long after its blessing crashes can still fail a boot set."""
+    second_trial: bool = False
+    """A trial that ends in doubt is repeated once, after `pause_seconds`."""
+    pause_seconds: float = 0.0
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -64,9 +67,9 @@ class Comparison:
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Condemned:
-    """A boot set that failed its trial. It is not tried again until it changes or «retry»."""
+    """A boot set that failed its trial. Unless in doubt, it is not tried again until «retry»."""
 
-    LEFT_OUT: ClassVar[frozenset[str]] = frozenset({"comparison", "recalled"})
+    LEFT_OUT: ClassVar[frozenset[str]] = frozenset({"comparison", "recalled", "in_doubt"})
 
     fingerprint: Fingerprint
     release: str
@@ -83,6 +86,8 @@ class Condemned:
     """None if the failure counts against the change."""
     recalled: bool = False
     """The fleet's board has withdrawn it; it has not failed on this node."""
+    in_doubt: bool = False
+    """It was a first trial, and ended without proof: a second one decides (see `doubt`)."""
 
     @property
     def control(self) -> Control | None:
@@ -260,7 +265,7 @@ class Trial:
     once_lost: bool = False
     """The last one-shot vanished with no evidence that it was booted, and is set once more."""
     loses_once: str = ""
-    """Why this host gets no more one-shots until «retry»: two in a row were lost."""
+    """Why this host gets no more one-shots for this update: two in a row were lost."""
     misled: str = ""
     """Evidence from this boot that the boot loader reads another menu; empty without any."""
     lack: Lack | None = None
@@ -290,7 +295,7 @@ def is_known_good(trial: Trial, running: Choice) -> bool:
 
 
 def is_failed_boot_set(trial: Trial, boot_set: BootSet) -> bool:
-    """Return whether a boot set failed its trial, and no «retry» came since."""
+    """Return whether a boot set failed its trial, and may not be tried now."""
     return any(c.fingerprint == boot_set.fingerprint for c in trial.condemned)
 
 
@@ -396,6 +401,7 @@ NODE_STATES: Final[Mapping[str, tuple[bool, str, str]]] = MappingProxyType(
         "KnownGoodDamaged": (True, "False", "Warning"),
         "Stranded": (True, "False", "Warning"),
         "Recovered": (False, "True", "Warning"),
+        "RecoveredUnsure": (False, "Unknown", "Warning"),
         "FaultElsewhere": (False, "False", "Warning"),
         "BootProven": (False, "True", ""),
         "BootUnkept": (False, "True", ""),

@@ -1,0 +1,116 @@
+"""Decides which failed trials are final, and when the others are repeated (ADR 23).
+
+Proof is final. A first doubt waits out a pause in `Trial.condemned`, then moves to
+`Trial.forgiven`, so that its boot set is armed again. It stays there and makes a second doubt
+final, until a blessing or the operator's «retry».
+"""
+
+from dataclasses import replace
+from typing import Final
+
+from trialboot.core.boot_set import Fingerprint
+from trialboot.core.timestamp import NEVER, Timestamp, add_seconds, seconds_between
+from trialboot.core.trial.boot_end import BootEnd
+from trialboot.core.trial.events import Booted, Seen
+from trialboot.core.trial.values import (
+    AT_REST,
+    Choice,
+    Condemned,
+    Policy,
+    Trial,
+    without_candidate,
+)
+from trialboot.core.verify.verdict import Verdict
+from trialboot.core.words import Outcome, Phase
+
+HANG_SECONDS: Final = 1800.0
+"""A silence this long is more than a trial and a reset take: a person probably ended it."""
+UNWELL_PAUSE: Final = 86400.0
+"""Seconds for which a second trial waits for a sound verdict, so that an outage can end first."""
+
+
+def is_doubtful(verdict: Verdict) -> bool:
+    """Return whether a verdict that ends a trial lacks proof against the candidate."""
+    return verdict.outcome is Outcome.UNSURE or verdict.in_doubt or verdict.elsewhere
+
+
+def find_crash(event: Booted, release: str) -> BootEnd | None:
+    """Return the crash of a kernel that this boot has found. An early log may name no release."""
+    found = (end for end in event.ends if end.found_in == event.boot and end.is_crash)
+    return next((end for end in found if end.release in {release, ""}), None)
+
+
+def why_end_is_final(trial: Trial, event: Booted, release: str) -> str:
+    """Return why a candidate that ended without a verdict gets no second trial; or empty."""
+    if crash := find_crash(event, release):
+        return crash.cause
+    # Before its trial has begun, an orderly end is that of the boot which armed the candidate.
+    was_shut_down = trial.phase is Phase.TRIAL and any(
+        end.found_in == event.boot and not end.is_abrupt for end in event.ends
+    )
+    if was_shut_down or event.silent_seconds < HANG_SECONDS:
+        return ""
+    return f"it probably hung, for the host was away for {event.silent_seconds / 60:.0f} minutes"
+
+
+def first_doubt(trial: Trial, fingerprint: Fingerprint) -> Condemned | None:
+    """Return a boot set's first trial if it ended in doubt, whatever became of the second."""
+    doubts = (each for each in (*trial.forgiven, *trial.condemned) if each.in_doubt)
+    return next((each for each in doubts if each.fingerprint == fingerprint), None)
+
+
+def open_doubts(trial: Trial) -> tuple[Condemned, ...]:
+    """Return the doubts that no second trial has decided yet."""
+    final = {each.fingerprint for each in trial.condemned if not each.in_doubt}
+    doubts = (each for each in (*trial.forgiven, *trial.condemned) if each.in_doubt)
+    return tuple(each for each in doubts if each.fingerprint not in final)
+
+
+def limit_trials(trial: Trial, policy: Policy) -> Trial:
+    """Make each doubt final that is its boot set's second, or that the policy does not repeat."""
+    repeated = {each.fingerprint for each in trial.forgiven if each.in_doubt}
+    condemned = tuple(
+        replace(each, in_doubt=False)
+        if each.fingerprint in repeated or not policy.second_trial
+        else each
+        for each in trial.condemned
+    )
+    return replace(trial, condemned=condemned)
+
+
+def without_doubts(trial: Trial) -> Trial:
+    """Drop all doubts, so that older releases can read the record again."""
+    return replace(
+        trial,
+        condemned=tuple(each for each in trial.condemned if not each.in_doubt),
+        forgiven=tuple(each for each in trial.forgiven if not each.in_doubt),
+    )
+
+
+def second_trial_at(trial: Trial, failed: Condemned, policy: Policy) -> Timestamp:
+    """Return when a failed boot set is armed again; empty if its failure is final."""
+    return add_seconds(failed.at, _pause(trial, policy)) if failed.in_doubt else NEVER
+
+
+def end_pause_if_due(trial: Trial, event: Seen, policy: Policy) -> Trial:
+    """Allow the second trial of the wanted boot set, if its pause is over."""
+    wanted = event.wanted
+    is_at_rest = trial.phase in AT_REST and trial.running is not None
+    if not (policy.second_trial and is_at_rest and isinstance(wanted, Choice)):
+        return trial
+    failed = first_doubt(trial, wanted.boot_set.fingerprint)
+    if failed is None or failed not in trial.condemned:
+        return trial
+    # A clock that was years ahead in the trial must not make the pause last for years.
+    if abs(seconds_between(failed.at, event.at)) < _pause(trial, policy):
+        return trial
+    return replace(
+        without_candidate(trial) if trial.phase is Phase.RECOVERED else trial,
+        condemned=tuple(each for each in trial.condemned if each != failed),
+        forgiven=(*trial.forgiven, failed),
+    )
+
+
+def _pause(trial: Trial, policy: Policy) -> float:
+    is_sound = trial.judged is not None and trial.judged.outcome is Outcome.SOUND
+    return policy.pause_seconds if is_sound else max(policy.pause_seconds, UNWELL_PAUSE)

@@ -1,0 +1,42 @@
+"""Keeps the record of since when this node has had an update that it does not run."""
+
+from contextlib import suppress
+from dataclasses import replace
+
+from trialboot.core.errors import StoreError
+from trialboot.core.trial.behind import update_behind
+from trialboot.core.trial.outlook import Outlook
+from trialboot.core.trial.values import Trial
+from trialboot.daemon.clock import ClockWatch
+from trialboot.host.door import Host
+from trialboot.writers import store
+
+
+class BehindClock:
+    """Follows the trial, and stores the record when more than its wording changes."""
+
+    def __init__(self, host: Host) -> None:
+        self._host = host
+        self._clock = ClockWatch(host)
+        self.behind = self._stored = store.load_behind(host)
+
+    def update(self, trial: Trial, outlook: Outlook, no_permission: str) -> bool:
+        """Bring `behind` up to date; return whether the stored record has changed."""
+        is_ahead = self.behind is not None and self.behind.since > outlook.taken_at
+        self.behind = behind = update_behind(
+            self.behind,
+            trial,
+            outlook,
+            no_permission=no_permission,
+            clock_is_right=is_ahead and self._clock.is_trustworthy(),
+        )
+        stored = self._stored
+        if behind == (replace(stored, why=behind.why) if stored and behind else stored):
+            return False
+        with suppress(StoreError):  # on a full disk it runs in memory, and is stored later
+            if behind:
+                store.BEHIND.save(self._host, behind)
+            else:
+                store.BEHIND.remove(self._host)
+            self._stored = behind
+        return self._stored != stored
