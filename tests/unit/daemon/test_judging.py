@@ -135,7 +135,7 @@ def test_dead_worker_after_the_deadline_makes_the_verdict_unsure(start) -> None:
     verify(rig, None, "failed")
     assert rig.trial.judged.outcome is Outcome.UNSURE
     assert rig.trial.judged.reasons == ("this boot was not judged: contract.toml:3",)
-    assert (rig.trial.phase, rig.bus.reboots) == (Phase.TRIAL, [])
+    assert (rig.trial.condemned[-1].in_doubt, rig.bus.reboots) == (True, [1])
 
 
 def test_corrupt_judgement_record_gives_unsure_verdict(start) -> None:

@@ -76,7 +76,7 @@ def observe_boot(
     observed = _decide_pending_boot(observed, event, policy)
     if running.boot_set == good:
         observed = replace(observed, unproven=NO_BOOT)
-        if isinstance(wanted, Choice) and _has_crashed_unseen(observed, event, wanted, good):
+        if isinstance(wanted, Choice) and _has_new_kernel_crashed(event, wanted, good):
             crashed = ObservedBoot(boot=NO_BOOT, at=event.at, choice=wanted, good=good)
             return _decide_pending_boot(_with_boot(observed, crashed), event, policy)
         return observed
@@ -112,11 +112,9 @@ def _follow_known_good(observed: Observed, trial: Trial) -> Observed:
     return Observed(good=trial.known_good, boots=decided)
 
 
-def _has_crashed_unseen(observed: Observed, event: Booted, wanted: Choice, good: BootSet) -> bool:
-    """Return whether a new kernel crashed before trialboot ran in it."""
+def _has_new_kernel_crashed(event: Booted, wanted: Choice, good: BootSet) -> bool:
     crash = find_crash(event, wanted.boot_set.release)
-    is_new = crash is not None and crash.release not in {good.release, ""}
-    return is_new and not _boots_of(observed, wanted.boot_set, good)
+    return crash is not None and crash.release not in {good.release, ""}
 
 
 def _boots_of(observed: Observed, boot_set: BootSet, good: BootSet) -> list[ObservedBoot]:
@@ -139,10 +137,9 @@ def _with_boot(observed: Observed, boot: ObservedBoot) -> Observed:
 def _apply_pre_checks(boot: ObservedBoot, trial: Trial) -> ObservedBoot:
     """Mark a boot as not tried if a pre-check objected before the reboot."""
     refused = trial.refused
-    is_same = refused is not None and refused.fingerprint == boot.choice.boot_set.fingerprint
-    reasons = refused.objections if refused and is_same else ()
-    if not reasons:
+    if refused is None or refused.fingerprint != boot.choice.boot_set.fingerprint:
         return boot
+    reasons = (*refused.objections, *refused.obstacles)
     return replace(boot, result=Would.NOT_TRY, why=reasons[0], reasons=reasons)
 
 

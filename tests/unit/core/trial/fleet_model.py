@@ -35,6 +35,7 @@ FAMILIES = (
     Family.OTHERS,
     Family.UNLEARNED,
     Family.PERSON,
+    Family.DOUBT,
 )
 GO = Permission(answer=Answer.GO, why="its turn")
 WAIT = Permission(answer=Answer.WAIT, why="another one tries it first")

@@ -3,8 +3,10 @@
 from collections.abc import Iterator
 from typing import Final
 
+from tests.unit.core.trial.model_menu import NAMES
 from tests.unit.core.trial.samples import todo_of
 from tests.unit.core.trial.world import (
+    AFTER_PAUSE,
     AT,
     BEFORE,
     FIRST,
@@ -232,6 +234,40 @@ class Laws:
         self._check_repair(world, before, decision)
         self._check_given_up(decision)
 
+    def _check_doubt(self, world: World, event: Event, before: Trial, after: Trial) -> None:
+        """Check that proof is final, and that a doubt is not."""
+        known = {failed.fingerprint for failed in before.condemned}
+        doubts = {failed.fingerprint for failed in after.condemned if failed.in_doubt}
+        match event:
+            case RolledBack() | Recalled():
+                self.demand(doubts <= known, "the operator's word is doubted")
+            case Judgement(verdict=verdict) if verdict == VERDICTS[Outcome.WORSE]:
+                self.demand(doubts <= known, "proof is doubted")
+            case Seen(wanted=Choice(boot_set=wanted)) if event.at == AFTER_PAUSE:
+                is_free = before.phase in AT_REST and before.running and not before.probation
+                waits = is_free and before.pinned and wanted.fingerprint in doubts
+                self.demand(not (waits and self.acts(world)), "a doubt gets no second trial")
+
+    def _count_second_trials(self, world: World, event: Event, after: Trial) -> World:
+        """Allow a failed boot set one more trial and rollback, and never a third."""
+        before = self.trial(world)
+        is_blessing = (
+            isinstance(event, Judgement | Blessed) and after.known_good != before.known_good
+        )
+        failed = {each.fingerprint for each in after.condemned}
+        for each in (each for each in before.condemned if each.fingerprint not in failed):
+            name = NAMES[each.fingerprint]
+            if isinstance(event, Seen):
+                is_due = each.in_doubt and event.at != AT
+                self.demand(is_due, "loop: tried again without a doubt, or without a pause")
+                self.demand(name not in world.repeated, "loop: a third trial")
+                world = world._replace(repeated=world.repeated | {name})
+            if each.in_doubt:
+                others = frozenset(one for one in world.rebooted if not one.startswith(name))
+                world = world._replace(rebooted=others, tries=0, victim=None)
+        starts_over = is_blessing or isinstance(event, Retried)
+        return world._replace(repeated=frozenset()) if starts_over else world
+
     def _check_cured(self, world: World, event: Event, decision: Decision) -> None:
         if isinstance(event, Cured) and decision.trial != self.trial(world):
             refuses = event.fingerprint == SETS[FIRST].fingerprint and world.first is Nature.WORSE
@@ -271,6 +307,7 @@ class Laws:
 
     def _check_tried(self, world: World, event: Event, decision: Decision) -> None:
         before, after = self.trial(world), decision.trial
+        self._check_doubt(world, event, before, after)
         failed = (before.phase, after.phase) == (Phase.ARMED, Phase.CONDEMNED)
         if failed and not isinstance(event, RolledBack) and after.known_good == before.known_good:
             tried = world.once is None or world.stray or world.instead == FALLBACK
@@ -474,12 +511,11 @@ class Laws:
             same = (world.node is Cordon.OURS) == world.cordoned
             self.demand(same, "the Node object does not say what the trial wishes")
         if world.by in {Start.ONCE, Start.DEFAULT}:
-            in_doubt = self.nature(world, running) is Nature.UNSURE
-            waits = in_doubt and running == self.known_good(world)
-            self.demand(
-                trial.phase is not Phase.CONDEMNED or waits, "condemned, and there it stays"
+            stays = (
+                self.nature(world, running) is Nature.UNSURE and world.family is not Family.DOUBT
             )
-            self.demand(trial.phase is not Phase.TRIAL or in_doubt, "a trial does not end")
+            self.demand(trial.phase is not Phase.CONDEMNED, "condemned, and there it stays")
+            self.demand(trial.phase is not Phase.TRIAL or stays, "a trial does not end")
         if self._is_sound_known_good(world, running):
             self.demand(trial.phase in AT_REST, f"the sound known-good stays {trial.phase}")
         pinned = self.default(world) or running

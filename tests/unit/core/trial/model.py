@@ -14,6 +14,7 @@ from tests.unit.core.trial.laws import Laws
 from tests.unit.core.trial.model_menu import NAMES, menu_of
 from tests.unit.core.trial.samples import words as words_of
 from tests.unit.core.trial.world import (
+    AFTER_PAUSE,
     AT,
     BEFORE,
     COMES_UP,
@@ -28,7 +29,6 @@ from tests.unit.core.trial.world import (
     NO_ROOM,
     NOW,
     ORDINARY,
-    POLICIES,
     PROGRAMS,
     SECOND,
     SETS,
@@ -43,6 +43,7 @@ from tests.unit.core.trial.world import (
     Start,
     World,
     bare,
+    policy_of,
 )
 from trialboot.cluster import cordon
 from trialboot.core.errors import (
@@ -108,7 +109,7 @@ from trialboot.core.trial.pinning import (
     next_pin_worker_batch,
     unmounted_partition_error,
 )
-from trialboot.core.trial.probation import ABRUPT_ENDS
+from trialboot.core.trial.probation import INCIDENTS
 from trialboot.core.trial.rollback_check import why_reboot_may_not_load_known_good
 from trialboot.core.trial.values import Decision, Failure, Trial
 from trialboot.core.verify.verdict import Verdict
@@ -194,6 +195,7 @@ class Model(Laws):
         for _ in range(6):
             world = self.calm(world)
         yield "the trial is over", world
+        yield from self._second_trial(world)
         if self.nature(world, FIRST) is Nature.SOUND:
             world = self._started(self.calm(world._replace(wanted=SECOND)))
             yield "another trial, with a known-good before the known-good", self.calm(world)
@@ -202,6 +204,24 @@ class Model(Laws):
             yield "another trial, after one that has failed", self.calm(newer)
         if world.family is Family.CNI and self.nature(world, FIRST) is Nature.WORSE:
             yield from self._second_life(world)
+
+    def _second_trial(self, world: World) -> Iterator[Step]:
+        """Yield the landmarks of a second trial, if the first has ended in doubt."""
+        if world.family not in {Family.DOUBT, Family.DISK}:
+            return
+        for _, armed in self._pause_ends(world)[-1:]:
+            yield "first is armed again", armed
+            world = self.daemon(self._started(armed))[-1][1]
+            yield "the machine was restarted for the second trial", world
+            for _ in range(6):
+                world = self.calm(world)
+            yield "the second trial is over", world
+
+    def _pause_ends(self, world: World) -> list[Step]:
+        # A snapshot repairs a default that has drifted before it decides anything else.
+        if world.drifted or not any(failed.in_doubt for failed in self.trial(world).condemned):
+            return []
+        return self.tell(world, "the pause is over", replace(self.seen(world), at=AFTER_PAUSE))
 
     def _outages(self, on_trial: World) -> Iterator[Step]:
         """Yield the landmarks of a trial during each outage, up to the known-good's verdict."""
@@ -257,6 +277,7 @@ class Model(Laws):
         if self.trial(world).running is None:
             yield from self.tell(world, "the daemon learns what runs", self.booted(world))
         yield from self.look(world)
+        yield from self._pause_ends(world)
         unreadable = Seen(at=AT, wanted=Unknown("unread"))
         yield from self.tell(world, "seen: unknown", unreadable)
         for outcome in self.verdicts(world):
@@ -268,7 +289,7 @@ class Model(Laws):
         yield from self.operator(world)
         yield from self.packages(world)
 
-    def accidents(self, world: World) -> Iterator[Step]:  # noqa: C901, PLR0912  one case for each family
+    def accidents(self, world: World) -> Iterator[Step]:  # noqa: C901, PLR0912, PLR0915  a case each
         match world.family:
             case Family.DISK:
                 told = "room is made on the disk" if world.full else "the disk fills up"
@@ -299,7 +320,10 @@ class Model(Laws):
                 yield from self._reboots_in_order(world)
             case Family.OUTAGE:
                 yield from ((str(outage), world._replace(outage=outage)) for outage in Outage)
-            case Family.LIFE | Family.STICKY | Family.WISHES | Family.UNLEARNED:
+            case Family.DOUBT if world.stage is Stage.OPEN:
+                late = replace(VERDICTS[Outcome.WORSE], in_doubt=True)
+                yield from self.tell(world, "a timeout", Judgement(at=AT, boot=NOW, verdict=late))
+            case Family.LIFE | Family.STICKY | Family.WISHES | Family.UNLEARNED | Family.DOUBT:
                 return
 
     def _reboots_in_order(self, world: World) -> Iterator[Step]:
@@ -443,7 +467,7 @@ class Model(Laws):
         left = found[-1][1]
         if left.stage is not Stage.FINISH or left.running is None:
             return found
-        policy = POLICIES[self.acts(left), left.cordons, left.probation]
+        policy = policy_of(left._replace(armed=self.acts(left)))
         event = event_if_it_preempts_decision(
             self.shelf.decisions[left.stored], self.booted(left), policy
         )
@@ -505,7 +529,11 @@ class Model(Laws):
     def packages(self, world: World) -> Iterator[Step]:
         for name in SETS:
             if name != world.wanted:
-                yield f"packages: the host now wants {name}", world._replace(wanted=name)
+                tries = 0 if self.trial(world).loses_once else world.tries
+                yield (
+                    f"packages: the host now wants {name}",
+                    world._replace(wanted=name, tries=tries),
+                )
         if world.wanted == SECOND:
             told = "complete" if world.lacking else "without a module"
             yield f"packages: {SECOND} is {told}", world._replace(lacking=not world.lacking)
@@ -570,7 +598,7 @@ class Model(Laws):
         # After a power cut the rest of a decision may set it again.
         is_settled = not self.shelf.decisions[world.stored].todo
         tries = world.tries + (nature is Nature.DEAD and is_settled and not world.stray)
-        most = ABRUPT_ENDS + 1 if world.probation else 2  # one start may leave no trace
+        most = INCIDENTS + 1 if world.probation else 2  # one start may leave no trace
         self.demand(tries <= most, "loop: a boot set that dies is started again and again")
         return world._replace(tried=True, tries=tries)
 
@@ -616,6 +644,7 @@ class Model(Laws):
             return [
                 (told, world if isinstance(event, Booted) else world._replace(stage=Stage.OPEN))
             ]
+        world = self._count_second_trials(world, event, decision.trial)
         return self.perform(self._stored(world, stored), words, Stage.OPEN)
 
     @staticmethod

@@ -4,6 +4,7 @@ from dataclasses import replace
 from typing import NamedTuple
 
 from tests.unit.core.verify.samples import boot_set
+from trialboot.config import Config, Mode
 from trialboot.core.facts import BootId, EntryId, Unknown
 from trialboot.core.trial.actions import (
     Action,
@@ -18,6 +19,7 @@ from trialboot.core.trial.actions import (
     Tell,
     Unpin,
 )
+from trialboot.core.trial.boot_end import BootEnd, Ending
 from trialboot.core.trial.events import (
     NOT_LOOKED_AT,
     Booted,
@@ -43,6 +45,7 @@ from trialboot.core.words import Outcome, Phase
 AT = "2026-01-01T00:00:00Z"
 HERE, LATER = BootId("boot-here-now"), BootId("boot-later-on")
 ARMED, OBSERVE = Policy(armed=True, cordon_at_rest=True), Policy()
+DEFAULTS = Config(mode=Mode.ARMED).policy
 BLIND = Unknown("no permission")
 
 
@@ -77,6 +80,9 @@ LEAVING = replace(BACK, running=NEW)
 RECOVERED = replace(BACK, phase=Phase.RECOVERED)
 BLESSED = replace(STEADY, running=NEW, known_good=NEW.boot_set, previous=GOOD.boot_set)
 STRANDED = replace(BACK, phase=Phase.STRANDED)
+IN_DOUBT = replace(WORSE, in_doubt=True)
+DOUBT = replace(condemned(NEW), in_doubt=True)
+PAUSED = replace(RECOVERED, condemned=(DOUBT,), judged=SOUND)
 REFUSED = Refused(
     fingerprint=NEW.boot_set.fingerprint,
     release=NEW.boot_set.release,
@@ -89,6 +95,10 @@ def booted(
     running: Choice | Unknown, boot: BootId = LATER, *, pending: bool = False, instead: str = ""
 ) -> Booted:
     return Booted(at=AT, boot=boot, running=running, once_pending=pending, instead=instead)
+
+
+def end_of(ran: Choice, how: Ending) -> BootEnd:
+    return BootEnd(boot=HERE, found_in=LATER, at=AT, release=ran.boot_set.release, how=how)
 
 
 def seen(wanted: Choice | Unknown, once: Choice | Unknown | None = NOT_LOOKED_AT) -> Seen:

@@ -47,11 +47,11 @@ SAME = "the known-good had the same fault"
         (CUT_OFF, CUT_OFF, Phase.RECOVERED, Control.ELSEWHERE, "FaultElsewhere", SAME),
         (NO_CARD, NO_CARD, Phase.STRANDED, Control.NODE, "Stranded", f"{SAME}: no card"),
         (NO_DNS, NO_CARD_AND_DNS, Phase.STRANDED, Control.NODE, "Stranded", SAME),
-        (NO_CARD, CUT_OFF, Phase.STRANDED, None, "Stranded", "fails too, in another way"),
+        (CUT_OFF, NO_CARD, Phase.STRANDED, None, "Stranded", "fails too, in another way"),
+        (NO_CARD, CUT_OFF, Phase.RECOVERED, None, "FaultElsewhere", "in another way"),
         (NO_CARD_AND_DNS, NO_CARD, Phase.STRANDED, None, "Stranded", "only a part"),
         (NO_CARD_AND_DNS, NO_DNS, Phase.RECOVERED, None, "FaultElsewhere", "only a part"),
-        (CUT_OFF, UNSURE, Phase.CONDEMNED, Control.DOUBTED, "TrialFailed", "cut off"),
-        (NO_CARD, UNSURE, Phase.CONDEMNED, Control.PENDING, "TrialFailed", "no card"),
+        (NO_CARD, UNSURE, Phase.RECOVERED, None, "RecoveredUnsure", "no fault found: unread"),
     ],
 )
 def test_verdicts_on_candidate_and_known_good_determine_phase_and_cordon(
@@ -69,6 +69,16 @@ def test_verdicts_on_candidate_and_known_good_determine_phase_and_cordon(
     assert node.desired.reason == reason
     assert message in node.desired.message
     assert node.trial.known_good == GOOD.boot_set
+
+
+@pytest.mark.parametrize(
+    ("verdict", "control"), [(CUT_OFF, Control.DOUBTED), (NO_CARD, Control.PENDING)]
+)
+def test_comparison_is_open_until_the_known_good_is_judged(
+    verdict: Verdict, control: Control
+) -> None:
+    trial = play(*ON_TRIAL, verdict, GOOD).trial
+    assert (trial.phase, trial.condemned[-1].control) == (Phase.CONDEMNED, control)
 
 
 def test_faults_are_compared_by_subject_not_by_message_text() -> None:
@@ -175,7 +185,7 @@ def test_history_does_not_blame_change_for_shared_fault(story: tuple[Step, ...],
 
 
 def test_history_blames_change_if_known_good_fails_differently() -> None:
-    past = find_trial_for_boot_index(play(*ON_TRIAL, NO_CARD, GOOD, CUT_OFF).history, 1)
+    past = find_trial_for_boot_index(play(*ON_TRIAL, CUT_OFF, GOOD, NO_CARD).history, 1)
     assert "6.1-new on n1 failed, and 6.1-good fails too" in format_trial_headline(past, "n1")
 
 

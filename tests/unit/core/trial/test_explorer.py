@@ -22,6 +22,7 @@ from trialboot.core.record import parse_record, to_json_value
 from trialboot.core.trial import (
     arming,
     booting,
+    doubt,
     drill,
     ending,
     guard,
@@ -71,6 +72,7 @@ LAW: Final = (
     machine,
     booting,
     arming,
+    doubt,
     retry_after_cni_change,
     drill,
     ending,
@@ -221,16 +223,25 @@ WRONG: Final = {
     },
     Family.OUTAGE: {
         "a fault that the known-good shares is laid to the change": (
-            "ending._on_worse_verdict_after_rollback: common == candidates -> False"
+            "ending._on_worse_verdict_after_rollback: candidates and candidates <= own -> False"
         ),
         "a change with a fault of its own is excused by a shared one": (
-            "ending._on_worse_verdict_after_rollback: common == candidates -> True"
+            "ending._on_worse_verdict_after_rollback: candidates and candidates <= own -> True"
         ),
         "a fault of the cluster strands the node": (
             "ending._on_worse_verdict_after_rollback: not verdict.elsewhere -> True"
         ),
         "a node that is broken on both boots gets pods": (
             "ending._on_worse_verdict_after_rollback: not verdict.elsewhere -> False"
+        ),
+    },
+    Family.DOUBT: {
+        "each doubt is the first": (
+            "doubt.limit_trials: each.fingerprint in repeated or not policy.second_trial -> "
+            "not policy.second_trial"
+        ),
+        "no pause ever ends": (
+            "doubt.end_pause_if_due: failed is None or failed not in trial.condemned -> True"
         ),
     },
     Family.LOST: {
@@ -292,8 +303,8 @@ ON_PROBATION: Final = {
         "_roll_back_failed_probation(trial, event)) -> False"
     ),
     "a power cut alone has failed a change": (
-        "probation._roll_back_failed_probation: not has_failed_probation(probation) -> "
-        "has_failed_probation(probation)"
+        "probation._roll_back_failed_probation: not has_failed_probation(probation, repeats) -> "
+        "has_failed_probation(probation, repeats)"
     ),
     "a node that crashed as often before blames the change": (
         "probation.has_failed_probation: CRASHES + ALLOWANCE * probation.usual_crashes -> CRASHES"

@@ -338,7 +338,7 @@ TABLE = {
     "condemned, the known-good fails": Case(
         BACK, judged(WORSE), "stranded: ForgetOnce spent, cordon"
     ),
-    "condemned, the known-good is unsure": Case(BACK, judged(UNSURE), "condemned"),
+    "condemned, the known-good is unsure": Case(BACK, judged(UNSURE), "recovered: uncordon"),
     "condemned, it still runs": Case(LEAVING, judged(WORSE), "condemned"),
     "condemned, nobody knows what runs": Case(
         replace(BACK, running=None), judged(SOUND), "condemned"

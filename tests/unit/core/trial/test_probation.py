@@ -5,11 +5,13 @@ from typing import Any
 
 import pytest
 
+from tests.unit.core.trial.outlooks import OUTLOOK
+from tests.unit.core.trial.samples import todo_of
 from tests.unit.core.verify.samples import boot_set
 from trialboot.core.facts import BootId, EntryId, Unknown
-from trialboot.core.timestamp import Timestamp
+from trialboot.core.timestamp import Timestamp, add_seconds
 from trialboot.core.trial import events, loader_release
-from trialboot.core.trial.actions import BootOnce, ForgetOnce, PinKnownGood, Repair, Secure, Tell
+from trialboot.core.trial.actions import BootOnce, ForgetOnce, PinKnownGood, Repair, Tell
 from trialboot.core.trial.boot_end import BootEnd, Ending
 from trialboot.core.trial.guard import updated_snapshot_if_guard_ended
 from trialboot.core.trial.machine import step
@@ -47,6 +49,13 @@ GUARDED = replace(BLESSED, probation=Probation(blessed=NEW, since=AT, guard=NEW.
 DISPLACED = replace(GUARDED, running=OLD)
 RECALL = events.Recalled(at=AT, fingerprint=NEW.boot_set.fingerprint, why="it loses data")
 UNKEPT = events.KeepFailed(at=AT, boot=BOOT, why="damaged")
+RESET = BootEnd(
+    boot=BOOT,
+    found_in=BOOT,
+    at=add_seconds(AT, 120),
+    release=NEW.boot_set.release,
+    how=Ending.UNKNOWN,
+)
 DRILL = Drill(failure=Failure.PANIC, at=AT, boot=BOOT)
 
 
@@ -75,10 +84,6 @@ def after(trial: Trial, *hows: Ending, **more: Any) -> Trial:
     for how in hows:
         trial = ended(trial, how, **more).trial
     return trial
-
-
-def kinds(decision: Decision) -> str:
-    return " ".join(type(action).__name__ for action in decision.todo)
 
 
 def old_panic(at: Timestamp = EARLIER, release: str = OLD.boot_set.release) -> BootEnd:
@@ -151,16 +156,16 @@ def test_previous_known_good_stays_default_if_guarded_boot_set_does_not_boot() -
 def test_probation_ends_only_if_disabled_or_expired_on_trusted_clock() -> None:
     assert step(GUARDED, seen(at=LATER, clock_is_right=False), POLICY).trial == GUARDED
     for over in (step(GUARDED, seen(at=LATER), POLICY), step(GUARDED, seen(), Policy(armed=True))):
-        assert (over.trial.probation, kinds(over)) == (None, "ForgetOnce PinKnownGood")
+        assert (over.trial.probation, todo_of(over)) == (None, "ForgetOnce, PinKnownGood new")
 
 
 def test_previous_known_good_is_repaired_and_never_deleted_while_guard_is_active() -> None:
     damaged = events.Damaged(at=AT, why=("apt has removed its modules",))
     assert step(GUARDED, damaged, POLICY).todo == (Repair(OLD.boot_set),)
     full = events.BootPartitionFull(at=AT, fingerprint=OLD.boot_set.fingerprint, why="full")
-    assert (kinds(step(GUARDED, full, POLICY)), kinds(step(BLESSED, full, POLICY))) == (
+    assert (todo_of(step(GUARDED, full, POLICY)), todo_of(step(BLESSED, full, POLICY))) == (
         "",
-        "GiveUp",
+        "GiveUp old",
     )
 
 
@@ -172,7 +177,7 @@ def test_damaged_previous_known_good_is_dropped_not_made_default() -> None:
 
 def test_disarming_deletes_the_one_shot_and_ends_the_probation() -> None:
     decision = step(GUARDED, seen(NEXT), Policy())
-    assert kinds(decision) == "ForgetOnce Unpin Tell"
+    assert todo_of(decision) == "ForgetOnce, Unpin, uncordon"
     assert loader_release.without_completed_actions(decision, 2).trial.probation is None
 
 
@@ -197,11 +202,10 @@ def test_first_panic_is_recorded_and_sends_event_without_cordon() -> None:
 
 def test_second_crash_rolls_back_exactly_once() -> None:
     decision = ended(after(GUARDED, Ending.PANIC, lines=()), Ending.WATCHDOG)
-    assert kinds(decision) == "Tell Secure Reboot"
-    assert Secure(OLD.boot_set) in decision.todo
+    assert todo_of(decision) == "cordon, Secure old, Reboot b++"
     (failed,) = decision.trial.condemned
     assert failed.why.endswith("has crashed twice on probation: the watchdog reset the machine")
-    assert "Reboot" not in kinds(ended(decision.trial, Ending.PANIC))
+    assert "Reboot" not in todo_of(ended(decision.trial, Ending.PANIC))
 
 
 def test_probation_tolerates_two_power_cuts_and_fails_on_third() -> None:
@@ -212,6 +216,52 @@ def test_probation_tolerates_two_power_cuts_and_fails_on_third() -> None:
         "",
     )
     assert "ended without a shutdown 3 times" in after(trial, Ending.UNKNOWN).condemned[0].why
+
+
+def resets(trial: Trial, hours: list[float], *past: BootEnd) -> Trial:
+    """Return the trial after resets without a trace, so many hours after the blessing."""
+    for hour in hours:
+        boot, at = BootId(f"{trial.boot}+"), add_seconds(AT, hour * 3600)
+        past = (*past, replace(RESET, boot=trial.boot, found_in=boot, at=at))
+        event = events.Booted(at=at, boot=boot, running=NEW, once_pending=False, ends=past)
+        trial = step(trial, event, POLICY).trial
+    return trial
+
+
+@pytest.mark.parametrize("hours", [[1, 4, 7], [1, 1.2, 1.4, 9, 20], [1, 2, 3, 4, 5, 6]])
+def test_third_incident_or_sixth_reset_fails_the_probation(hours: list[float]) -> None:
+    assert resets(GUARDED, hours[:-1]).known_good == NEW.boot_set
+    assert resets(GUARDED, hours).known_good == OLD.boot_set
+
+
+@pytest.mark.parametrize(
+    "change",
+    [
+        {"how": Ending.ORDERLY},
+        {"how": Ending.PANIC},
+        {"release": "other"},
+        {"at": add_seconds(AT, 60)},
+    ],
+)
+def test_only_a_counted_reset_begins_an_incident(change: dict[str, Any]) -> None:
+    retried = replace(GUARDED, forgiven_at=add_seconds(AT, 60))
+    assert resets(retried, [1, 4, 7], replace(RESET, **change)).known_good == OLD.boot_set
+
+
+def test_resets_before_the_blessing_raise_the_limit() -> None:
+    past = replace(RESET, at=EARLIER)
+    assert resets(GUARDED, [1, 4, 7, 10], past).known_good == NEW.boot_set
+    assert resets(GUARDED, [1, 4, 7, 10, 13], past).known_good == OLD.boot_set
+
+
+def test_crash_after_the_blessing_is_not_usual() -> None:
+    trial = after(GUARDED, Ending.PANIC, past=(old_panic(add_seconds(AT, 1)),))
+    assert trial.probation == replace(GUARDED.probation, crashes=1, abrupt_ends=1, cause=PANIC)
+
+
+def test_change_that_ended_the_guard_is_held_back_until_it_is_armed() -> None:
+    outlook = replace(OUTLOOK, running=NEW, wanted=NEXT, next_entry=NEW.entry)
+    assert why_change_held_back(BLESSED, outlook, is_current=True) == "it is not armed yet"
 
 
 def test_crashes_from_before_the_change_increase_number_of_tolerated_crashes() -> None:
@@ -242,13 +292,13 @@ def test_change_is_marked_failed_without_reboot_after_three_failed_boot_attempts
     trial = after(GUARDED, Ending.ORDERLY, Ending.ORDERLY, runs=OLD)
     assert trial.wants_reboot == f"{NEW.boot_set.release} has not booted"
     decision = ended(trial, Ending.ORDERLY, OLD)
-    assert (kinds(decision), decision.trial.wants_reboot) == ("ForgetOnce Tell", "")
+    assert (todo_of(decision), decision.trial.wants_reboot) == ("ForgetOnce, cordon", "")
     assert (decision.trial.phase, decision.trial.known_good) == (Phase.CONDEMNED, OLD.boot_set)
 
 
 def test_probation_failure_causes_no_reboot_if_previous_known_good_is_running() -> None:
     decision = ended(after(BLESSED, Ending.PANIC), Ending.PANIC, OLD)
-    assert kinds(decision) == "PinKnownGood ForgetOnce Tell"
+    assert todo_of(decision) == "PinKnownGood old, ForgetOnce, cordon"
 
 
 @pytest.mark.parametrize(
@@ -281,18 +331,18 @@ def test_no_rollback_if_previous_known_good_is_missing_or_another_boot_set_runs(
     armed = replace(once, phase=Phase.ARMED, candidate=NEXT)
     for trial, runs in ((replace(once, previous=None), NEW), (once, NEXT), (armed, NEXT)):
         decision = ended(trial, Ending.PANIC, runs)
-        assert "Reboot" not in kinds(decision)
+        assert "Reboot" not in todo_of(decision)
         assert "twice" in why_crashes_block_fleet(decision.trial)
 
 
 def test_failed_probation_without_guard_changes_default_before_rebooting() -> None:
     decision = ended(after(BLESSED, Ending.PANIC), Ending.PANIC)
-    assert kinds(decision) == "PinKnownGood Tell Secure Reboot"
+    assert todo_of(decision) == "PinKnownGood old, cordon, Secure old, Reboot b++"
 
 
 def test_failed_probation_is_reported_even_if_running_previous_known_good_is_damaged() -> None:
     failed = ended(after(BLESSED, Ending.PANIC), Ending.PANIC, OLD)
-    assert kinds(failed) == "PinKnownGood ForgetOnce Tell"
+    assert todo_of(failed) == "PinKnownGood old, ForgetOnce, cordon"
     refused = step(failed.trial, replace(UNKEPT, boot=failed.trial.boot), POLICY)
     assert refused.todo == failed.todo[1:]
 
@@ -301,7 +351,7 @@ def test_rollback_waits_until_running_boot_set_is_known() -> None:
     trial = after(after(GUARDED, Ending.PANIC), Ending.PANIC, runs=Unknown("unread"))
     assert step(trial, seen(once=None), POLICY).todo == ()
     known = events.Booted(at=AT, boot=trial.boot, running=NEW, once_pending=False)
-    assert kinds(step(trial, known, POLICY)) == "Tell Secure Reboot"
+    assert todo_of(step(trial, known, POLICY)) == "cordon, Secure old, Reboot b++"
 
 
 # --- a recall
@@ -310,15 +360,18 @@ def test_rollback_waits_until_running_boot_set_is_known() -> None:
 @pytest.mark.parametrize(
     ("trial", "todo"),
     [
-        (GUARDED, "ForgetOnce Tell"),
-        (replace(BLESSED, probation=None), "PinKnownGood Tell"),
-        (replace(BLESSED, phase=Phase.ARMED, candidate=NEXT), "ForgetOnce PinKnownGood Tell"),
+        (GUARDED, "ForgetOnce, uncordon"),
+        (replace(BLESSED, probation=None), "PinKnownGood old, uncordon"),
+        (
+            replace(BLESSED, phase=Phase.ARMED, candidate=NEXT),
+            "ForgetOnce, PinKnownGood old, uncordon",
+        ),
     ],
 )
 def test_recall_restores_previous_default_and_requests_one_reboot(trial: Trial, todo: str) -> None:
     decision = step(trial, RECALL, POLICY)
     trial = decision.trial
-    assert (kinds(decision), pinned_boot_set(trial), trial.cordon) == (todo, OLD.boot_set, False)
+    assert (todo_of(decision), pinned_boot_set(trial), trial.cordon) == (todo, OLD.boot_set, False)
     assert trial.condemned[0].recalled
     assert "it loses data" in trial.wants_reboot
     assert step(trial, RECALL, POLICY) == Decision(trial=trial)

@@ -47,6 +47,7 @@ GONE, NO_ROOM, DAMAGED = "the files are gone for", "no room for", "the vault is 
 MAYBE: Final = "the vault may be damaged for"
 SYNCED: Final = -1
 AT: Final = "2026-01-01T00:00:00Z"
+AFTER_PAUSE: Final = "2026-01-02T00:00:00Z"
 LACKS: Final = ("a module is missing",)
 STUCK: Final = ("a one-shot is not cleared",)
 WAITS: Final = ("this node has no contract yet",)
@@ -105,6 +106,7 @@ class Family(Word):
     PERSON = "a person drains the node, and uncordons it"
     LOST = "first cannot mount the boot loader's partition"
     OUTAGE = "a fault that no boot set causes comes and goes"
+    DOUBT = "a verdict may lack proof, and an unsure one rolls back"
 
 
 class Outage(Word):
@@ -188,7 +190,9 @@ class World(NamedTuple):
     cordons: bool = False
     """The operator's `verify.cordon_at_rest`."""
     rebooted: frozenset[str] = frozenset()
-    """The boot sets that were rolled back by a reboot since the operator's last retry."""
+    """The boot sets that were rolled back by a reboot since they were last allowed a trial."""
+    repeated: frozenset[str] = frozenset()
+    """The boot sets that got a second trial since the last retry or blessing."""
     family: Family = Family.LIFE
     instead: str = ""
     """What the loader told of a one-shot that it did not boot."""
@@ -260,11 +264,20 @@ class World(NamedTuple):
 
 
 POLICIES: Final = {
-    (armed, cordons, probation): Policy(
-        armed=armed, cordon_at_rest=cordons, probation_seconds=86400.0 * probation
+    (armed, cordons, probation, doubts): Policy(
+        armed=armed,
+        cordon_at_rest=cordons,
+        probation_seconds=86400.0 * probation,
+        unsure_rolls_back=doubts,
+        second_trial=True,
+        pause_seconds=3600.0,
     )
-    for armed, cordons, probation in product((False, True), repeat=3)
+    for armed, cordons, probation, doubts in product((False, True), repeat=4)
 }
+
+
+def policy_of(world: World) -> Policy:
+    return POLICIES[world.armed, world.cordons, world.probation, world.family is Family.DOUBT]
 
 
 class Shelf:
@@ -284,9 +297,7 @@ class Shelf:
 
     def step(self, world: World, event: Event) -> tuple[Decision, int]:
         """Decide, and number what is stored of the decision."""
-        return self._step(
-            world.stored, POLICIES[world.armed, world.cordons, world.probation], event
-        )
+        return self._step(world.stored, policy_of(world), event)
 
     def _decide(self, stored: int, policy: Policy, event: Event) -> tuple[Decision, int]:
         decision = step(self.decisions[stored].trial, event, policy)
@@ -318,7 +329,7 @@ def bare(decision: Decision) -> Decision:
         story=(),
         judged=None,
         drilled=None,
-        forgiven=(),
+        forgiven=tuple(c for c in trial.forgiven if c.in_doubt),
         forgiven_at="",
         condemned=tuple(condemned),
         allowed=allowed,
