@@ -25,7 +25,8 @@
       tags: always
 
 - name: Upgrade workers
-  hosts: trialboot_workers
+  # The group alone has the order in which the nodes answered, not that of the inventory.
+  hosts: "{{ [nodes | default('nodes'), '&trialboot_workers'] | flatten }}"
   serial: [1, 1, 10%, 50%]
   max_fail_percentage: 0
   become: true
@@ -129,7 +130,7 @@
       when: following.rc == 1
 
 - name: Upgrade control plane nodes
-  hosts: trialboot_servers
+  hosts: "{{ [nodes | default('nodes'), '&trialboot_servers'] | flatten }}"
   serial: 1
   any_errors_fatal: true
   become: true
