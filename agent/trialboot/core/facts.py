@@ -56,3 +56,5 @@ class Keepers:
     kdump: bool = False
     watchdog: bool = False
     """A watchdog has a boot status. Not every driver sets it."""
+    lost: str = ""
+    """Why a log that pstore or kdump saves does not arrive where trialboot reads it."""

@@ -1,11 +1,13 @@
 """Reads what crashes have left: logs of pstore and kdump, and the status of watchdogs."""
 
-from collections.abc import Iterator
+from collections.abc import Iterable, Iterator
 from contextlib import suppress
+from math import inf
 from pathlib import Path
 from typing import Final
 
 from trialboot.core.facts import Keepers
+from trialboot.core.formats.crash_settings import does_pstore_discard_logs, find_kdump_diversion
 from trialboot.core.formats.panic_log import PANIC, crashed_kernel_release, extract_panic_lines
 from trialboot.core.sha256 import sha256
 from trialboot.core.trial.boot_end import Dump
@@ -17,37 +19,67 @@ _KDUMP: Final = "/var/crash"
 _KDUMP_LOGS: Final = ("*/dmesg.[0-9]*", "*/vmcore-dmesg.txt", "*/dmesg.txt")
 """As named by Debian's kdump-tools, by Fedora's kexec-tools and by SUSE's kdump."""
 _JOINED: Final = "dmesg.txt"
-"""The file in which systemd-pstore joins the parts of a log."""
-_MAX_FILES: Final = 64
+"""The file in which systemd-pstore joins the parts of a log.
+
+It identifies no crash: some versions write it only once, and others append to it at each boot.
+"""
+_KDUMP_SETTINGS: Final = ("/etc/default/kdump-tools", "/etc/kdump.conf", "/etc/sysconfig/kdump")
+_SYSTEMD_SETTINGS: Final = (
+    "/usr/lib/systemd",
+    "/usr/local/lib/systemd",
+    "/run/systemd",
+    "/etc/systemd",
+)
+"""The folder that takes precedence comes last."""
+_MAX_LOGS: Final = 64
+_MAX_FILES: Final = 1024
+"""In EFI variables one log has dozens of parts."""
 _MAX_BYTES: Final = 128 << 10
 _CARD_RESET: Final = 0x20
 """WDIOF_CARDRESET of linux/watchdog.h: the watchdog caused the last reset."""
 
 
-def read_crash_logs(host: Host) -> tuple[Dump, ...]:
+def read_crash_logs(host: Host, *, until: float = inf) -> tuple[Dump, ...]:
     """Return the newest logs of crashes, the oldest first. Unreadable files are no evidence.
 
-    pstore also saves an oops that the kernel survives, so its logs count only with a panic.
+    pstore also saves an oops that the kernel survives, so only a part with a panic counts. Files
+    that were written after `until`, in seconds since the epoch, are left out.
     """
     of_kdump = {path for name in _KDUMP_LOGS for path in _glob_or_empty(host, _KDUMP, name)}
     of_pstore = {path for folder in _PSTORE for path in _glob_or_empty(host, folder, "**/dmesg*")}
-    parts = {path for path in of_pstore if path.with_name(_JOINED) in of_pstore - {path}}
+    joined = {path.with_name(_JOINED) for path in of_pstore if path.name != _JOINED}
     dumps = []
-    for path in sorted(of_kdump | (of_pstore - parts), key=_mtime_sort_key)[-_MAX_FILES:]:
-        with suppress(OSError):
-            raw = read_tail(path, _MAX_BYTES)
-            log = raw.decode(errors="replace")
-            if path in of_kdump or PANIC in log:
-                # By content: systemd-pstore may archive the same log at each boot.
-                identity = sha256(raw)[:16]
-                dumps.append(
-                    Dump(
-                        identity=identity,
-                        release=crashed_kernel_release(log),
-                        lines=extract_panic_lines(log),
-                    )
+    for time, path in sorted(map(_mtime_sort_key, of_kdump | (of_pstore - joined)))[-_MAX_FILES:]:
+        raw = _read_or_empty(path) if time <= until else b""
+        if raw and (path in of_kdump or PANIC.encode() in raw):
+            log = _with_other_parts(raw, _read_or_empty(path.with_name(_JOINED)))
+            dumps.append(
+                Dump(
+                    identity=_identify(raw),
+                    release=crashed_kernel_release(log),
+                    lines=extract_panic_lines(log),
                 )
-    return tuple(dumps)
+            )
+    return tuple(dumps[-_MAX_LOGS:])
+
+
+def identify_joined_logs(host: Host) -> tuple[str, ...]:
+    """Return the identities by which 0.4.0 knows the panics that systemd-pstore has archived."""
+    paths = sorted(_glob_or_empty(host, _PSTORE[0], f"**/{_JOINED}"), key=_mtime_sort_key)
+    return tuple(_identify(_read_or_empty(path)) for path in paths[-_MAX_LOGS:])
+
+
+def _identify(log: bytes) -> str:
+    """Identify a log by its content: systemd-pstore may archive the same one at each boot."""
+    return sha256(log)[:16]
+
+
+def _with_other_parts(part: bytes, joined: bytes) -> str:
+    """Return the joined log if it has this part and no other panic; otherwise the part."""
+    lines = joined.splitlines()
+    panics = {line for line in lines if PANIC.encode() in line and b"---[ end" not in line}
+    is_same = part in joined and len(panics) == 1
+    return (joined if is_same else part).decode(errors="replace")
 
 
 def was_reset_by_watchdog(host: Host) -> bool:
@@ -56,13 +88,46 @@ def was_reset_by_watchdog(host: Host) -> bool:
 
 
 def read_crash_capture_support(host: Host) -> Keepers:
-    """Return what would keep evidence of the next crash."""
+    """Return what would keep evidence of the next crash where `read_crash_logs` finds it."""
     backend = _read_sysfs_or_empty(host.path("/sys/module/pstore/parameters/backend"))
-    return Keepers(
-        pstore="" if backend == "(null)" else backend,
-        kdump=_read_sysfs_or_empty(host.path("/sys/kernel/kexec_crash_loaded")) == "1",
-        watchdog=any(True for _ in _read_watchdog_boot_statuses(host)),
+    backend = "" if backend == "(null)" else backend
+    is_loaded = _read_sysfs_or_empty(host.path("/sys/kernel/kexec_crash_loaded")) == "1"
+    # A panic starts the crash kernel before it writes to pstore, unless this option is set.
+    option = host.path("/sys/module/kernel/parameters/crash_kexec_post_notifiers")
+    if is_loaded and _read_sysfs_or_empty(option) != "Y":
+        backend = ""
+    diversion = find_kdump_diversion(_join_files(map(host.path, _KDUMP_SETTINGS)))
+    lost = (
+        f"kdump's setting {diversion} keeps it out of {_KDUMP}" if is_loaded and diversion else ""
     )
+    if backend and does_pstore_discard_logs(_read_pstore_settings(host)):
+        backend, lost = "", "pstore.conf has Storage=journal"
+    return Keepers(
+        pstore=backend,
+        kdump=is_loaded and not diversion,
+        watchdog=any(True for _ in _read_watchdog_boot_statuses(host)),
+        lost=lost,
+    )
+
+
+def _read_pstore_settings(host: Host) -> str:
+    """Return pstore.conf and its drop-ins, in the order in which systemd reads them."""
+    main, dropins = (
+        {path.name: path for at in _SYSTEMD_SETTINGS for path in _glob_or_empty(host, at, pattern)}
+        for pattern in ("pstore.conf", "pstore.conf.d/*.conf")
+    )
+    return _join_files([*main.values(), *(dropins[name] for name in sorted(dropins))])
+
+
+def _join_files(paths: Iterable[Path]) -> str:
+    return b"\n".join(map(_read_or_empty, paths)).decode(errors="replace")
+
+
+def _read_or_empty(path: Path) -> bytes:
+    try:
+        return read_tail(path, _MAX_BYTES)
+    except OSError:
+        return b""
 
 
 def _read_watchdog_boot_statuses(host: Host) -> Iterator[int]:

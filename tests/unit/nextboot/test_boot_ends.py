@@ -83,5 +83,19 @@ def test_pstore_is_available_only_if_it_has_a_backend(tmp_path: Path) -> None:
     write(tmp_path, "/sys/module/pstore/parameters/backend", "(null)\n")
     assert read_crash_capture_support(folder_host(tmp_path)) == Keepers()
     write(tmp_path, "/sys/module/pstore/parameters/backend", "erst\n")
+    assert read_crash_capture_support(folder_host(tmp_path)) == Keepers(pstore="erst")
+    write(tmp_path, "/usr/lib/systemd/pstore.conf.d/a.conf", "[PStore]\nStorage=journal\n")
+    lost = "pstore.conf has Storage=journal"
+    assert read_crash_capture_support(folder_host(tmp_path)) == Keepers(lost=lost)
+
+
+def test_crash_kernel_preempts_pstore_and_may_send_its_log_away(tmp_path: Path) -> None:
+    host = folder_host(tmp_path)
+    write(tmp_path, "/sys/module/pstore/parameters/backend", "erst\n")
     write(tmp_path, "/sys/kernel/kexec_crash_loaded", "1\n")
-    assert read_crash_capture_support(folder_host(tmp_path)) == Keepers(pstore="erst", kdump=True)
+    assert read_crash_capture_support(host) == Keepers(kdump=True)
+    write(tmp_path, "/etc/default/kdump-tools", 'SSH="dump@server"\n')
+    lost = "kdump's setting SSH keeps it out of /var/crash"
+    assert read_crash_capture_support(host) == Keepers(lost=lost)
+    write(tmp_path, "/sys/module/kernel/parameters/crash_kexec_post_notifiers", "Y\n")
+    assert read_crash_capture_support(host) == Keepers(pstore="erst", lost=lost)

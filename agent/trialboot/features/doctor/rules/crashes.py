@@ -13,5 +13,8 @@ def check_panic_logs_are_saved(host: DoctorFacts) -> DoctorRow | None:
     watchdog = "; the watchdog may report its resets" if keepers.watchdog else ""
     if savers:
         return fine(f"a panic is saved by {savers}{watchdog}")
+    if keepers.lost:
+        found = f"the log of a panic is not found, because {keepers.lost}{watchdog}"
+        return note(found, "change that setting, or a panic looks like a power cut")
     found = f"a panic leaves no log, and looks like a power cut{watchdog}"
     return note(found, "load efi_pstore or ramoops, or set up kdump")
