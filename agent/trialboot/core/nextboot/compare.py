@@ -68,7 +68,7 @@ def list_boot_changes(
         *_microcode_changes(before, after),
         *_command_line_changes(before, after),
         *_kernel_config_changes(before, after),
-        *dkms_changes(before, after, taken),
+        *dkms_changes(before, after, taken, ahead.used_modules),
     ]
     if rows:
         # These two need another change: the known-good may have proved itself while stale.
@@ -89,15 +89,20 @@ def list_objections(rows: Iterable[Change]) -> tuple[str, ...]:
     """Return why a boot set must not be tried: the pre-checks that failed.
 
     Only certain failures count: a module that this node's network, storage or accelerators use
-    and that the next kernel has neither as a file, nor built in, nor under another name; a missing
-    or empty initrd; a refusal by the next kernel in a rehearsal; and anything that keeps the
-    kernel from starting.
+    and that the next kernel has neither as a file, nor built in, nor under another name, or
+    that DKMS has not built; a missing or empty initrd; a refusal by the next kernel in a
+    rehearsal; and anything that keeps the kernel from starting.
     """
     found = []
     for row in rows:
         if row.kind is Kind.MODULE_MISSING and row.risk is Risk.DANGER:
             hint = _BUILD_HINT if row.why.endswith(BUILT_APART) else _PACKAGE_HINT
             found.append(f"{row.subject} is missing from the next kernel ({row.why}); {hint}")
+        elif row.kind is Kind.DKMS_NOT_BUILT and row.module:
+            found.append(
+                f"{row.subject}: {row.why}, whose own {row.module} would replace the one in use; "
+                "build it («dkms status»), or remove its package if the kernel's own will do"
+            )
         elif row.kind is Kind.INITRD_MISSING or (row.kind, row.after) == _EMPTY_INITRD:
             # Unless it is given the release, update-initramfs skips a missing initrd.
             release = row.subject.removeprefix(_INITRD_OF)

@@ -244,7 +244,9 @@ def driver_changes(before: BootDetail, after: BootDetail, taken: Snapshot) -> It
             yield make_change(Kind.DRIVER_MISSING, alias, now, "no driver", Risk.DANGER)
 
 
-def dkms_changes(before: BootDetail, after: BootDetail, taken: Snapshot) -> Iterator[Change]:
+def dkms_changes(
+    before: BootDetail, after: BootDetail, taken: Snapshot, used_lately: Collection[str] = ()
+) -> Iterator[Change]:
     """Yield the dkms packages that are not built for the next kernel, or in another version."""
     old, new = before.boot_set.release, after.boot_set.release
     if isinstance(taken.dkms, Unknown):
@@ -254,6 +256,23 @@ def dkms_changes(before: BootDetail, after: BootDetail, taken: Snapshot) -> Iter
         then, now = built.get((name, old)), built.get((name, new))
         if then and not now:
             why = f"dkms has not built it for {new}"
-            yield make_change(Kind.DKMS_NOT_BUILT, name, then, "not built", why=why)
+            lost = ", ".join(_find_modules_with_namesake(before, after, taken, used_lately))
+            risk = Risk.DANGER if lost else Risk.CAUTION
+            yield make_change(Kind.DKMS_NOT_BUILT, name, then, "not built", risk, why, lost)
         elif then and now and then != now:
             yield make_change(Kind.DKMS_VERSION, name, then, now)
+
+
+def _find_modules_with_namesake(
+    before: BootDetail, after: BootDetail, taken: Snapshot, used_lately: Collection[str]
+) -> list[str]:
+    """Return the needed modules from outside the kernel for which the next one has its own."""
+    loaded = () if isinstance(taken.modules, Unknown) else taken.modules
+    links = () if isinstance(taken.equipment.interfaces, Unknown) else taken.equipment.interfaces
+    carrying = [name for name, (_, must) in find_network_modules(loaded, links).items() if must]
+    needed = _modules_needed_by_workloads(
+        before.modules, after.modules, loaded, {*used_lately, *carrying}
+    )
+    own = {file.name for file in after.modules.used if file.path.startswith(IN_TREE)}
+    own.update(after.modules.builtin)
+    return sorted(name for name in own if needed.get(name, "").endswith(BUILT_APART))

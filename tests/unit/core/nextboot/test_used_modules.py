@@ -10,8 +10,16 @@ from trialboot.core.facts import Unknown
 from trialboot.core.file_tree import Tree
 from trialboot.core.nextboot.change import Change
 from trialboot.core.nextboot.compare import list_objections
-from trialboot.core.nextboot.facts import Driver, Equipment, Module, ModuleFile, ModuleTree
-from trialboot.core.nextboot.module_changes import module_changes
+from trialboot.core.nextboot.facts import (
+    Dkms,
+    Driver,
+    Equipment,
+    Interface,
+    Module,
+    ModuleFile,
+    ModuleTree,
+)
+from trialboot.core.nextboot.module_changes import dkms_changes, module_changes
 from trialboot.core.nextboot.sentence import summarize_changes
 from trialboot.core.nextboot.snapshot import BootDetail, Snapshot
 from trialboot.core.nextboot.used_modules import (
@@ -83,7 +91,12 @@ def tree(
 
 
 def compared(
-    before: ModuleTree, after: ModuleTree, *loaded: Module, lately: tuple[str, ...] = ()
+    before: ModuleTree,
+    after: ModuleTree,
+    *loaded: Module,
+    lately: tuple[str, ...] = (),
+    built: tuple[str, ...] = (),
+    links: tuple[Interface, ...] = (),
 ) -> list[Change]:
     old = BootDetail(boot_set=boot_set(), firmware=Tree(files=()), modules=before)
     new = replace(old, boot_set=replace(old.boot_set, release="7", modules="m"), modules=after)
@@ -92,7 +105,10 @@ def compared(
         condition=WHOLE, equipment=Equipment(interfaces=(), devices=()), dkms=(), settings=(),
         boot_next="", evidence=(),
     )  # fmt: skip
-    return list(module_changes(old, new, taken, lately))
+    releases = {"old": old.boot_set.release, "new": "7"}
+    dkms = tuple(Dkms(name="vendor", version="1", release=releases[one]) for one in built)
+    taken = replace(taken, dkms=dkms, equipment=Equipment(interfaces=links, devices=()))
+    return [*module_changes(old, new, taken, lately), *dkms_changes(old, new, taken, lately)]
 
 
 def test_missing_module_is_objection_only_if_in_use() -> None:
@@ -153,3 +169,40 @@ def test_objection_mentions_dkms_even_if_dkms_module_is_not_loaded() -> None:
     before = replace(tree("zfs"), used=(ModuleFile(name="zfs", path="updates/dkms/zfs.ko"),))
     (objection,) = list_objections(compared(before, tree(), lately=("zfs",)))
     assert "«dkms status»" in objection
+
+
+AMDGPU = Module(name="amdgpu", references=2, path="updates/dkms/amdgpu.ko")
+OWN_PATH = "kernel/drivers/gpu/drm/amd/amdgpu/amdgpu.ko"
+NOT_BUILT = (
+    "vendor: dkms has not built it for 7, whose own {} would replace the one in use; "
+    "build it («dkms status»), or remove its package if the kernel's own will do"
+)
+
+
+@pytest.mark.parametrize(
+    ("loaded", "lately", "path", "built", "objects"),
+    [
+        pytest.param(AMDGPU, (), OWN_PATH, ("old",), True, id="ROCm#3701"),
+        pytest.param(
+            replace(AMDGPU, references=0), ("amdgpu",), OWN_PATH, ("old",), True, id="drained"
+        ),
+        pytest.param(replace(AMDGPU, references=0), (), OWN_PATH, ("old",), False, id="unused"),
+        pytest.param(AMDGPU, (), OWN_PATH, (), False, id="package removed"),
+        pytest.param(AMDGPU, (), OWN_PATH, ("old", "new"), False, id="built, own is newer"),
+        pytest.param(AMDGPU, (), AMDGPU.path, ("old",), False, id="another package failed"),
+        pytest.param(replace(AMDGPU, path=OWN_PATH), (), OWN_PATH, ("old",), False, id="own runs"),
+    ],
+)
+def test_unbuilt_dkms_module_in_use_is_objection_despite_namesake(
+    loaded: Module, lately: tuple[str, ...], path: str, built: tuple[str, ...], objects: bool
+) -> None:
+    after = replace(tree("amdgpu"), used=(ModuleFile(name="amdgpu", path=path),))
+    rows = compared(tree("amdgpu"), after, loaded, lately=lately, built=built)
+    assert list_objections(rows) == ((NOT_BUILT.format("amdgpu"),) if objects else ())
+
+
+def test_unbuilt_driver_of_the_uplink_is_objection() -> None:
+    uplink = Interface(name="eth0", driver="ice", bus="pci", default_route=True)
+    ice = Module(name="ice", path="updates/dkms/ice.ko")
+    rows = compared(tree("ice"), tree(builtin=("ice",)), ice, built=("old",), links=(uplink,))
+    assert list_objections(rows) == (NOT_BUILT.format("ice"),)
