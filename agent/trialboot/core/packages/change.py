@@ -88,7 +88,7 @@ def _make_change(place: Place, before: str, after: str) -> PackageChange:
 
 BOOT_PACKAGES: Final = (
     "linux-(image|modules|binary|base|firmware)(-.*)?",
-    "kernel(-(core|modules|uki|rt|64k|16k|debug|default|uek|automotive|zfcpdump).*)?",
+    "kernel[0-9.]*(-(core|modules|uki|rt|64k|16k|debug|default|uek|automotive|zfcpdump).*)?",
     "(proxmox|pve)-kernel-.*|xen-hypervisor.*",
     "firmware-.*|.*-firmware(-.*)?|wireless-regdb",
     ".*-microcode|microcode_ctl|ucode-.*",

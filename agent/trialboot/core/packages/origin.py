@@ -25,7 +25,9 @@ _METAPACKAGE: Final = regex(
 )
 _RPM_ARCHITECTURES: Final = frozenset({"aarch64", "i686", "noarch", "x86_64"})
 """Architecture names that rpm uses and dpkg does not."""
-_WITH_KERNEL: Final = regex(r"linux-(headers|kbuild|tools|libc-dev|generic|virtual).*|kernel-.*")
+_WITH_KERNEL: Final = regex(
+    r"linux-(headers|kbuild|tools|libc-dev|generic|virtual).*|kernel[\d.]*-.*"
+)
 """Packages that follow the kernel's version, and that a node does not run."""
 _NODE_PACKAGES: Final = regex(
     r"(lib)?([ixe]p?b?tables|nftables|nftnl|ipset|iproute|conntrack|containerd|runc|crun|cri-o"

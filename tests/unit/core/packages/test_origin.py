@@ -100,8 +100,9 @@ def test_undo_command_for_manually_installed_kernel_removes_only_its_packages() 
         (FEDORA, row("kernel-core", "6.9.1-100.fc41", "6.11.4-301.fc41", "x86_64")),
         ("6.1.1-2.amzn2023.x86_64", row("kernel", "", "1:6.1.1-2.amzn2023", "x86_64")),
         ("6.12.0-55.el10.aarch64+64k", row("kernel-64k-core", "", "6.12.0-55.el10", "aarch64")),
+        ("6.12.1-2.amzn2023.x86_64", row("kernel6.12", "", "1:6.12.1-2.amzn2023", "x86_64")),
     ],
-    ids=["added", "rotated by installonly_limit", "with an epoch", "a variant"],
+    ids=["added", "rotated by installonly_limit", "with an epoch", "a variant", "a series"],
 )
 def test_dnf_undo_command_only_removes_new_kernel(release: str, kernel: PackageChange) -> None:
     assert advised(release, kernel) == (WAIT, f"dnf remove {kernel.name}-{kernel.after}", "")
@@ -164,3 +165,9 @@ def test_reverted_package_is_omitted_from_non_boot_changes() -> None:
 def test_non_boot_changes_are_unknown_if_any_run_is_unreadable() -> None:
     unread = replace(EDITOR, changes=Unknown("unread"))
     assert non_boot_package_changes((unread, KERNEL), "", "9") == Unknown("unread")
+
+
+def test_tools_of_a_kernel_series_are_no_other_change() -> None:
+    names = ("kernel6.12", "kernel6.12-modules-extra", "kernel6.12-tools")
+    journal = (run("2", *(row(name, "1", "2", "x86_64") for name in names)),)
+    assert non_boot_package_changes(journal, "1", "5") == ()
