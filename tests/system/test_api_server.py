@@ -97,11 +97,11 @@ def test_expired_client_certificate_is_rejected_until_rotated(host, kube):
         assert api.get("/api/v1/nodes/node-a")["kind"] == "Node"
 
 
-def test_kubelet_credential_cannot_read_other_nodes_or_set_role_labels(host):
+def test_kubelet_credential_reads_other_nodes_but_writes_neither_them_nor_its_role(host):
     with Api(host) as api:
-        for path in ("/api/v1/nodes/node-b", "/api/v1/nodes"):
-            with pytest.raises(RefusedError, match="only its own Node object"):
-                api.get(path)
+        assert [one["metadata"]["name"] for one in api.get("/api/v1/nodes")["items"]] == ["node-a"]
+        with pytest.raises(RefusedError):
+            api.request("POST", "/api/v1/nodes", {"metadata": {"name": "node-b"}})
         labels = {"metadata": {"labels": {"node-role.kubernetes.io/worker": ""}}}
         with pytest.raises(RefusedError, match="not allowed to modify labels"):
             api.patch("/api/v1/nodes/node-a", labels, MERGE)

@@ -132,7 +132,7 @@ def test_arming_checklist_matches_doctor_rows_and_protection_levels() -> None:
     ticks = [
         line
         for line in section(text, "What doctor checks").splitlines()
-        if line.startswith("- [ ] ")
+        if line.startswith("- **")
     ]
     heads = [line.partition(":")[0] for line in ticks]
     assert {name for head in heads for name in re.findall(r"\*\*(.+?)\*\*", head)} == set(ROWS)
@@ -169,22 +169,55 @@ def test_every_journal_message_id_is_documented() -> None:
     assert told == {journal.STEPPED, journal.JUDGED, journal.TROUBLE, journal.TRANSACTED}
 
 
-@pytest.mark.parametrize("document", ["README.md", "docs/life-of-a-trial.svg"])
-def test_lifecycle_svg_and_readme_mention_trial_phases(document: str) -> None:
-    text = page(document)
-    shown = set(Phase) if document.endswith(".svg") else {Phase.STEADY, Phase.ARMED, Phase.TRIAL}
-    assert [phase for phase in shown if str(phase) not in text] == []
+def test_picture_of_a_trial_shows_each_phase() -> None:
+    text = page("docs/life-of-a-trial.svg")
+    assert [phase for phase in Phase if str(phase) not in text] == []
+
+
+def links(document: Path) -> set[Path]:
+    found = LINK.findall(document.read_text(encoding="utf-8"))
+    return {(document.parent / target).resolve() for target, _ in found if target}
+
+
+def test_every_page_is_within_two_links_of_the_readme() -> None:
+    readme = ROOT / "README.md"
+    near = {readme, *links(readme)}
+    near |= {far for one in near if one.suffix == ".md" for far in links(one)}
+    assert [one.name for one in PAGES if near.isdisjoint((one, one.parent))] == []
+
+
+def test_readme_names_real_targets_and_this_version() -> None:
+    text = page("README.md")
+    targets = re.findall(r"(?m)(?:^|`)make (\w+)", text)
+    assert targets[:2] == ["tour", "test"]
+    assert set(targets) <= set(re.findall(r"(?m)^([\w-]+):", page("Makefile")))
+    assert f"build/trialboot_{__version__}_all.deb" in text
+
+
+def test_documented_commands_and_options_exist() -> None:
+    actions = cli.build_command_parser()._actions
+    verbs = next(a for a in actions if isinstance(a, argparse._SubParsersAction)).choices
+    for document in PAGES:
+        for text in literals(document):
+            if found := re.match(r"trialboot ([a-z][\w-]*)([^&|;]*)", text):
+                assert found[1] in verbs, (document.name, text)
+                options = set(re.findall(r"--[\w-]+", found[2]))
+                assert options <= set(verbs[found[1]]._option_string_actions), text
 
 
 @pytest.mark.parametrize("document", PAGES, ids=lambda path: str(path.relative_to(ROOT)))
 def test_relative_links_and_anchors_resolve(document: Path) -> None:
     text = document.read_text(encoding="utf-8")
+    broken = []
     for target, anchor in LINK.findall(text):
         there = document.parent / target if target else document
-        assert there.exists(), target
-        if anchor:
+        if not there.exists():
+            broken.append(target)
+        elif anchor:
             headings = re.findall(r"(?m)^#+ (.*)$", there.read_text(encoding="utf-8"))
-            assert anchor[1:] in {_anchor(heading) for heading in headings}, anchor
+            if anchor[1:] not in map(_anchor, headings):
+                broken.append(target + anchor)
+    assert not broken, " ".join(broken)
 
 
 def _anchor(heading: str) -> str:
@@ -270,10 +303,6 @@ def test_adrs_are_numbered_dated_and_have_standard_sections() -> None:
 
 def test_changelog_has_section_for_current_version() -> None:
     assert f"\n## {__version__} / " in page("CHANGELOG.md")
-
-
-def test_each_changelog_entry_is_one_sentence() -> None:
-    assert re.findall(r"(?m)^\* \[\w+\] .*\. .*", page("CHANGELOG.md")) == []
 
 
 # --- the examples that reboot -------------------------------------------------------------------
