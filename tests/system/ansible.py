@@ -85,7 +85,7 @@ def play(nodes: Iterable[str], example: str | Path, **variables: object) -> list
 
 
 def connect(folder: Path, nodes: Iterable[Node]) -> None:
-    """Make the plays of a folder reach the nodes' containers; call it again after a boot."""
+    """Make the plays of a folder reach the nodes' containers."""
     for node in nodes:
         write(folder, f"enter/{node.name}", shlex.join(node.machine.words(())))
     connection = (CONNECTION + IN_CONTAINER).replace("WORDS", f"{folder}/enter")

@@ -26,6 +26,14 @@ _NUMBERS = itertools.count()
 _RUNTIME = Path("/run/systemd/nspawn")
 # What nspawn keeps from containers and a host has: the call, and the rights that go with it.
 BPF = ("--system-call-filter=bpf", "--capability=CAP_BPF,CAP_PERFMON,CAP_NET_ADMIN")
+# A process id is reused, but not with the same start time, and an open folder of /proc stays with
+# its process. The file in $0 has both numbers.
+_IN_FOLDER_OF_LEADER = """\
+{ read -r pid started <"$0" && cd "/proc/$pid" && read -r stat <stat; } 2>/dev/null
+is_leader() { [ "${20:-gone}" = "$started" ]; }
+is_leader ${stat##*)} && exec "$@"
+echo "the machine is down" >&2
+exit 1"""
 
 
 class Machine:
@@ -62,7 +70,9 @@ class Machine:
         self._runs_containers = runs_containers
         self.log = folder / "console.log"
         self._nspawn: subprocess.Popen[bytes] | None = None
-        self._leader = 0
+        self.leader_file = folder / f"leader-{next(_NUMBERS)}"
+        """Has the id and the start time of the first process of its last boot."""
+        self._leader = (0, "")
         self._group = _ControlGroup(controllers=runs_containers)
 
     def __enter__(self) -> Machine:  # noqa: PYI034  Self came with Python 3.11
@@ -103,7 +113,9 @@ class Machine:
     def begin(self, timeout: float = 180) -> None:
         """Boot, and wait no longer than for the bus: jobs may be waiting still."""
         self._launch()
-        self._leader = self._wait_for_bus(time.monotonic() + timeout)
+        pid = self._wait_for_bus(time.monotonic() + timeout)
+        self._leader = pid, _start_time(pid)
+        self.leader_file.write_text(f"{pid} {self._leader[1]}\n")
 
     def start_in_vain(self, timeout: float = 180) -> None:
         """Boot what goes down before its bus is there; wait until it asks for a reboot."""
@@ -112,6 +124,7 @@ class Machine:
 
     def _launch(self) -> None:
         _make_reboots_possible()
+        self._group.clear()
         nspawn = (
             *("systemd-nspawn", f"--directory={self.place}", "--boot", "--register=no"),
             # The console of a machine that reads nothing; its name shows in no list.
@@ -178,10 +191,12 @@ class Machine:
         return roots.said_by(self.words(argv), timeout)
 
     def words(self, argv: Sequence[str]) -> list[str]:
+        """Return a command that runs inside, in any boot; it fails while the machine is down."""
+        clock = () if self.uptime is None else ("time",)
         return [
-            *("nsenter", "--target", str(self._leader), "--mount", "--uts", "--ipc", "--net"),
-            *("--pid", "--cgroup", "--root", "--wd"),
-            *(() if self.uptime is None else ("--time",)),
+            *("sh", "-c", _IN_FOLDER_OF_LEADER, str(self.leader_file)),
+            *("nsenter", "--mount=ns/mnt", "--root=root", "--wd=cwd"),
+            *(f"--{kind}=ns/{kind}" for kind in ("uts", "ipc", "net", "pid", "cgroup", *clock)),
             *(*roots.CLEAN, *argv),
         ]
 
@@ -207,7 +222,8 @@ class Machine:
 
     def inside(self) -> Path:
         """Where the files of the running machine are seen, those in /run too."""
-        return Path(f"/proc/{self._leader}/root")
+        pid, started = self._leader
+        return Path(f"/proc/{pid if _start_time(pid) == started else 'gone'}/root")
 
     def _wait_for_bus(self, end: float) -> int:
         assert self._nspawn, "not started"
@@ -230,6 +246,14 @@ def _make_reboots_possible() -> None:
     kind = command.output("stat", "--file-system", "--format=%T", _RUNTIME).strip()
     if kind != "tmpfs":
         command.output("mount", "-t", "tmpfs", "tmpfs", _RUNTIME)
+
+
+def _start_time(pid: int) -> str:
+    """Return the clock tick in which a process started; empty if it is gone."""
+    try:
+        return Path(f"/proc/{pid}/stat").read_text().rpartition(")")[2].split()[19]
+    except OSError:
+        return ""
 
 
 def _only_child(pid: int) -> int:
@@ -261,16 +285,25 @@ class _ControlGroup:
         joins = "".join(f'echo $$ >"{folder}/cgroup.procs"; ' for folder in self._folders)
         return ["sh", "-ec", f'{joins} exec "$@"', "sh", *argv]
 
+    def clear(self) -> None:
+        """Remove the groups of the last boot: a kubelet stalls on those of its old pods."""
+        _remove_groups([group for folder in self._folders for group in folder.rglob("*/")])
+
     def remove(self) -> None:
-        """Remove the group and those below it, once their last processes are gone."""
-        end = time.monotonic() + 5.0
-        for folder in self._folders:
-            for group in (*sorted(folder.rglob("*/"), reverse=True), folder):
-                while group.is_dir() and time.monotonic() < end:
-                    with suppress(OSError):
-                        group.rmdir()
-                        break
-                    time.sleep(0.02)
+        """Remove the group and those below it."""
+        self.clear()
+        _remove_groups(self._folders)
+
+
+def _remove_groups(groups: Sequence[Path]) -> None:
+    """Remove control groups from the bottom up, once their last processes are gone."""
+    end = time.monotonic() + 5.0
+    for group in sorted(groups, reverse=True):
+        while group.is_dir() and time.monotonic() < end:
+            with suppress(OSError):
+                group.rmdir()
+                break
+            time.sleep(0.02)
 
 
 def _own_groups(*, controllers: bool) -> list[Path]:

@@ -15,6 +15,8 @@ GATEWAY: Final = "10.0.2.2"
 SERVER: Final = "10.0.2.100"
 """For a server of the test: certificates of `tests.fakes.pki` name it."""
 _BRIDGE: Final = "switch"
+MAC: Final = "02:00:0a:00:02:02"
+"""Without its own, a bridge takes that of a port, and changes it when that machine reboots."""
 _CLONE_NEWNET: Final = 0x40000000
 
 Answer = TypeVar("Answer")
@@ -45,7 +47,7 @@ def _make() -> str:
         raise OSError(ctypes.get_errno(), "no network namespace")
     for words in (
         "link set lo up",
-        f"link add {_BRIDGE} type bridge",
+        f"link add {_BRIDGE} address {MAC} type bridge",
         *(f"address add {address}/24 dev {_BRIDGE}" for address in (GATEWAY, SERVER)),
         f"link set {_BRIDGE} up",
     ):

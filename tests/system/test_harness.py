@@ -5,6 +5,8 @@ from pathlib import Path
 import pytest
 
 from tests.system import nspawn, roots
+from tests.system.switch import MAC, Switch
+from tests.vm import command
 from tests.vm.errors import CommandFailed
 
 
@@ -40,3 +42,29 @@ def test_container_uptime_can_be_set(tmp_path: Path) -> None:
     ):
         words = ("systemd-run", "--quiet", "--wait", "--pipe", "cat", "/proc/uptime")
         assert 7200 <= float(machine.run(words).split()[0]) < 7800
+
+
+def test_command_follows_reboots_and_enters_no_reused_process_id(tmp_path: Path) -> None:
+    with (
+        roots.copy(roots.root("bookworm"), tmp_path / "copy") as place,
+        nspawn.Machine(place, tmp_path) as machine,
+    ):
+        words = machine.words(("echo", "inside"))
+        _, first_start = machine.leader_file.read_text().split()
+        machine.reboot()
+        assert roots.said_by(words, 60) == (0, "inside\n")
+        reused, _ = machine.leader_file.read_text().split()
+        machine.leader_file.write_text(f"{reused} {first_start}\n")
+        assert roots.said_by(words, 60) == (1, "the machine is down\n")
+
+
+def test_reboot_removes_control_groups_and_keeps_address_of_switch(tmp_path: Path) -> None:
+    with (
+        Switch() as switch,
+        roots.copy(roots.root("bookworm"), tmp_path / "copy") as place,
+        nspawn.Machine(place, tmp_path, switch=switch) as machine,
+    ):
+        machine.run(("mkdir", "/sys/fs/cgroup/old-pod"))
+        machine.reboot()
+        assert "old-pod" not in machine.run(("ls", "/sys/fs/cgroup"))
+        assert MAC in command.output(*switch.enter, "ip", "link", "show", "type", "bridge")

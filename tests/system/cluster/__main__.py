@@ -17,12 +17,11 @@ from tests.vm.node import build_package
 
 
 def write_commands(made: Cluster) -> None:
-    """Write the commands that enter the nodes; they change with each boot."""
+    """Write the commands that enter the nodes, and one for kubectl."""
     commands = {name: node.machine.words(()) for name, node in made.nodes.items()}
     for name, words in {**commands, "kubectl": made.server.kubectl_words()}.items():
-        draft = write(made.folder, "bin/.draft", f'#!/bin/sh\nexec {shlex.join(words)} "$@"\n')
-        draft.chmod(0o755)
-        draft.rename(draft.with_name(name))
+        script = f'#!/bin/sh\nexec {shlex.join(words)} "$@"\n'
+        write(made.folder, f"bin/{name}", script).chmod(0o755)
 
 
 def main() -> None:
@@ -36,8 +35,8 @@ def main() -> None:
     package = Path(os.environ.get("TRIALBOOT_DEB") or build_package(folder))
     signal.signal(signal.SIGTERM, signal.default_int_handler)
     with suppress(KeyboardInterrupt), cluster(package, folder, tunnel=not given.routed) as made:
+        write_commands(made)
         while True:
-            write_commands(made)
             made.pass_time()
 
 
