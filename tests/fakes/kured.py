@@ -1,7 +1,8 @@
-"""The commands of our values for kured's chart, split as kured and the kubelet run them."""
+"""Our values for kured's chart, read as kured and the kubelet read them."""
 
+import re
 import shlex
-from collections.abc import Sequence
+from collections.abc import Mapping, Sequence
 from pathlib import Path
 from typing import Any, Final
 
@@ -20,6 +21,22 @@ def sentinel() -> Sequence[str]:
     configuration = values()["configuration"]
     assert configuration["useRebootSentinelHostPath"] is False, "the chart would ignore it"
     return shlex.split(configuration["rebootSentinelCommand"])
+
+
+def reboot_command() -> Sequence[str]:
+    """Return the command that kured runs on the host after the drain."""
+    configuration = values()["configuration"]
+    assert configuration["rebootMethod"] == "command", "kured would send a signal"
+    return shlex.split(configuration["rebootCommand"])
+
+
+def pauses_for(alert: Mapping[str, str]) -> bool:
+    """Return whether a series of Prometheus's ALERTS, given by its labels, pauses kured."""
+    configuration = values()["configuration"]
+    if configuration.get("alertFiringOnly") and alert["alertstate"] != "firing":
+        return False
+    matches = re.search(configuration["alertFilterRegexp"], alert["alertname"]) is not None
+    return matches == bool(configuration.get("alertFilterMatchOnly"))
 
 
 def first_container() -> Sequence[str]:

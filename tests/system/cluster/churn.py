@@ -16,7 +16,6 @@ from tests.system.cluster.running import STEADY, Cluster
 Meanwhile: TypeAlias = Iterator[Callable[[], None]]
 
 _AGENT: Final = "daemonset/agent"
-_DNS: Final = "/apis/apps/v1/namespaces/kube-system/deployments/coredns"
 
 
 @contextmanager
@@ -36,9 +35,9 @@ def daemonset_is_restarted(cluster: Cluster, delay: float) -> Meanwhile:
 @contextmanager
 def dns_pods_move(cluster: Cluster, delay: float) -> Meanwhile:
     """Have all DNS pods go down with a node on trial, and move them away during the trial."""
-    _place_dns(cluster, "n1")
+    cluster.place_dns("n1")
     cluster.server.kubectl("rollout", "status", "--namespace=kube-system", "deployment/coredns")
-    yield _after(cluster, delay, partial(_place_dns, cluster, STEADY))
+    yield _after(cluster, delay, partial(cluster.place_dns, STEADY))
 
 
 @contextmanager
@@ -91,15 +90,9 @@ def set_agent(cluster: Cluster, **container: object) -> None:
     cluster.server.kubectl("patch", _AGENT, "--patch", json.dumps(change))
 
 
-def _place_dns(cluster: Cluster, name: str) -> None:
-    selector = {"nodeSelector": {"kubernetes.io/hostname": name}}
-    cluster.patch(_DNS, {"spec": {"template": {"spec": selector}}})
-
-
 def _after(cluster: Cluster, delay: float, deed: Callable[[], object]) -> Callable[[], None]:
     def wait_and_do() -> None:
-        end = time.monotonic() + delay
-        cluster.wait(f"{delay:.0f} s have passed", lambda: time.monotonic() > end)
+        cluster.sleep(delay)
         deed()
 
     return wait_and_do

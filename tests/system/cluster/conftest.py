@@ -1,11 +1,14 @@
 """The one cluster that the tests of this folder share. Each test leaves its nodes in service."""
 
 from collections.abc import Iterator
+from contextlib import closing
 from pathlib import Path
 
 import pytest
 
 from tests.system.cluster import running
+from tests.system.cluster.prometheus import Prometheus
+from tests.system.cluster.reboots import Kured
 from tests.system.cluster.running import Cluster
 
 _WITH_OWN_CLUSTER = Path(__file__).with_name("test_plain_routes.py")
@@ -23,8 +26,20 @@ def started(package: Path, tmp_path_factory: pytest.TempPathFactory) -> Iterator
         yield made
 
 
+@pytest.fixture(scope="package")
+def prometheus(started: Cluster) -> Prometheus:
+    return Prometheus(started.server)
+
+
 @pytest.fixture
 def cluster(started: Cluster) -> Cluster:
     """The cluster with default settings, all its pods ready, and nodes that take turns."""
     started.reset()
     return started
+
+
+@pytest.fixture
+def kured(cluster: Cluster, prometheus: Prometheus) -> Iterator[Kured]:
+    """The stand-in for kured, which runs on no node yet."""
+    with closing(Kured(cluster, prometheus)) as made:
+        yield made

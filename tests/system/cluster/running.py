@@ -4,11 +4,11 @@ import json
 import time
 from collections import Counter
 from collections.abc import Callable, Iterator, Sequence
+from concurrent.futures import ThreadPoolExecutor
 from contextlib import ExitStack, contextmanager
 from pathlib import Path
 from typing import Any, Final
 
-from tests.fakes import kured
 from tests.system import toys
 from tests.system.cluster import images, nodes
 from tests.system.cluster.controlplane import control_plane
@@ -24,6 +24,8 @@ STEADY: Final = "n4"
 """The node that tries nothing: it has the DNS pods, and answers while the others reboot."""
 _WORKLOADS: Final = Path(__file__).with_name("workloads.yaml")
 _BOARD: Final = "/api/v1/namespaces/trialboot-system/configmaps/trialboot-fleet"
+_CONTROL_PLANE: Final = "node-role.kubernetes.io/control-plane"
+_DNS: Final = "/apis/apps/v1/namespaces/kube-system/deployments/coredns"
 _MERGE: Final = {"Content-Type": "application/merge-patch+json"}
 _ON_EACH_NODE: Final = ("kube", "agent", "keeper", "kured")
 """The first words of the names of the DaemonSets' pods, and of the static one."""
@@ -54,8 +56,10 @@ class Cluster:
         self._known: dict[str, str] = {}
         self._kernels = 0
         self._laptop = administrator
-        self._drained: dict[str, tuple[str, bool]] = {}
-        """Of each node that kured has rebooted: its last container, and if a trial was armed."""
+        self.each_second: list[Callable[[], object]] = []
+        """What else happens while time passes."""
+        self.armed_during_setup: list[list[str]] = []
+        """The nodes that were armed after each play of the manual."""
 
     def wait(self, what: str, good: Callable[[], object], *, timeout: float = 240) -> None:
         """Let time pass until it is so. A node that has gone down boots what GRUB chooses."""
@@ -73,7 +77,26 @@ class Cluster:
                 self.booted[node.name].append(node.booted.release)
                 self.note(f"{node.name}: {node.booted.release} starts")
         self._look()
+        for step in self.each_second:
+            step()
         time.sleep(_LOOK_SECONDS)
+
+    def sleep(self, seconds: float) -> None:
+        end = time.monotonic() + seconds
+        while time.monotonic() < end:
+            self.pass_time()
+
+    def set_up(self) -> None:
+        """Type the commands of the manual."""
+        for line in commands_of_manual():
+            print(self.type(line.replace("worker-1", TRYING[0])))
+            if line.startswith("ansible-playbook"):
+                self.wait("all daemons run", lambda: all(map(Node.state, self.nodes.values())))
+                armed = [n for n, node in self.nodes.items() if node.state()["mode"] == "armed"]
+                self.armed_during_setup.append(armed)
+        self.set_board(soak="0")
+        for node in self.nodes.values():
+            nodes.hasten(node)
 
     def wait_until_settled(self) -> None:
         """Wait until all pods are ready, and each node has learned its contract with them."""
@@ -90,7 +113,8 @@ class Cluster:
 
     def reset(self) -> None:
         """Bring back the default settings, and wait until all pods are ready."""
-        self.set_board(gate="asks")
+        self.set_board(gate="asks", soak="0")
+        self.place_dns(STEADY)
         for name in self.nodes:
             self.configure(name, "")
             self.booted[name].clear()
@@ -124,6 +148,19 @@ class Cluster:
         node.install(f"/srv/{file.name}")
         self.note(f"{name}: {toy.name} is installed")
 
+    def install_on(self, names: Sequence[str], toy: Toy) -> None:
+        with ThreadPoolExecutor() as threads:
+            list(threads.map(lambda name: self.install(name, toy), names))
+
+    @contextmanager
+    def control_plane_role(self, *names: str) -> Iterator[None]:
+        """Label nodes as those of the control plane, which still runs outside them."""
+        self.server.kubectl("label", "nodes", *names, f"{_CONTROL_PLANE}=")
+        try:
+            yield
+        finally:
+            self.server.kubectl("label", "nodes", *names, f"{_CONTROL_PLANE}-")
+
     def configure(self, name: str, settings: str) -> None:
         """Replace the settings that a node has besides its mode."""
         file = self.nodes[name].place / "etc/trialboot/trialboot.d/test.toml"
@@ -146,9 +183,10 @@ class Cluster:
         status, answer = self.server.ask("PATCH", path, change, _MERGE)
         assert status == 200, answer
 
-    def drain(self, name: str) -> None:
-        self.server.kubectl("drain", "--ignore-daemonsets", name)
-        self.note(f"{name} is drained")
+    def place_dns(self, name: str) -> None:
+        """Move all DNS pods to a node; they can run on no other."""
+        selector = {"nodeSelector": {"kubernetes.io/hostname": name}}
+        self.patch(_DNS, {"spec": {"template": {"spec": selector}}})
 
     def uncordon(self, name: str) -> None:
         self.server.kubectl("uncordon", name)
@@ -163,38 +201,6 @@ class Cluster:
             f"{', '.join(names)}: up again",
             lambda: all(self.nodes[name].boots > before[name] for name in names),
         )
-
-    # kured's pods run with our values, but without kured: these methods do what it would do. Its
-    # lock is the caller, who lets one node go at a time.
-
-    def wait_for_sentinel(self, name: str) -> None:
-        """Wait until a reboot of the node is safe, and would try a change."""
-        machine = self.nodes[name].machine
-        self.wait(f"{name} wants a reboot", lambda: machine.try_run(kured.sentinel())[0] == 0)
-
-    def reboot_by_kured(self, name: str) -> None:
-        """Wait until the sentinel wants it; then cordon, drain, and order the reboot."""
-        self.wait_for_sentinel(name)
-        is_armed = self.nodes[name].state()["phase"] == "armed"
-        self._drained[name] = self._kured_container(name), is_armed
-        self.patch(f"/api/v1/nodes/{name}?fieldManager=kured", {"spec": {"unschedulable": True}})
-        self.drain(name)
-        self.reboot(name)
-
-    def start_kured(self, name: str) -> None:
-        """Wait until the init container lets kured start, and uncordon the node as kured does."""
-        before, was_trial = self._drained.pop(name)
-        self.wait(f"{name}: kured starts", lambda: self._kured_container(name) not in {"", before})
-        if was_trial:
-            assert self.nodes[name].state()["phase"] not in {"trial", "condemned"}
-            assert not self.is_cordoned(name), "the init container has left the cordon to kured"
-        self.uncordon(name)
-
-    def _kured_container(self, name: str) -> str:
-        """Return the id of kured's container on a node; empty unless it is reported to run."""
-        (pod,) = (pod for pod in self.pods(name) if pod["metadata"]["name"].startswith("kured-"))
-        (status,) = pod["status"]["containerStatuses"]
-        return str(status["containerID"]) if "running" in status["state"] else ""
 
     # --- what can be seen
 
@@ -218,6 +224,15 @@ class Cluster:
         verdict = self.nodes[name].state().get("verdict") or {}
         return str(verdict.get("outcome", ""))
 
+    def known_good(self, name: str) -> str:
+        """Return the release of a node's known-good; empty while the node is down."""
+        return str((self.nodes[name].state().get("known_good") or {}).get("release", ""))
+
+    def seconds_between(self, first: str, then: str) -> float:
+        """Return the seconds from the last note `first` to the next note `then`."""
+        start = max(at for at, what in self.seen if what == first)
+        return min(at for at, what in self.seen if what == then and at > start) - start
+
     def said(self, name: str) -> dict[str, Any]:
         """Give what a node says on the board; empty if nothing."""
         board = self.get(_BOARD).get("data", {})
@@ -232,6 +247,10 @@ class Cluster:
     def condition(self, name: str, kind: str = "BootProven") -> tuple[str, str]:
         """Give status and reason of a condition of a node; empty without one."""
         return _condition(self.node_object(name), kind)
+
+    def is_armed(self, name: str, release: str) -> bool:
+        state = self.nodes[name].state()
+        return state.get("phase") == "armed" and state["candidate"]["release"] == release
 
     def is_cordoned(self, name: str) -> bool:
         return self.node_object(name)["spec"].get("unschedulable") is True
@@ -338,9 +357,5 @@ def cluster(
             lambda: all(made.condition(name, "Ready")[0] == "True" for name in names),
         )
         server.kubectl("apply", "--filename", _WORKLOADS)
-        for line in commands_of_manual():
-            print(made.type(line))
-        made.set_board(soak="0")
-        for node in members.values():
-            nodes.hasten(node)
+        made.set_up()
         yield made

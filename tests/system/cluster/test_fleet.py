@@ -8,6 +8,7 @@ from contextlib import contextmanager
 import pytest
 
 from tests.system import toys
+from tests.system.cluster.reboots import Kured
 from tests.system.cluster.running import Cluster
 from tests.system.switch import SERVER
 
@@ -23,9 +24,9 @@ def waits_because(cluster: Cluster, name: str, reason: str) -> bool:
     return code == NOT_ITS_TURN and reason in said
 
 
-def try_change(cluster: Cluster, name: str) -> None:
-    cluster.reboot_by_kured(name)
-    cluster.start_kured(name)
+def try_change(kured: Kured, name: str) -> None:
+    kured.reboot(name)
+    kured.wait_until_unlocked()
 
 
 @contextmanager
@@ -70,12 +71,12 @@ def delete_pod(cluster: Cluster, name: str) -> None:
     cluster.server.ask("DELETE", f"{PODS}/{name}?gracePeriodSeconds=0")
 
 
-def test_recall_rolls_nodes_back_one_at_a_time_via_kured(cluster: Cluster) -> None:
+def test_recall_rolls_nodes_back_one_at_a_time_via_kured(cluster: Cluster, kured: Kured) -> None:
     release, names = cluster.new_release(), ("n1", "n2")
     before = [cluster.nodes[name].state()["known_good"]["release"] for name in names]
     for name in names:
         cluster.install(name, toys.kernel(release))
-        try_change(cluster, name)
+        try_change(kured, name)
 
     def has_heard(name: str) -> bool:
         cluster.nodes[name].ask("fleet")  # instead of waiting for its hourly poll
@@ -84,30 +85,32 @@ def test_recall_rolls_nodes_back_one_at_a_time_via_kured(cluster: Cluster) -> No
     cluster.set_board(recall=release)
     try:
         cluster.wait("n1 has heard of the recall", lambda: has_heard("n1"))
-        cluster.wait_for_sentinel("n1")
+        kured.wait_for_sentinel("n1")
         cluster.wait("n2 has heard of the recall", lambda: has_heard("n2"))
         cluster.wait("n2 waits", lambda: waits_because(cluster, "n2", "n1 is to be rebooted"))
         flags = [cluster.nodes[name].machine.inside() / "run/reboot-required" for name in names]
         assert [flag.exists() for flag in flags] == [True, False]
         assert [cluster.booted[name] for name in names] == [[release], [release]]
         for name in names:
-            try_change(cluster, name)
+            try_change(kured, name)
     finally:
         cluster.set_board(recall="")
     assert [cluster.booted[name] for name in names] == [[release, old] for old in before]
     assert [cluster.nodes[name].ask("next", "--exit-code")[0] for name in names] == [0, 0]
 
 
-def test_sole_control_plane_node_uses_its_reservation_to_try_change(cluster: Cluster) -> None:
+def test_sole_control_plane_node_uses_its_reservation_to_try_change(
+    cluster: Cluster, kured: Kured
+) -> None:
     release, node = cluster.new_release(), cluster.nodes["n3"]
     cluster.server.kubectl("label", "node", "n3", f"{CONTROL_PLANE}=")
     try:
         cluster.reboot("n3")  # a node reads its role once in each boot
         cluster.install("n3", toys.kernel(release))
-        cluster.wait_for_sentinel("n3")
+        kured.wait_for_sentinel("n3")
         assert cluster.said("n3").get("is") == "trying"
         lose_api_server_at_shutdown(cluster, "n3")
-        try_change(cluster, "n3")
+        try_change(kured, "n3")
     finally:
         cluster.server.kubectl("label", "node", "n3", f"{CONTROL_PLANE}-")
     assert cluster.booted["n3"][1:] == [release]
@@ -115,12 +118,14 @@ def test_sole_control_plane_node_uses_its_reservation_to_try_change(cluster: Clu
     assert "reserved its turn before" in node.machine.run(("journalctl", "-t", "trialboot-take"))
 
 
-def test_rollout_waits_while_first_node_is_frozen_during_soak(cluster: Cluster) -> None:
+def test_rollout_waits_while_first_node_is_frozen_during_soak(
+    cluster: Cluster, kured: Kured
+) -> None:
     release = cluster.new_release()
     cluster.set_board(soak="1m")
     try:
         cluster.install("n1", toys.kernel(release))
-        try_change(cluster, "n1")
+        try_change(kured, "n1")
         cluster.wait("the soak of n1 runs", lambda: cluster.said("n1").get("boot"))
         with frozen(cluster, "n1"):
             cluster.install("n2", toys.kernel(release))
@@ -135,18 +140,18 @@ def test_rollout_waits_while_first_node_is_frozen_during_soak(cluster: Cluster) 
         cluster.wait("n1 confirms", lambda: cluster.has_proven("n1", release), timeout=420)
     finally:
         cluster.set_board(soak="0")
-    try_change(cluster, "n2")
+    try_change(kured, "n2")
     assert cluster.booted["n2"][-1] == release
 
 
 def test_soak_is_blocked_only_if_at_least_two_pods_cannot_mount_volumes(
-    cluster: Cluster,
+    cluster: Cluster, kured: Kured
 ) -> None:
     release, applications = cluster.new_release(), ("database", "queue")
     cluster.set_board(soak="1m")
     try:
         cluster.install("n1", toys.kernel(release))
-        try_change(cluster, "n1")
+        try_change(kured, "n1")
         for name in applications:
             add_pod_whose_volume_does_not_mount(cluster, name, "n1")
         cluster.install("n2", toys.kernel(release))
@@ -159,5 +164,5 @@ def test_soak_is_blocked_only_if_at_least_two_pods_cannot_mount_volumes(
         cluster.set_board(soak="0")
         for name in applications:
             delete_pod(cluster, name)
-    try_change(cluster, "n2")
+    try_change(kured, "n2")
     assert cluster.booted["n2"] == [release]

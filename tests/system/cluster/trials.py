@@ -84,7 +84,9 @@ def arm(
     with ThreadPoolExecutor() as threads:
         list(threads.map(prepare, trials))
     for trial in trials:
-        cluster.wait(f"{trial.name} is armed", partial(_is_armed, cluster, trial))
+        cluster.wait(
+            f"{trial.name} is armed", partial(cluster.is_armed, trial.name, trial.release)
+        )
         cluster.booted[trial.name].clear()
     return trials
 
@@ -116,11 +118,6 @@ def follow(
         return all(trial.state for trial in trials)
 
     cluster.wait("the trials have ended", have_ended, timeout=_TIMEOUT_SECONDS)
-
-
-def _is_armed(cluster: Cluster, trial: Trial) -> bool:
-    state = cluster.nodes[trial.name].state()
-    return state.get("phase") == "armed" and state["candidate"]["release"] == trial.release
 
 
 def _is_fault_unseen(cluster: Cluster, trial: Trial) -> bool:
