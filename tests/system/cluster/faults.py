@@ -1,5 +1,6 @@
 """Faults of a node, as scripts that a toy package brings and the node's boot plays."""
 
+import shlex
 from dataclasses import dataclass, replace
 from typing import Final
 
@@ -38,6 +39,15 @@ def _refused_by_runc(pattern: str) -> str:
     )
 
 
+def _override(unit: str, *settings: str) -> str:
+    """Return a script that gives a service other settings for this boot."""
+    folder = f"/run/systemd/system/{unit}.service.d"
+    lines = shlex.join(("[Service]", *settings))
+    return (
+        f"mkdir -p {folder}\nprintf '%s\\n' {lines} >{folder}/fault.conf\nsystemctl daemon-reload"
+    )
+
+
 _NO_SERVICES: Final = frozenset({"service", "dns"})
 _NO_POD: Final = frozenset({"pod"})
 _TUNNEL: Final = "-p udp --dport 4789"
@@ -69,14 +79,28 @@ NO_CONTAINER_STARTS: Final = Fault(_refused_by_runc('container-type":"container"
 NO_SANDBOX_STARTS: Final = Fault(_refused_by_runc('"path":"(/var)?/run/netns/'), _NO_POD)
 NOT_READY: Final = Fault(
     # The runtime finds no network, and the kubelet reports that. The files are still on the host.
-    "mkdir -p /run/systemd/system/containerd.service.d\n"
-    "printf '[Service]\\nTemporaryFileSystem=/etc/cni/net.d\\n'"
-    " >/run/systemd/system/containerd.service.d/no-network.conf\n"
-    "systemctl daemon-reload",
+    _override("containerd", "TemporaryFileSystem=/etc/cni/net.d"),
     _NO_POD,
 )
 CARDS_GONE: Final = Fault("rm /run/toy-cards/*")
 CUT_OFF: Final = Fault(_dropped(f"-s {SERVER}"), _NO_POD)
+KUBELET_EXITS: Final = Fault(
+    _override("kubelet", "ExecStart=", 'ExecStart=sh -c "echo Error: no cgroup file; exit 1"'),
+    _NO_POD,
+)
+UPLINK_DEAD: Final = Fault(
+    # Like a k3s agent without its server, the kubelet never finishes starting.
+    "ip link set eth0 down\n"
+    + _override("kubelet", "ExecStartPost=sleep infinity", "TimeoutStartSec=0"),
+    _NO_POD,
+)
+DAEMONSET_UNREADY: Final = Fault("iptables -A OUTPUT -p tcp --dport 8080 -j REJECT")
+APPLICATIONS_FAIL: Final = Fault("touch /run/played/faults/applications")
+
+
+def once(fault: Fault) -> Fault:
+    """Return a fault that is over after one boot."""
+    return replace(fault, script=f'mkdir "$0.played" || exit 0\n{fault.script}')
 
 
 def kernel_with(fault: Fault, release: str) -> Toy:

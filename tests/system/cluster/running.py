@@ -22,6 +22,8 @@ from tests.system.toys import Toy
 TRYING: Final = ("n1", "n2", "n3")
 STEADY: Final = "n4"
 """The node that tries nothing: it has the DNS pods, and answers while the others reboot."""
+QUICK: Final = "[verify]\nminimum_settle_seconds = 10\nsettle_seconds = 10\n"
+"""Settings for the tests whose subject is not the verdict."""
 _WORKLOADS: Final = Path(__file__).with_name("workloads.yaml")
 _BOARD: Final = "/api/v1/namespaces/trialboot-system/configmaps/trialboot-fleet"
 _CONTROL_PLANE: Final = "node-role.kubernetes.io/control-plane"
@@ -161,6 +163,9 @@ class Cluster:
         finally:
             self.server.kubectl("label", "nodes", *names, f"{_CONTROL_PLANE}-")
 
+    def wait_until_armed(self, names: Sequence[str], release: str) -> None:
+        self.wait(f"{release} is armed", lambda: all(self.is_armed(n, release) for n in names))
+
     def configure(self, name: str, settings: str) -> None:
         """Replace the settings that a node has besides its mode."""
         file = self.nodes[name].place / "etc/trialboot/trialboot.d/test.toml"
@@ -247,6 +252,10 @@ class Cluster:
     def condition(self, name: str, kind: str = "BootProven") -> tuple[str, str]:
         """Give status and reason of a condition of a node; empty without one."""
         return _condition(self.node_object(name), kind)
+
+    def all_run(self, release: str) -> bool:
+        """Return whether all nodes that try changes have kept a kernel, and take pods."""
+        return all(self.known_good(n) == release and not self.is_cordoned(n) for n in TRYING)
 
     def is_armed(self, name: str, release: str) -> bool:
         state = self.nodes[name].state()

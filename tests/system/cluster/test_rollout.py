@@ -3,21 +3,18 @@
 import json
 import re
 import time
-from functools import partial
 
 import pytest
 
 from tests.system import toys
 from tests.system.cluster import faults
 from tests.system.cluster.reboots import Kured
-from tests.system.cluster.running import TRYING, Cluster, is_ready
+from tests.system.cluster.running import QUICK, TRYING, Cluster, is_ready
 from trialboot.cli.daemon import MANAGER
 
 ON_TRIAL = ("Unknown", "TrialRunning")
 IN_VAIN = 3
 """What «trialboot may-reboot» answers where a reboot would boot the known-good."""
-QUICK = "[verify]\nminimum_settle_seconds = 10\nsettle_seconds = 10\n"
-"""For the long tests, whose subject is not the verdict."""
 PATIENT = f"{QUICK}check_seconds = 120\n"
 """For a node whose verdict a check of the operator's holds back."""
 IMPATIENT = f"{QUICK}deadline_seconds = 110\n"
@@ -46,11 +43,6 @@ def waits_for_n1(cluster: Cluster, name: str) -> bool:
     """Tell whether a node's reboot would be in vain, and it says that this is for n1's sake."""
     code, said = cluster.nodes[name].ask("may-reboot")
     return code == IN_VAIN and "n1" in said
-
-
-def wait_until_armed(cluster: Cluster, release: str) -> None:
-    for name in TRYING:
-        cluster.wait(f"{name} is armed", partial(cluster.is_armed, name, release))
 
 
 def check_closed_window_holds_no_turn(cluster: Cluster, kured: Kured) -> None:
@@ -102,7 +94,7 @@ def test_control_plane_nodes_reboot_one_at_a_time_once_window_opens(
         for name in ("n2", "n3"):
             cluster.configure(name, QUICK)
         cluster.install_on(TRYING, toys.kernel(release))
-        wait_until_armed(cluster, release)
+        cluster.wait_until_armed(TRYING, release)
         check_closed_window_holds_no_turn(cluster, kured)
         cluster.server.kubectl("rollout", "status", "--namespace=kube-system", "deploy/coredns")
 

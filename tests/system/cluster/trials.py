@@ -118,6 +118,7 @@ def follow(
         return all(trial.state for trial in trials)
 
     cluster.wait("the trials have ended", have_ended, timeout=_TIMEOUT_SECONDS)
+    cluster.pass_time()  # for the notes of the last second
 
 
 def _is_fault_unseen(cluster: Cluster, trial: Trial) -> bool:

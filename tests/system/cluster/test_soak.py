@@ -1,0 +1,104 @@
+"""Rollouts with drains and a soak, on nodes that have applications."""
+
+from collections.abc import Iterator
+from typing import Any
+
+import pytest
+from trialboot.core.verify.usual_work import START_SECONDS
+
+from tests.system import toys
+from tests.system.cluster import faults, registry
+from tests.system.cluster.reboots import Kured
+from tests.system.cluster.running import QUICK, TRYING, Cluster, is_ready
+
+pytestmark = pytest.mark.long
+
+APPLICATIONS = ("mail", "search", "shop")
+DEPLOYMENTS = "/apis/apps/v1/namespaces/default/deployments"
+HOST = "kubernetes.io/hostname"
+SOAK_SECONDS = 60
+
+
+def deployment(name: str, *, works_if: str = "[ ! -e /faults/applications ]") -> dict[str, Any]:
+    """Return a Deployment whose pods spread over the nodes that try changes."""
+    selector = {"matchLabels": {"app": name}}
+    spread = {"maxSkew": 1, "topologyKey": HOST, "whenUnsatisfiable": "DoNotSchedule"}
+    terms = [{"matchExpressions": [{"key": HOST, "operator": "In", "values": TRYING}]}]
+    required = {"requiredDuringSchedulingIgnoredDuringExecution": {"nodeSelectorTerms": terms}}
+    container = {
+        "name": name,
+        "image": f"{registry.ADDRESS}/busybox:1",
+        "command": ["busybox", "sh", "-c", f"{works_if} && exec busybox sleep inf"],
+        "volumeMounts": [{"name": "faults", "mountPath": "/faults"}],
+    }
+    pod = {
+        "terminationGracePeriodSeconds": 1,
+        "affinity": {"nodeAffinity": required},
+        "topologySpreadConstraints": [
+            {**spread, "nodeTaintsPolicy": "Honor", "labelSelector": selector}
+        ],
+        "containers": [container],
+        "volumes": [{"name": "faults", "hostPath": {"path": "/run/played/faults"}}],
+    }
+    spec = {
+        "replicas": len(TRYING),
+        "strategy": {"type": "Recreate"},
+        "selector": selector,
+        "template": {"metadata": {"labels": {"app": name}}, "spec": pod},
+    }
+    return {"metadata": {"name": name}, "spec": spec}
+
+
+@pytest.fixture(scope="module")
+def applications(started: Cluster) -> Iterator[None]:
+    """Applications that each node has learned as its usual work."""
+    for name in APPLICATIONS:
+        status, answer = started.server.ask("POST", DEPLOYMENTS, deployment(name))
+        assert status == 201, answer
+    started.sleep(START_SECONDS)
+    started.wait_until_settled()
+    yield
+    started.server.kubectl("delete", "deployments", *APPLICATIONS)
+
+
+@pytest.fixture(autouse=True)
+def short_soak(cluster: Cluster) -> None:
+    cluster.set_board(soak=f"{SOAK_SECONDS}s")
+    for name in TRYING:
+        cluster.configure(name, QUICK)
+
+
+@pytest.mark.usefixtures("applications")
+def test_bad_deployment_does_not_stop_good_update(cluster: Cluster, kured: Kured) -> None:
+    release = cluster.new_release()
+    cluster.install_on(TRYING, toys.kernel(release))
+    cluster.wait_until_armed(TRYING, release)
+    kured.reboot("n1")
+    kured.wait_until_unlocked()
+    cluster.patch(f"{DEPLOYMENTS}/shop", deployment("shop", works_if="false"))
+    try:
+        kured.open_window(*TRYING)
+        cluster.wait("all run it", lambda: cluster.all_run(release), timeout=1200)
+        failing = [pod for pod in cluster.pods("n1") if not is_ready(pod)]
+    finally:
+        cluster.patch(f"{DEPLOYMENTS}/shop", deployment("shop"))
+    assert {pod["metadata"]["labels"]["app"] for pod in failing} == {"shop"}
+    assert [cluster.booted[name] for name in TRYING] == [[release]] * 3
+
+
+@pytest.mark.usefixtures("applications")
+def test_kernel_under_which_applications_fail_reaches_two_nodes(
+    cluster: Cluster, kured: Kured
+) -> None:
+    release = cluster.new_release()
+    cluster.install_on(TRYING, faults.kernel_with(faults.APPLICATIONS_FAIL, release))
+    cluster.wait_until_armed(TRYING, release)
+    kured.reboot("n1")
+    kured.open_window(*TRYING)
+    cluster.wait("a second node goes", lambda: len(kured.rebooted) > 1, timeout=600)
+    (last,) = set(TRYING) - set(kured.rebooted)
+    kured.wait_until_unlocked()
+    cluster.sleep(3 * SOAK_SECONDS)
+    assert sorted(cluster.booted[name] for name in TRYING) == [[], [release], [release]]
+    assert "default/mail" in cluster.nodes[last].ask("fleet")[1]
+    print(cluster.type("kubectl trialboot status"))
