@@ -18,7 +18,7 @@ PINNED = Trial(known_good=GOOD.boot_set, pinned=True)
 def test_unsure_boot_is_verified_again_when_api_server_returns(
     machine: Machine, outcome: Outcome, verifications: int
 ) -> None:
-    machine.configure('mode = "armed"\n')
+    machine.configure('mode = "armed"\nverify.unsure = "stay"\n')
     machine.remembers(Decision(trial=replace(PINNED, phase=Phase.ARMED, candidate=NEW)))
     machine.script(
         snapshot=[outlook(NEW, NEW)],

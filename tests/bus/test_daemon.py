@@ -552,7 +552,7 @@ def test_worse_verdict_reboots_once_after_decision_is_persisted(machine: Machine
 def test_verify_worker_error_after_deadline_gives_unsure_verdict(
     machine: Machine,
 ) -> None:
-    on_trial(machine, Outcome.WORSE)
+    on_trial(machine, Outcome.UNSURE)
     machine.script(verify=[failing("verify", "netlink: permission denied")])
     machine.write("/proc/uptime", "700.00 9.00\n")
     machine.runs()

@@ -25,7 +25,9 @@ def todo(call: dict[str, Any]) -> list[str]:
 
 
 def on_trial(machine: Machine, outcome: Outcome) -> None:
-    """Have the candidate of an armed trial run now, and be judged."""
+    """Have the candidate of an armed trial run now, and be judged; an unsure one stays."""
+    if outcome is Outcome.UNSURE:
+        machine.write("/etc/trialboot/trialboot.d/stay.toml", 'verify.unsure = "stay"\n')
     machine.remembers(Decision(trial=replace(EARNED, phase=Phase.ARMED, candidate=NEW)))
     machine.script(snapshot=[outlook(NEW, NEW)], verify=[judgement(outcome, "eBPF is missing")])
 

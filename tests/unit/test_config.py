@@ -49,7 +49,7 @@ DEFAULTS = Config(
         deadline_seconds=600.0,
         interval_seconds=5.0,
         repeat_seconds=600.0,
-        unsure=UnsureAction.STAY,
+        unsure=UnsureAction.AUTO,
         cordon_at_rest=False,
         units=(),
         processes=(),
@@ -68,6 +68,8 @@ mode = "armed"
 least_protection = "panic-only"
 by_kexec = true
 probation_days = 2
+second_trial = false
+second_trial_pause_seconds = 9
 
 [verify]
 minimum_settle_seconds = 1
@@ -139,7 +141,11 @@ def test_every_config_key_is_parsed() -> None:
     assert parse_config(WHOLE) == Config(
         mode=Mode.ARMED,
         boot=BootConfig(
-            least_protection=MinimumProtection.PANIC_ONLY, by_kexec=True, probation_days=2.0
+            least_protection=MinimumProtection.PANIC_ONLY,
+            by_kexec=True,
+            probation_days=2.0,
+            second_trial=False,
+            second_trial_pause_seconds=9.0,
         ),
         verify=VerifyConfig(
             minimum_settle_seconds=1.0,
@@ -243,7 +249,10 @@ def test_first_error_is_shown_and_rest_are_counted() -> None:
         ("mode = []", 'mode must be "observe" or "armed", not []'),
         ("verify = 3", "verify is a section: write [verify]"),
         ('node = "n"', "node is a section: write [node]"),
-        ('verify.unsure = "rollback"', 'verify.unsure must be "stay" or "roll-back", not'),
+        (
+            'verify.unsure = "rollback"',
+            'verify.unsure must be "auto" or "stay" or "roll-back", not',
+        ),
         ('verify.settle_seconds = "3"', "verify.settle_seconds must be a number of seconds"),
         ("verify.settle_seconds = -1", "verify.settle_seconds must be a number of seconds"),
         ("verify.settle_seconds = true", "verify.settle_seconds must be a number of seconds"),
@@ -477,4 +486,7 @@ def test_arbitrary_text_parses_or_raises_config_error_with_path(text: str) -> No
     ],
 )
 def test_policy_is_derived_from_config_settings(text: str, policy: Policy) -> None:
-    assert parse_config(text).policy == replace(policy, probation_seconds=7 * 86400.0)
+    policy = replace(policy, probation_seconds=7 * 86400.0, pause_seconds=3600.0)
+    assert parse_config(f"{text}\nboot.second_trial = false").policy == policy
+    policy = replace(policy, second_trial=True, unsure_rolls_back="stay" not in text)
+    assert parse_config(text).policy == policy

@@ -111,6 +111,32 @@ def test_rollback_works_during_api_outage_and_cordon_is_delivered_later(armed: N
 
 
 @pytest.mark.long
+def test_power_cut_in_trial_ends_on_new_kernel_after_next_reboot(node: Node) -> None:
+    stories.boot_known_good(node)
+    stories.repair_cni(node)
+    stories.upgrade(node)
+    node.write("/etc/trialboot/trialboot.d/pause.toml", "boot.second_trial_pause_seconds = 0\n")
+    stories.reboot_into_trial(node)
+    node.wait_phase("trial")
+    node.kill()
+    node.say("the power is cut")
+
+    node.boot()
+    node.assert_runs(node.good)
+    node.wait_state("armed again", lambda s: s["phase"] == "armed" and s["may_reboot"]["answer"])
+    (doubt,) = node.trial()["forgiven"]
+    assert doubt["why"] == f"{node.newer} went down before it was proven"
+    node.wait_uncordoned()
+    node.show("status")
+
+    stories.reboot_into_trial(node)
+    stories.wait_accepted(node)
+    node.wait_uncordoned()
+    assert (node.trial()["condemned"], node.trial()["forgiven"]) == ([], [])
+    assert node.state()["counters"].get("reboots", 0) == 0
+
+
+@pytest.mark.long
 @pytest.mark.parametrize("seed", range(20))
 def test_host_recovers_after_power_cut_at_random_point_of_failing_trial(
     armed: Node, seed: int

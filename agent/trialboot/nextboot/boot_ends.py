@@ -12,6 +12,7 @@ from trialboot.core.facts import BootId
 from trialboot.core.trial.boot_end import EndedBoot, Evidence, is_unrecorded_boot, record_boot_ends
 from trialboot.core.trial.values import Trial
 from trialboot.host.door import Host
+from trialboot.nextboot.crash_logs import load_and_upgrade_boot_ends, save_boot_ends
 from trialboot.readers.crashes import read_crash_logs, was_reset_by_watchdog
 from trialboot.writers import store
 
@@ -20,13 +21,17 @@ UPTIMES: Final = f"{store.STATE}/uptimes"
 
 def record_how_earlier_boots_ended(host: Host, trial: Trial) -> None:
     """Add the boots before this one to the record, unless that was done. Raises `StoreError`."""
-    boot, before = host.boot_id(), store.load_boot_ends(host)
+    boot, before = host.boot_id(), load_and_upgrade_boot_ends(host)
     if before and before.boot == boot:
         return
     listed = list(host.path(UPTIMES).glob("*"))
     files = [path for path in listed if path.stem != boot]
     boots = _read_ended_boots(files)
-    if before and is_unrecorded_boot(trial.boot, before, [path.stem for path in listed]):
+    if (
+        before
+        and trial != Trial()
+        and is_unrecorded_boot(trial.boot, before, [path.stem for path in listed])
+    ):
         # An older release ran meanwhile, whose shutdown renames nothing.
         boots = tuple(ended for ended in boots if ended.shut_down)
     found = Evidence(
@@ -35,7 +40,7 @@ def record_how_earlier_boots_ended(host: Host, trial: Trial) -> None:
         by_watchdog=was_reset_by_watchdog(host),
         after_drill=trial.drill is not None and trial.drill.entry is not None,
     )
-    store.ENDS.save(host, record_boot_ends(before, found, boot, host.timestamp()))
+    save_boot_ends(host, record_boot_ends(before, found, boot, host.timestamp()))
     for path in files:
         store.remove(host, f"{UPTIMES}/{path.name}")
 

@@ -11,7 +11,6 @@ from typing import Final
 
 from trialboot.core.errors import StoreError
 from trialboot.core.facts import BootId, Unknown
-from trialboot.core.kernel import Kernel
 from trialboot.core.timestamp import Timestamp
 from trialboot.core.trial.marks import Foretold, Mark, parse_mark
 from trialboot.host.door import Host
@@ -36,13 +35,13 @@ def list_marked_boot_ids(host: Host) -> set[BootId]:
     return {BootId(path.stem) for path in host.path(MARKS).glob(f"*{_ENDING}")}
 
 
-def read_silent_seconds(host: Host, kernel: Kernel) -> float:
+def read_silent_seconds(host: Host, running: BootId, started: float) -> float:
     """Return the seconds from the last mark or shutdown to this boot's start; 0 without either."""
-    marks = (path for path in host.path(MARKS).glob(f"*{_ENDING}") if path.stem != kernel.boot)
+    marks = (path for path in host.path(MARKS).glob(f"*{_ENDING}") if path.stem != running)
     gaps = []
     for path in (host.path(FORETOLD), *marks):
         with suppress(OSError):
-            gaps.append(max(kernel.boot_time - path.stat().st_mtime, 0.0))
+            gaps.append(max(started - path.stat().st_mtime, 0.0))
     return min(gaps, default=0.0)
 
 

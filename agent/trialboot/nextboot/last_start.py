@@ -66,5 +66,7 @@ def read_how_this_boot_started(
         unproven=unproven,
         needed_by=find_other_job_that_used_a_boot(marks),
         misled=misled,
-        silent_seconds=read_silent_seconds(host, kernel) if trial.candidate else 0.0,
+        silent_seconds=read_silent_seconds(host, kernel.boot, kernel.boot_time)
+        if trial.candidate
+        else 0.0,
     )

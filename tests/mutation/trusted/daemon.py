@@ -7,7 +7,14 @@ MODULES = (
 TESTS = (
     *(
         f"tests/unit/daemon/test_{name}.py"
-        for name in ("judging", "reboots", "runner_pins", "runner_snapshots", "settings")
+        for name in (
+            "judging",
+            "reboots",
+            "records",
+            "runner_pins",
+            "runner_snapshots",
+            "settings",
+        )
     ),
     *(f"tests/unit/core/trial/test_{name}.py" for name in ("execution", "judging", "mode")),
 )

@@ -98,4 +98,5 @@ def test_unchanged_observation_is_not_stored_again(start) -> None:
     rig = observing(start)
     store.OBSERVED.remove(rig.host)
     rig.runner.handle_running_boot_set(rig.runner.outlook)
+    rig.runner.handle_wanted_boot_set(rig.runner.outlook)
     assert not rig.host.exists(store.OBSERVED)

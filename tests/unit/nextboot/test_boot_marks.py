@@ -15,6 +15,7 @@ from trialboot.nextboot.boot_marks import (
     disable_boot_marks,
     read_marks,
     read_predicted_boot_entry,
+    read_silent_seconds,
     reset_boot_marks,
     save_predicted_boot_entry,
 )
@@ -49,6 +50,16 @@ def test_marks_of_earlier_boots_are_read_oldest_first(host: Host) -> None:
     assert read_predicted_boot_entry(host, BootId("a")) is None, (
         "it is about the boot after this one"
     )
+
+
+def test_silence_begins_at_the_last_shutdown_or_mark(host: Host) -> None:
+    os.utime(host.path(FORETOLD), (NOW - 900, NOW - 900))
+    leave(host, "now", -5)
+    assert read_silent_seconds(host, BootId("now"), NOW) == 900
+    leave(host, "b", 60)
+    assert read_silent_seconds(host, BootId("now"), NOW) == 60
+    reset_boot_marks(host)
+    assert read_silent_seconds(host, BootId("now"), NOW) == 0
 
 
 def test_new_one_shot_clears_earlier_marks(host: Host) -> None:

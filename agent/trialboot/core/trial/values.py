@@ -6,6 +6,7 @@ from types import MappingProxyType
 from typing import ClassVar, Final
 
 from trialboot.core.boot_set import BootSet, Fingerprint
+from trialboot.core.cause import sort_cause_first
 from trialboot.core.dataclass import dataclass
 from trialboot.core.facts import BootId, EntryId
 from trialboot.core.language import Word
@@ -382,9 +383,10 @@ def with_timeline_entry(trial: Trial, at: Timestamp, text: str) -> Trial:
 
 
 def summarize_verdict_reasons(verdict: Verdict) -> str:
-    """Return a verdict's first reason, and how many more there are."""
+    """Return a verdict's cause, and how many more reasons there are."""
+    cause = sort_cause_first((*verdict.reasons, *verdict.evidence))[0]
     more = len(verdict.reasons) - 1
-    return f"{verdict.reasons[0]}{f' (and {more} more)' if more > 0 else ''}"
+    return f"{cause}{f' (and {more} more)' if more > 0 else ''}"
 
 
 NODE_STATES: Final[Mapping[str, tuple[bool, str, str]]] = MappingProxyType(

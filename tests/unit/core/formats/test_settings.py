@@ -97,3 +97,17 @@ def test_all_invalid_settings_are_reported():
         4,
         5,
     ]
+
+
+@dataclass(frozen=True)
+class Lease:
+    notice_days: float = 7.0
+
+
+@pytest.mark.parametrize(
+    ("value", "advice"),
+    [('"3"', "; write 3"), ('"3 days"', "; write 3"), ('"3h"', ""), ("true", "")],
+)
+def test_days_are_not_called_seconds(value, advice):
+    _, (mistake,) = read_settings(Lease, parse_document(f"notice_days = {value}".encode()))
+    assert mistake.why == f"notice_days must be a number of days, not {value}{advice}"

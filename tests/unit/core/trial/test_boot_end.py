@@ -11,6 +11,7 @@ from trialboot.core.trial.boot_end import (
     EndedBoot,
     Ends,
     Evidence,
+    is_unrecorded_boot,
     record_boot_ends,
 )
 
@@ -81,3 +82,9 @@ def test_panic_log_yields_kernel_release_and_excerpt_with_masked_addresses() -> 
 def test_panic_line_is_kept_when_excerpt_hits_line_limit() -> None:
     lines = extract_panic_lines("".join(f"BUG: number {n}\n" for n in range(20)) + LOG)
     assert (len(lines), lines[-1]) == (MAX_LINES, "Kernel panic - not syncing: Fatal exception")
+
+
+def test_boot_is_unrecorded_if_nothing_names_it() -> None:
+    record = record_boot_ends(EMPTY, Evidence(boots=(DOWN,), dumps=(DUMP,)), BootId("last"), NEVER)
+    boots = map(BootId, ("down", "last", "up", "other", ""))
+    assert [boot for boot in boots if is_unrecorded_boot(boot, record, ["up"])] == ["other", ""]

@@ -225,3 +225,11 @@ def test_host_that_lost_one_shots_tries_the_next_update() -> None:
     trial = replace(STEADY, loses_once="it loses one-shots", refused=REFUSED)
     assert after(trial, seen(BLIND), seen(NEW)).loses_once == trial.loses_once
     assert outcome(trial, seen(OTHER)) == "armed: PinKnownGood good, Keep other, BootOnce other"
+
+
+def test_failure_leads_with_the_kernels_refusal() -> None:
+    verdict = replace(WORSE, evidence=("the kernel refused cil_lxc",))
+    assert (
+        after(TRYING, judged(verdict)).condemned[0].why
+        == "verdict worse: the kernel refused cil_lxc"
+    )

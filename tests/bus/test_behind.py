@@ -1,0 +1,21 @@
+"""The daemon keeps the clock of being behind."""
+
+import pytest
+
+from tests.bus.conftest import AT, GOOD, NEW, Machine, outlook, wait_for
+from trialboot.core.trial.behind import Behind, Wait
+from trialboot.writers import store
+
+pytestmark = pytest.mark.bus
+
+
+def test_observing_node_is_behind_until_its_update_is_removed(machine: Machine) -> None:
+    machine.configure('mode = "observe"\n')
+    machine.script(snapshot=[outlook(GOOD, NEW)])
+    machine.runs()
+    assert store.load_behind(machine.host) == Behind(
+        since=AT, release=NEW.boot_set.release, reason=Wait.REBOOT, why="it waits for a reboot"
+    )
+    machine.script(snapshot=[outlook()])
+    machine.ask("Reload")
+    wait_for("the end of the wait", lambda: not machine.host.exists(store.BEHIND))
