@@ -78,6 +78,7 @@ class Cluster:
             share = f"-m statistic --mode random --probability {1 / left}" if left > 1 else ""
             rules.append(f"OUTPUT -d {DNS} -p udp {share} -j DNAT --to 10.244.{number}.2:53")
         rules.append(f"POSTROUTING -m conntrack --ctorigdst {DNS} -j MASQUERADE")
+        rules += [rule.replace("OUTPUT", "PREROUTING") for rule in rules if "DNAT" in rule]
         sh("iptables -t nat -F\n" + "".join(f"iptables -t nat -A {rule}\n" for rule in rules))
 
     def view(self) -> ClusterView:

@@ -90,13 +90,14 @@ def test_healthy_node_learns_all_ping_targets(
         "reach: API Service over IPv4: connects",
         "reach: cluster DNS over IPv4: from a pod on another node, from any pod",
         f"reach: pod egress over IPv4: {egress}",
+        *(["reach: API Service from pods over IPv4: lxc_health"] if routing == "cilium" else []),
     ]
     check = check_active_proof(now, before)
     assert (check.answer, check.notes) == (CheckAnswer.PASS, ())
 
 
 def lose_services(_: Cluster) -> None:
-    sh("iptables -t nat -F OUTPUT")
+    sh("iptables -t nat -F OUTPUT\niptables -t nat -F PREROUTING")
 
 
 def refuse_api_service(_: Cluster) -> None:
@@ -104,7 +105,7 @@ def refuse_api_service(_: Cluster) -> None:
 
 
 def drop_dns(_: Cluster) -> None:
-    sh("iptables -A OUTPUT -p udp --dport 53 -j DROP")
+    sh("iptables -t mangle -A POSTROUTING -p udp --dport 53 -j DROP")
 
 
 def lose_masquerading(_: Cluster) -> None:
@@ -113,7 +114,7 @@ def lose_masquerading(_: Cluster) -> None:
 
 def drop_pod_traffic(cluster: Cluster) -> None:
     match = "-s 10.244.0.0/16" if cluster.routing == "routes" else "-p udp --dport 8472"
-    sh(f"iptables -A INPUT -i eth0 {match} -j DROP")
+    sh(f"iptables -t raw -A PREROUTING -i eth0 {match} -j DROP")
 
 
 def shrink_mtu(cluster: Cluster, nodes: tuple[int, ...] = (1,)) -> None:
@@ -145,7 +146,52 @@ def test_network_fault_fails_only_the_affected_pings(
     inside: Inside, routing: Routing, fault: Change, subjects: set[str]
 ) -> None:
     before, now, _ = compare(inside, routing, fault)
+    if (routing, fault) == ("cilium", lose_masquerading):  # the server has no route to pods
+        subjects = {*subjects, "API Service from pods"}
     assert broken(before, now) == subjects
+
+
+def test_services_that_only_pods_have_lost_fail(inside: Inside) -> None:
+    before, now, _ = compare(inside, "cilium", lambda _: sh("iptables -t nat -F PREROUTING"))
+    assert broken(before, now) == {"API Service from pods"}
+
+
+def admit_only_pods_to_dns(_: Cluster) -> None:
+    sh("iptables -A OUTPUT -p udp --dport 53 -j DROP")
+
+
+def drain(_: Cluster) -> None:
+    sh("ip link del veth0000000a")
+
+
+@pytest.mark.parametrize(
+    ("prepare", "change", "subjects"),
+    [
+        (nothing, admit_only_pods_to_dns, set()),
+        (admit_only_pods_to_dns, drain, set()),
+        (admit_only_pods_to_dns, drop_dns, {"cluster DNS"}),
+    ],
+)
+def test_dns_is_asked_from_a_pod(
+    inside: Inside, prepare: Change, change: Change, subjects: set[str]
+) -> None:
+    before, now, _ = compare(inside, "flannel", change, prepare)
+    assert broken(before, now) == subjects
+
+
+def route_like_wireguard(cluster: Cluster) -> None:
+    """Give the VXLAN device the name and the single route of flannel's WireGuard device."""
+    sh("ip link set flannel.1 down\nip link set flannel.1 name flannel-wg up")
+    sh("ip route add 10.244.0.0/16 dev flannel-wg")
+    for n in OTHERS:
+        sh(f"ip neigh replace 10.244.{n}.0 lladdr 0e:00:00:00:00:0{n} dev flannel-wg")
+        sh(f"bridge fdb replace 0e:00:00:00:00:0{n} dev flannel-wg dst 10.0.0.1{n}")
+    cluster.move_dns(1)
+
+
+def test_dead_tunnel_with_a_single_route_fails_on_the_node_of_the_dns(inside: Inside) -> None:
+    before, now, _ = compare(inside, "flannel", drop_pod_traffic, route_like_wireguard)
+    assert broken(before, now) == {"other nodes"}
 
 
 def test_unanswered_pings_wait_for_their_timeouts_in_parallel(inside: Inside) -> None:

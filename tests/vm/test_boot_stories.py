@@ -61,9 +61,6 @@ def test_trial_is_rolled_back_even_if_network_online_is_never_reached(node: Node
     stories.boot_known_good(node)
     # As a wait-online without a limit, on a candidate whose network does not come up.
     stories.spoil_start(node, "network-online.target", "/bin/sleep infinity")
-    # The test does not wait for five minutes.
-    soon = "/etc/systemd/system/trialboot-late-start.timer.d/soon.conf"
-    node.write(soon, "[Timer]\nOnBootSec=\nOnBootSec=40s\n")
     stories.upgrade(node)
     trial = stories.reboot_into_trial(node)
     node.wait_state("the daemon runs on the candidate", lambda s: s["boot"] == trial)

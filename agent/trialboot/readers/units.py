@@ -5,15 +5,30 @@ systemd does not know agents that a container runtime started.
 
 from collections import Counter
 from collections.abc import Sequence
-from typing import Any
+from dataclasses import replace
+from typing import Any, Final
 
 from trialboot.core.errors import HostError
 from trialboot.core.facts import Unknown
-from trialboot.core.verify.facts import Process, Unit, UnitState
+from trialboot.core.regex import regex
+from trialboot.core.verify.cni import KUBELET_UNITS
+from trialboot.core.verify.facts import Agent, Cni, Process, Unit, UnitState, empty_if_unknown
 from trialboot.core.verify.refusals import extract_refusal_quote, select_refusal_quotes
+from trialboot.core.verify.running import LOOPING_SECONDS, RESTARTS_THAT_PROVE
 from trialboot.host.door import Host
 from trialboot.host.processes import find_live_processes_by_name, truncate_process_name
+from trialboot.host.reading import sanitize_line
 from trialboot.host.systemd import read_unit_property
+
+_ERRORS: Final = (
+    regex(
+        r"level=fatal msg=(.+)|^F\d{4} .*?\] (.+)|^(panic: .+)|^Error: (.+)"
+        r'|("(?:command failed|Failed to (?:run kubelet|start ContainerManager))".*)'
+    ),
+    regex(r"level=error msg=(.+)|^E\d{4} .*?\] (.+)"),
+    regex(r"(\S.*)"),
+)
+"""How logrus, klog and Go write why a program ends; then their other errors; then any line."""
 
 
 def read_unit_states(host: Host, names: Sequence[str]) -> tuple[Unit, ...] | Unknown:
@@ -51,6 +66,45 @@ def read_kernel_refusals_from_journal(
             continue
         lines += [extract_refusal_quote(line) for line in log.splitlines() if signs.search(line)]
     return select_refusal_quotes(reversed(lines))
+
+
+def with_exiting_kubelet(host: Host, cni: Cni, promised: Sequence[str]) -> Cni:
+    """Add its service and its error to a promised kubelet that systemd keeps restarting.
+
+    Between two runs it has no process. One that is not promised may be waiting for its cluster.
+    """
+    if isinstance(cni.agents, Unknown):
+        return cni
+    for name in sorted(KUBELET_UNITS.keys() & promised):
+        down = Agent(name=name, age=0.0, restarts=None, image="")
+        agent = next((one for one in cni.agents if one.name == name), down)
+        if agent.age >= LOOPING_SECONDS or agent.restarts == 0:
+            continue
+        units = read_unit_states(host, [f"{one}.service" for one in KUBELET_UNITS[name]])
+        for unit in empty_if_unknown(units):
+            if unit.restarts >= RESTARTS_THAT_PROVE:
+                error = _read_last_error(host, unit.name)
+                agent = replace(agent, restarts=unit.restarts, unit=unit.name, error=error)
+                return replace(cni, agents=(agent, *(x for x in cni.agents if x.name != name)))
+    return cni
+
+
+def _read_last_error(host: Host, unit: str) -> str:
+    """Quote the last error of a service itself; `--unit` would add systemd's lines about it."""
+    options = ("--output=cat", "--lines=1000", "--no-pager", "--quiet")
+    try:
+        return parse_last_error(
+            host.run(["journalctl", "--boot", f"_SYSTEMD_UNIT={unit}", *options])
+        )
+    except HostError:
+        return ""
+
+
+def parse_last_error(log: str) -> str:
+    """Return the newest of a log's most severe lines, without its time and level."""
+    lines = log.splitlines()[::-1]
+    found = (match for sign in _ERRORS for line in lines if (match := sign.search(line)))
+    return next((sanitize_line("".join(match.groups(""))) for match in found), "")
 
 
 def count_processes_by_name(host: Host, names: Sequence[str]) -> tuple[Process, ...] | Unknown:

@@ -1,15 +1,19 @@
 """Keeps this node's contract: reads it, repairs it, and learns it from sound boots."""
 
 from contextlib import suppress
+from dataclasses import replace
+from glob import escape
 from typing import Final
 
 from trialboot.core.errors import StoreError
 from trialboot.core.facts import Unknown
 from trialboot.core.trial.events import Judgement
 from trialboot.core.verify.cluster_view import ClusterView
+from trialboot.core.verify.comparison import build_comparison_context
 from trialboot.core.verify.contract import (
     Amendments,
     Contract,
+    apply_amendments,
     cni_promise_if_agents_stable,
     learn_contract,
     renew_contract,
@@ -21,17 +25,22 @@ from trialboot.core.verify.learning import (
     has_pod_network,
     is_cni_replaced,
 )
+from trialboot.core.verify.old_faults import OldFaults, find_bearable_faults
 from trialboot.core.verify.proof import Proof
 from trialboot.core.words import Outcome
 from trialboot.host import record_repair
 from trialboot.host.door import Host
 from trialboot.host.output import print_error
+from trialboot.host.records import Record
 from trialboot.readers import kernel
 from trialboot.verify import proof as proving
 from trialboot.verify.amendments import read_contract_amendments
 from trialboot.writers import store
 from trialboot.writers.contracts import CONTRACTS, CONTRACTS_KEPT
 
+OLD_FAULTS: Final = Record(f"{store.STATE}/old-faults.json", OldFaults)
+SETTLED: Final = Record(f"{store.STATE}/settled.json", float)
+"""The seconds that the last sound trial needed for its verdict."""
 _NOT_READY: Final = "the cluster says that this node is not Ready"
 LOST: Final = (
     "what this node's network promises is lost, and there is no copy ({why}): no boot is found "
@@ -84,6 +93,7 @@ def learn_and_store_contract(
 
     The node must not be reported as NotReady, and its CNI must have run for a while.
     """
+    _update_old_faults(host, judgement, seen)
     fresh = _learn_contract_from_this_boot(host, judgement, seen)
     if isinstance(fresh, Unknown):
         return fresh
@@ -96,6 +106,50 @@ def learn_and_store_contract(
     contract = fresh if is_first else renew_contract(older[0], fresh, amendments.pin)
     CONTRACTS.save(host, (contract, *older)[:CONTRACTS_KEPT])
     return contract
+
+
+def _update_old_faults(host: Host, judgement: Judgement, seen: Observation) -> None:
+    """Store what broke in a boot that had been sound. The next sound verdict forgets it."""
+    old, outcome = OLD_FAULTS.load(host), judgement.verdict.outcome
+    if outcome is Outcome.UNSURE or (outcome is Outcome.SOUND and old is None):
+        return
+    kept = load_contracts(host)
+    if isinstance(kept, Unknown) or not kept:
+        return
+    newest, *older = kept
+    if outcome is Outcome.SOUND:
+        if isinstance(old, OldFaults) and old.boot != judgement.boot:
+            # The soak must not fail by them, and the agents are too young for a new contract.
+            without = Amendments(ignore=tuple(map(escape, old.subjects)))
+            CONTRACTS.save(host, (apply_amendments(newest, without), *older))
+        OLD_FAULTS.remove(host)
+    elif newest.boot == judgement.boot:
+        _store_old_faults(host, judgement, seen, kept)
+
+
+def _store_old_faults(
+    host: Host, judgement: Judgement, seen: Observation, kept: tuple[Contract, ...]
+) -> None:
+    """Store the faults of a node that works, and renew the lines that change with its cluster."""
+    (newest, *older), amendments = kept, read_contract_amendments(host)
+    case = build_comparison_context(newest, seen.network, amendments)
+    faults = find_bearable_faults(judgement.verdict, case)
+    if faults is None:
+        OLD_FAULTS.remove(host)
+        return
+    proof = proving.RECORD.load(host)
+    if isinstance(proof, Proof):
+        faults |= {one.target for one in proof.reaches if not one.reached}
+    OLD_FAULTS.save(host, OldFaults(boot=judgement.boot, subjects=tuple(sorted(faults))))
+    fresh = with_non_network_promises(newest, seen, newest)
+    fresh = replace(fresh, kernel_health=newest.kernel_health)
+    CONTRACTS.save(host, (renew_contract(newest, fresh, amendments.pin), *older))
+
+
+def load_old_faults(host: Host) -> tuple[str, ...]:
+    """Return what was broken before this boot; nothing if that is not known."""
+    old = OLD_FAULTS.load(host)
+    return old.subjects if isinstance(old, OldFaults) and old.boot != host.boot_id() else ()
 
 
 def _learn_contract_from_this_boot(

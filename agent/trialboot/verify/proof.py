@@ -15,9 +15,11 @@ from trialboot.core.verify.ping_plan import (
     LocalPod,
     LocalTopology,
     PingOrder,
+    PlannedPing,
     collect_ping_results,
     group_probes_by_sender,
     plan_pings,
+    plan_queries_from_pods,
 )
 from trialboot.core.verify.pings import Ping
 from trialboot.core.verify.proof import (
@@ -114,12 +116,19 @@ def run_active_proof(host: Host, config: Config) -> Proof:
 def _send_pings(
     host: Host, config: Config, pods: Sequence[PodNetworkEndpoint]
 ) -> tuple[Ping, ...]:
-    """Send the pings from the node, and those from the CNI's own endpoint. Raises `HostError`."""
+    """Send the pings from the node, then from pods what got no answer. Raises `HostError`."""
     order = ORDER.load(host) or PingOrder()
     if isinstance(order, Unknown):
         raise HostError(order.why)
-    plan = plan_pings(order, _read_topology_for_pings(host, pods))
+    around = _read_topology_for_pings(host, pods)
     seconds = min(config.prove.seconds, _MAX_PING_SECONDS)
+    sent = _send_plan(host, plan_pings(order, around), pods, seconds)
+    return sent + _send_plan(host, plan_queries_from_pods(order, around, sent), pods, seconds)
+
+
+def _send_plan(
+    host: Host, plan: Sequence[PlannedPing], pods: Sequence[PodNetworkEndpoint], seconds: float
+) -> tuple[Ping, ...]:
     endpoints = {pod.link: pod.namespace for pod in pods}
     errors: dict[tuple[str, Way], str] = {}
     for sender, ways in group_probes_by_sender(plan).items():
@@ -129,7 +138,7 @@ def _send_pings(
         answered = probe_from_namespace(host, namespace, _NODE, ways, seconds)
         if isinstance(answered, Answered):
             errors |= zip(((sender, way) for way in ways), answered.errors, strict=True)
-        elif not sender:  # an endpoint may end at any time
+        elif not sender:  # a pod may end at any time
             raise HostError(answered.why)
     return collect_ping_results(plan, errors)
 
@@ -145,6 +154,7 @@ def _read_topology_for_pings(host: Host, pods: Sequence[PodNetworkEndpoint]) -> 
                 addresses=pod.addresses,
                 programs=pod.programs,
                 endpoint=pod.link if pod.link in NODE_DEVICES else "",
+                link=pod.link,
             )
             for pod in pods
         ),

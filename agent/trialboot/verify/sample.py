@@ -8,15 +8,18 @@ from trialboot.host.door import Host
 from trialboot.readers import ebpf, network, network_sysctls_and_modules
 from trialboot.readers.cni.inventory import read_cni_inventory
 from trialboot.readers.host_state import read_host_state
+from trialboot.readers.network_policy import read_policy_enforcers
 
 
 def take_host_sample(host: Host) -> Observation:
     """Take one sample. A part that cannot be read is Unknown; the others are not affected."""
+    cni = read_cni_inventory(host)
     return Observation(
         network=take_network_sample(host),
-        cni=read_cni_inventory(host),
+        cni=cni,
         modules=network_sysctls_and_modules.read_network_modules(host),
         host=read_host_state(host),
+        enforcers=read_policy_enforcers(host) if cni.agents else (),
     )
 
 

@@ -1,6 +1,6 @@
 """Runs the operator's checks and the active proof, once no other check of a sample fails."""
 
-from collections.abc import Mapping
+from collections.abc import Collection, Mapping
 from dataclasses import replace
 
 from trialboot.config import Config, ProveConfig
@@ -9,15 +9,18 @@ from trialboot.core.verify.check_name import CheckName
 from trialboot.core.verify.cluster_view import ClusterView
 from trialboot.core.verify.contract import line_matches_any_pattern
 from trialboot.core.verify.facts import empty_if_unknown
+from trialboot.core.verify.old_faults import leave_out
 from trialboot.core.verify.operator_checks import combine_operator_checks
 from trialboot.core.verify.ping_plan import (
     PingOrder,
     build_ping_request,
+)
+from trialboot.core.verify.pings import Group, groups_of_absent_peers, subjects_for_ping_groups
+from trialboot.core.verify.proof import TARGETS, Proof, check_active_proof, judge_each_traffic_kind
+from trialboot.core.verify.untried_pings import (
     describe_untried_ping_groups,
     is_waiting_for_dns_pods,
 )
-from trialboot.core.verify.pings import Group, subjects_for_ping_groups
-from trialboot.core.verify.proof import TARGETS, Proof, check_active_proof, judge_each_traffic_kind
 from trialboot.core.verify.verdict import NOT_TRIED, Check, CheckAnswer, Verdict
 from trialboot.host.door import Host
 from trialboot.verify import operator_checks
@@ -34,10 +37,22 @@ class SlowChecks:
     The proof alone is repeated when the cluster's Services change, and as long as it fails.
     """
 
-    def __init__(self, host: Host, config: Config, before: Verdict | None = None) -> None:
+    def __init__(
+        self,
+        host: Host,
+        config: Config,
+        before: Verdict | None = None,
+        *,
+        old_faults: Collection[str] = (),
+        on_trial: bool = True,
+    ) -> None:
         """`before` is the last verdict on this boot. Raises `ConfigError`."""
         self._host = host
         self._config = config
+        self._old_faults = old_faults
+        self._on_trial = on_trial
+        self.absent: tuple[str, ...] = ()
+        """The groups of the last pings whose members may all be down themselves."""
         self._ignore = read_contract_amendments(host).ignore
         self._last: tuple[Check, ...] = ()
         self._order = PingOrder()
@@ -81,6 +96,8 @@ class SlowChecks:
         self._order = build_ping_request(cluster, self._ignore)
         proof = proving.run_proof_via_systemd_service(self._host, self._config, self._order)
         before = proving.load_reached_targets(self._host)
+        if isinstance(before, tuple):  # the operator's targets are left out one by one
+            before = tuple(target for target in before if target not in self._old_faults)
         check = _add_note_if_proof_skipped(
             check_active_proof(proof, before), proof, self._config.prove
         )
@@ -94,6 +111,10 @@ class SlowChecks:
         check = self._mark_undecided_if_failed_earlier(
             check, judge_each_traffic_kind(proof, before)
         )
+        check = leave_out(check, self._old_faults)
+        self.absent = groups_of_absent_peers(proof.pings)
+        if not self._on_trial and cluster is not None:
+            check = leave_out(check, self.absent, "none answers, and none is known to be up")
         if not self._config.prove.pings or proof.untried:
             return check
         known = empty_if_unknown(before or ())

@@ -28,10 +28,13 @@ from trialboot.core.verify.judging import (
     STANDING,
     Sample,
     VerdictTimeLimits,
+    current_deadline,
     judge_samples,
+    judge_shared_fault,
     mark_untested_checks,
 )
 from trialboot.core.verify.learning import has_pod_network
+from trialboot.core.verify.old_faults import leave_out
 from trialboot.core.verify.reach import (
     check_api_server,
     excuse_control_plane_outage,
@@ -48,7 +51,7 @@ from trialboot.core.verify.running import (
     is_unit_unhealthy,
 )
 from trialboot.core.verify.verdict import Check, CheckAnswer, Verdict, is_check_idle, make_check
-from trialboot.core.words import Outcome, Phase
+from trialboot.core.words import Control, Outcome, Phase
 from trialboot.features.load_test import load_test
 from trialboot.features.load_test.rules.result import (
     Manifest,
@@ -62,7 +65,12 @@ from trialboot.readers.cni.logs import read_bpf_verifier_warnings_in_dmesg
 from trialboot.readers.network import trigger_gateway_mac_resolution
 from trialboot.verify.amendments import read_contract_amendments
 from trialboot.verify.cluster_poll import ClusterPoller
-from trialboot.verify.contract_store import is_contract_outdated_by_new_cni, load_newest_contract
+from trialboot.verify.contract_store import (
+    SETTLED,
+    is_contract_outdated_by_new_cni,
+    load_newest_contract,
+    load_old_faults,
+)
 from trialboot.verify.sample import take_host_sample
 from trialboot.verify.slow_checks import SlowChecks
 from trialboot.writers import store
@@ -70,7 +78,7 @@ from trialboot.writers import store
 MAX_HEADROOM: Final = 3
 """The number of programs whose headroom is part of a verdict."""
 Look = Callable[[Host], Observation]
-"""Takes one sample."""
+"""Takes one sample. The API server is polled unless the sample has its view."""
 
 
 class PendingVerdict(NamedTuple):
@@ -111,26 +119,36 @@ class Baseline:
     """The API server accepted the cordon for this trial, during the shutdown before it."""
     before: Verdict | None = None
     """The last verdict on this boot; None if there is none, or it is not known."""
+    is_observed: bool = False
+    """A changed boot in observe mode. It is judged as a candidate until it is sound."""
+    old_faults: tuple[str, ...] = ()
+    """What was broken before the reboot."""
+    doubted: frozenset[str] = frozenset()
+    """The faults that may lie elsewhere, if this boot follows a candidate's first doubt."""
 
 
 def read_verification_baseline(host: Host, config: Config) -> Baseline:
     """Read what this boot is compared with. Raises `ConfigError`."""
     decision = store.read_decision(host)
     trial = decision.trial if isinstance(decision, Decision) else Trial()
+    contract, amendments = load_newest_contract(host), read_contract_amendments(host)
+    is_observed = contract is not None and store.load_observed(host).unproven == host.boot_id()
     on_trial = (
         isinstance(decision, Unknown)
+        or is_observed
         or trial.phase in {Phase.TRIAL, Phase.CONDEMNED}
         or is_network_drill_active(trial)
     )
-    is_candidate = trial.phase is Phase.TRIAL
-    contract, amendments = load_newest_contract(host), read_contract_amendments(host)
+    is_candidate = is_observed or trial.phase is Phase.TRIAL
     if not on_trial and is_contract_outdated_by_new_cni(
         contract, read_cni_inventory(host), amendments
     ):
         contract = None
     # The API server knows this node if a delivery record exists, even an unreadable one.
     delivered = store.load_delivered_state(host) if config.node.enabled else None
-    answered_before = isinstance(delivered, store.Delivered) and delivered.desired.reason == AHEAD
+    answered_before = isinstance(delivered, store.Delivered) and (
+        is_observed or delivered.desired.reason == AHEAD
+    )
     return Baseline(
         contract=contract,
         amendments=amendments,
@@ -140,6 +158,16 @@ def read_verification_baseline(host: Host, config: Config) -> Baseline:
         and (is_candidate or _was_api_unreachable_in_failed_trial(trial)),
         answered_before=answered_before,
         before=trial.judged if trial.boot == host.boot_id() else None,
+        is_observed=is_observed,
+        old_faults=load_old_faults(host) if on_trial or trial.phase is Phase.STRANDED else (),
+        doubted=last_candidate_faults(trial) if _follows_first_doubt(trial) else frozenset(),
+    )
+
+
+def _follows_first_doubt(trial: Trial) -> bool:
+    """Return whether a second trial follows, whatever this boot of the known-good shows."""
+    return trial.phase is Phase.CONDEMNED and any(
+        last.in_doubt and last.control is Control.DOUBTED for last in trial.condemned[-1:]
     )
 
 
@@ -153,18 +181,15 @@ def verify_this_boot(
     config: Config,
     progress: Callable[[PendingVerdict], None],
     look: Look = take_host_sample,
+    baseline: Baseline | None = None,
 ) -> tuple[Judgement, Observation]:
     """Take samples until `judge_samples` returns a verdict. Raises `HostError`.
 
     Also returns the last sample: on a sound boot, the contract is learned from it.
     """
-    baseline = read_verification_baseline(host, config)
+    baseline = baseline or read_verification_baseline(host, config)
     verdict, seen = _sample_until_verdict(host, config, baseline, progress, look)
     contract = baseline.contract
-    if isinstance(contract, Contract):
-        server = _load_api_server_reachability(host, baseline, seen)
-        verdict = excuse_control_plane_outage(verdict, server, contract, seen)
-        verdict = mark_if_cause_may_be_external(verdict, server, contract, seen)
     verdict = mark_untested_checks(verdict)
     if verdict.outcome is not Outcome.SOUND:
         gone = (
@@ -181,6 +206,31 @@ def verify_this_boot(
     if verdict.outcome is Outcome.WORSE:
         verdict = replace(verdict, refused_programs=_identify_refused_cni_programs(host, verdict))
     return Judgement(boot=host.boot_id(), at=host.timestamp(), verdict=verdict), seen
+
+
+def _judge(
+    host: Host,
+    baseline: Baseline,
+    samples: list[Sample],
+    patience: VerdictTimeLimits,
+    seen: Observation,
+) -> Verdict | None:
+    """Return the verdict, with what the cluster explains of it; None if it is too early."""
+    verdict, contract = judge_samples(samples, patience), baseline.contract
+    is_early = verdict is None and bool(baseline.doubted)
+    if not isinstance(contract, Contract):
+        return verdict
+    if is_early:
+        settled = SETTLED.load(host)
+        usual = settled if isinstance(settled, float) else 0.0
+        verdict = judge_shared_fault(samples, patience, baseline.doubted, usual)
+    if verdict is None:
+        return None
+    server = _load_api_server_reachability(host, baseline, seen)
+    verdict = excuse_control_plane_outage(verdict, server, contract, seen)
+    verdict = mark_if_cause_may_be_external(verdict, server, contract, seen)
+    strands = verdict.outcome is Outcome.WORSE and not verdict.elsewhere
+    return None if is_early and strands else verdict
 
 
 def _identify_refused_cni_programs(host: Host, verdict: Verdict) -> str:
@@ -220,31 +270,37 @@ def _sample_until_verdict(
     samples: list[Sample] = []
     known: set[str] = set()
     failures = broken_promises_at_last_verdict(baseline.before)
-    slow_checks = SlowChecks(host, config, baseline.before)
-    cluster = ClusterPoller(host, is_enabled=config.node.enabled, on_trial=baseline.on_trial)
-    was_ready = isinstance(baseline.contract, Contract) and bool(baseline.contract.node_ready)
+    slow_checks = SlowChecks(
+        host, config, baseline.before, old_faults=baseline.old_faults, on_trial=baseline.on_trial
+    )
+    # An observed boot may stay worse for weeks, on all nodes: only its first verdict is urgent.
+    is_urgent = baseline.on_trial and not (baseline.is_observed and baseline.before)
+    cluster = ClusterPoller(host, is_enabled=config.node.enabled, on_trial=is_urgent)
+    contract = baseline.contract if isinstance(baseline.contract, Contract) else None
     checks: tuple[Check, ...] = ()
     while True:
         seen = look(host)
-        view = cluster.poll_if_due(
-            is_cluster_node=was_ready or has_pod_network(seen.cni), last=checks
+        cni = units.with_exiting_kubelet(host, seen.cni, contract.cni.agents if contract else ())
+        view = seen.cluster or cluster.poll_if_due(
+            is_cluster_node=bool(contract and contract.node_ready) or has_pod_network(seen.cni),
+            last=checks,
         )
         at = host.monotonic() - began + credit  # the slow checks take none of the settling time
         links = {link.name for link in empty_if_unknown(seen.network.links)}
         # No link of the first sample is young: the node may have been up for long.
-        seen = replace(seen, cluster=view, young=frozenset(links - known if known else ()))
+        seen = replace(
+            seen, cni=cni, cluster=view, young=frozenset(links - known if known else ())
+        )
         known |= links
         checks, failures = run_checks_on_sample(host, config, baseline, seen, failures)
-        checks += mark_ping_loss_as_clear_failure(
-            slow_checks.run_if_due(mark_pods_and_resources_as_awaited(checks), view),
-            mark_pods_and_resources_as_awaited(checks),
-        )
+        others = mark_pods_and_resources_as_awaited(checks)
+        slow = slow_checks.run_if_due(others, view)
+        checks += mark_ping_loss_as_clear_failure(slow, others, slow_checks.absent)
         refusals = find_refusals_of_missing_programs(checks, seen.cni)
         samples.append(Sample(at=at, checks=checks, refusals=refusals))
-        verdict = judge_samples(samples, patience)
-        if verdict is not None:
+        if verdict := _judge(host, baseline, samples, patience, seen):
             return verdict, seen
-        progress(PendingVerdict(samples[-1], patience.deadline))
+        progress(PendingVerdict(samples[-1], current_deadline(samples, patience)))
         samples = samples[-_max_samples_to_keep(config) :]
         trigger_gateway_mac_resolution(seen.network)
         host.sleep(config.verify.interval_seconds)
@@ -260,7 +316,7 @@ def verdict_time_limits_from_config(settings: VerifyConfig) -> VerdictTimeLimits
 
 
 def _max_samples_to_keep(config: Config) -> int:
-    seconds = max(config.verify.settle_seconds, STANDING)
+    seconds = max(2 * config.verify.settle_seconds, STANDING)
     return int(seconds / max(config.verify.interval_seconds, 0.1)) + 2
 
 
@@ -289,6 +345,7 @@ def run_checks_on_sample(
     learned, failures = compare_with_contract(
         contract, seen, baseline.amendments, failures, on_trial=baseline.on_trial
     )
+    learned = tuple(leave_out(check, baseline.old_faults) for check in learned)
     load = downgrade_harmless_refusal_to_note(
         load, learned, changed=has_cni_changed(contract.cni, current_cni_promise(seen.cni))
     )

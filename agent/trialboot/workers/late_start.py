@@ -17,6 +17,15 @@ from trialboot.workers.standstill import UNIT
 LONGEST_START: Final = 1800.0
 """Seconds after which a boot without a daemon is stuck; the check of a large disk takes less."""
 _DAEMON: Final = "trialbootd.service"
+_LOCAL: Final = (
+    "basic.target",
+    "dbus.service",
+    "systemd-logind.service",
+    "trialboot-uncover.service",
+)
+"""What the daemon is ordered after because it needs it. None of these waits for a network."""
+_LOCAL_SECONDS: Final = 300.0
+"""For how long after the boot they are waited for."""
 _TIMER: Final = "trialboot-late-start.timer"
 
 
@@ -29,6 +38,10 @@ def work(host: Host) -> None:
     # daemon's record is on one of the file systems that sysinit.target waits for.
     is_mounted = startup.is_unit_active(host, "sysinit.target") is True
     if is_mounted and startup.has_pending_job(host, _DAEMON) is True:
+        if host.uptime() < _LOCAL_SECONDS and any(
+            startup.has_pending_job(host, unit) is True for unit in _LOCAL
+        ):
+            return
         print_line(f"{_DAEMON} is started now: what it waits for has not come up yet")
         host.run(["systemctl", "start", "--no-block", "--job-mode=ignore-dependencies", _DAEMON])
     elif host.uptime() >= LONGEST_START and startup.has_finished_booting(host) is False:

@@ -6,6 +6,7 @@ from functools import partial
 from typing import Any
 
 from trialboot.config import read_config, read_config_ignoring_errors
+from trialboot.core.cause import sort_cause_first
 from trialboot.core.errors import ConfigError
 from trialboot.core.facts import Unknown
 from trialboot.core.trial.events import Judgement
@@ -21,7 +22,6 @@ from trialboot.report.progress import (
     delete_verification_progress,
     write_verification_progress,
 )
-from trialboot.report.rows import sort_kernel_refusals_first
 from trialboot.verify import contract_store, verification
 from trialboot.verify.sample import take_host_sample
 from trialboot.workers import service
@@ -48,8 +48,10 @@ def work(host: Host, look: verification.Look = take_host_sample) -> None:
         config = read_config(host)
     except ConfigError as error:
         config, mistake = read_config_ignoring_errors(host), error
+    baseline = verification.read_verification_baseline(host, config)
+    booted = host.monotonic() - min(host.uptime(), config.verify.minimum_settle_seconds)
     judgement, observation = verification.verify_this_boot(
-        host, config, partial(report_progress, host), look
+        host, config, partial(report_progress, host), look, baseline
     )
     with suppress(OSError):
         delete_verification_progress(host)
@@ -64,6 +66,9 @@ def work(host: Host, look: verification.Look = take_host_sample) -> None:
     service.save_if_possible(
         lambda: contract_store.store_reached_targets_if_sound(host, judgement)
     )
+    if baseline.on_trial and not baseline.before and judgement.verdict.outcome is Outcome.SOUND:
+        seconds = host.monotonic() - booted
+        service.save_if_possible(lambda: contract_store.SETTLED.save(host, seconds))
     service.save_if_possible(lambda: NETWORK.save(host, observation))
     service.save_if_possible(lambda: EBPF.save(host, objects))
 
@@ -75,7 +80,7 @@ def report_progress(host: Host, pending: verification.PendingVerdict) -> None:
     checks = {
         str(check.name): (
             str(check.answer),
-            "".join(sort_kernel_refusals_first(check.reasons)[:1]),
+            "".join(sort_cause_first(check.reasons)[:1]),
         )
         for check in sample.checks
         if check.reasons or not (check.idle or is_check_idle(check))

@@ -302,6 +302,12 @@ def test_timer_for_slow_boot_fires_once_before_and_once_after_startup_limit() ->
     timer = (SYSTEMD / "trialboot-late-start.timer").read_text()
     minutes = re.findall(r"^OnBootSec=(\d+)min$", timer, re.MULTILINE)
     assert [int(minute) * 60 > LONGEST_START for minute in minutes] == [False, True]
+    assert re.findall(r"^(?:OnBoot|Accuracy)Sec=(\d+)s$", timer, re.MULTILINE) == [
+        "40",
+        "80",
+        "160",
+        "1",
+    ]
 
 
 def test_unit_running_custom_checks_kills_leftover_processes() -> None:

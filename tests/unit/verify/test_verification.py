@@ -209,8 +209,9 @@ def test_every_fast_check_runs_in_at_least_one_case_with_or_without_contract(
 ) -> None:
     host = debian(tmp_path)
     compared, first = ask(host, contract()), ask(host, None)
+    if_promised = {CheckName.CLUSTER, CheckName.POLICY}
     slow = {CheckName.OPERATOR, CheckName.PROOF}
-    assert {*compared, *first} == {*CheckName} - {CheckName.CONTRACT, CheckName.CLUSTER} - slow
+    assert {*compared, *first} == {*CheckName} - {CheckName.CONTRACT} - if_promised - slow
     assert {check.answer for check in compared.values()} == {CheckAnswer.PASS}
 
 
@@ -403,8 +404,7 @@ class Watched:
 
     def verify(self, config: Config | None = None) -> tuple[Judgement, Observation]:
         found = verification.verify_this_boot(self.host, config or Config(), self.said.append)
-        if isinstance(found[1].network.attachments, Unknown):
-            pytest.skip(f"eBPF programs cannot be listed here: {found[1].network.attachments.why}")
+        assert not isinstance(found[1].network.attachments, Unknown), found[1].network.attachments
         return found
 
     def judge(self, config: Config | None = None) -> Judgement:

@@ -197,6 +197,7 @@ def late(standing: Standing, **properties: str) -> list[str]:
     names = {
         "daemon": "ActiveState trialbootd.service",
         "job": "Job trialbootd.service",
+        "bus": "Job dbus.service",
         "base": "ActiveState sysinit.target",
         "finished": "FinishTimestampMonotonic",
     }
@@ -209,6 +210,12 @@ def test_daemon_blocked_by_other_units_is_started_without_its_dependencies(
     standing: Standing,
 ) -> None:
     assert late(standing, daemon="inactive", job="12", base="active") == [START_ANYWAY]
+
+
+@pytest.mark.parametrize(("uptime", "done"), [(299, []), (300, [START_ANYWAY])])
+def test_bus_is_waited_for_five_minutes(standing: Standing, uptime: int, done: list[str]) -> None:
+    standing.node.write("/proc/uptime", f"{uptime}.00 1.00\n")
+    assert late(standing, daemon="inactive", job="12", base="active", bus="7") == done
 
 
 def test_late_start_timer_is_stopped_once_daemon_runs(standing: Standing) -> None:

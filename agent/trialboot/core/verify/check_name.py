@@ -19,6 +19,7 @@ class CheckName(Word):
     NEIGHBOURS = "neighbours", "Neighbours", "neighbours", "tunnels"
     SYSCTLS = "sysctls", "Sysctls", "sysctls"
     GATEWAY = "gateway", "Default gateway", "gateways"
+    POLICY = "policy", "Rules for NetworkPolicy", "policies"
     AGENTS = "agents", "Agents of the CNI"
     CLUSTER = "cluster", "API server"
     NODE = "node", "The Node is Ready", "node_ready"

@@ -42,6 +42,7 @@ from trialboot.core.verify.earlier_failures import (
 )
 from trialboot.core.verify.facts import Network, Observation, empty_if_unknown
 from trialboot.core.verify.host_checks import build_host_checks
+from trialboot.core.verify.network_policy import check_network_policy
 from trialboot.core.verify.network_summary import summarize_network
 from trialboot.core.verify.promises import MacOrigins, NodeLink, PodPorts, PromisedSysctl
 from trialboot.core.verify.running import check_cni_agents
@@ -77,7 +78,8 @@ def compare_with_contract(
         may_get_pods=seen.cni.bound_pods != 0,
     )
     agents = check_cni_agents(case.contract.cni, seen.cni, amendments.pin)
-    checks = (*build_network_checks(case), agents)
+    policy = [check_network_policy(case, seen.enforcers)] if case.contract.policies else []
+    checks = (*build_network_checks(case), agents, *policy)
     failures = update_known_failures(failures, checks, case, seen.cni)
     work = build_cluster_checks(case.contract, seen.cluster, on_trial=on_trial, pinned=case.pinned)
     host = build_host_checks(case.contract, seen.host, on_trial=on_trial, pinned=case.pinned)
@@ -152,7 +154,11 @@ def _check_links(case: ComparisonContext) -> Check:
     uplinks = {link.subject for link in case.contract.links if link.name in case.default_links}
     failed.sort(key=lambda finding: finding.subject not in uplinks)
     check = make_check(CheckName.LINKS, [*failed, *changed], [*notes, *excused])
-    return replace(check, clear=tuple(one for one in check.broken if one in uplinks))
+    clear = tuple(one for one in check.broken if one in uplinks)
+    # A switch can take the carrier away, but not the device.
+    devices = {link.name for link in empty_if_unknown(case.network.links)}
+    is_gone = any(x.subject in clear and x.name not in devices for x in case.contract.links)
+    return replace(check, clear=clear, is_proof=is_gone)
 
 
 def _find_pods_detached_from_bridge(

@@ -180,6 +180,13 @@ HOLDERS: Final = ("kubelite", "k3s-server", "k3s-agent")
 """Processes that run a CNI's agent inside them."""
 KUBELETS: Final = ("kubelet", "kubelite", "k3s-server", "k3s-agent")
 """Pods need a kubelet. Those of k3s and microk8s run flannel and kube-proxy too."""
+KUBELET_UNITS: Final = {
+    "kubelet": ("kubelet", "rke2-server", "rke2-agent", "k0sworker", "k0scontroller"),
+    "kubelite": ("snap.microk8s.daemon-kubelite",),
+    "k3s-server": ("k3s",),
+    "k3s-agent": ("k3s-agent", "k3s-node", "k3s"),
+}
+"""The services that may run each of them."""
 
 NODE_DEVICES: Final = frozenset(name for p in PROFILES for name in p.node_devices)
 PROGRAMS: Final = tuple(name for p in PROFILES for name in p.programs)
@@ -221,7 +228,7 @@ DECISIVE: Final = regex(f"{_OF_PROGRAMS}|{_OF_RULES}")
 """Refusals that are fatal: no agent logs these for an optional feature and then continues."""
 REFUSAL: Final = regex(
     f"{_OF_PROGRAMS}|{_OF_RULES}|Verifier error|load program:|failed to probe"
-    "|Argument list too long|missing kernel module|bpf_set_retval"
+    "|Argument list too long|missing kernel module|bpf_set_retval(?:#| is not)"
 )
 """What CNIs and their agents log when the kernel refused something."""
 SPLAT: Final = regex(

@@ -52,6 +52,7 @@ from trialboot.core.verify.promises import (
     PodRole,
     PodRoutes,
     PodRules,
+    PolicyEnforcer,
     Promise,
     PromisedSysctl,
     RemoteRoutes,
@@ -97,6 +98,7 @@ class Contract:
     """
 
     SKIPS_UNKNOWN: ClassVar[bool] = True
+    LEFT_OUT: ClassVar[frozenset[str]] = frozenset({"policies"})
 
     format: int
     learned_at: Timestamp
@@ -132,6 +134,7 @@ class Contract:
     mounts: tuple[HostMount, ...] = ()
     raids: tuple[RaidMembers, ...] = ()
     kernel_health: tuple[KernelHealth, ...] = ()
+    policies: tuple[PolicyEnforcer, ...] = ()
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -197,6 +200,9 @@ def with_non_network_promises(
         "mounts": learn_mount_promises(seen.host),
         "raids": learn_raid_promises(seen.host),
         "kernel_health": learn_kernel_health_promises(seen.host),
+        "policies": seen.enforcers
+        if isinstance(seen.enforcers, Unknown)
+        else tuple(PolicyEnforcer(name=name) for name in seen.enforcers),
     }
     parts |= {name: getattr(old, name, ()) for name in parts if isinstance(parts[name], Unknown)}
     return replace(fresh, **parts)

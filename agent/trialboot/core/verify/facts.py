@@ -227,7 +227,7 @@ class CniConfiguration:
 class Agent:
     """One process of a CNI, or kube-proxy, as this host shows it."""
 
-    LEFT_OUT: ClassVar[frozenset[str]] = frozenset({"streaks"})
+    LEFT_OUT: ClassVar[frozenset[str]] = frozenset({"streaks", "unit", "error"})
 
     name: str
     """/proc/PID/comm."""
@@ -243,6 +243,10 @@ class Agent:
     """The UID of its pod, as the kubelet writes it; empty if it has none, or none is known."""
     streaks: tuple[RefusalStreak, ...] = ()
     """When, and for how long, it last logged each decisive refusal in this boot."""
+    unit: str = ""
+    """Its service, if systemd has restarted that again and again."""
+    error: str = ""
+    """The last error in the log of that service."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -260,6 +264,8 @@ class Cni:
 class Observation:
     """One sample of a verification."""
 
+    LEFT_OUT: ClassVar[frozenset[str]] = frozenset({"enforcers"})
+
     network: Network
     cni: Cni
     modules: tuple[str, ...] | Unknown
@@ -269,3 +275,5 @@ class Observation:
     cluster: ClusterView | Unknown | None = None
     """What the API server reports about this node; None if it is not asked."""
     host: HostState = _NO_HOST
+    enforcers: tuple[str, ...] | Unknown = ()
+    """The controllers whose rules for NetworkPolicy are in the kernel."""

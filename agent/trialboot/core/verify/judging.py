@@ -1,6 +1,6 @@
 """Turns a series of samples into a verdict, once the node has had time to settle."""
 
-from collections.abc import Callable, Sequence
+from collections.abc import Callable, Collection, Sequence
 from dataclasses import replace
 from typing import Final
 
@@ -20,6 +20,11 @@ OVERTIME: Final = 150.0
 """Extra seconds after the deadline for what may still recover, such as a just-restarted agent."""
 STANDING: Final = 120.0
 """Seconds after which a failure with a clear cause counts. Links and Services come up sooner."""
+LONGEST_WORK: Final = 1200.0
+"""Seconds after which even visible work gets no more time. trialboot-verify.service is stopped
+after 30 minutes, and needs the rest for a last round of the slow checks."""
+_SHORTEST_COMPARISON: Final = 90.0
+"""Seconds that the known-good gets at least to lose a fault of the candidate."""
 _CAUSES: Final = (
     CheckName.DEVICES,
     CheckName.MOUNTS,
@@ -61,20 +66,56 @@ def judge_samples(samples: Sequence[Sample], patience: VerdictTimeLimits) -> Ver
     failure, a refused program that was missing for `settle` seconds, a failure with a clear cause
     that has stood for `STANDING` seconds, or, at the deadline, something that was broken for
     `settle` seconds. It is not a fault if something that a check waited for has not appeared by
-    then. A check that may recover gets `OVERTIME`. Anything else at the deadline is unsure.
+    then. A check that may recover gets `OVERTIME`, and visible work a later deadline. Anything
+    else at the deadline is unsure.
     """
     latest = samples[-1]
     if latest.at < patience.minimum_settle:
         return None
     if _is_failure_certain(samples, patience):
-        return _make_worse_verdict(latest)
+        return _make_worse_verdict(samples, patience)
     if _are_samples_passing_and_stable(samples, patience):
         return _make_sound_verdict(latest)
-    if latest.at < patience.deadline or latest.at - samples[0].at < patience.settle:
+    if (
+        latest.at < current_deadline(samples, patience)
+        or latest.at - samples[0].at < patience.settle
+    ):
         return None  # a deadline may be set so early that nothing could settle before it
     verdict = _judge_at_deadline(samples, patience)
     overtime = latest.at < patience.deadline + OVERTIME and _has_only_recoverable_failures(samples)
     return None if overtime and verdict.outcome is not Outcome.SOUND else verdict
+
+
+def current_deadline(samples: Sequence[Sample], patience: VerdictTimeLimits) -> float:
+    """Return the deadline: twice the usual one during visible work, and `STANDING` after it."""
+    if not _was_busy(samples):
+        return patience.deadline
+    return min(2 * patience.deadline, LONGEST_WORK)
+
+
+def _was_busy(samples: Sequence[Sample]) -> bool:
+    recent = (sample for sample in samples if samples[-1].at - sample.at < STANDING)
+    return any(check.is_busy for sample in recent for check in sample.checks)
+
+
+def judge_shared_fault(
+    samples: Sequence[Sample], patience: VerdictTimeLimits, faults: Collection[str], usual: float
+) -> Verdict | None:
+    """Return a worse verdict early if the known-good has one of the candidate's faults, too.
+
+    It gets half as long again as it needed in its own trial (`usual`), and must have come to rest.
+    """
+    latest = samples[-1]
+    broken = broken_subjects(latest.checks)
+    is_shared = (
+        latest.at >= max(_SHORTEST_COMPARISON, 1.5 * usual, patience.minimum_settle)
+        and not broken.isdisjoint(faults)
+        and not _was_busy(samples)
+        and _is_true_for_all_recent_samples(
+            samples, 2 * patience.settle, lambda one: broken_subjects(one.checks) == broken
+        )
+    )
+    return _make_worse_verdict(samples, patience) if is_shared else None
 
 
 def _is_failure_certain(samples: Sequence[Sample], patience: VerdictTimeLimits) -> bool:
@@ -169,7 +210,7 @@ def _judge_at_deadline(samples: Sequence[Sample], patience: VerdictTimeLimits) -
     since = max(s.at for s in samples if latest.at - s.at >= patience.settle)
     window = [sample for sample in samples if sample.at >= since]
     if set.intersection(*(broken_subjects(sample.checks) for sample in window)):
-        return _make_worse_verdict(latest)
+        return _make_worse_verdict(samples, patience)
     undecided = [c for c in latest.checks if c.answer is CheckAnswer.NO_VERDICT]
     failing = [c for c in latest.checks if c.answer is CheckAnswer.FAIL]
     reasons = (
@@ -211,7 +252,14 @@ def _make_sound_verdict(sample: Sample) -> Verdict:
     )
 
 
-def _make_worse_verdict(sample: Sample) -> Verdict:
+def _shows_proof(sample: Sample) -> bool:
+    failed = (check for check in sample.checks if check.answer is CheckAnswer.FAIL)
+    return bool(sample.refusals) or any(check.is_proof for check in failed)
+
+
+def _make_worse_verdict(samples: Sequence[Sample], patience: VerdictTimeLimits) -> Verdict:
+    """Return a worse verdict. It is in doubt unless a proof is conclusive, or has lasted."""
+    sample = samples[-1]
     failed = [check for check in sample.checks if check.answer is CheckAnswer.FAIL]
     failed.sort(key=_root_cause_sort_key)
     reasons = (reason for check in failed for reason in check.reasons)
@@ -219,6 +267,10 @@ def _make_worse_verdict(sample: Sample) -> Verdict:
         outcome=Outcome.WORSE,
         reasons=tuple(dict.fromkeys((*sample.refusals, *reasons))),
         checks=sample.checks,
+        in_doubt=not (
+            any(check.is_proof and check.conclusive for check in failed)
+            or _is_true_for_all_recent_samples(samples, patience.settle, _shows_proof)
+        ),
     )
 
 

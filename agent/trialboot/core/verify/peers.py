@@ -25,6 +25,9 @@ _CNI_LINKS: Final = frozenset(
 """Other links on which a CNI gives the node an address of the pod network."""
 _CLUSTER_BITS: Final = 8
 """Only the 256 blocks around a node's own are taken for pod networks of the same cluster."""
+_WIREGUARD_BLOCKS: Final = {"flannel-wg": 24, "flannel-wg-v6": 64}
+"""flannel's WireGuard devices, and the usual prefix length of a node's block."""
+_NEAR_BLOCKS: Final = 16
 _MTU: Final = "mtu "
 
 
@@ -88,6 +91,32 @@ def remote_bridge_addresses(network: Network, known: Iterable[str]) -> tuple[str
         ):
             ends.setdefault(route.gateway, address)  # a node with two blocks is still one node
     return tuple(sorted(ends.values()))
+
+
+def possible_wireguard_addresses(network: Network, known: Iterable[str]) -> tuple[str, ...]:
+    """Return where flannel's WireGuard tunnel may end: in nearby blocks, and where it did before.
+
+    One route covers all nodes, and each has the first address of its block. WireGuard sends
+    nothing to a block without a peer. The list of peers is not read: it has the private key.
+    """
+    earlier = [address for address in known if is_pingable_address(address)]
+    bridges = [ip_interface(one.address).network for one in _pod_bridge_addresses(network)]
+    ends: set[str] = set()
+    for one in _global_addresses(network):
+        if one.link not in _WIREGUARD_BLOCKS:
+            continue
+        own = ip_interface(one.address).ip
+        bits = next((x.prefixlen for x in bridges if own in x), _WIREGUARD_BLOCKS[one.link])
+        size = 1 << own.max_prefixlen - bits
+        for route in _main_table_routes(network):
+            if route.link != one.link or route.destination == "default":
+                continue
+            pods = ip_network(route.destination)
+            place = int(own) - int(pods.network_address)
+            near = (place + n * size for n in range(-_NEAR_BLOCKS, _NEAR_BLOCKS + 1))
+            ends.update(str(pods[n]) for n in near if 0 <= n < pods.num_addresses)
+            ends.update(address for address in earlier if _route_contains_address(route, address))
+    return tuple(sorted(ends - own_node_addresses(network)))
 
 
 def own_addresses_in_pod_network(network: Network) -> tuple[Address, ...]:

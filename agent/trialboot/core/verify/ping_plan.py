@@ -9,7 +9,7 @@ from typing import Final
 
 from trialboot.core.dataclass import dataclass
 from trialboot.core.facts import Unknown
-from trialboot.core.verify.cluster_view import ClusterView, NodePod, Service
+from trialboot.core.verify.cluster_view import ClusterView, Service
 from trialboot.core.verify.contract import line_matches_any_pattern
 from trialboot.core.verify.facts import Network
 from trialboot.core.verify.peers import (
@@ -18,11 +18,13 @@ from trialboot.core.verify.peers import (
     is_pingable_address,
     own_addresses_in_pod_network,
     own_node_addresses,
+    possible_wireguard_addresses,
     remote_bridge_addresses,
     remote_tunnel_addresses,
     route_mtu_for_address,
 )
 from trialboot.core.verify.pings import (
+    DNS_PODS,
     FAMILIES,
     Group,
     Ping,
@@ -31,7 +33,6 @@ from trialboot.core.verify.pings import (
     targets_in_ping_baseline,
 )
 from trialboot.core.verify.proof import Means, Way
-from trialboot.core.verify.verdict import NOT_TRIED
 
 MAX_MEMBERS: Final = 32
 """The maximum number of pods that are pinged, and likewise of other nodes."""
@@ -41,18 +42,11 @@ _MAX_DNS_PODS: Final = 4
 _MAX_PACKET_BYTES: Final = 65535
 _FLOWS: Final = 3
 """Flows to a Service at once: each may go to another backend, which may be down."""
-_DNS_PODS: Final = "DNS pods"
-"""A name that all DNS pods on other nodes share, because they move between nodes."""
+_MAX_ASKING_PODS: Final = 3
 _ANY_POD, _REMOTE_POD = "from any pod", "from a pod on another node"
 """Where the DNS has answered from. A network policy may let a node reach only its own pods."""
 _AT: Final = " at "
 """Separates a node from the size in the name of a full-size ping."""
-_NOT_TRIED_WITHOUT: Final = {
-    Group.NODES: "no address in another node's pod network is known",
-    Group.FULL_SIZE: "no other node answers a small ping",
-    Group.EGRESS: "this node has no address in the pod network, or nothing outside answers it",
-}
-"""Why a group has no result. The check `pods` reports a node without pods."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -74,7 +68,8 @@ class LocalPod:
     addresses: tuple[str, ...]
     programs: tuple[str, ...]
     endpoint: str = ""
-    """The name of its link if it is the CNI's own endpoint. Only such a pod sends pings."""
+    """The name of its link if it is the CNI's own endpoint. Such a pod always sends pings."""
+    link: str = ""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -99,9 +94,11 @@ class PlannedPing:
     control: tuple[Way, ...] = ()
     """Plain packets from the node to the same host. If they are lost too, there is no result."""
     sender: str = ""
-    """The CNI's endpoint that sends the ways; empty for the node itself."""
+    """The link of the pod that sends the ways; empty for the node itself."""
     proves: tuple[tuple[str, tuple[Way, ...]], ...] = ()
     """More names, each of which applies if the ping and one of these ways are answered."""
+    is_guess: bool = False
+    """Nothing says that it should answer, so its silence is no result."""
 
 
 Errors = Mapping[tuple[str, Way], str]
@@ -119,68 +116,6 @@ def build_ping_request(
         for service in (cluster.api_service, cluster.dns_service)
     )
     return PingOrder(api=api, dns=dns, ignore=ignore)
-
-
-def describe_untried_ping_groups(
-    pings: Iterable[Ping],
-    cluster: ClusterView | Unknown | None,
-    before: tuple[str, ...],
-    ignore: tuple[str, ...],
-) -> Iterator[str]:
-    """Yield a sentence for each group that answered before, and has no result now."""
-    tried = index_pings_by_group_and_family(pings)
-    for group, why in {**_NOT_TRIED_WITHOUT, **_explain_unavailable_services(cluster)}.items():
-        for family in FAMILIES:
-            if (
-                _is_group_expected_to_answer(group, family, before, ignore)
-                and (group, family) not in tried
-            ):
-                yield f"{NOT_TRIED}{subject_for_ping_group(group, family)}, because {why}"
-
-
-def is_waiting_for_dns_pods(
-    cluster: ClusterView | Unknown | None, before: tuple[str, ...], ignore: tuple[str, ...]
-) -> bool:
-    """Return whether the DNS is owed and has no ready pod, while one may start on this node."""
-    if not isinstance(cluster, ClusterView) or Group.DNS not in _explain_unavailable_services(
-        cluster
-    ):
-        return False
-    is_starting = any(_may_serve_dns(pod) and not pod.is_ready for pod in cluster.pods)
-    return is_starting and any(
-        _is_group_expected_to_answer(Group.DNS, one, before, ignore) for one in FAMILIES
-    )
-
-
-def _may_serve_dns(pod: NodePod) -> bool:
-    """Return whether a pod may be a backend of the DNS Service, which is in `kube-system`.
-
-    A drain leaves the pods of DaemonSets. They may wait for the DNS or, like kured's, for the
-    verdict, so the verdict must not wait for them, unless the DNS itself is their DaemonSet.
-    """
-    is_near = pod.name.startswith("kube-system/") and not pod.in_host_network
-    return is_near and (not pod.workload or "dns" in pod.workload)
-
-
-def _is_group_expected_to_answer(
-    group: Group, family: str, before: tuple[str, ...], ignore: tuple[str, ...]
-) -> bool:
-    is_ignored = line_matches_any_pattern(subject_for_ping_group(group, family), ignore)
-    return bool(targets_in_ping_baseline(before, group, family)) and not is_ignored
-
-
-def _explain_unavailable_services(cluster: ClusterView | Unknown | None) -> dict[Group, str]:
-    """Return why a Service cannot be tried. One that was deleted is not owed any more."""
-    if cluster is None:
-        return {}
-    if isinstance(cluster, Unknown):
-        return dict.fromkeys((Group.API, Group.DNS), "the API server does not answer")
-    services = {Group.API: cluster.api_service, Group.DNS: cluster.dns_service}
-    return {
-        group: "it has no ready backend"
-        for group, service in services.items()
-        if service and not service.backends
-    }
 
 
 def plan_pings(order: PingOrder, around: LocalTopology) -> tuple[PlannedPing, ...]:
@@ -201,8 +136,53 @@ def plan_pings(order: PingOrder, around: LocalTopology) -> tuple[PlannedPing, ..
     if order.api:
         ways = _make_service_probes(Means.CONNECT, order.api)
         planned.append(PlannedPing(group=Group.API, names=("connects",), ways=ways))
+        # Cilium may translate Services for the host at the socket, and for pods on their links.
+        planned += (
+            PlannedPing(group=Group.POD_API, names=(link,), ways=ways, control=ways, sender=link)
+            for pod in around.pods
+            if (link := pod.endpoint)
+        )
     if order.dns:
         planned.append(_plan_dns_ping(order.dns, dns_pods))
+    return _without_ignored(planned, order)
+
+
+def plan_queries_from_pods(
+    order: PingOrder, around: LocalTopology, sent: Iterable[Ping]
+) -> tuple[PlannedPing, ...]:
+    """Return DNS queries from a few pods, for the groups in which the node got no answer.
+
+    A network policy may admit pods to the DNS pods, but no node. Each query is named by its pod's
+    programs, so it is owed only while such a pod is here.
+    """
+    if not order.dns:
+        return ()
+    family = _ip_family(order.dns.address)
+    known = set(targets_in_ping_baseline(around.before, Group.DNS, family))
+    names = {pod.link: tuple(f"asked by {one}" for one in pod.programs) for pod in around.pods}
+    senders = sorted(filter(names.get, names), key=lambda link: known.isdisjoint(names[link]))
+    remote = _remote_dns_pods(order.dns, around)[:_MAX_DNS_PODS]
+    queries = {
+        Group.DNS: _make_service_probes(Means.DNS, order.dns),
+        Group.NODES: tuple(_make_dns_query_probe(pod.addresses[0], order.dns) for pod in remote),
+    }
+    groups = index_pings_by_group_and_family(sent)
+    silent = {key for key, pings in groups.items() if not any(one.answered for one in pings)}
+    return tuple(
+        PlannedPing(
+            group=group,
+            names=names[link],
+            ways=ways,
+            sender=link,
+            is_guess=group is Group.NODES or known.isdisjoint(names[link]),
+        )
+        for group, ways in queries.items()
+        if ways and (group, family) in silent
+        for link in senders[:_MAX_ASKING_PODS]
+    )
+
+
+def _without_ignored(planned: Iterable[PlannedPing], order: PingOrder) -> tuple[PlannedPing, ...]:
     return tuple(
         ping
         for ping in planned
@@ -219,7 +199,7 @@ def group_probes_by_sender(plan: Iterable[PlannedPing]) -> dict[str, list[Way]]:
         ways.setdefault("", []).extend(ping.control)
         ways.setdefault(ping.sender, []).extend(ping.ways)
         ways[ping.sender].extend(way for _, more in ping.proves for way in more)
-    return {sender: list(dict.fromkeys(own)) for sender, own in ways.items()}
+    return {sender: list(dict.fromkeys(own)) for sender, own in ways.items() if own}
 
 
 def collect_ping_results(plan: Iterable[PlannedPing], errors: Errors) -> tuple[Ping, ...]:
@@ -233,6 +213,7 @@ def collect_ping_results(plan: Iterable[PlannedPing], errors: Errors) -> tuple[P
         for ping in plan
         if (ping.sender, ping.ways[0]) in errors
         and (not ping.control or any_answered("", ping.control))
+        and (not ping.is_guess or any_answered(ping.sender, ping.ways))
     ]
     results = []
     for ping in _keep_first_egress_target_only(valid):
@@ -284,7 +265,8 @@ def _plan_pings_to_other_nodes(
     """Return a ping for each node that routes or the CNI name, and for each remote DNS pod."""
     network, own = around.network, _local_addresses(around)
     known = targets_in_ping_baseline(around.before, Group.NODES, family)
-    ends = (*remote_tunnel_addresses(network), *remote_bridge_addresses(network, known))
+    guessed = possible_wireguard_addresses(network, known)
+    ends = (*remote_tunnel_addresses(network), *remote_bridge_addresses(network, known), *guessed)
     peers = [
         *(Peer(name=address, addresses=(address,)) for address in ends),
         *(node for node in around.nodes if own and own.isdisjoint(node.addresses)),
@@ -294,6 +276,7 @@ def _plan_pings_to_other_nodes(
             group=Group.NODES,
             names=(peer.name,),
             ways=tuple(map(_make_icmp_echo_probe, addresses)),
+            is_guess=peer.name in guessed and peer.name not in known,
         )
         for peer in sorted(peers, key=lambda peer: (peer.name not in known, peer.name))
         if (addresses := _pingable_addresses_in_family(peer.addresses, family))
@@ -302,7 +285,7 @@ def _plan_pings_to_other_nodes(
         planned += (
             PlannedPing(
                 group=Group.NODES,
-                names=(pod.name, _DNS_PODS),
+                names=(pod.name, DNS_PODS),
                 ways=(
                     _make_icmp_echo_probe(address),
                     _make_dns_query_probe(address, order.dns),
@@ -327,7 +310,9 @@ def _plan_full_mtu_pings(
         for name in targets_in_ping_baseline(around.before, Group.FULL_SIZE, family)
     )
     sizes = {node: int(size) for node, _, size in earlier if size.isdecimal()}
-    for node in sorted(nodes, key=lambda node: node.names[0] not in sizes)[:_MAX_FULL_SIZE]:
+    for node in sorted(nodes, key=lambda x: (x.names[0] not in sizes, x.is_guess))[
+        :_MAX_FULL_SIZE
+    ]:
         name, small = node.names[0], tuple(way for way in node.ways if way.means is Means.ECHO)
         mtu = route_mtu_for_address(around.network, small[0].address)
         if size := min(max(mtu, sizes.get(name, 0)), _MAX_PACKET_BYTES):

@@ -30,6 +30,7 @@ class Group(Word):
     API = "API Service"
     DNS = "cluster DNS"
     EGRESS = "egress"
+    POD_API = "API Service from the pod network"
 
 
 class _PingGroupSpec(NamedTuple):
@@ -60,6 +61,11 @@ _RULES: Final = {
         "egress",
         "pod egress",
         "packets from the pod network get no answer from outside, though the node's own do",
+    ),
+    Group.POD_API: _PingGroupSpec(
+        "pod-api",
+        "API Service from pods",
+        "the API server's Service does not connect from the pod network",
     ),
 }
 
@@ -93,13 +99,20 @@ def subjects_for_ping_groups(*groups: Group) -> tuple[str, ...]:
 
 OTHER_NODES: Final = subjects_for_ping_groups(Group.NODES)
 """The subjects that may fail because the other nodes are down."""
+DNS_PODS: Final = "DNS pods"
+"""A name that all DNS pods on other nodes share, because they move between nodes."""
+
+
+def groups_of_absent_peers(pings: Iterable[Ping]) -> tuple[str, ...]:
+    """Return the subjects of the other nodes, unless a ready DNS pod shows that one is up."""
+    return () if any(DNS_PODS in ping.names for ping in pings) else OTHER_NODES
 
 
 def is_ping_failure_possibly_external(subject: str) -> bool:
     """Return whether a group of pings can fail on a node that works, for a cause outside it.
 
-    A node that reaches no other node, or whose pods have no way out, cannot do its work whatever
-    the cause is. The API server's Service is tried only while the server itself answers.
+    A node that reaches no other node that is up, or whose pods have no way out, cannot do its
+    work. The API server's Service is tried only while the server itself answers.
     """
     return subject in subjects_for_ping_groups(Group.DNS, Group.FULL_SIZE)
 

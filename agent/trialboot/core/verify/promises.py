@@ -285,3 +285,13 @@ class PromisedSysctl(Promise):
     def line(self) -> str:
         """The subject, followed by all values that were seen."""
         return f"{self.subject} = {' or '.join(self.values)}"
+
+
+@dataclass(frozen=True, slots=True, kw_only=True, order=True)
+class PolicyEnforcer(Promise):
+    """A controller whose rules for NetworkPolicy were in the kernel."""
+
+    SKIPS_UNKNOWN: ClassVar[bool] = True
+    SUBJECT: ClassVar[str] = "policy: enforced by {0.name}"
+
+    name: str

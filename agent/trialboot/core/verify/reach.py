@@ -1,11 +1,11 @@
 """Checks whether anything answers in this boot: the default gateway, and the API server.
 
 A silent gateway is the node's own fault if it answered before. A silent API server may be down
-itself. If it answered just before the reboot, the node goes back and compares (ADR 23); otherwise
-the boot is neither blessed nor rolled back for that alone.
+itself. If it answered just before the reboot, the node goes back and compares; otherwise
+the verdict is unsure.
 """
 
-from collections.abc import Iterator, Sequence
+from collections.abc import Collection, Iterator, Sequence
 from dataclasses import replace
 from typing import Final
 
@@ -14,7 +14,12 @@ from trialboot.core.verify.check_name import CheckName
 from trialboot.core.verify.comparison import ComparisonContext, build_comparison_context
 from trialboot.core.verify.contract import Contract
 from trialboot.core.verify.facts import Observation, empty_if_unknown
-from trialboot.core.verify.pings import OTHER_NODES, is_ping_failure_possibly_external
+from trialboot.core.verify.pings import (
+    OTHER_NODES,
+    Group,
+    is_ping_failure_possibly_external,
+    subjects_for_ping_groups,
+)
 from trialboot.core.verify.verdict import (
     Check,
     CheckAnswer,
@@ -27,6 +32,8 @@ from trialboot.core.words import Outcome
 
 _NODE_LINK_KINDS: Final = frozenset({"", "bond", "team", "vlan", "macvlan", "ipvlan"})
 """Kinds of links that no CNI makes to connect nodes or pods."""
+_OWN_PATHS: Final = frozenset(subjects_for_ping_groups(Group.PODS, Group.API))
+"""Pings whose other end is known to be up, so that only this node can have lost them."""
 
 
 def check_gateways(case: ComparisonContext) -> Check:
@@ -87,7 +94,9 @@ def excuse_control_plane_outage(
     if not broken_subjects(verdict.checks) <= _subjects_needing_api_server(contract, seen):
         return verdict
     why = f"{_describe_silent_api_server(server)}; what is missing may wait for it"
-    return replace(verdict, outcome=Outcome.UNSURE, reasons=(why, *verdict.reasons))
+    return replace(
+        verdict, outcome=Outcome.UNSURE, reasons=(why, *verdict.reasons), in_doubt=False
+    )
 
 
 def mark_if_cause_may_be_external(
@@ -97,21 +106,31 @@ def mark_if_cause_may_be_external(
     if verdict.outcome is not Outcome.WORSE:
         return verdict
     remote = (mount for mount in contract.mounts if mount.is_remote)
-    outside = {one.subject for one in (*contract.workloads, *contract.resources, *remote)}
+    of_cluster = (*contract.workloads, *contract.resources, *contract.policies, *remote)
+    outside = {*(one.subject for one in of_cluster), *OTHER_NODES}
     if isinstance(server, ApiServer) and not server.answered:
         outside |= {CheckName.CLUSTER, *_subjects_needing_api_server(contract, seen)}
     clear = {subject for check in verdict.checks for subject in check.clear}
     rest = broken_subjects(verdict.checks) - (outside - clear)
+    # An array that runs has lost a disk, and the node works without that.
+    rest -= clear.intersection(raid.subject for raid in contract.raids)
     return replace(verdict, elsewhere=all(map(is_ping_failure_possibly_external, rest)))
 
 
 def mark_ping_loss_as_clear_failure(
-    slow: Sequence[Check], others: Sequence[Check]
+    slow: Sequence[Check], others: Sequence[Check], absent: Collection[str] = OTHER_NODES
 ) -> tuple[Check, ...]:
-    """Return the slow checks, with lost packets marked as clear if nothing else explains them."""
+    """Return the slow checks, with lost packets marked as clear if nothing else explains them.
+
+    `absent` are the groups whose members may all be down themselves.
+    """
     is_in_place = all(check.answer is CheckAnswer.PASS or check.waits for check in others)
     return tuple(
-        replace(check, clear=check.broken)
+        replace(
+            check,
+            clear=tuple(one for one in check.broken if one not in absent),
+            is_proof=not _OWN_PATHS.isdisjoint(check.broken),
+        )
         if is_in_place and check.name == CheckName.PROOF and check.answer is CheckAnswer.FAIL
         else check
         for check in slow
@@ -120,20 +139,21 @@ def mark_ping_loss_as_clear_failure(
 
 def _subjects_needing_api_server(contract: Contract, seen: Observation) -> set[str]:
     """Return the subjects that may be broken only because the control plane is away."""
-    if any(agent.refusals for agent in empty_if_unknown(seen.cni.agents)):
+    if any(agent.refusals or agent.unit for agent in empty_if_unknown(seen.cni.agents)):
         return set()
     renamed = build_comparison_context(
         contract, seen.network
     ).contract  # devices may have new names
-    return {*_subjects_created_by_agents(renamed), *OTHER_NODES}
+    return {*subjects_created_by_agents(renamed), *OTHER_NODES}
 
 
-def _subjects_created_by_agents(contract: Contract) -> Iterator[str]:
+def subjects_created_by_agents(contract: Contract) -> Iterator[str]:
     """Yield the subjects of all that the CNI's agents create once they reach the cluster."""
     yield from (f"agent: {name}" for name in contract.cni.agents)
     for part in (
         contract.roles, contract.pod_roles, contract.remote_routes, contract.pod_routes,
         contract.pod_rules, contract.neighbours, contract.tunnels, contract.pod_ports,
+        contract.policies,
     ):  # fmt: skip
         yield from (promise.subject for promise in part)
     masters = {link.master for link in contract.links}

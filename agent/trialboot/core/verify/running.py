@@ -38,6 +38,7 @@ from trialboot.core.verify.verdict import Check, CheckAnswer, Finding, make_chec
 
 _REFUSED: Final = regex(r"\bprog(?:ram)? '?(\w+)'?: ")
 """The program that a refusal names, as Cilium's loader and libbpf write it."""
+_EXITS: Final = " exits again and again"
 RESTARTS_THAT_PROVE: Final = 3
 STEADY_SECONDS: Final = 30.0
 """How long each agent must have run. One that crashes early leaves an intact network behind."""
@@ -67,11 +68,13 @@ def check_units_running(units: tuple[Unit, ...] | Unknown, refusals: Sequence[st
     looping = any(unit.restarts >= RESTARTS_THAT_PROVE for unit in down)
     if looping:
         reasons += [f"the kernel refused it: {line}" for line in refusals]
+    is_refused = looping and any(DECISIVE.search(line) for line in refusals)
     return Check(
         name=CheckName.UNITS,
         answer=CheckAnswer.FAIL if reasons else CheckAnswer.PASS,
         reasons=tuple(reasons),
-        conclusive=looping and any(DECISIVE.search(line) for line in refusals),
+        conclusive=is_refused,
+        is_proof=is_refused,
         idle="" if units else "«verify.units» names no service",
     )
 
@@ -129,7 +132,14 @@ def check_cni_agents(promise: CniPromise, cni: Cni, pin: tuple[str, ...] = ()) -
     may_recover = bool(failed or unsettled) and all(finding.subject in up for finding in failed)
     idle = _why_agent_check_idle(promise.agents)
     check = make_check(CheckName.AGENTS, failed, notes, unsettled, conclusive=proven, idle=idle)
-    return replace(check, may_recover=may_recover)
+    exiting = {f"agent: {one.name}" for one in cni.agents if one.unit and one.age < STEADY_SECONDS}
+    clear = tuple(subject for subject in check.broken if subject in exiting)
+    reasons = sorted(
+        check.reasons, key=lambda reason: _EXITS not in reason
+    )  # it explains the rest
+    return replace(
+        check, reasons=tuple(reasons), may_recover=may_recover, clear=clear, is_proof=proven
+    )
 
 
 def _highest_restart_count(processes: Sequence[Agent]) -> int:
@@ -269,6 +279,10 @@ def _format_restart_count_suffix(restarts: int, what: str = "") -> str:
 
 def _why_agent_unhealthy(name: str, processes: Sequence[Agent], restarts: int) -> str:
     """Return what is wrong with an agent that does not run or stay up; empty for a healthy one."""
+    for one in processes:
+        if one.unit:
+            said = one.error and f": {one.error}"
+            return f"{one.unit}{_EXITS}{_format_restart_count_suffix(restarts)}{said}"
     ages = [agent.age for agent in processes if agent.age > 0]
     often = _format_restart_count_suffix(restarts, "its container was ")
     if not ages:

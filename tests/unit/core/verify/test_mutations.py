@@ -19,6 +19,7 @@ from tests.mutation.mutants import Mutant, mutants_of
 from tests.unit.core.verify import (
     test_amendments,
     test_answers,
+    test_doubt,
     test_earlier_failures,
     test_false_alarms,
     test_host_checks,
@@ -41,7 +42,9 @@ from trialboot.core.verify import (
     datapath,
     host_checks,
     host_promises,
+    network_policy,
     network_summary,
+    old_faults,
     promises,
     reach,
     route_summary,
@@ -59,7 +62,7 @@ pytestmark = pytest.mark.deep
 LAW = (
     checks, comparison, contracts, datapath, network_summary, promises, reach, route_summary,
     routing, running, sysctls, verdict, cluster_checks, cluster_promises, host_checks,
-    host_promises,
+    host_promises, network_policy, old_faults,
 )  # fmt: skip
 STRIDE = int(os.environ.get("TRIALBOOT_MUTATIONS", "40"))
 LEAST = 1300
@@ -113,7 +116,7 @@ def _unknown_cni() -> None:
 TABLES = (
     test_false_alarms, test_incidents, test_moves, test_reach, test_routes, test_running,
     test_verdict, test_answers, test_earlier_failures, test_amendments, test_work,
-    test_host_checks, test_host_promises, test_moving_addresses,
+    test_host_checks, test_host_promises, test_moving_addresses, test_doubt,
 )  # fmt: skip
 
 

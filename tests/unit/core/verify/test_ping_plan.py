@@ -9,22 +9,33 @@ from tests.unit.core.verify.recorded import recorded
 from tests.unit.core.verify.samples import route
 from trialboot.core.facts import Unknown
 from trialboot.core.verify.cluster_view import Backend, ClusterView, NodePod, Service
-from trialboot.core.verify.facts import empty_if_unknown
+from trialboot.core.verify.facts import Address, empty_if_unknown
 from trialboot.core.verify.peers import Peer
 from trialboot.core.verify.ping_plan import (
     MAX_MEMBERS,
     LocalPod,
     LocalTopology,
     PingOrder,
+    PlannedPing,
     build_ping_request,
     collect_ping_results,
-    describe_untried_ping_groups,
     group_probes_by_sender,
-    is_waiting_for_dns_pods,
     plan_pings,
+    plan_queries_from_pods,
 )
-from trialboot.core.verify.pings import Group, Ping, judge_pings, update_ping_baseline
+from trialboot.core.verify.pings import (
+    OTHER_NODES,
+    Group,
+    Ping,
+    groups_of_absent_peers,
+    judge_pings,
+    update_ping_baseline,
+)
 from trialboot.core.verify.proof import Means, Way
+from trialboot.core.verify.untried_pings import (
+    describe_untried_ping_groups,
+    is_waiting_for_dns_pods,
+)
 
 HERE, THERE = Backend(address="10.244.8.5", node="n1"), Backend(address="10.244.50.5", node="n2")
 API = Service(address="10.96.0.1", port=443, backends=(Backend(address="10.0.0.2"),))
@@ -49,7 +60,10 @@ CILIUM = LocalTopology(
 def send(
     order: PingOrder, around: LocalTopology, is_lost: Callable[[Way], object] = lambda _: False
 ) -> tuple[Ping, ...]:
-    plan = plan_pings(order, around)
+    return results(plan_pings(order, around), is_lost)
+
+
+def results(plan: tuple[PlannedPing, ...], is_lost: Callable[[Way], object]) -> tuple[Ping, ...]:
     errors = {
         (sender, way): "no answer" if is_lost(way) else ""
         for sender, ways in group_probes_by_sender(plan).items()
@@ -138,7 +152,7 @@ def test_previously_pinged_targets_are_reported_as_not_tried_when_skipped() -> N
 )
 def test_an_ignored_group_is_not_pinged(pattern: str, group: Group) -> None:
     pings = send(replace(ORDER, ignore=(pattern,)), FLANNEL)
-    assert {ping.group for ping in pings} == set(Group) - {group}
+    assert {ping.group for ping in pings} == set(Group) - {group, Group.POD_API}
 
 
 def test_ping_groups_missing_from_older_baseline_are_learned_without_failing() -> None:
@@ -329,3 +343,45 @@ def test_dns_pods_are_queried_directly_even_if_node_pings_are_ignored() -> None:
 def test_answers_from_dns_pods_do_not_hide_unresponsive_dns_service() -> None:
     pings = send(dns_on(HERE, THERE), FLANNEL, lambda way: way.address == DNS.address)
     assert [ping.names for ping in pings if ping.group is Group.DNS] == [("from any pod",)]
+
+
+def test_peers_may_be_absent_unless_one_has_a_ready_dns_pod() -> None:
+    assert groups_of_absent_peers(send(PingOrder(), FLANNEL)) == OTHER_NODES
+    assert groups_of_absent_peers(send(ORDER, FLANNEL)) == ()
+
+
+def test_pods_ask_only_what_the_node_was_not_answered() -> None:
+    pods = tuple(LocalPod(addresses=(), programs=tuple(x), link=f"veth{x}") for x in ("", *"abcd"))
+    around = replace(FLANNEL, pods=pods, before=("ping dns IPv4 asked by d",))
+    silence = send(ORDER, around, lambda _: True)
+    assert plan_queries_from_pods(ORDER, around, send(ORDER, around)) == ()
+    assert plan_queries_from_pods(PingOrder(), around, silence) == ()
+    plan = plan_queries_from_pods(ORDER, around, silence)
+    assert [(ping.group, ping.sender) for ping in plan] == [
+        (group, f"veth{x}") for group in (Group.DNS, Group.NODES) for x in "dab"
+    ]
+    owed = [(ping.group, ping.names) for ping in results(plan, lambda _: True)]
+    assert owed == [(Group.DNS, ("asked by d",))]
+
+
+@pytest.mark.parametrize(
+    ("link", "own", "pods", "peers"),
+    [
+        ("flannel-wg", "10.42.1.0/32", "10.42.0.0/16", ["10.42.0.0", "10.42.17.0"]),
+        ("flannel-wg-v6", "fd01::/128", "fd01::/56", ["fd01:0:0:1::", "fd01:0:0:2::"]),
+    ],
+)
+def test_dead_wireguard_tunnel_fails(link: str, own: str, pods: str, peers: list[str]) -> None:
+    addresses = (Address(link=link, address=own, scope=0),)
+    routes = (route("default"), route(pods, device=link))
+    around = LocalTopology(network=replace(FLANNEL.network, addresses=addresses, routes=routes))
+    before = send(PingOrder(), around, lambda way: way.address not in peers)
+    assert names(before, Group.NODES) == peers
+    around = replace(around, before=update_ping_baseline(before, ()))
+    assert failures(before, send(PingOrder(), around, lambda way: way.address != peers[0])) == []
+    assert failures(before, send(PingOrder(), around, lambda _: True)) == [
+        (
+            f"no pod network of another node answers over {before[0].family} "
+            f"(2 asked: {', '.join(peers)})"
+        )
+    ]

@@ -298,7 +298,9 @@ FAILS = Check(name="links", answer=CheckAnswer.FAIL)
 def test_packet_loss_is_clear_failure_only_if_no_other_check_fails(
     slow: Check, others: tuple[Check, ...], clear: tuple[str, ...]
 ) -> None:
-    assert mark_ping_loss_as_clear_failure((slow,), others) == (replace(slow, clear=clear),)
+    assert mark_ping_loss_as_clear_failure((slow,), others) == (
+        replace(slow, clear=clear, is_proof=bool(clear)),
+    )
 
 
 @pytest.mark.parametrize(

@@ -257,7 +257,7 @@ STAYS_UP: dict[str, tuple[CniPromise, Cni, Check]] = {
 @pytest.mark.parametrize("name", STAYS_UP)
 def test_new_kernel_refusal_fails_agent_check_only_while_it_repeats(name: str) -> None:
     promise, cni, check = STAYS_UP[name]
-    assert check_cni_agents(promise, cni) == check
+    assert check_cni_agents(promise, cni) == replace(check, is_proof=check.conclusive)
 
 
 def test_crash_loop_is_not_conclusive_if_same_refusal_is_usual_on_sound_boots() -> None:

@@ -179,7 +179,12 @@ def judge_load_test(
     ]
     answer = CheckAnswer.FAIL if reasons else CheckAnswer.PASS
     return replace(
-        passed, answer=answer, reasons=tuple(reasons), notes=tuple(notes), conclusive=bool(reasons)
+        passed,
+        answer=answer,
+        reasons=tuple(reasons),
+        notes=tuple(notes),
+        conclusive=bool(reasons),
+        is_proof=bool(reasons),
     )
 
 
@@ -233,7 +238,9 @@ def downgrade_harmless_refusal_to_note(
         return check
     why = "the CNI itself was changed since" if changed else "the CNI works without it"
     notes = (*(f"{reason} ({why})" for reason in check.reasons), *check.notes)
-    return replace(check, answer=CheckAnswer.PASS, reasons=(), notes=notes, conclusive=False)
+    return replace(
+        check, answer=CheckAnswer.PASS, reasons=(), notes=notes, conclusive=False, is_proof=False
+    )
 
 
 def _format_refusals_as_reasons_or_notes(

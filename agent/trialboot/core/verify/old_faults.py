@@ -1,0 +1,64 @@
+"""Decides which faults from before a reboot count neither for nor against a change.
+
+A fault is old if it appeared at rest, in a boot that had been sound, and the node still worked.
+One that came with a boot is never old: each node that reboots next may get it too.
+"""
+
+from collections.abc import Collection
+from dataclasses import replace
+from typing import Final
+
+from trialboot.core.dataclass import dataclass
+from trialboot.core.verify.comparison import ComparisonContext
+from trialboot.core.verify.contract import promise_matches_any_pattern
+from trialboot.core.verify.pings import Group, subjects_for_ping_groups
+from trialboot.core.verify.proof import TARGETS
+from trialboot.core.verify.reach import subjects_created_by_agents
+from trialboot.core.verify.verdict import NOT_TRIED, Check, CheckAnswer, Verdict, broken_subjects
+
+BROKEN_BEFORE: Final = "it was broken before the reboot"
+_FILTERED: Final = subjects_for_ping_groups(*(one for one in Group if one is not Group.API))
+"""Pings that a firewall or a policy may drop while applications work."""
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class OldFaults:
+    """What was broken at the last verdict of a boot that had been sound."""
+
+    boot: str
+    subjects: tuple[str, ...]
+    """Subjects of the contract, and targets of the active proof."""
+
+
+def find_bearable_faults(verdict: Verdict, case: ComparisonContext) -> frozenset[str] | None:
+    """Return the broken subjects that a later trial leaves out; None if the node does not work.
+
+    A node needs its uplink, all that its CNI makes, and all that the operator demands. An oops
+    ends with its boot, and the operator's targets are left out one by one.
+    """
+    contract = case.contract
+    bridges = {link.name for link in contract.links if not link.lasting}
+    needed = {"lo", *bridges, *case.default_links}
+    own = (
+        *(link for link in contract.links if link.name not in needed),
+        *(r for r in contract.routes if r.destination != "default" and r.link not in bridges),
+        *contract.rules,
+    )
+    spare = {one.subject for one in own if not promise_matches_any_pattern(one, case.pinned)}
+    spare = spare.difference(subjects_created_by_agents(contract)).union(_FILTERED)
+    broken = broken_subjects(verdict.checks) - {TARGETS}
+    broken -= {one.subject for one in contract.kernel_health}
+    return frozenset(broken) if broken <= spare else None
+
+
+def leave_out(check: Check, subjects: Collection[str], why: str = BROKEN_BEFORE) -> Check:
+    """Return the check with these subjects as not tried. It passes if no other one is broken."""
+    left_out = [subject for subject in check.broken if subject in subjects]
+    if not left_out:
+        return check
+    check = replace(
+        check,
+        broken=tuple(subject for subject in check.broken if subject not in subjects),
+        untried=(*check.untried, *(f"{NOT_TRIED}{one}, because {why}" for one in left_out)),
+    )
+    return check if check.broken else replace(check, answer=CheckAnswer.PASS, reasons=())

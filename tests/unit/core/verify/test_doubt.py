@@ -1,0 +1,220 @@
+"""Which failures are proof, which get more or less time, and which are left out."""
+
+from dataclasses import replace
+
+import pytest
+
+from tests.unit.core.verify.host_states import SERVER
+from tests.unit.core.verify.nodes import FLANNEL, Node, agent, cni
+from tests.unit.core.verify.samples import link, observation, route
+from tests.unit.core.verify.stories import promise
+from trialboot.core.facts import ApiServer, Unknown
+from trialboot.core.verify.checks import compare_with_contract
+from trialboot.core.verify.comparison import build_comparison_context
+from trialboot.core.verify.contract import (
+    NO_AMENDMENTS,
+    Amendments,
+    CniPromise,
+    with_non_network_promises,
+)
+from trialboot.core.verify.facts import Unit, UnitState
+from trialboot.core.verify.judging import (
+    Sample,
+    VerdictTimeLimits,
+    current_deadline,
+    judge_samples,
+    judge_shared_fault,
+)
+from trialboot.core.verify.old_faults import find_bearable_faults, leave_out
+from trialboot.core.verify.pings import OTHER_NODES
+from trialboot.core.verify.promises import PolicyEnforcer
+from trialboot.core.verify.proof import TARGETS
+from trialboot.core.verify.reach import (
+    excuse_control_plane_outage,
+    mark_if_cause_may_be_external,
+    mark_ping_loss_as_clear_failure,
+)
+from trialboot.core.verify.running import check_cni_agents, check_units_running
+from trialboot.core.verify.verdict import Check, CheckAnswer, Verdict
+from trialboot.core.words import Outcome
+
+LIMITS = VerdictTimeLimits()
+LATE = Check(name="links", answer=CheckAnswer.FAIL, reasons=("late",), broken=("a",))
+PROOF, BUSY = replace(LATE, is_proof=True), replace(LATE, is_busy=True)
+NODE = replace(FLANNEL, host=SERVER).plus(links=(link("eth1"),), routes=(route("10.9.0.0/16"),))
+SEEN = observation(NODE.network, cni=NODE.cni)
+CONTRACT = replace(promise(NODE), policies=(PolicyEnforcer(name="kube-router"),))
+POLICY, RAID = "policy: enforced by kube-router", CONTRACT.raids[0].subject
+EGRESS = "reach: pod egress over IPv4"
+
+
+def samples(checks: dict[int, Check]) -> list[Sample]:
+    return [Sample(at=at, checks=(check,)) for at, check in checks.items()]
+
+
+def worse(*broken: str, clear: tuple[str, ...] = ()) -> Verdict:
+    checks = (replace(LATE, broken=broken, clear=clear),)
+    return Verdict(outcome=Outcome.WORSE, reasons=(), checks=checks, in_doubt=True)
+
+
+@pytest.mark.parametrize(
+    ("checks", "in_doubt"),
+    [
+        ({580: LATE, 600: LATE}, True),
+        ({580: PROOF, 600: PROOF}, False),
+        ({580: LATE, 600: PROOF}, True),
+        ({40: replace(PROOF, conclusive=True)}, False),
+        ({40: replace(LATE, conclusive=True)}, True),
+        ({1180: BUSY, 1199: BUSY}, None),
+        ({1180: BUSY, 1200: BUSY}, True),
+        ({600: BUSY, 719: LATE}, None),
+        ({600: BUSY, 720: LATE}, True),
+        ({40: replace(BUSY, clear=("a",)), 160: replace(BUSY, clear=("a",))}, True),
+    ],
+)
+def test_only_lasting_proof_ends_doubt(checks: dict[int, Check], in_doubt: bool | None) -> None:
+    verdict = judge_samples(samples(checks), LIMITS)
+    assert (verdict and verdict.in_doubt) is in_doubt
+
+
+@pytest.mark.parametrize(("deadline", "extended"), [(100, 200), (900, 1200)])
+def test_visible_work_doubles_the_deadline_up_to_a_limit(deadline: int, extended: int) -> None:
+    assert current_deadline(samples({1: BUSY}), replace(LIMITS, deadline=deadline)) == extended
+
+
+@pytest.mark.parametrize(
+    ("checks", "fault", "usual", "ends"),
+    [
+        ({50: LATE, 90: LATE}, "a", 60, True),
+        ({40: LATE, 89: LATE}, "a", 0, False),
+        ({50: LATE, 90: LATE}, "a", 61, False),
+        ({50: LATE, 90: LATE}, "b", 0, False),
+        ({50: BUSY, 90: LATE}, "a", 0, False),
+        ({50: replace(LATE, broken=("a", "b")), 51: LATE, 90: LATE}, "a", 0, False),
+    ],
+)
+def test_shared_fault_ends_early(
+    checks: dict[int, Check], fault: str, usual: int, ends: bool
+) -> None:
+    assert bool(judge_shared_fault(samples(checks), LIMITS, {fault}, usual)) is ends
+
+
+@pytest.mark.parametrize(
+    ("node", "is_proof"),
+    [
+        (NODE.changed("links", "eth0*", carrier=False), False),
+        (NODE.mapped("links", lambda one: None if one.name == "eth0" else one), True),
+        (NODE.mapped("links", lambda one: None if one.name == "eth1" else one), False),
+    ],
+)
+def test_only_a_vanished_uplink_is_proof(node: Node, is_proof: bool) -> None:
+    checks, _ = compare_with_contract(
+        CONTRACT, observation(node.network), NO_AMENDMENTS, on_trial=True
+    )
+    links = next(check for check in checks if check.name == "links")
+    assert (links.answer, links.is_proof) == (CheckAnswer.FAIL, is_proof)
+
+
+def test_refused_service_is_proof() -> None:
+    units = (Unit(name="cni.service", state=UnitState.FAILED, restarts=3),)
+    assert check_units_running(units, ["BPF program is too large"]).is_proof
+    assert not check_units_running(units, []).is_proof
+
+
+def test_absent_peers_are_no_clear_failure() -> None:
+    lost = replace(LATE, name="proof", broken=(OTHER_NODES[0], EGRESS))
+    assert mark_ping_loss_as_clear_failure([lost], []) == (replace(lost, clear=(EGRESS,)),)
+    assert mark_ping_loss_as_clear_failure([lost], [], ()) == (replace(lost, clear=lost.broken),)
+
+
+@pytest.mark.parametrize(
+    ("verdict", "elsewhere"),
+    [
+        (worse(*OTHER_NODES, POLICY), True),
+        (worse(*OTHER_NODES, clear=OTHER_NODES), False),
+        (worse(RAID, clear=(RAID,)), True),
+        (worse(RAID), False),
+    ],
+)
+def test_node_works_without_its_peers_or_one_disk(verdict: Verdict, elsewhere: bool) -> None:
+    assert mark_if_cause_may_be_external(verdict, None, CONTRACT, SEEN).elsewhere is elsewhere
+
+
+@pytest.mark.parametrize(
+    ("unit", "expected"), [("", (Outcome.UNSURE, False)), ("k3s.service", (Outcome.WORSE, True))]
+)
+def test_silent_api_server_excuses_no_exiting_kubelet(
+    unit: str, expected: tuple[Outcome, bool]
+) -> None:
+    seen = replace(SEEN, cni=cni("flannel", agent("k3s-server", unit=unit)))
+    verdict = excuse_control_plane_outage(
+        worse(POLICY), ApiServer(address="a", answered=False), CONTRACT, seen
+    )
+    assert (verdict.outcome, verdict.in_doubt) == expected
+
+
+@pytest.mark.parametrize(
+    ("age", "error", "said", "clear"),
+    [(29, "no cgroup", ": no cgroup", ("agent: kubelet",)), (30, "", "", ())],
+)
+def test_exiting_kubelet_comes_first(
+    age: int, error: str, said: str, clear: tuple[str, ...]
+) -> None:
+    kubelet = agent("kubelet", age=age, restarts=3, unit="kubelet.service", error=error)
+    now = cni("flannel", agent("flanneld", age=0.0), kubelet)
+    assert check_cni_agents(CniPromise(agents=("flanneld", "kubelet")), now) == Check(
+        name="agents",
+        answer=CheckAnswer.FAIL,
+        reasons=(
+            f"kubelet.service exits again and again, restarted 3 times in this boot{said}",
+            "flanneld does not run, it did before",
+        ),
+        broken=("agent: flanneld", "agent: kubelet"),
+        clear=clear,
+    )
+
+
+UNENFORCED = "NetworkPolicy is not enforced, it was before: the rules of kube-router are gone"
+ENFORCED = Check(name="policy", answer=CheckAnswer.PASS)
+
+
+@pytest.mark.parametrize(
+    ("enforcers", "on_trial", "expected"),
+    [
+        (("kube-router",), True, ENFORCED),
+        ((), True, replace(LATE, name="policy", reasons=(UNENFORCED,), broken=(POLICY,))),
+        ((), False, replace(ENFORCED, notes=(f"{UNENFORCED} (no change is on trial)",))),
+        (
+            Unknown("EPERM"),
+            True,
+            replace(ENFORCED, answer=CheckAnswer.NO_VERDICT, reasons=("network policy: EPERM",)),
+        ),
+    ],
+)
+def test_lost_policy_fails_a_trial(
+    enforcers: tuple[str, ...] | Unknown, on_trial: bool, expected: Check
+) -> None:
+    seen = replace(SEEN, enforcers=enforcers)
+    checks, _ = compare_with_contract(CONTRACT, seen, NO_AMENDMENTS, on_trial=on_trial)
+    assert [check for check in checks if check.name == "policy"] == [expected]
+    renewed = with_non_network_promises(promise(NODE), seen, CONTRACT)
+    assert renewed.policies == (() if enforcers == () else CONTRACT.policies)
+
+
+def test_only_the_nodes_own_extras_are_bearable() -> None:
+    case = build_comparison_context(CONTRACT, NODE.network, Amendments(pin=("*10.0.0.0/24*",)))
+    promises = (*CONTRACT.links, *CONTRACT.routes, *CONTRACT.sysctls, *CONTRACT.tunnels)
+    assert [x.subject for x in promises if find_bearable_faults(worse(x.subject), case)] == [
+        "link: eth1",
+        "route: 10.9.0.0/16 dev eth0 table 254",
+    ]
+    assert find_bearable_faults(worse(EGRESS, TARGETS, "kernel: no oops"), case) == {EGRESS}
+    assert find_bearable_faults(worse(EGRESS, "reach: API Service over IPv4"), case) is None
+
+
+def test_check_passes_only_if_all_its_faults_are_left_out() -> None:
+    untried = ("not tried: a, because it was broken before the reboot",)
+    assert leave_out(LATE, {"b"}) == LATE
+    assert leave_out(LATE, {"a"}) == Check(name="links", answer=CheckAnswer.PASS, untried=untried)
+    both = replace(LATE, broken=("a", "b"))
+    assert leave_out(both, {"a"}) == replace(both, broken=("b",), untried=untried)

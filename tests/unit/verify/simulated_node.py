@@ -1,0 +1,160 @@
+"""A node on a simulated clock, with the real verify worker and state machine.
+
+What a sample shows, what the pings get and what systemd says is data.
+"""
+
+import socket
+from collections.abc import Callable, Iterator
+from contextlib import contextmanager
+from dataclasses import dataclass, replace
+from pathlib import Path
+from typing import Any
+from unittest import mock
+
+from tests.fakes.folder import Clock, folder_host, write
+from tests.unit.core.trial.samples import GOOD, HERE, NEW, STEADY, TRYING, booted
+from tests.unit.core.verify.cluster_views import pod, view
+from tests.unit.core.verify.host_states import SERVER
+from tests.unit.core.verify.nodes import FLANNEL, Node, agent, cni
+from trialboot.config import Config
+from trialboot.core.facts import ApiServer, BootId
+from trialboot.core.trial.events import Judgement
+from trialboot.core.trial.machine import step
+from trialboot.core.trial.node import DesiredState
+from trialboot.core.trial.observed import Observed, observe_boot, observe_verdict
+from trialboot.core.trial.reboot_cordon import AHEAD
+from trialboot.core.trial.values import Choice, Decision, Trial
+from trialboot.core.verify.facts import Observation
+from trialboot.core.verify.pings import Group, Ping
+from trialboot.core.verify.proof import Proof, Reach
+from trialboot.core.verify.verdict import Verdict
+from trialboot.verify import proof
+from trialboot.workers import verify
+from trialboot.writers import store
+
+PROXY, APP = pod("proxy", in_host_network=True), pod("app", "")
+K3S = replace(
+    FLANNEL, cni=cni("flannel", agent("k3s-agent")), cluster=view(PROXY, APP), host=SERVER
+)
+PINGS = tuple(
+    Ping(group=group, family="IPv4", names=(name,), answered=True)
+    for group, name in (
+        (Group.NODES, "10.244.2.0"),
+        (Group.NODES, "10.244.3.0"),
+        (Group.API, "connects"),
+        (Group.DNS, "from any pod"),
+        (Group.EGRESS, "from cni0 to the gateway"),
+    )
+)
+
+
+@dataclass(frozen=True)
+class Moment:
+    """All that a verification can see at one time."""
+
+    node: Node = K3S
+    pings: tuple[Ping, ...] = PINGS
+    silent: tuple[Group, ...] = ()
+    reaches: tuple[Reach, ...] = ()
+    enforcers: tuple[str, ...] = ("kube-router",)
+    restarts: int = 0
+    """Of k3s-agent.service."""
+    log: str = ""
+
+
+WELL = Moment()
+
+
+@contextmanager
+def _without_real_links() -> Iterator[None]:
+    """Keep the verification from asking a gateway over a link of the machine below."""
+    with mock.patch.object(socket, "if_nametoindex", side_effect=OSError):
+        yield
+
+
+class SimulatedNode:
+    """A node that runs its known-good. The clock shows its uptime."""
+
+    def __init__(self, root: Path, *, armed: bool = True) -> None:
+        self.clock, self.now = Clock(), WELL
+        self.policy = replace(Config().policy, armed=armed)
+        self.trial = STEADY if armed else Trial(boot=HERE, running=GOOD)
+        self.observed = Observed(good=GOOD.boot_set)
+        self.host = folder_host(
+            root,
+            sleep=self.clock.sleep,
+            monotonic=self.clock.monotonic,
+            call=self._call,
+            run=lambda *_, **__: self.now.log,
+        )
+        write(root, "/run/systemd/system/none")
+        write(root, "/proc/version", "Linux version 6.1.0 (a@b) (gcc) #1 SMP\n")
+        write(root, "/proc/cmdline", "ro\n")
+        write(root, "/proc/stat", "btime 1\n")
+        write(root, "/proc/sys/kernel/tainted", "0\n")
+
+    def _call(self, _name: str, path: str, _interface: str, member: str, *words: Any) -> Any:
+        if member == "StartUnit":
+            pings = tuple(
+                replace(x, answered=x.group not in self.now.silent) for x in self.now.pings
+            )
+            proof.RECORD.save(
+                self.host, Proof(pods=("veth*",), pings=pings, reaches=self.now.reaches)
+            )
+        restarts = self.now.restarts if path == "k3s-agent.service" else 0
+        return {"Job": (0, "/"), "NRestarts": restarts}.get(words[-1], words[0])
+
+    def boot(self, running: Choice = NEW, *, api: ApiServer | None = None, at: float = 20) -> None:
+        """Boot; the first verification begins `at` seconds after the kernel."""
+        event = booted(running, BootId(f"{self.trial.boot}0"))
+        self.clock.seconds = at
+        if self.policy.armed and running == NEW:
+            self.trial = replace(TRYING, boot=event.boot)
+        else:
+            self.trial = step(self.trial, event, self.policy).trial
+        self.observed = observe_boot(self.observed, self.trial, event, NEW, self.policy)
+        if api:
+            reason = AHEAD if self.policy.armed else "BootProven"
+            wish = DesiredState(
+                cordoned=False, reason=reason, message="", condition="", boot="", at="", notices=()
+            )
+            delivered = store.Delivered(desired=wish, cordoned=False, foreign=False)
+            store.save_delivered_state(self.host, delivered)
+            store.API_SERVER.save(self.host, api)
+
+    def verify(self, shows: Moment | Callable[[float], Moment] = WELL) -> Verdict:
+        """Run the verify worker once, and pass its verdict to the state machine."""
+
+        def look(_: object) -> Observation:
+            self.now = shows(self.clock.seconds) if callable(shows) else shows
+            node = self.now.node
+            return Observation(
+                network=node.network,
+                cni=node.cni,
+                modules=node.modules,
+                cluster=node.cluster,
+                host=node.host,
+                enforcers=self.now.enforcers,
+            )
+
+        write(self.host.root, "/proc/uptime", f"{self.clock.seconds:.2f} 1.00\n")
+        write(self.host.root, "/proc/sys/kernel/random/boot_id", self.trial.boot)
+        store.save_decision(self.host, Decision(trial=self.trial))
+        store.OBSERVED.save(self.host, self.observed)
+        with _without_real_links(), mock.patch("os.fsync"):
+            verify.work(self.host, look)
+        judgement = store.JUDGEMENT.load(self.host)
+        assert isinstance(judgement, Judgement)
+        self.observed = observe_verdict(self.observed, self.trial, judgement, self.policy)
+        self.trial = step(self.trial, judgement, self.policy).trial
+        return judgement.verdict
+
+
+def learned(
+    root: Path, shows: Moment = WELL, *, armed: bool = True, interval: int = 60
+) -> SimulatedNode:
+    """Return a node that has learned its contract, and takes a sample each `interval` seconds."""
+    write(root, "/etc/trialboot/trialboot.toml", f"[verify]\ninterval_seconds = {interval}\n")
+    node = SimulatedNode(root, armed=armed)
+    assert node.verify(shows).outcome == "sound"
+    return node
