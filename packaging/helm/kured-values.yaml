@@ -12,6 +12,9 @@ configuration:
   useRebootSentinelHostPath: false
   # A node's turn comes at any time, and kured's default is an hour.
   period: 5m
+  # A deleted node would keep the lock for ever. The rollout board still holds a bad change back;
+  # without a board, set this to 0.
+  lockTtl: 24h
   # Once prometheusUrl is set, these alerts pause kured, and no others: a stock Prometheus always
   # has some firing, and most of trialboot's end only with a reboot.
   alertFiringOnly: true

@@ -100,8 +100,7 @@ def test_expired_client_certificate_is_rejected_until_rotated(host, kube):
 def test_kubelet_credential_reads_other_nodes_but_writes_neither_them_nor_its_role(host):
     with Api(host) as api:
         assert [one["metadata"]["name"] for one in api.get("/api/v1/nodes")["items"]] == ["node-a"]
-        with pytest.raises(RefusedError):
-            api.request("POST", "/api/v1/nodes", {"metadata": {"name": "node-b"}})
+        assert api.request("POST", "/api/v1/nodes", {"metadata": {"name": "node-b"}}).status == 403
         labels = {"metadata": {"labels": {"node-role.kubernetes.io/worker": ""}}}
         with pytest.raises(RefusedError, match="not allowed to modify labels"):
             api.patch("/api/v1/nodes/node-a", labels, MERGE)
