@@ -231,6 +231,22 @@ exit 0
 if [ -e %{old_answer} ] && { [ "$1" -eq 0 ] || trialboot --version 2>/dev/null | grep -q ' 0\.[123]\.'; }; then
     install -d -m 700 /var/lib/trialboot && mv %{old_answer} /var/lib/trialboot/
 fi
+left=$1
+goes_to() {
+    [ "$left" -ne 0 ] && trialboot --version 2>/dev/null | grep -q " 0[.]$1[.]"
+}
+# An older release sets a record with newer fields aside. That must not happen without a word.
+record=/var/lib/trialboot/decision.json
+if grep -q '"guard": "' "$record" 2>/dev/null && goes_to '[123]'; then
+    echo "trialboot: WARNING: the known-good is on probation, which the older release cannot continue:" >&2
+    echo "trialboot: the second reboot from now starts the PREVIOUS kernel, without a trial." >&2
+    echo "trialboot: Upgrade again, or run 'trialboot retry' before you reboot." >&2
+fi
+if grep -q '"is": "Condemned"' "$record" 2>/dev/null && goes_to '[1234]'; then
+    echo "trialboot: WARNING: an update has failed here. If the older release cannot read that record," >&2
+    echo "trialboot: it only reports, and 'trialboot retry' lets the update boot again." >&2
+    echo "trialboot: So do 'trialboot disarm' and a removal, and that release does not warn of it." >&2
+fi
 [ "$1" -eq 0 ] || exit 0
 if [ -d /run/systemd/system ]; then
     systemctl --no-reload disable --now %{services} >/dev/null 2>&1 || :
@@ -278,6 +294,7 @@ fi
 if [ "$1" -eq 0 ]; then
     for setting in /etc/default/grub.d/trialboot-panic.cfg /etc/trialboot/watchdog-in-initrd \
         /etc/systemd/system.conf.d/50-trialboot-watchdog.conf \
+        /etc/systemd/networkd.conf.d/50-trialboot-keep-routes.conf \
         /etc/systemd/system/trialboot-metrics.socket.d/50-all-addresses.conf; do
         [ -f "$setting" ] || continue
         read -r first < "$setting" || continue

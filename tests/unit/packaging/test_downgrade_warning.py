@@ -1,0 +1,39 @@
+"""A downgrade warns of what the older release cannot continue, and never fails."""
+
+import re
+from pathlib import Path
+
+import pytest
+
+from tests.fakes.folder import folder_host
+from tests.unit.packaging.scripts import DASH, ROOT, run, write_program
+from tests.unit.report.states import AT, GOOD, condemned
+from trialboot.core.trial.values import Decision, Probation, Trial
+from trialboot.writers import store
+
+GUARDED = Trial(probation=Probation(blessed=GOOD, since=AT, guard=GOOD.entry))
+FAILED = Trial(condemned=condemned())
+
+
+@pytest.mark.parametrize(
+    ("trial", "version", "warnings"),
+    [
+        (Trial(), "0.3.0", []),
+        (GUARDED, "0.3.0", ["the known-good is on probation"]),
+        (GUARDED, "0.4.0", []),
+        (FAILED, "0.4.0", ["an update has failed here"]),
+        (FAILED, "0.5.0", []),
+        (FAILED, "0.10.0", []),
+    ],
+)
+def test_deb_and_rpm_warn_alike(
+    tmp_path: Path, trial: Trial, version: str, warnings: list[str]
+) -> None:
+    store.save_decision(folder_host(tmp_path), Decision(trial=trial))
+    deb = run(DASH, ROOT / "debian/trialboot.prerm", "upgrade", version, DPKG_ROOT=str(tmp_path))
+    spec = (ROOT / "packaging/rpm/trialboot.spec").read_text(encoding="utf-8")
+    preun = spec.partition("\n%preun\n")[2].partition('[ "$1" -eq 0 ] || exit 0')[0]
+    write_program(tmp_path / "trialboot", f"echo trialboot {version}")
+    script = preun.replace("/var/lib/", f"{tmp_path}/var/lib/")
+    assert run(DASH, "-c", script, "preun", "1", PATH=f"{tmp_path}:/usr/bin:/bin") == deb
+    assert (deb[0], re.findall(r"WARNING: ([^.,]*)", deb[2])) == (0, warnings)
