@@ -12,8 +12,13 @@ from dataclasses import replace
 from typing import Final
 
 from trialboot.cli.configuration import why_daemon_cannot_read
-from trialboot.cli.daemon import FOR_ROOT, MANAGER, explain_call_failure
-from trialboot.cli.terminal import print_message_to_stderr, prompt_yes_no, style_for_stream
+from trialboot.cli.daemon import MANAGER, explain_call_failure, require_root
+from trialboot.cli.terminal import (
+    print_message_to_stderr,
+    prompt_yes_no,
+    style_for_stream,
+    warn_and_confirm,
+)
 from trialboot.config import (
     DISARMED,
     PATH,
@@ -44,6 +49,7 @@ from trialboot.host.output import write_and_flush
 from trialboot.host.systemd import start_or_restart_trialboot_units
 from trialboot.report.daemon_down import is_daemon_down, is_shutting_down
 from trialboot.report.layout import Block, Command, Headline, Tone, render_blocks
+from trialboot.report.leaving import read_warning_before_leaving
 from trialboot.writers import dropins
 
 _OVERRIDE: Final = b"""\
@@ -55,7 +61,7 @@ mode = "observe"
 
 def arm_command(host: Host, *, accepted: str | None) -> int:
     """Set the mode to armed, unless this host could not undo a trial."""
-    _require_root()
+    require_root()
     # Parse the files with the new mode, so that an invalid old mode does not matter.
     files = _config_files_with_armed_mode(_read_config_if_daemon_has_access(host), None)
     examined = read_host_facts(host)
@@ -110,12 +116,13 @@ def _print_screen_to_stderr(blocks: Sequence[Block]) -> None:
     )
 
 
-def disarm_command(host: Host) -> int:
+def disarm_command(host: Host, *, yes: bool = False) -> int:
     """Set the mode to observe, even if the configuration or the daemon is broken.
 
     The settings of `doctor --set` stay.
     """
-    _require_root()
+    require_root()
+    warn_and_confirm(read_warning_before_leaving(host), yes=yes)
     _write_observe_mode(host)
     try:
         _reload_or_start_daemon(host)
@@ -145,11 +152,6 @@ def disarm_command(host: Host) -> int:
 
 
 # --- the operator's file ------------------------------------------------------------------------
-
-
-def _require_root() -> None:
-    if os.geteuid() != 0:
-        raise HostError(FOR_ROOT)
 
 
 def _read_config_if_daemon_has_access(host: Host) -> dict[str, bytes]:

@@ -43,7 +43,7 @@ GROUPS: Final = {
             "trialboot status --watch",
             JSON,
             VERBOSE,
-            make_flag("--watch", "follow a trial: redraw until this boot has a verdict"),
+            make_flag("--watch", "redraw until this boot has a verdict and trialboot is ready"),
             make_flag("--short", "one line"),
             make_flag("--exit-code", "for monitoring: exit with 1 warning, 2 critical, 3 unknown"),
         ),
@@ -92,7 +92,7 @@ GROUPS: Final = {
     "Set up": (
         Subcommand(
             "features.doctor.command.doctor_command",
-            "show whether this host can be armed, and what it recovers from",
+            "show whether to arm this host, and what it recovers from",
             "trialboot doctor --set panic",
             JSON,
             VERBOSE,
@@ -128,6 +128,7 @@ GROUPS: Final = {
             "cli.arming.disarm_command",
             "give the boot loader back to the host; only read, judge and report",
             "trialboot disarm",
+            YES,
             names="disarm observe",
         ),
         Subcommand(
@@ -162,6 +163,7 @@ GROUPS: Final = {
             "features.install.command.uninstall_command",
             "give the boot loader back, and remove what was installed",
             "trialboot uninstall",
+            YES,
         ),
     ),
     "Test": (
@@ -212,7 +214,7 @@ GROUPS: Final = {
         ),
         Subcommand(
             "cli.standalone.contract_command",
-            "show what this node promises",
+            "show the baseline that each boot is compared with",
             "trialboot contract | grep route",
             JSON,
             make_flag(
@@ -221,7 +223,8 @@ GROUPS: Final = {
         ),
         Subcommand(
             "cli.drill.drill_command",
-            "make this host fail on purpose, to test that it recovers",
+            "reboot into a failure on purpose, to test the rollback; it reboots twice, so "
+            "drain the node first",
             "trialboot drill network",
             make_option(
                 "failure", nargs="?", choices=_FAILURES, default="panic", help="default: panic"
@@ -258,12 +261,12 @@ GROUPS: Final = {
         ),
         Subcommand(
             "cli.requests.retry_command",
-            "let boot sets that have failed here be tried again",
+            "let updates that have failed here be tried again",
             "trialboot retry",
         ),
         Subcommand(
             "cli.requests.allow_command",
-            "try a boot set although a pre-check refuses it",
+            "try an update although a pre-check refuses it",
             "trialboot allow",
         ),
         Subcommand(

@@ -1,5 +1,6 @@
 """Calls the daemon over the system bus, and says what to do if it does not answer."""
 
+import os
 from typing import Any, Final
 
 from trialboot.core.errors import HostError
@@ -10,6 +11,12 @@ MANAGER: Final = ("org.trialboot1", "/org/trialboot1", "org.trialboot1.Manager")
 FOR_ROOT: Final = "only root may do that: run it with sudo"
 _REFUSED: Final = ("Rejected send message", "Sender is not authorized")
 """The messages of dbus-daemon and dbus-broker for a call that the policy allows only to root."""
+
+
+def require_root() -> None:
+    """Raise `HostError` unless root runs this command."""
+    if os.geteuid() != 0:
+        raise HostError(FOR_ROOT)
 
 
 def call_daemon(host: Host, member: str, *arguments: Any) -> Any:

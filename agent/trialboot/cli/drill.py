@@ -3,7 +3,7 @@
 from collections.abc import Mapping
 from typing import Any, Final
 
-from trialboot.cli.daemon import call_daemon, raise_if_daemon_refuses
+from trialboot.cli.daemon import call_daemon, raise_if_daemon_refuses, require_root
 from trialboot.cli.terminal import print_message_to_stderr, require_confirmation
 from trialboot.config import read_config
 from trialboot.core.errors import HostError
@@ -34,6 +34,7 @@ def drill_command(host: Host, *, failure: str, yes: bool, call_off: bool) -> int
     """Prepare a drill, and reboot for it. Raises `HostError` with the reason if that fails."""
     if call_off:
         return _cancel_drill(host)
+    require_root()
     kind = Failure(failure)
     state = state_file.read_state(host)
     if against := _why_drill_impossible(host, kind, state):
@@ -100,8 +101,8 @@ def _announce_drill(host: Host, failure: Failure, state: Mapping[str, Any]) -> N
     )
     print_message_to_stderr(
         f"The node is away for two starts, about {max(2, round(seconds / 60))} minutes, and "
-        "cordoned until it has passed its checks. If it does not come back, switch it off "
-        "and on."
+        "cordoned until it has passed its checks. It is not drained. If it does not come back, "
+        "switch it off and on."
     )
 
 

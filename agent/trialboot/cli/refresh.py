@@ -14,6 +14,7 @@ from trialboot.core.words import Answer, Phase
 from trialboot.host.door import Host
 from trialboot.report import state_file
 from trialboot.report.daemon_down import is_daemon_down
+from trialboot.report.next_boot import is_trial_being_prepared
 
 FRESH: Final = 60.0
 """Seconds for which a poll of the cluster is not repeated."""
@@ -115,6 +116,7 @@ def _read_state_after_snapshot(host: Host) -> dict[str, Any]:
         state = state_file.read_state(host)
         outlook = state["next"]  # none while the daemon has just started
         is_awaited = not outlook or outlook.get("outdated") == NOT_LOOKED_AT
+        is_awaited = is_awaited or is_trial_being_prepared(state)
         if not is_awaited or host.monotonic() >= until or is_daemon_down(host):
             return state
         if not is_announced:

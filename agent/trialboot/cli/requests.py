@@ -17,6 +17,7 @@ from trialboot.core.words import Phase
 from trialboot.host.door import Host
 from trialboot.report import state_file
 from trialboot.report.blame import is_change_to_blame
+from trialboot.report.rows import failure_reasons
 
 
 def retry_command(host: Host) -> int:
@@ -26,8 +27,9 @@ def retry_command(host: Host) -> int:
     if state["condemned"]:
         for failed in state["condemned"]:
             what = "has failed" if is_change_to_blame(failed) else "is not proven"
+            cause = failure_reasons(failed)[0]
             print_message_to_stderr(
-                f"may be tried again: {failed['release']}, which {what} here: {failed['why']}"
+                f"may be tried again: {failed['release']}, which {what} here: {cause}"
             )
         print_message_to_stderr("«trialboot next» shows the next boot")
     elif state["report_only"] or state["phase"] in {Phase.RECOVERED, Phase.STRANDED}:

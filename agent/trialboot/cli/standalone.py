@@ -3,10 +3,12 @@
 They are in a module of their own because their imports take time, and the other commands are fast.
 """
 
+import os
 import socket
 from collections.abc import Mapping
 from typing import Final
 
+from trialboot.cli.daemon import require_root
 from trialboot.cli.state_now import build_state_from_outlook
 from trialboot.cli.terminal import (
     open_progress_line,
@@ -16,7 +18,6 @@ from trialboot.cli.terminal import (
     print_screen,
 )
 from trialboot.cli.verdict_report import (
-    NO_PERMISSION,
     format_contract_lines,
     render_verdict_screen,
 )
@@ -61,9 +62,9 @@ def verify_command(host: Host, *, as_json: bool, verbose: bool = False) -> int:
 
 
 def _judge_running_boot(host: Host) -> Judgement:
-    config, newest = read_config(host), contract_store.load_newest_contract(host)
-    if isinstance(newest, Unknown) and NO_PERMISSION in newest.why:  # waiting would not help
-        why = "only root may read what this node promises: run «trialboot verify»"
+    config = read_config(host)
+    if os.geteuid() != 0:  # waiting for the deadline would not help
+        why = "only root may read what the checks need: run «trialboot verify»"
         verdict = Verdict(outcome=Outcome.UNSURE, reasons=(why,))
         return Judgement(boot=host.boot_id(), at=host.timestamp(), verdict=verdict)
     with open_progress_line() as show:
@@ -101,6 +102,7 @@ def _forget_contract(host: Host) -> int:
 
     The record of which targets answered this node's packets is forgotten with it.
     """
+    require_root()
     if not contract_store.load_contracts(host):
         raise HostError("nothing was learned yet: there is nothing to forget")
     aside = CONTRACTS.set_aside(host)
@@ -119,6 +121,7 @@ def run_command(host: Host, *, port: int, once: bool) -> int:
 
     Then serve the metrics at `port` until interrupted, unless `once` is set.
     """
+    require_root()
     print_message_to_stderr("observe mode: nothing of this host is changed")
     outlook = None
     try:

@@ -1,5 +1,6 @@
 """Implements status, next and why, which show what the daemon has written into the state file."""
 
+import os
 from collections.abc import Mapping
 from typing import Any, Final
 
@@ -15,16 +16,18 @@ from trialboot.core.errors import HostError
 from trialboot.core.places import STATE_FILE
 from trialboot.host.door import Host
 from trialboot.report import daemon_down, state_file
-from trialboot.report.layout import Block, Command, Headline, Tone
+from trialboot.report.layout import Block, Command
 from trialboot.report.next_screen import build_next_boot_screen
 from trialboot.report.progress import read_verification_progress
 from trialboot.report.rows import boot_set_if_last_trial_failed
-from trialboot.report.situation import NEEDS_YOU, WAITING, WATCH, Situation
+from trialboot.report.situation import NEEDS_YOU, WAITING, WATCH, Situation, most_urgent_situation
 from trialboot.report.status_screen import build_status_screen
 from trialboot.report.summary import NOT_KNOWN, format_one_line_status, monitoring_exit_code
 
 _UNKNOWN_CHANGE: Final = 2
 _HINT: Final = Command(WATCH, "More:")
+_AFTER_VERDICT: Final = 900.0
+"""Seconds for which --watch goes on after the verdict: a little more than to the next one."""
 _PAUSE: Final = 1.0
 """Seconds between two screens of --watch."""
 
@@ -73,15 +76,22 @@ def _render_status_screen(host: Host, state: Mapping[str, Any], *, verbose: bool
 
 
 def _wait_for_verdict(host: Host, display: Display | None, *, verbose: bool) -> None:
-    """Show the status until this boot has a verdict, or the daemon will not give one."""
+    """Show the status until this boot has a verdict, or the daemon will not give one.
+
+    A person also waits for what follows by itself, such as the first known-good.
+    """
+    left = _AFTER_VERDICT if display else 0.0
     while not daemon_down.is_daemon_down(host) or daemon_down.is_daemon_starting(host):
-        blocks: list[Block] = [Headline(Tone.WARNING, WAITING, "trialbootd is starting")]
+        blocks: list[Block] = []
         if host.exists(STATE_FILE):
             state = state_file.read_state(host)
             if state["verdict"] and not state_file.stale_state_warning_lines(host, state):
-                return
+                if left <= 0 or most_urgent_situation(state).command != WATCH:
+                    return
+                left -= _PAUSE
             blocks = _render_status_screen(host, state, verbose=verbose)
         if display:
+            blocks = blocks or [_starting_situation(host).headline]
             display.show([block for block in blocks if block != _HINT])
         host.sleep(_PAUSE)
 
@@ -93,6 +103,8 @@ def next_command(
     if now:
         from trialboot.cli import state_now  # noqa: PLC0415  it loads all readers
 
+        if os.geteuid() != 0:
+            print_message_to_stderr("only root can read all that --now needs: run it with sudo")
         state = state_now.compute_state_without_daemon(host)
     else:
         try:
@@ -116,7 +128,7 @@ def why_command(host: Host, *, as_json: bool, verbose: bool = False) -> int:
     state = state_file.read_state(host)
     if as_json:
         keys = ("phase", "story", "condemned", "verdict")
-        newer = ("other_packages", "brought", "crashes", "probation")  # not in older states
+        newer = ("other_packages", "brought", "crashes", "probation", "second_trial", "observed")
         answer = {key: state.get(key) for key in (*keys, *newer)}
         print_json({**answer, "failure": boot_set_if_last_trial_failed(state)})
     else:
@@ -147,16 +159,20 @@ def _explain_why_state_is_stale(host: Host, state: Mapping[str, Any]) -> Situati
     if not daemon_down.is_daemon_down(host) or daemon_down.is_shutting_down(host):
         return Situation(WAITING, text)
     if daemon_down.is_daemon_starting(host):
-        return Situation(WAITING, "trialbootd is starting")
+        return _starting_situation(host)
     todo = "start it; «journalctl -u trialbootd» says why it stopped"
     if mistake := daemon_down.why_configuration_invalid(host):
         todo = f"correct the configuration, then start it: {mistake}"
     return Situation(NEEDS_YOU, text, todo, daemon_down.START)
 
 
+def _starting_situation(host: Host) -> Situation:
+    return Situation(WAITING, daemon_down.why_daemon_is_delayed(host) or "trialbootd is starting")
+
+
 def _exit_code_for_next_boot(outlook: Mapping[str, Any] | None) -> int:
     """Return whether the next boot changes what runs: 0 no, 1 yes (as git-diff(1)), 2 unknown."""
-    if not outlook or outlook.get("outdated"):
+    if not outlook or outlook.get("outdated") or outlook["loads"] is None:
         return _UNKNOWN_CHANGE
     another: bool | None = outlook.get("boots_another")
     return _UNKNOWN_CHANGE if another is None else int(another)

@@ -141,9 +141,21 @@ def require_confirmation(*, yes: bool) -> None:
         raise HostError("nothing was done; --yes skips the question")
 
 
+def warn_and_confirm(warning: Sequence[str], *, yes: bool) -> None:
+    """Print a warning, if there is one, and ask a person whether to go on. A script goes on."""
+    for line in warning:
+        print_message_to_stderr(line)
+    if warning and _is_interactive():
+        require_confirmation(yes=yes)
+
+
+def _is_interactive() -> bool:
+    return sys.stdin.isatty() and sys.stderr.isatty()
+
+
 def prompt_yes_no(question: str) -> bool:
     """Ask a yes-or-no question. Without a terminal the answer is no."""
-    if not (sys.stdin.isatty() and sys.stderr.isatty()):
+    if not _is_interactive():
         return False
     write_and_flush(sys.stderr, f"{escape_to_single_line(question)} [y/N] ")
     return sys.stdin.readline().strip().lower() in {"y", "yes"}

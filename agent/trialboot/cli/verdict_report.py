@@ -5,6 +5,7 @@ import os
 from collections.abc import Iterator
 from typing import Final
 
+from trialboot.core.cause import sort_cause_first
 from trialboot.core.facts import Unknown
 from trialboot.core.nextboot.sentence import format_count
 from trialboot.core.verify.contract import (
@@ -22,8 +23,8 @@ from trialboot.report.layout import Block, Headline, Table, Tone, dimmed_text
 from trialboot.report.rows import (
     ANSWERS,
     Row,
+    check_label,
     labeled_rows,
-    sort_kernel_refusals_first,
     truncate_value_list,
 )
 
@@ -47,11 +48,13 @@ def render_verdict_screen(verdict: Verdict, *, verbose: bool = False) -> list[Bl
     checked = {text for check in verdict.checks for text in (*check.reasons, *check.notes)}
     reasons = () if verdict.outcome is Outcome.SOUND else verdict.reasons
     notes = [note for note in verdict.notes if note not in checked]
-    idle = [] if verbose else [check.name for check in verdict.checks if is_check_idle(check)]
+    idle = [] if verbose else [check_label(c.name) for c in verdict.checks if is_check_idle(c)]
     ranked = sorted(active, key=lambda check: [*ANSWERS].index(check.answer))
     if verbose:
         ranked += filter(is_check_idle, verdict.checks)
+    cause = sort_cause_first([*reasons, *verdict.evidence])[:1] if failed > 1 else []
     rows = [
+        *labeled_rows("cause", cause),
         *labeled_rows("reason", (reason for reason in reasons if reason not in checked)),
         *(row for check in ranked for row in _render_check_rows(check, verbose=verbose)),
         *labeled_rows("idle", [dimmed_text(", ".join(idle))] if idle else ()),
@@ -66,10 +69,14 @@ def render_verdict_screen(verdict: Verdict, *, verbose: bool = False) -> list[Bl
 def _render_check_rows(check: Check, *, verbose: bool) -> Iterator[Row]:
     notes = [dimmed_text(f"note: {note}") for note in check.notes] if verbose else []
     reasons = truncate_value_list(
-        sort_kernel_refusals_first(check.reasons), _MAX_REASONS, verbose=verbose, lines=0
+        sort_cause_first(check.reasons), _MAX_REASONS, verbose=verbose, lines=0
     )
     first, *others = [*reasons, *notes] or [""]
-    yield check.name, dimmed_text("idle") if is_check_idle(check) else ANSWERS[check.answer], first
+    yield (
+        check_label(check.name),
+        dimmed_text("idle") if is_check_idle(check) else ANSWERS[check.answer],
+        first,
+    )
     yield from (("", "", other) for other in others)
 
 

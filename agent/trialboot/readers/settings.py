@@ -35,6 +35,7 @@ _HASHED: Final = (
 )
 """Files that are compared by their hash, and folders of such files."""
 
+_NETWORKD_CLEANUP: Final = ("ManageForeignRoutes", "ManageForeignRoutingPolicyRules")
 _LOADS_NOTHING: Final = regex(r"(?:\S*/)?(?:false|true)")
 _SWAPPED: Final = str.maketrans("./", "/.")
 
@@ -86,6 +87,34 @@ def find_systemd_drop_in_that_sets(host: Host, key: str) -> str:
             ),
             "",
         )
+
+
+def read_networkd_cleanup_settings(host: Host) -> dict[str, str]:
+    """Return the settings by which networkd deletes routes and rules that it did not set.
+
+    Each comes with the file that turns it on, which is empty for the default (networkd.conf(5)).
+    Raises `HostError`.
+    """
+    enabled = dict.fromkeys(_NETWORKD_CLEANUP, "")
+    with reraise_oserror_as(HostError):
+        mains = [*filter(host.exists, (f"{top}/systemd/networkd.conf" for top in _FOLDERS))]
+        for path in (*mains[:1], *_list_drop_ins(host, "systemd/networkd.conf.d", _FOLDERS)):
+            for key, value in _parse_section(_read_regular_file_or_empty(host, path), "[Network]"):
+                if value.lower() in {"0", "no", "n", "false", "f", "off"}:
+                    enabled.pop(key, None)
+                elif key in _NETWORKD_CLEANUP:
+                    enabled[key] = path
+    return enabled
+
+
+def _parse_section(text: str, header: str) -> Iterator[tuple[str, str]]:
+    section = ""
+    for line in _non_comment_lines(text, "#;"):
+        key, equals, value = line.partition("=")
+        if line.startswith("["):
+            section = line
+        elif equals and section == header:
+            yield key.strip(), value.strip()
 
 
 def parse_sysctl_conf(text: str) -> tuple[tuple[str, str], ...]:

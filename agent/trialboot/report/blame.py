@@ -13,4 +13,4 @@ def shared_fault_status_of_last_failure(state: Mapping[str, Any]) -> str | None:
 
 def is_change_to_blame(failed: Mapping[str, Any]) -> bool:
     """Return whether a failed trial counts against its boot set; older states say nothing else."""
-    return failed.get("control") not in {*SHARED, Control.DOUBTED}
+    return not failed.get("in_doubt") and failed.get("control") not in {*SHARED, Control.DOUBTED}

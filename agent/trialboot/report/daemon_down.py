@@ -11,6 +11,11 @@ _SLICES: Final = tuple(
 """The cgroup of systemd's services with cgroup v2, with v1, and in hybrid mode."""
 _SHUTDOWN: Final = "shutdown.target"
 """Its job waits until all services have ended, whether the host reboots or is switched off."""
+_STARTED_FIRST: Final = (
+    *("network-online.target", "containerd.service", "kubelet.service"),
+    *("k3s.service", "k3s-agent.service", "rke2-server.service", "rke2-agent.service"),
+)
+"""The units in After= of trialbootd.service whose start can hang."""
 SHUTTING_DOWN: Final = "trialbootd has ended, as this host is shutting down"
 STARTING: Final = "trialbootd is about to start; «trialboot status --watch» waits for it"
 START: Final = "systemctl start trialbootd"
@@ -29,14 +34,29 @@ def describe_daemon_down(host: Host, since: str = "trialbootd does not run") -> 
     """Return the message that the daemon is not running, with advice except during a shutdown."""
     if is_shutting_down(host):
         return SHUTTING_DOWN
-    return STARTING if is_daemon_starting(host) else f"{since}; to do: {daemon_start_advice(host)}"
+    if is_daemon_starting(host):
+        return why_daemon_is_delayed(host) or STARTING
+    return f"{since}; to do: {daemon_start_advice(host)}"
 
 
 def is_daemon_starting(host: Host) -> bool:
     """Return whether systemd is about to start the daemon, as it is early in a boot."""
+    return _has_pending_job(host, "trialbootd.service")
+
+
+def why_daemon_is_delayed(host: Host) -> str:
+    """Return which unit keeps the daemon from starting; empty if none is known."""
+    unit = next((unit for unit in _STARTED_FIRST if _has_pending_job(host, unit)), "")
+    return unit and (
+        f"trialbootd waits for {unit}, which has not finished starting («journalctl -b -u "
+        f"{unit}»). It starts anyway five minutes after the boot"
+    )
+
+
+def _has_pending_job(host: Host, unit: str) -> bool:
     from trialboot.readers import startup  # noqa: PLC0415  rarely needed
 
-    return startup.has_pending_job(host, "trialbootd.service") is True
+    return startup.has_pending_job(host, unit) is True
 
 
 def is_shutting_down(host: Host) -> bool:

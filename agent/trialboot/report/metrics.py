@@ -16,7 +16,7 @@ from trialboot.core import words
 from trialboot.core.language import Word
 from trialboot.core.packages.transaction import State
 from trialboot.core.plain_text import escape_to_single_line
-from trialboot.core.timestamp import seconds_between
+from trialboot.core.timestamp import Timestamp, seconds_between
 from trialboot.core.verify.check_name import CheckName
 from trialboot.core.verify.verdict import CheckAnswer
 from trialboot.core.words import Level, Outcome, Phase, Risk
@@ -34,6 +34,7 @@ CHECKS: Final = tuple(
 MAX_CONDEMNED: Final = 8
 """How many releases of failed boot sets are exported. A node remembers all of them."""
 _ANSWERS: Final = {str(CheckAnswer.PASS): 1.0, str(CheckAnswer.FAIL): 0.0}
+_EPOCH: Final = Timestamp("1970-01-01T00:00:00Z")
 _ENDS: Final = ("blessed", "condemned", "recovered", "stranded")
 
 
@@ -97,11 +98,14 @@ def _info_metric_samples(state: _State) -> _Samples:
 def _boot_set_samples(state: _State) -> _Samples:
     newest = state["condemned"][::-1]
     failed = dict.fromkeys(item["release"] for item in newest if is_change_to_blame(item))
-    unproven = dict.fromkeys(item["release"] for item in newest if not is_change_to_blame(item))
+    others = [item for item in newest if not is_change_to_blame(item)]
+    unproven = dict.fromkeys(item["release"] for item in others if not item.get("in_doubt"))
+    in_doubt = dict.fromkeys(item["release"] for item in others if item.get("in_doubt"))
     releases = {
         "candidate": [state["candidate"]["release"]] if state["candidate"] else [],
         "condemned": list(failed)[:MAX_CONDEMNED],
         "unproven": list(unproven)[:MAX_CONDEMNED],
+        "in_doubt": list(in_doubt)[:MAX_CONDEMNED],
         "refused": [state["refused"]["release"]] if state["refused"] else [],
     }
     return {(name, release): 1 for name, found in releases.items() for release in found}
@@ -158,6 +162,16 @@ def _seconds_waiting_for_other_nodes(state: _State) -> float | None:
     return max(0.0, seconds_between(since, state["fleet"]["at"])) if since else None
 
 
+def _pending_since(state: _State) -> float | None:
+    since = _get_nested(state, "behind", "since")
+    return seconds_between(_EPOCH, since) if since else None
+
+
+def _observed_boot_samples(state: _State) -> _Samples:
+    counts = _get_nested(state, "observed", "counts") or {}
+    return {(result,): count for result, count in counts.items()}
+
+
 # --- the metrics, in the order of the page and the manual ---------------------------------------
 
 METRICS: Final = (
@@ -169,89 +183,112 @@ METRICS: Final = (
     ),
     Metric(
         "trialboot_boot_set_info",
-        "1 for the kernel release of each boot set that is `candidate`, `condemned` (the newest "
-        "eight releases), `unproven` (its trial failed, but it is not blamed) or `refused`; "
-        "absent if none is",
+        "1 for each kernel that is `candidate`, `condemned` (the newest eight), `in_doubt` (not"
+        " final), `unproven` (not blamed) or `refused`",
         _boot_set_samples,
         ("state", "release"),
     ),
     Metric(
         "trialboot_phase",
-        "1 for the phase that the trial is in",
+        "1 for the current phase",
         lambda state: _one_hot_samples(Phase, state["phase"]),
         ("phase",),
     ),
     Metric(
         "trialboot_verdict",
-        "1 for the verdict on this boot; all 0 while there is none",
+        "1 for the verdict on this boot",
         lambda state: _one_hot_samples(Outcome, _get_nested(state, "verdict", "outcome")),
         ("outcome",),
     ),
     Metric(
         "trialboot_boot_duration_seconds",
-        "From power-on to the first verdict on this boot, with a BIOS from the kernel's start; "
-        "absent while there is none",
+        "From power-on (BIOS: the kernel's start) to the first verdict",
         lambda state: state.get("boot_duration_seconds"),
     ),
     Metric(
         "trialboot_out_of_service_seconds",
-        "From the order to reboot into a trial to the uncordon, by the API server's clock, if "
-        "that was in this boot; absent if not known, as when the API server was away",
+        "From the reboot into a trial to the uncordon in this boot",
         lambda state: state.get("out_of_service_seconds"),
     ),
     Metric(
         "trialboot_protection",
-        "1 for what this host can survive; all 0 while it is not known",
+        "1 for what this host can survive",
         lambda state: _one_hot_samples(Level, _get_nested(state, "next", "protection", "level")),
         ("level",),
     ),
     Metric(
         "trialboot_check_success",
-        "Last answer of a check on this boot: 1 pass, 0 fail; absent if it is not known, or if "
-        "the check is off or had nothing to look at",
+        "A check's last answer: 1 pass, 0 fail",
         _samples_for_check_success,
         ("check",),
     ),
     Metric(
         "trialboot_check_undecided",
-        "1 if a check could not try or decide all that it should, 0 if it could; absent if it is "
-        "off or had nothing to look at",
+        "1 if a check could not try or decide everything",
         _samples_for_undecided_checks,
         ("check",),
     ),
     Metric(
         "trialboot_ebpf_verified_instructions",
-        "How many of 1,000,000 allowed steps the verifier took for the three most expensive "
-        "programs (kernel 5.16 and newer); above 400,000 the next kernel may refuse one",
+        "Verifier steps of the three costliest programs (kernel 5.16 and newer); above 400,000 "
+        "of 1,000,000 the next kernel may refuse one",
         _bpf_instruction_count_samples,
         ("program",),
     ),
     Metric(
         "trialboot_next_boot_changes",
-        "Differences between the known-good and what the host would boot; absent if not known",
+        "Differences between the known-good and what the host would boot",
         _count_next_boot_changes,
     ),
     Metric(
         "trialboot_next_boot_risks",
-        "Differences of the next boot by risk: `danger`, `caution`, `notice`; absent if not known",
+        "Those differences by risk: `danger`, `caution`, `notice`",
         _changes_by_risk_samples,
         ("risk",),
     ),
     Metric(
         "trialboot_known_good_whole",
-        "1 if the pinned known-good is whole on disk, 0 if damaged; absent if none is pinned",
+        "1 if the known-good is intact on disk",
         lambda state: not state["next"]["damage"] if state["pinned"] and state["next"] else None,
     ),
     Metric(
         "trialboot_next_boot_unknown",
-        "1 if an armed host stays on its known-good whatever is installed, because it is not "
-        "known what the host itself would boot: `trialboot next` says why",
+        "1 if the known-good stays because the host's own default is not known",
         lambda state: bool(state["pinned"] and state["next"] and not state["next"]["wanted"]),
     ),
     Metric(
         "trialboot_candidate_refused",
-        "1 if a changed boot set is not tried: a pre-check failed, or this host cannot try it",
+        "1 if an update failed a pre-check, or this host cannot try it",
         lambda state: bool(state["refused"]),
+    ),
+    Metric(
+        "trialboot_update_pending_since_timestamp_seconds",
+        "Since when this node has had an update that it does not run; a newer one does not "
+        "reset it",
+        _pending_since,
+    ),
+    Metric(
+        "trialboot_update_pending_info",
+        "1 for why that update waits",
+        lambda state: {(state["behind"]["reason"],): 1} if state.get("behind") else None,
+        ("reason",),
+    ),
+    Metric(
+        "trialboot_second_trial_pending",
+        "1 from a rollback in doubt to the end of the second trial",
+        lambda state: bool(state.get("second_trial")),
+    ),
+    Metric(
+        "trialboot_observed_boots",
+        "The last 32 changed boots in observe mode, by what an armed node would have done: "
+        "`kept`, `rolled-back`, `not-tried`, `pending`",
+        _observed_boot_samples,
+        ("result",),
+    ),
+    Metric(
+        "trialboot_reboot_pending",
+        "1 if a trial or a return to the known-good awaits a reboot",
+        lambda state: state["phase"] == Phase.ARMED or bool(state.get("wants_reboot")),
     ),
     Metric(
         "trialboot_may_reboot",
@@ -260,22 +297,20 @@ METRICS: Final = (
     ),
     Metric(
         "trialboot_fleet",
-        "1 for the fleet's last answer: `go` (a reboot tries the change that waits, or none "
-        "waits), `wait`, `failed` (on another node), `away` (not reached, which is a no), `off` "
-        "(this node asks no board); all 0 while it was not asked in this boot",
+        "1 for the fleet's last answer: `go`, `wait`, `failed` (on another node), `away` (not "
+        "reached), `off` (no board)",
         _fleet_answer_samples,
         ("answer",),
     ),
     Metric(
         "trialboot_fleet_silent_seconds",
-        "For how long another node had been trying what waits here when the fleet was asked "
-        "last; absent if none did",
+        "How long another node had been trying this update, at the last poll",
         _seconds_waiting_for_other_nodes,
     ),
     Metric(
         "trialboot_last_package_transaction",
-        "1 for the state of the newest package transaction: `open`, `closed`, `failed`, "
-        "`interrupted`, `superseded`; all 0 while there is none",
+        "1 for the last package run's state: `open`, `closed`, `failed`, `interrupted`, "
+        "`superseded`",
         lambda state: _one_hot_samples(State, (state["transactions"] or [{}])[-1].get("state")),
         ("state",),
     ),
@@ -286,12 +321,12 @@ METRICS: Final = (
     ),
     Metric(
         "trialboot_node_cordoned",
-        "1 if the node is cordoned by anybody, as far as the API server said",
+        "1 if anybody has cordoned the node",
         lambda state: bool(state["cluster"]["cordoned"]),
     ),
     Metric(
         "trialboot_cluster_waiting",
-        "1 while the API server has not accepted the node's cordon, condition or Events",
+        "1 until the API server accepts the cordon, condition or Events",
         lambda state: bool(state["cluster"]["waiting"]),
     ),
     Metric(
@@ -312,13 +347,13 @@ METRICS: Final = (
     ),
     Metric(
         "trialboot_crashes_total",
-        "Panics and watchdog resets for which there is evidence, by kernel release",
+        "Proven panics and watchdog resets",
         _crash_count_samples,
         ("release",),
     ),
     Metric(
         "trialboot_probation_crashes",
-        "Such crashes of the known-good since its blessing; absent outside its probation",
+        "Crashes of the known-good during its probation",
         lambda state: _get_nested(state, "probation", "crashes"),
     ),
     Metric(

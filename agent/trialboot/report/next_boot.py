@@ -7,6 +7,7 @@ from trialboot.core.words import (
     KNOWN_GOOD,
     WAITS_FOR_CONTRACT,
     Area,
+    Outcome,
     Phase,
     Risk,
     short_fingerprint,
@@ -139,3 +140,48 @@ def find_override_of_default_entry(state: Mapping[str, Any]) -> Mapping[str, str
         if row["area"] == Area.LOADER and row["risk"] == Risk.DANGER and row["subject"] in _FIRST:
             return dict(row)
     return None
+
+
+def failure_of_own_default(state: Mapping[str, Any]) -> Mapping[str, Any] | None:
+    """Return the failure of what this host boots without trialboot; None if none is known.
+
+    A kernel that has failed still counts after its initrd was rebuilt, until it runs well.
+    """
+    wanted = (state["next"] or {}).get("wanted")
+    if not wanted:
+        return None
+    is_sound = state["verdict"] and state["verdict"]["outcome"] == Outcome.SOUND
+    working = (state["known_good"], state["running"] if is_sound else None)
+    is_new_kernel = all(each["release"] != wanted["release"] for each in working if each)
+    failures = (
+        failed
+        for failed in reversed([*_observed_failure(state), *state["condemned"]])
+        if is_same_boot_set(failed, wanted)
+        or (is_new_kernel and failed["release"] == wanted["release"])
+    )
+    return next(failures, None)
+
+
+def _observed_failure(state: Mapping[str, Any]) -> list[Mapping[str, Any]]:
+    """Return the last changed boot of observe mode, if it was bad and has not worked since."""
+    observed = state.get("observed") or {}  # not in older states
+    last = observed.get("last")
+    if not last or last["result"] != "rolled-back":
+        return []
+    working = (observed["good"], state["known_good"])
+    return [] if any(is_same_boot_set(last, each) for each in working) else [last]
+
+
+def failure_that_boots_next(state: Mapping[str, Any]) -> Mapping[str, Any] | None:
+    """Return the failed boot set that a reboot would start, because nothing holds it back."""
+    failed = (
+        None if state["pinned"] or state["mode"] != "observe" else failure_of_own_default(state)
+    )
+    return None if is_same_boot_set(failed, state["running"]) else failed
+
+
+def is_trial_being_prepared(state: Mapping[str, Any]) -> bool:
+    """Return whether nothing speaks against a change, and the daemon has yet to arm it."""
+    # A probation's one-shot is deleted in a decision of its own, before the change is armed.
+    is_due = (state["next"] or {}).get("held_back") == "it is not armed yet"
+    return is_due and bool(state.get("probation")) and not state["trouble"]

@@ -20,6 +20,7 @@ from trialboot.report.layout import (
 )
 from trialboot.report.next_boot import (
     describe_wait_for_contract,
+    failure_that_boots_next,
     find_override_of_default_entry,
     is_change_held_back,
     is_pinned_but_record_lost,
@@ -34,6 +35,7 @@ from trialboot.report.rows import (
     boot_set_display_name,
     labeled_rows,
     rows_on_why_change_is_not_tried,
+    second_trial_rows,
     truncate_value_list,
 )
 from trialboot.report.screens import Screen
@@ -129,6 +131,9 @@ def _summarize_wanted_boot_set(state: Mapping[str, Any]) -> NextBootSummary:
     if not outlook["changes"]:
         seen = ", as far as can be seen" if outlook["not_seen"] else ""
         return NextBootSummary(Tone.GOOD, "NO CHANGE", f"the same as this boot{seen}")
+    if failure_that_boots_next(state):
+        why = "it has failed here before"
+        return NextBootSummary(Tone.BAD, "DANGER", f"{new}, without a trial", why)
     is_danger = any(row["risk"] == Risk.DANGER for row in outlook["changes"])
     if state["phase"] == Phase.ARMED:
         tone, word, boots = Tone.GOOD, "TRIAL", f"{new}, once, as a trial"
@@ -214,8 +219,7 @@ def _upcoming_trial_rows(state: Mapping[str, Any]) -> Iterator[Row]:
                 "way back",
                 f"{boot_set_display_name(state, state['known_good'])} stays the default",
             )
-        if why := state.get("failed_before"):  # not in older states
-            yield "retry", warning_text("it has failed here before", f": {why}")
+        yield from second_trial_rows(state, verbose=True)
         yield from labeled_rows("risk", trial_protection_gaps(state)[:1])
     elif _is_unprotected_due_to_observe_mode(state):
         yield "way back", warning_text("none", " in observe mode")

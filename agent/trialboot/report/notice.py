@@ -3,15 +3,19 @@
 from collections.abc import Iterator, Mapping
 from typing import Any, Final
 
+from trialboot.core.cause import summarize_cause
 from trialboot.core.words import Phase, phase_display_name
 from trialboot.report.blame import is_change_to_blame
 from trialboot.report.next_boot import (
     describe_next_boot,
     describe_wait_for_contract,
+    failure_that_boots_next,
     format_boot_set,
     is_delayed_by_foreign_one_shot,
     is_waiting_for_fleet,
 )
+from trialboot.report.observed import bad_change_that_runs, describe_observed_boot
+from trialboot.report.rows import failure_reasons, verdict_reasons_and_evidence
 from trialboot.report.summary import is_verdict_worse
 from trialboot.report.wrapping import WIDTH, wrap_text
 
@@ -99,9 +103,12 @@ def _notices_when_steady_or_armed(state: Mapping[str, Any]) -> Iterator[str]:
     if state["report_only"]:
         yield "the record could not be read: only reports are made"
     if is_verdict_worse(state):
-        first, *others = state["verdict"]["reasons"]
-        more = f" (and {len(others)} more)" if others else ""
-        yield f"this node is worse than before: {first}{more}"
+        cause = summarize_cause(verdict_reasons_and_evidence(state["verdict"]))
+        bad = bad_change_that_runs(state)
+        what = describe_observed_boot(bad) if bad else "this node is worse than before"
+        yield f"{what}: {cause}"
+    if failed := failure_that_boots_next(state):
+        yield f"No reboot: it would load {failed['release']}, which has failed here."
 
 
 def _notices_during_or_after_trial(state: Mapping[str, Any]) -> Iterator[str]:
@@ -112,7 +119,7 @@ def _notices_during_or_after_trial(state: Mapping[str, Any]) -> Iterator[str]:
         )
     elif state["condemned"]:
         failed = state["condemned"][-1]
-        why = failed["why"].removeprefix(f"{failed['release']} ")
+        why = summarize_cause(failure_reasons(failed))
         yield (
             f"{'failed' if is_change_to_blame(failed) else 'not proven'}: "
             f"{failed['release']}: {why}"

@@ -3,7 +3,7 @@
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 from typing import Any, Final, TypeAlias
 
-from trialboot.core.regex import regex
+from trialboot.core.cause import sort_cause_first
 from trialboot.core.words import Outcome, Phase
 from trialboot.report.layout import (
     Cell,
@@ -19,6 +19,7 @@ from trialboot.report.next_boot import (
     is_delayed_by_foreign_one_shot,
     is_same_boot_set,
 )
+from trialboot.report.summary import is_verdict_worse
 
 Row: TypeAlias = tuple[Cell, ...]
 ANSWERS: Final[Mapping[str, ColoredText]] = {
@@ -27,10 +28,6 @@ ANSWERS: Final[Mapping[str, ColoredText]] = {
     "pass": success_text("pass"),
 }
 """The word for each answer of a check, the worst first."""
-_REFUSAL: Final = regex(r"^the kernel refused |^load test: .* refuse[sd]")
-"""Matches the reasons that quote the kernel. They explain the others."""
-_STATISTICS: Final = regex(r" \| processed \d+ insns \(limit \d+\)(?: [a-z_]+ \d+)*")
-"""The last line of the eBPF verifier's log, which says nothing about a refusal."""
 AT_REST: Final = frozenset({Phase.STEADY, Phase.ARMED, Phase.RECOVERED})
 _AFTER_FAILURE: Final = frozenset({Phase.CONDEMNED, Phase.RECOVERED, Phase.STRANDED})
 _FAILED: Final = ("failed: ", "condemned: ")
@@ -50,6 +47,11 @@ def boot_set_display_name(state: Mapping[str, Any], boot_set: Mapping[str, Any] 
         and not is_same_boot_set(known_good, boot_set)
     )
     return f"the changed {release}" if is_twin else release
+
+
+def check_label(name: str) -> str:
+    """Return the name of a check on screens. JSON and metrics keep the released one."""
+    return {"roles": "ebpf", "proof": "pings"}.get(name, name)
 
 
 def format_month_day_time(at: str) -> str:
@@ -79,15 +81,6 @@ def truncate_value_list(
     return [*(cell_with_max_lines(value, lines) for value in values[:most]), *more]
 
 
-def sort_kernel_refusals_first(reasons: Iterable[str]) -> list[str]:
-    """Return the reasons of a verdict, with the kernel's own refusals first."""
-    ranked = sorted(reasons, key=lambda reason: not _REFUSAL.match(reason))
-    # In front, «it» no longer follows the unit that it refers to.
-    return [
-        _STATISTICS.sub("", why).replace("refused it: ", "refused a program: ") for why in ranked
-    ]
-
-
 def last_trial_start_or_end_event(state: Mapping[str, Any]) -> Mapping[str, str] | None:
     """Return the last moment that began or ended a trial; None if the story has none."""
     moments = reversed(state["story"])
@@ -112,14 +105,14 @@ def failure_reasons(failed: Mapping[str, Any]) -> list[str]:
     """Return why a boot set failed: the cause first, then the other findings."""
     release, why = f"{failed['release']} ", failed["why"]
     own = f"it {why.removeprefix(release)}" if why.startswith(release) else why
-    return sort_kernel_refusals_first(failed.get("reasons", ())) or [own]
+    return sort_cause_first(failed.get("reasons", ())) or [own]
 
 
 def verdict_reasons_and_evidence(verdict: Mapping[str, Any] | None) -> list[str]:
     """Return what speaks against a boot, the cause first; empty if it is sound or not judged."""
     if not verdict or verdict["outcome"] == Outcome.SOUND:
         return []
-    return sort_kernel_refusals_first([*verdict["reasons"], *verdict["evidence"]])
+    return sort_cause_first([*verdict["reasons"], *verdict["evidence"]])
 
 
 def rows_on_why_change_is_not_tried(
@@ -155,10 +148,40 @@ def probation_rows(state: Mapping[str, Any]) -> Iterator[Row]:
         yield "probation", f"{until}; no crash so far"
 
 
-def describe_cordon(cluster: Mapping[str, Any]) -> Cell:
+def second_trial_rows(state: Mapping[str, Any], *, verbose: bool) -> Iterator[Row]:
+    """Yield why the candidate is tried again, if it is."""
+    second, lines = state.get("second_trial"), 2 * (not verbose)  # not in older states
+    if second and not second["at"]:
+        text = f"the first ended in doubt: {second['why']}"
+        yield "2nd trial", cell_with_max_lines(text, lines)
+    elif why := state.get("failed_before"):
+        cell = warning_text("it has failed here before", f": {why}")
+        yield "retry", cell_with_max_lines(cell, lines)
+
+
+def describe_package_run(command: str, user: str, at: str) -> str:
+    """Return the package run that brought a change, to follow «came with»."""
+    return f"{command}{f', by {user}' if user else ''}, {format_month_day_time(at)} UTC"
+
+
+def format_duration(seconds: float) -> str:
+    """Return a duration in its largest sensible unit."""
+    minutes = int(seconds // 60)
+    if minutes < 1:  # or the clock was set back
+        return "less than a minute"
+    if minutes < 2 * 60:
+        return f"{minutes} minute{'' if minutes == 1 else 's'}"
+    hours = minutes // 60
+    return f"{hours} hours" if hours < 2 * 24 else f"{hours // 24} days"
+
+
+def describe_cordon(state: Mapping[str, Any]) -> Cell:
     """Return who has cordoned the node, or that nobody has."""
+    cluster = state["cluster"]
     if cluster["foreign_cordon"]:
         whose = cluster.get("whose_cordon") or "cordoned by somebody else; left alone"
+        if state["phase"] not in AT_REST or is_verdict_worse(state):
+            whose = whose.partition("; «kubectl uncordon ")[0]  # the node is not fit for pods
         word, blank, rest = whose.partition(" ")
         return warning_text(word, blank + rest)
     return warning_text("cordoned", " by trialboot") if cluster["cordoned"] else "not cordoned"

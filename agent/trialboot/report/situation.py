@@ -8,18 +8,27 @@ from typing import Any, Final, NamedTuple
 
 from trialboot.core.gate.armed import IN_VAIN
 from trialboot.core.protection import FIRST_REBOOT
+from trialboot.core.trial.may_reboot import NOT_LOOKED_AT
 from trialboot.core.words import Answer, Control, Outcome, Phase, Said
-from trialboot.report.blame import shared_fault_status_of_last_failure
+from trialboot.report.blame import is_change_to_blame, shared_fault_status_of_last_failure
 from trialboot.report.layout import Block, ColoredText, Command, Headline, Tone, success_text
 from trialboot.report.next_boot import (
     describe_wait_for_contract,
+    failure_that_boots_next,
     is_delayed_by_foreign_one_shot,
     is_same_boot_set,
+    is_trial_being_prepared,
     is_waiting_for_fleet,
     needs_reboot_to_identify_boot_set,
 )
+from trialboot.report.observed import bad_change_that_runs, describe_observed_boot
 from trialboot.report.progress import VerifyProgress
-from trialboot.report.rows import AT_REST, boot_set_display_name, format_mm_ss
+from trialboot.report.rows import (
+    AT_REST,
+    boot_set_display_name,
+    format_mm_ss,
+    format_month_day_time,
+)
 from trialboot.report.summary import has_excess_crashes_on_probation, is_verdict_worse
 
 OK, READY, OBSERVING = "OK", "READY", "OBSERVING"
@@ -172,7 +181,7 @@ def _describe_as_failed_or_in_doubt(state: Mapping[str, Any]) -> str:
     )
     return (
         f"{new} is in doubt"
-        if shared_fault_status_of_last_failure(state) == Control.DOUBTED
+        if state["condemned"] and not is_change_to_blame(state["condemned"][-1])
         else f"{new} failed"
     )
 
@@ -213,6 +222,10 @@ def _situations_at_rest(state: Mapping[str, Any]) -> Iterator[Situation]:
     yield from _broken_node_situations(state)
     if state["mode"] == "observe" and state["pinned"]:
         yield Situation(WAITING, "the boot loader is being given back to this host")
+    if failed := failure_that_boots_next(state):
+        text = f"the next boot loads {boot_set_display_name(state, failed)}, which has failed here"
+        todo = "before any reboot, undo that update, install a fix, or arm this host"
+        yield Situation(NEEDS_YOU, text, todo, "trialboot arm")
     yield from _probation_situations(state)
     if state["refused"]:
         yield _refused_change_situation(state)
@@ -229,8 +242,22 @@ def _broken_node_situations(state: Mapping[str, Any]) -> Iterator[Situation]:
     if (state["next"] or {}).get("damage"):
         todo = "install the known-good's packages again, unless trialboot repairs it soon"
         yield Situation(NEEDS_YOU, "the known-good is damaged", todo)
-    if not is_verdict_worse(state):
-        return
+    if bad := bad_change_that_runs(state):
+        yield _bad_observed_change_situation(bad)
+    if is_verdict_worse(state):
+        yield from _worse_verdict_situations(state)
+
+
+def _bad_observed_change_situation(bad: Mapping[str, Any]) -> Situation:
+    good = bad["good"]["release"]
+    back = "undo the change" if good == bad["release"] else f"boot {good} by hand"
+    todo = f"drain this node and {back}: observe mode rolls nothing back"
+    if bad["in_doubt"]:
+        todo = f"look for a cause outside this node. If there is none, drain it and {back}"
+    return Situation(NEEDS_YOU, describe_observed_boot(bad), todo, WHY)
+
+
+def _worse_verdict_situations(state: Mapping[str, Any]) -> Iterator[Situation]:
     text = "this node is worse than on its last sound boot"
     if state.get("drill") and state["drill"]["cut_off"]:
         yield Situation(ROLLING_BACK, state["drill"]["text"], f"{NOTHING}: it reboots by itself")
@@ -239,19 +266,32 @@ def _broken_node_situations(state: Mapping[str, Any]) -> Iterator[Situation]:
         and shared_fault_status_of_last_failure(state) == Control.ELSEWHERE
     ):
         text = "the known-good has the same fault, which may lie outside this node"
-        todo = f"look for the cause in the cluster{_other_packages_hint(state)}, then «{_RETRY}»"
+        todo = _look_elsewhere_advice(state)
         yield Situation(NEEDS_YOU, text, todo, WHY)
+    elif state["verdict"].get("elsewhere"):  # not in older states
+        text = "checks fail, but the cause may lie outside this node"
+        yield Situation(NEEDS_YOU, text, _look_elsewhere_advice(state), _VERIFY)
     elif state["phase"] == Phase.ARMED:
-        todo = "repair it before the reboot, or the change may be blamed"
+        todo = "repair it before the reboot: a trial cannot prove what is already broken"
         yield Situation(NEEDS_YOU, text, todo, _VERIFY)
     else:
         yield Situation(NEEDS_YOU, text, "repair it; there is no change to roll back", _VERIFY)
 
 
+def _look_elsewhere_advice(state: Mapping[str, Any]) -> str:
+    todo = f"look for the cause in the cluster{_other_packages_hint(state)}"
+    if state["verdict"]["checks"].get("proof") != "fail":
+        return todo
+    return (
+        f"{todo}: are other nodes down? If a network policy or a firewall drops these packets on "
+        "purpose, add their «reach:» line to «ignore» in /etc/trialboot/contract.toml"
+    )
+
+
 def _probation_situations(state: Mapping[str, Any]) -> Iterator[Situation]:
     back = boot_set_display_name(state, state["known_good"])
     if state.get("wants_reboot") and state["phase"] != Phase.ARMED:  # not in older states
-        todo = f"reboot into {back}, unless a reboot daemon does that"
+        todo = f"drain this node and reboot into {back}, unless a reboot daemon does that"
         yield Situation(ATTENTION, state["wants_reboot"], todo, _REBOOT_IN_TURN)
     if has_excess_crashes_on_probation(state) and state["phase"] == Phase.STEADY:
         todo = f"roll back if the change caused it. If not, run «{_RETRY}»"
@@ -263,7 +303,7 @@ def _refused_change_situation(state: Mapping[str, Any]) -> Situation:
     if is_delayed_by_foreign_one_shot(state):
         return Situation(WAITING, f"{new} is tried after somebody's one-shot", NOTHING, _NEXT)
     if describe_wait_for_contract(state):
-        return Situation(WAITING, f"{new} is tried once there is a contract", NOTHING, _NEXT)
+        return Situation(WAITING, f"{new} is tried once a baseline is learned", NOTHING, WATCH)
     if state["refused"]["obstacles"]:
         return Situation(
             ATTENTION,
@@ -302,9 +342,15 @@ def _no_pending_change_situation(state: Mapping[str, Any]) -> Situation:
         return Situation(WAITING, f"{running} is being checked", command=WATCH)
     if state["mode"] == "observe":
         text = f"{running} is sound; updates boot without a trial"
-        return Situation(OBSERVING, text, "see whether this host can be armed", "trialboot doctor")
+        return Situation(OBSERVING, text, "see whether to arm this host", "trialboot doctor")
     if not state["pinned"]:
-        return Situation(WAITING, f"{running} is sound, but no known-good is kept yet")
+        return Situation(
+            WAITING, f"{running} is sound, but no known-good is kept yet", command=WATCH
+        )
+    if is_trial_being_prepared(state):
+        return Situation(WAITING, "a trial is being prepared", command=WATCH)
+    if (state["next"] or {}).get("outdated") == NOT_LOOKED_AT:
+        return Situation(WAITING, f"{running} is sound; the next boot is being read", "", WATCH)
     return Situation(OK, f"{running} is sound")
 
 
@@ -313,6 +359,13 @@ def _recovered_situation(state: Mapping[str, Any]) -> Situation:
         boot_set_display_name(state, state["known_good"]),
         shared_fault_status_of_last_failure(state),
     )
+    text = f"{_describe_as_failed_or_in_doubt(state)}; back on {back}"
+    if hold := state.get("hold"):  # not in older states
+        end = "it ends by itself" if hold["until"] else "«trialboot release» ends it"
+        return Situation(RECOVERED, text, f"no update is tried during the hold; {end}", WHY)
+    if second := state.get("second_trial"):  # not in older states
+        when = f"after {format_month_day_time(second['at'])} UTC"
+        return Situation(RECOVERED, text, f"{NOTHING}: a reboot {when} tries it once more", WHY)
     if control in {Control.OVER, Control.NODE, Control.ELSEWHERE}:
         text = (
             f"{boot_set_display_name(state, state['condemned'][-1])} is neither proven "
@@ -325,9 +378,7 @@ def _recovered_situation(state: Mapping[str, Any]) -> Situation:
     todo, command = brought.get("advice", "install a newer version of what failed"), WHY
     if f"«{brought.get('undo')}»" in todo:
         todo, command = todo.replace(f"«{brought['undo']}»", "this command"), brought["undo"]
-    return Situation(
-        RECOVERED, f"{_describe_as_failed_or_in_doubt(state)}; back on {back}", todo, command
-    )
+    return Situation(RECOVERED, text, todo, command)
 
 
 def _armed_situation(state: Mapping[str, Any]) -> Situation:
@@ -337,13 +388,14 @@ def _armed_situation(state: Mapping[str, Any]) -> Situation:
         is_current = answer.get("fingerprint") in {None, state["candidate"]["fingerprint"]}
         return _waiting_for_fleet_situation(answer if is_current else {}, new)
     for why in state["may_reboot"]["reasons"]:
-        return Situation(WAITING, f"{new} is to be tried", f"no reboot yet: {why}")
+        return Situation(WAITING, f"{new} is to be tried", f"no reboot yet: {why}", WATCH)
     fleet = state.get("fleet") or {}
     must_reserve = fleet.get("must_reserve") and not fleet["reserved_at"]
+    drain = "" if state["cluster"]["cordoned"] is None else "drain this node and "
     return Situation(
         READY,
         f"the next reboot tries {new}",
-        "reboot when it suits you; a trial that fails rolls back by itself",
+        f"{drain}reboot when it suits you; a failed trial rolls back",
         _REBOOT_IN_TURN if must_reserve else "systemctl reboot",
     )
 

@@ -9,24 +9,33 @@ from typing import Any, Final
 
 from trialboot import __version__
 from trialboot.core.boot_set import BootSet
+from trialboot.core.cause import sort_cause_first
 from trialboot.core.dataclass import dataclass
 from trialboot.core.facts import Unknown
 from trialboot.core.gate.board import Asked
 from trialboot.core.nextboot.change import Change
-from trialboot.core.packages.origin import find_boot_set_origin, non_boot_package_changes
+from trialboot.core.packages.origin import (
+    BootSetOrigin,
+    find_boot_set_origin,
+    non_boot_package_changes,
+)
 from trialboot.core.packages.transaction import (
+    Journal,
     Transaction,
     count_changed_packages,
     describe_transaction,
 )
 from trialboot.core.protection import Protection
 from trialboot.core.timestamp import NEVER, Timestamp
+from trialboot.core.trial.behind import Behind
 from trialboot.core.trial.boot_end import Ends
+from trialboot.core.trial.doubt import first_doubt
 from trialboot.core.trial.drill import CUT_OFF
 from trialboot.core.trial.may_reboot import (
     current_half_installed_packages,
     describe_stranded_phase,
 )
+from trialboot.core.trial.observed import Observed, ObservedBoot, Would
 from trialboot.core.trial.outlook import Outlook
 from trialboot.core.trial.reboot import why_change_held_back, will_next_boot_set_differ
 from trialboot.core.trial.values import (
@@ -106,6 +115,10 @@ class StateSources:
     probation_seconds: float = 0.0
     no_permission: str = ""
     """Why the armed candidate has no permission; empty if it has, or none is armed."""
+    behind: Behind | None = None
+    observed: Observed | None = None
+    second_trial_at: Timestamp = NEVER
+    """When the last failed boot set is armed again; empty if its failure is final."""
 
 
 def build_state_json(view: StateSources) -> dict[str, Any]:
@@ -137,6 +150,9 @@ def build_state_json(view: StateSources) -> dict[str, Any]:
         "candidate": _boot_choice_to_json(trial.candidate),
         "failed_before": _why_candidate_failed_before(trial),
         "condemned": [_failed_boot_set_to_json(item) for item in trial.condemned],
+        "second_trial": _second_trial_to_json(view),
+        "behind": to_json_without_type_tags(view.behind),
+        "observed": _observed_to_json(view),
         "brought": _blamed_package_run_to_json(view),
         "other_packages": _other_package_changes_to_json(view),
         "refused": to_json_without_type_tags(trial.refused) if trial.refused else None,
@@ -177,6 +193,8 @@ def _describe_phase(view: StateSources) -> str:
             return "a trial is being armed; the boot loader is not set yet"
         if why_change_held_back(trial, view.outlook, no_permission=view.no_permission):
             return "a change waits until the fleet lets this node try it"
+    if trial.phase is Phase.RECOVERED and _second_trial_to_json(view):
+        return "back on the known-good; the change gets a second trial"
     control = trial.condemned[-1].control if trial.condemned else None
     meaning = (
         describe_stranded_phase(trial) if trial.phase is Phase.STRANDED else _PHASES[trial.phase]
@@ -212,7 +230,7 @@ def _drill_to_json(view: StateSources) -> dict[str, Any] | None:
 def _why_candidate_failed_before(trial: Trial) -> str:
     """Return why the candidate has failed here before; empty if it has not."""
     wanted = trial.candidate.boot_set.fingerprint if trial.candidate else None
-    blamed = (failed for failed in trial.forgiven if not failed.is_shared)
+    blamed = (failed for failed in trial.forgiven if not (failed.is_shared or failed.in_doubt))
     return next((failed.why for failed in blamed if failed.fingerprint == wanted), "")
 
 
@@ -222,6 +240,7 @@ def _failed_boot_set_to_json(failed: Condemned) -> dict[str, Any]:
         **row,
         "control": str(failed.control) if failed.control else None,
         "recalled": failed.recalled,
+        "in_doubt": failed.in_doubt,
     }
 
 
@@ -251,12 +270,64 @@ def _blamed_package_run_to_json(view: StateSources) -> dict[str, str] | None:
     if not trial.condemned:
         return None
     failed, good = trial.condemned[-1], trial.known_good
-    if failed.control not in {None, Control.PENDING}:
+    if failed.in_doubt or failed.control not in {None, Control.PENDING}:
         return None
     new_kernel = good is None or good.release != failed.release
-    found = find_boot_set_origin(
-        view.transactions, failed.release, failed.at, new_kernel=new_kernel
+    return _origin_to_json(
+        find_boot_set_origin(view.transactions, failed.release, failed.at, new_kernel=new_kernel)
     )
+
+
+def _second_trial_to_json(view: StateSources) -> dict[str, Any] | None:
+    """Return the second trial that is to come or runs; it has no `at` once it is armed."""
+    trial, at = view.trial, None
+    doubt = first_doubt(trial, trial.candidate.boot_set.fingerprint) if trial.candidate else None
+    if trial.phase not in {Phase.ARMED, Phase.TRIAL}:
+        at, wanted = view.second_trial_at, view.outlook.wanted if view.outlook else None
+        doubt = trial.condemned[-1] if at and view.mode == "armed" else None
+        if (
+            doubt
+            and isinstance(wanted, Choice)
+            and wanted.boot_set.fingerprint != doubt.fingerprint
+        ):
+            return None  # the update was removed or replaced
+    if doubt is None:
+        return None
+    cause = sort_cause_first(doubt.reasons or [doubt.why])[0]
+    return {"release": doubt.release, "at": at, "why": cause}
+
+
+def _observed_to_json(view: StateSources) -> dict[str, Any]:
+    observed = view.observed or Observed()
+    results = [boot.result for boot in observed.boots]
+    last = observed.boots[-1] if observed.boots else None
+    return {
+        "counts": {str(result): results.count(result) for result in Would},
+        "good": _boot_set_to_json(observed.good),
+        "entry": observed.entry,
+        "last": observed_boot_to_json(last, view.transactions) if last else None,
+    }
+
+
+def observed_boot_to_json(boot: ObservedBoot, runs: Journal) -> dict[str, Any]:
+    """Return a changed boot of observe mode, with the package run that brought it."""
+    release = boot.choice.boot_set.release
+    origin = find_boot_set_origin(runs, release, boot.at, new_kernel=release != boot.good.release)
+    return {
+        "boot": boot.boot,
+        "at": boot.at,
+        "release": release,
+        "fingerprint": boot.choice.boot_set.fingerprint,
+        "good": _boot_set_to_json(boot.good),
+        "result": str(boot.result),
+        "why": boot.why,
+        "reasons": list(boot.reasons),
+        "in_doubt": boot.in_doubt,
+        "brought": _origin_to_json(origin),
+    }
+
+
+def _origin_to_json(found: BootSetOrigin | None) -> dict[str, str] | None:
     if found is None:
         return None
     run = found.run
@@ -299,6 +370,7 @@ def _verdict_to_json(verdict: Verdict | None) -> dict[str, Any] | None:
     return {
         "outcome": str(verdict.outcome),
         "reasons": list(verdict.reasons),
+        "elsewhere": verdict.elsewhere,
         "notes": list(verdict.notes),
         "evidence": list(verdict.evidence),
         "headroom": [to_json_without_type_tags(size) for size in verdict.headroom],
@@ -324,6 +396,7 @@ def _next_boot_to_json(view: StateSources) -> dict[str, Any] | None:
         "sentence": outlook.sentence,
         "loads": None if isinstance(outlook.next_entry, Unknown) else outlook.next_entry,
         "once": outlook.once_pending,
+        "trial": trial.phase is Phase.ARMED and not no_permission,
         "held_back": why_change_held_back(
             trial, outlook, no_permission=no_permission, is_current=not view.outdated
         ),

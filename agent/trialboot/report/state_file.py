@@ -20,6 +20,7 @@ from trialboot.report.daemon_down import (
     is_shutting_down,
 )
 from trialboot.report.notice import build_login_notice_lines
+from trialboot.report.rows import format_duration
 
 FORMAT: Final = 1
 MESSAGE_OF_THE_DAY: Final = f"{RUN}/motd"
@@ -66,13 +67,7 @@ def _is_state_from_another_boot(host: Host, state: Mapping[str, Any]) -> bool:
 
 def format_age(host: Host, at: Timestamp) -> str:
     """Return the age of a timestamp, in words."""
-    minutes = int(seconds_between(at, host.timestamp()) // 60)
-    if minutes < 1:  # or the clock was set back
-        return "less than a minute"
-    if minutes < 2 * 60:
-        return f"{minutes} minute{'' if minutes == 1 else 's'}"
-    hours = minutes // 60
-    return f"{hours} hours" if hours < 2 * 24 else f"{hours // 24} days"
+    return format_duration(seconds_between(at, host.timestamp()))
 
 
 def write_state_and_login_message(host: Host, state: Mapping[str, Any]) -> None:

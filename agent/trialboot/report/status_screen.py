@@ -3,6 +3,7 @@
 from collections.abc import Iterator, Mapping
 from typing import Any, Final
 
+from trialboot.core.timestamp import seconds_between
 from trialboot.core.words import Level, Outcome, Phase
 from trialboot.report.blame import is_change_to_blame
 from trialboot.report.layout import (
@@ -17,6 +18,7 @@ from trialboot.report.layout import (
 )
 from trialboot.report.next_boot import format_boot_set, is_same_boot_set
 from trialboot.report.next_screen import summarize_next_boot
+from trialboot.report.observed import observed_rows
 from trialboot.report.progress import VerifyProgress
 from trialboot.report.rows import (
     ANSWERS,
@@ -24,12 +26,15 @@ from trialboot.report.rows import (
     Row,
     boot_set_display_name,
     boot_set_if_last_trial_failed,
+    check_label,
     describe_cordon,
     failure_reasons,
+    format_duration,
     format_month_day_time,
     labeled_rows,
     probation_rows,
     rows_on_why_change_is_not_tried,
+    second_trial_rows,
     truncate_value_list,
     verdict_reasons_and_evidence,
 )
@@ -37,6 +42,18 @@ from trialboot.report.screens import Screen
 from trialboot.report.situation import most_urgent_situation
 
 _MAX_REASONS: Final = 3
+_NOTABLY_BEHIND: Final = 3600.0
+"""Seconds after which a waiting update gets a row of its own."""
+_TOLD_ABOVE: Final = {
+    "fleet": "the update waits for the fleet",
+    "hold": "the update is on hold",
+    "refused": "the update failed a pre-check",
+    "obstacle": "this host cannot try the update",
+    "doubt": "the update waits for its second trial",
+    "failed": "the update was rolled back",
+    "recalled": "the update is recalled",
+}
+"""The reasons for being behind whose details have rows of their own."""
 _CHECK_LINES: Final = 13
 """The lines that a console of 24 has left for the checks of a trial."""
 
@@ -54,7 +71,8 @@ def build_status_screen(
         *(() if live else _verdict_rows(state, progress, verbose=verbose)),
         *(_failed_boot_set_rows(state, verbose=verbose) if is_full else ()),
         *(_next_boot_and_obstacle_rows(state, verbose=verbose) if is_full else ()),
-        *_cluster_rows(state["cluster"], verbose=verbose),
+        *(_behind_rows(state, verbose=verbose) if is_full else ()),
+        *_cluster_rows(state, verbose=verbose),
         *(_mode_and_protection_rows(state, verbose=verbose) if is_full else ()),
         *trouble_rows(state, verbose=verbose),
     ]
@@ -92,7 +110,7 @@ def _boot_set_rows(state: Mapping[str, Any], *, verbose: bool) -> Iterator[Row]:
 
 def _format_pin_status_suffix(state: Mapping[str, Any], *, verbose: bool) -> str:
     if not state["pinned"]:
-        return ", not pinned"
+        return ", not the boot loader's default"
     # If the menu is not understood, it is not known whether the loader sees the known-good.
     if not verbose or (state["next"] and state["next"]["loads"] is None):
         return ""
@@ -117,7 +135,9 @@ def _verdict_rows(
     verdict = state["verdict"]
     if not verdict:
         checks = progress.checks if progress else {}
-        awaited = ", ".join(name for name, (said, _) in checks.items() if said != "pass")
+        awaited = ", ".join(
+            check_label(name) for name, (said, _) in checks.items() if said != "pass"
+        )
         yield "verdict", f"none yet; waiting for {awaited}" if awaited else "none yet"
         return
     again = "; checking again" if state.get("verifying") else ""  # not in older states
@@ -125,7 +145,9 @@ def _verdict_rows(
         yield "verdict", success_text("sound", f": {format_passed_check_count(verdict)}{again}")
         reasons = undecided_check_reasons(verdict)
     else:
-        failed = ", ".join(name for name, said in verdict["checks"].items() if said == "fail")
+        failed = ", ".join(
+            check_label(name) for name, said in verdict["checks"].items() if said == "fail"
+        )
         word = error_text if verdict["outcome"] == Outcome.WORSE else warning_text
         yield "verdict", word(verdict["outcome"], f"{f': {failed}' if failed else ''}{again}")
         reasons = verdict_reasons_and_evidence(verdict)
@@ -159,9 +181,17 @@ def _check_result_rows(
     for answer, word in {**ANSWERS, **early}.items():
         for name, (said, reason) in checks.items():
             if said == answer and name not in folded:
-                yield f"{name:<10}", word, cell_with_max_lines(reason, 0 if verbose else 2)
+                yield (
+                    f"{check_label(name):<10}",
+                    word,
+                    cell_with_max_lines(reason, 0 if verbose else 2),
+                )
     if folded:
-        yield f"{len(folded)} others", ANSWERS["pass"], cell_with_max_lines(", ".join(folded), 1)
+        yield (
+            f"{len(folded)} others",
+            ANSWERS["pass"],
+            cell_with_max_lines(", ".join(map(check_label, folded)), 1),
+        )
 
 
 def _failed_boot_set_rows(state: Mapping[str, Any], *, verbose: bool) -> Iterator[Row]:
@@ -179,13 +209,19 @@ def _failed_boot_set_rows(state: Mapping[str, Any], *, verbose: bool) -> Iterato
         cause = failure_reasons(failed)[0]
         if cause not in reasons and failed["why"] != state.get("wants_reboot"):
             yield "", cell_with_max_lines(cause, 0 if verbose else 2)
-    if why := state.get("failed_before"):  # not in older states
-        yield (
-            "retry",
-            cell_with_max_lines(
-                warning_text("it has failed here before", f": {why}"), 2 * (not verbose)
-            ),
-        )
+    yield from second_trial_rows(state, verbose=verbose)
+    yield from observed_rows(state)
+
+
+def _behind_rows(state: Mapping[str, Any], *, verbose: bool) -> Iterator[Row]:
+    """Yield for how long this node has had an update that it does not run, and why."""
+    if not (behind := state.get("behind")):  # not in older states
+        return
+    seconds = seconds_between(behind["since"], state["at"])
+    if verbose or seconds >= _NOTABLY_BEHIND:
+        why = _TOLD_ABOVE.get(behind["reason"], behind["why"])
+        cell = warning_text(format_duration(seconds), f": {why}")
+        yield "behind", cell_with_max_lines(cell, 2 * (not verbose))
 
 
 def _next_boot_and_obstacle_rows(state: Mapping[str, Any], *, verbose: bool) -> Iterator[Row]:
@@ -210,14 +246,15 @@ def _next_boot_and_obstacle_rows(state: Mapping[str, Any], *, verbose: bool) -> 
         yield "last drill", word(drilled["at"][:10], f": {drilled['text']}")
 
 
-def _cluster_rows(cluster: Mapping[str, Any], *, verbose: bool) -> Iterator[Row]:
+def _cluster_rows(state: Mapping[str, Any], *, verbose: bool) -> Iterator[Row]:
+    cluster = state["cluster"]
     if cluster["waiting"]:
         wish = "the state of this boot"
         if cluster["cordon_wished"] or cluster["cordoned"]:
             wish = "the cordon" if cluster["cordon_wished"] else "the uncordon"
         yield "cluster", warning_text("waiting", f" for the API server to confirm {wish}")
     elif cluster["cordoned"] is not None:
-        yield "cluster", describe_cordon(cluster)
+        yield "cluster", describe_cordon(state)
         seen_at = cluster.get("seen_at")  # not in older states, nor before the first check
         if seen_at and (verbose or cluster["foreign_cordon"]):
             yield "", f"seen {format_month_day_time(seen_at)} UTC"
@@ -237,9 +274,9 @@ def _mode_and_protection_rows(state: Mapping[str, Any], *, verbose: bool) -> Ite
     yield from labeled_rows("", reasons if verbose else ())
     kept = state.get("kept_entry")  # not in older states
     if kept and not kept["ever_booted"]:
-        yield "kept entry", "never booted; «trialboot drill» tries it"
+        yield "rollback", "never tested; «trialboot drill» tests it, with two reboots"
     elif kept and not kept["booted"]:
-        yield "kept entry", dimmed_text("not booted yet with this known-good")
+        yield "rollback", dimmed_text("not tested yet with this known-good")
 
 
 def trouble_rows(state: Mapping[str, Any], *, verbose: bool) -> Iterator[Row]:

@@ -21,12 +21,21 @@ from trialboot.report.layout import (
     warning_text,
 )
 from trialboot.report.next_boot import is_same_boot_set
+from trialboot.report.observed import (
+    bad_change_that_runs,
+    describe_observed_boot,
+    last_observed_boot,
+    observed_reasons,
+    observed_rows,
+    way_back_rows,
+)
 from trialboot.report.progress import VerifyProgress
 from trialboot.report.rows import (
     Row,
     boot_set_display_name,
     boot_set_if_last_trial_failed,
     describe_cordon,
+    describe_package_run,
     failure_reasons,
     format_mm_ss,
     format_month_day_time,
@@ -34,6 +43,7 @@ from trialboot.report.rows import (
     last_trial_start_or_end_event,
     probation_rows,
     rows_on_why_change_is_not_tried,
+    second_trial_rows,
     truncate_value_list,
     verdict_reasons_and_evidence,
 )
@@ -92,6 +102,9 @@ def build_why_screen(
         last_trial_start_or_end_event(state),
     )
     rows: list[Row] = []
+    observed = last_observed_boot(state)
+    if observed and (not turn or turn["at"] <= observed["at"]):
+        return _build_observed_boot_screen(state, observed, situation, verbose=verbose)
     if failed:
         situation = _with_failure_as_headline(situation, state, failed)
         rows += _failed_trial_rows(state, failed, verbose=verbose)
@@ -108,6 +121,7 @@ def build_why_screen(
         )
     rows += [
         *_crash_rows(state, verbose=verbose),
+        *second_trial_rows(state, verbose=verbose),
         *probation_rows(state),
         *_downtime_and_cordon_rows(state),
     ]
@@ -128,6 +142,29 @@ def build_why_screen(
         return Screen(situation.headline, [_NO_TRIAL, "", Table(rows)], advice)
     lines = 0 if verbose else 1 if rows else 2
     return Screen(situation.headline, [Table(rows)], advice, [_timeline_table(state, lines)])
+
+
+def _build_observed_boot_screen(
+    state: Mapping[str, Any], boot: Mapping[str, Any], situation: Situation, *, verbose: bool
+) -> Screen:
+    """Return what an armed node would have done with the last changed boot, and why."""
+    is_broken = bad_change_that_runs(state)
+    if situation.word == OBSERVING:
+        situation = situation._replace(text=describe_observed_boot(boot))
+    # A fault that came later is not blamed on the change.
+    later = [] if is_broken else verdict_reasons_and_evidence(state["verdict"])
+    rows = [
+        *labeled_rows("now", truncate_value_list(later, 2, verbose=verbose)),
+        *_main_cause_and_other_reason_rows(observed_reasons(boot), verbose=verbose),
+        *observed_rows(state),
+        *([("", "in doubt, so a second trial would have followed")] if boot["in_doubt"] else ()),
+        *_package_change_rows(boot, verbose=verbose),
+        *(way_back_rows(state, boot) if is_broken else ()),
+        *_crash_rows(state, verbose=verbose),
+        *rows_on_why_change_is_not_tried(state, verbose=verbose),
+        *trouble_rows(state, verbose=verbose),
+    ]
+    return Screen(situation.headline, [Table(rows)], [*situation.advice_blocks("trialboot why")])
 
 
 def _with_failure_as_headline(
@@ -195,14 +232,9 @@ def _describe_rollback_result(state: Mapping[str, Any]) -> Cell:
 def _package_change_rows(state: Mapping[str, Any], *, verbose: bool) -> Iterator[Row]:
     """Yield the package run that brought the change, or the changes that the rollback left."""
     if brought := state.get("brought"):  # not in older states
-        by = f", by {brought['user']}" if brought["user"] else ""
-        run = brought["command"] or brought["manager"]
-        yield (
-            "came with",
-            cell_with_max_lines(
-                f"{run}{by}, {format_month_day_time(brought['time'])} UTC", 2 * (not verbose)
-            ),
-        )
+        command = brought["command"] or brought["manager"]
+        run = describe_package_run(command, brought["user"], brought["time"])
+        yield "came with", cell_with_max_lines(run, 2 * (not verbose))
         # The commands of a state without advice would stop kernel updates.
         if verbose and "advice" in brought:
             yield from ((key, f"«{brought[key]}»") for key in ("undo", "hold") if brought[key])
@@ -269,7 +301,7 @@ def _downtime_and_cordon_rows(state: Mapping[str, Any]) -> Iterator[Row]:
         )
     cluster = state["cluster"]
     if cluster["foreign_cordon"] or (cluster["cordoned"] and state["phase"] == Phase.STRANDED):
-        yield "cluster", describe_cordon(cluster)
+        yield "cluster", describe_cordon(state)
 
 
 def _timeline_table(state: Mapping[str, Any], lines: int) -> Block:

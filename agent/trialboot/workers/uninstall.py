@@ -3,14 +3,18 @@
 import sys
 
 from trialboot.host.door import Host
+from trialboot.host.output import print_error
+from trialboot.report.leaving import read_warning_before_leaving
 from trialboot.workers import service
 from trialboot.workers.node import remove_node_labels_and_condition
 from trialboot.workers.release_host import restore_host_configuration
 
 
 def work(host: Host) -> None:
-    """Give the boot loader and autoremove back, then delete our labels."""
+    """Give the boot loader and autoremove back, warn of a bad default, and delete our labels."""
     restore_host_configuration(host)
+    for line in read_warning_before_leaving(host):
+        print_error(f"trialboot: {line}")
     remove_node_labels_and_condition(host)
 
 

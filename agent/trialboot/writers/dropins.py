@@ -22,6 +22,7 @@ class DoctorSetting(Word):
     WATCHDOG = "watchdog"
     WATCHDOG_IN_INITRD = "watchdog-in-initrd"
     METRICS = "metrics"
+    NETWORKD = "networkd"
 
 
 @dataclass(frozen=True, slots=True)
@@ -49,6 +50,10 @@ DROP_INS: Final[Mapping[DoctorSetting, DropIn]] = {
     DoctorSetting.METRICS: DropIn(
         "/etc/systemd/system/trialboot-metrics.socket.d/50-all-addresses.conf",
         "[Socket]\nListenStream=\nListenStream=9477\n",
+    ),
+    DoctorSetting.NETWORKD: DropIn(
+        "/etc/systemd/networkd.conf.d/50-trialboot-keep-routes.conf",
+        "[Network]\nManageForeignRoutes=no\nManageForeignRoutingPolicyRules=no\n",
     ),
 }
 """The hooks that build initrds read the third. Fedora and RHEL do not read the first: there it

@@ -13,11 +13,13 @@ from hypothesis import strategies as st
 
 from tests.unit.boot_hosts import protected, systemd_boot
 from tests.unit.cli.shell import Shell
+from tests.unit.report.states import PROVEN
 from tests.unit.screens.reader import Terminal, as_nobody
 from trialboot.cli import commands as cli
 from trialboot.cli.arming import set_key_in_config_text
 from trialboot.config import DISARMED, DROP_INS, PATH, MinimumProtection, Mode, parse_config
 from trialboot.core.errors import ConfigError, HostError, LoaderError
+from trialboot.core.trial.values import Decision, Trial
 from trialboot.core.verify.unlearned import Unlearned
 from trialboot.features.doctor.rules.diagnosis import ROWS
 from trialboot.writers import store
@@ -147,6 +149,8 @@ def test_doctor_shows_only_blockers_if_arming_is_impossible(node: Shell) -> None
 
 
 def test_doctor_headline_shows_whether_host_is_armed(node: Shell) -> None:
+    node.write("/proc/sys/kernel/random/boot_id", "b\n")
+    store.save_decision(node.host, Decision(trial=Trial(boot=node.host.boot_id(), judged=PROVEN)))
     assert node.run("doctor") == 0
     assert node.out.startswith("READY TO ARM: protection panic-only")
     assert node.out.endswith("\nRun: trialboot arm\n")
@@ -235,7 +239,7 @@ def test_arm_reports_when_contract_is_expected_to_be_learned(node: Shell) -> Non
     young = Unlearned(why="its agents are young", until="12:05 UTC")
     store.save(node.host, store.UNLEARNED, young)
     assert node.run("arm") == 0
-    assert "no change is tried yet: it waits for this node's contract until 12:05 UTC" in node.err
+    assert "updates wait while this node's baseline is learned until 12:05 UTC" in node.err
 
 
 def test_arm_advises_manual_reboot_if_running_boot_set_is_unknown(node: Shell) -> None:

@@ -116,6 +116,8 @@ def test_status_short_and_exit_code_options_reflect_state(shell: Shell) -> None:
                 "brought",
                 "crashes",
                 "probation",
+                "second_trial",
+                "observed",
                 "failure",
             },
         ),
@@ -351,7 +353,7 @@ def test_invalid_port_is_rejected(shell: Shell, port: str) -> None:
     [
         (
             trial(Phase.RECOVERED, condemned=condemned("r")),
-            "may be tried again: 6.1-new, which has failed here: verdict worse: eBPF a is",
+            "may be tried again: 6.1-new, which has failed here: r\n",
         ),
         (
             Trial(report_only="not JSON"),

@@ -24,7 +24,7 @@ def test_verbose_verdict_lists_each_check_with_reasons_and_notes() -> None:
     )
     assert lines_of(render_verdict_screen(verdict, verbose=True)) == [
         "WORSE: 1 of 3 checks failed",
-        "roles FAIL cil_x is missing",
+        "ebpf FAIL cil_x is missing",
         "note: new y",
         "pods open links: EPERM",
         "rules pass",

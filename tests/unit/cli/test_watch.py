@@ -1,15 +1,20 @@
 """Tests `status --watch`, and the progress of commands that take minutes."""
 
+import re
+from collections.abc import Sequence
 from contextlib import redirect_stderr, redirect_stdout
+from dataclasses import replace
 from io import StringIO
+from pathlib import Path
 
 import pytest
 
 from tests.unit.cli.shell import Shell
-from tests.unit.report.states import NEW, PROVEN, state, trial
+from tests.unit.report.states import AT, GOOD, NEW, PROVEN, WAITING, outlook, state, trial
 from tests.unit.screens.reader import Terminal
 from trialboot.cli import commands
 from trialboot.cli.terminal import open_progress_line
+from trialboot.core.trial.values import Probation
 from trialboot.core.words import Phase
 from trialboot.report.progress import FILE, VerifyProgress, write_verification_progress
 
@@ -91,3 +96,42 @@ def test_progress_line_is_redrawn_on_terminal_but_appended_in_pipe(
         for clock, text in (("0:01", "a"), ("0:02", "a"), ("0:03", "b\x1b")):
             show(clock, text)
     assert stream.getvalue() == shown
+
+
+UNKEPT = state(trial(Phase.STEADY, known_good=None, pinned=False, judged=PROVEN))
+
+
+def test_watch_goes_on_until_the_first_known_good_is_kept(shell: Shell) -> None:
+    shell.knows(UNKEPT)
+    shell.becomes = [state(replace(WAITING, judged=PROVEN)), BLESSED]
+    assert shell.run("status", "--watch") == 0
+    assert re.findall(r"(?m)^[A-Z]+(?=: )", shell.out) == ["WAITING", "WAITING", "OK"]
+
+
+@pytest.mark.parametrize(("options", "seconds"), [((), 900), (("--short",), 0)])
+def test_watch_ends_if_no_known_good_comes(
+    shell: Shell, options: tuple[str, ...], seconds: int
+) -> None:
+    shell.knows(UNKEPT)
+    began = shell.clock.monotonic()
+    assert shell.run("status", "--watch", *options) == 0
+    assert shell.clock.monotonic() - began == seconds
+
+
+def test_next_waits_until_an_update_on_probation_is_armed(shell: Shell) -> None:
+    ending = trial(Phase.STEADY, probation=Probation(blessed=GOOD, since=AT))
+    shell.knows(state(ending, outlook=outlook(next_entry=NEW.entry, once_pending=True)))
+    shell.becomes = [state(trial(Phase.ARMED, candidate=NEW))]
+    assert shell.run("next") == 0
+    assert shell.out.startswith("TRIAL: the next boot is 6.1-new, once, as a trial\n")
+
+
+def test_status_names_the_unit_that_delays_the_daemon(tmp_path: Path) -> None:
+    class Starting(Shell):
+        def _run(self, argv: Sequence[str], **_: object) -> str:
+            return "7\n" if argv[-1] in {"trialbootd.service", "k3s-agent.service"} else "\n"
+
+    shell = Starting(tmp_path)
+    (tmp_path / "sys/fs/cgroup/system.slice").mkdir(parents=True)
+    assert shell.run("status") == 74
+    assert shell.err.startswith("trialboot: trialbootd waits for k3s-agent.service, which has ")

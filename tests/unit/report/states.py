@@ -4,6 +4,8 @@ import json
 from dataclasses import replace
 from typing import Any, Final
 
+from trialboot.core.trial.observed import ObservedBoot, Would
+
 from tests.unit.core.verify.samples import boot_set
 from trialboot.core.facts import BootId, EntryId
 from trialboot.core.nextboot.change import Change
@@ -137,3 +139,10 @@ WAITING = trial(
         REFUSED, objections=(), obstacles=(f"{WAITS_FOR_CONTRACT} {UNTIL}: w",), at=AT
     ),
 )
+
+
+def observed(result: Would, *reasons: str, boot: str = "boot-1") -> ObservedBoot:
+    """Return a boot of the new kernel in observe mode."""
+    return ObservedBoot(
+        boot=BootId(boot), at=AT, choice=NEW, good=GOOD.boot_set, result=result, reasons=reasons
+    )

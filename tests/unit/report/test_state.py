@@ -205,7 +205,7 @@ def test_may_reboot_command_shows_how_long_change_will_wait_for_contract() -> No
     assert screens.format_may_reboot_answer(state(WAITING, against_reboot=(held_back,))) == [
         "no: a reboot is safe, but tries no change",
         f"  {HELD}",
-        "to do: nothing («trialboot next»)",
+        "to do: nothing («trialboot status --watch»)",
     ]
 
 

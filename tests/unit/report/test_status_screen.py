@@ -64,8 +64,10 @@ def test_status_says_which_boot_will_become_the_first_known_good() -> None:
     assert following in status(state(replace(fresh, running=None)))
 
 
-def test_unpinned_known_good_is_labelled_not_pinned() -> None:
-    assert "known-good 6.1-good, not pinned" in status(state(trial(Phase.STEADY, pinned=False)))
+def test_unpinned_known_good_is_labelled_as_not_the_default() -> None:
+    assert "known-good 6.1-good, not the boot loader's default" in status(
+        state(trial(Phase.STEADY, pinned=False))
+    )
 
 
 def test_two_boot_sets_of_one_release_are_shown_with_fingerprints() -> None:
@@ -79,7 +81,9 @@ def test_status_advises_repair_before_reboot_if_armed_node_has_worse_verdict() -
     judged = Verdict(outcome=Outcome.WORSE, reasons=("testcni.service is inactive",))
     lines = status(state(trial(Phase.ARMED, candidate=NEW, judged=judged)))
     assert lines[0].startswith("NEEDS YOU: ")
-    assert "To do: repair it before the reboot, or the change may be blamed" in lines
+    assert (
+        "To do: repair it before the reboot: a trial cannot prove what is already broken" in lines
+    )
 
 
 def test_status_says_waiting_after_disarm_until_boot_loader_is_restored() -> None:
@@ -91,7 +95,7 @@ def test_status_advises_against_reboot_until_boot_loader_is_configured() -> None
     why = "the boot loader is not set"
     stuck = state(trial(Phase.ARMED, candidate=NEW), unfinished=True, against_reboot=(why,))
     assert status(stuck)[0] == "WAITING: 6.1-new is to be tried"
-    assert status(stuck)[-1] == f"To do: no reboot yet: {why}"
+    assert status(stuck)[-2] == f"To do: no reboot yet: {why}"
 
 
 @pytest.mark.parametrize(
@@ -202,14 +206,14 @@ def test_trial_status_with_all_checks_fits_80x24_console(failing: int) -> None:
 
 def test_status_outside_a_trial_lists_only_pending_checks() -> None:
     progress = VerifyProgress(50, 600, {"links": ("pass", ""), "roles": ("fail", "r")})
-    assert "verdict none yet; waiting for roles" in status(state(trial(Phase.STEADY)), progress)
+    assert "verdict none yet; waiting for ebpf" in status(state(trial(Phase.STEADY)), progress)
 
 
 @pytest.mark.parametrize(
     ("boots", "rows"),
     [
-        ((), ["kept entry never booted; 'trialboot drill' tries it"]),
-        ((NEW,), ["kept entry not booted yet with this known-good"]),
+        ((), ["rollback never tested; 'trialboot drill' tests it, with two reboots"]),
+        ((NEW,), ["rollback not tested yet with this known-good"]),
         ((NEW, GOOD), []),
     ],
 )
@@ -218,7 +222,7 @@ def test_status_warns_if_known_good_entry_was_never_booted(
 ) -> None:
     seen = outlook(kept_boots=tuple(each.boot_set.fingerprint for each in boots))
     lines = status(state(trial(Phase.STEADY), outlook=seen))
-    assert [line for line in lines if line.startswith("kept entry")] == rows
+    assert [line for line in lines if line.startswith("rollback")] == rows
 
 
 def test_status_advises_reboot_if_stranded_node_runs_failed_boot_set() -> None:

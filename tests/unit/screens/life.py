@@ -14,9 +14,13 @@ from datetime import datetime, timedelta, timezone
 from pathlib import Path
 from typing import Any, Final
 
+from trialboot.core.trial.behind import Behind, update_behind
+from trialboot.core.trial.doubt import second_trial_at
+from trialboot.core.trial.observed import observe_boot, observe_verdict
+
 from tests.unit.loaders.host_folder import Mkconfig
 from tests.unit.scenarios.node import NEW, OLD, Node, furnish
-from trialboot.config import read_config
+from trialboot.config import Config, read_config
 from trialboot.core.errors import ConfigError, HostError, TrialbootError, VaultError
 from trialboot.core.facts import BootId, Unknown
 from trialboot.core.gate.armed import (
@@ -27,8 +31,9 @@ from trialboot.core.gate.armed import (
 from trialboot.core.gate.board import Asked, Board, Entry, Membership, Rules
 from trialboot.core.loaders.grub import format_environment
 from trialboot.core.packages.transaction import Journal
+from trialboot.core.timestamp import NEVER
 from trialboot.core.trial.actions import Action, Keep, Repair
-from trialboot.core.trial.events import Damaged, Event, Judgement, KeepFailed, Seen
+from trialboot.core.trial.events import Booted, Damaged, Event, Judgement, KeepFailed, Seen
 from trialboot.core.trial.may_reboot import reboot_obstacles
 from trialboot.core.trial.node import DesiredState
 from trialboot.core.trial.outlook import Outlook, make_booted_event
@@ -102,6 +107,8 @@ class Life(Node):
     starts_daemon: bool = False
     """Whether systemd has a job that starts the daemon."""
     probation_seconds: float = 0.0
+    second_trial: bool = False
+    behind: Behind | None = None
     verifying: bool = False
     trouble: tuple[str, ...] = ()
     packages: dict[str, str] = field(
@@ -324,6 +331,13 @@ class Life(Node):
         self.mode = "armed"
         self.configure('mode = "armed"\n')
 
+    def disarm(self) -> None:
+        """Give the boot loader back."""
+        self.mode = "observe"
+        self.configure('mode = "observe"\n')
+        self.observe_changes()
+        self.observe_changes()
+
     def observe_changes(self) -> None:
         """Look at the host, some minutes after somebody has changed it."""
         self.clock += 300
@@ -366,7 +380,7 @@ class Life(Node):
 
     def happens(self, event: Event) -> None:
         """Decide on an event, perform what follows, and write what people read."""
-        policy = Policy(armed=self.mode == "armed", probation_seconds=self.probation_seconds)
+        policy = self.policy
         try:
             self.decision = performing.decide_and_perform(self.decision.trial, event, policy, self)
         except VaultError as error:
@@ -377,8 +391,30 @@ class Life(Node):
             )
         except TrialbootError:
             assert self.going_down
+        self._observe(event)
         HistoryRecorder(self.host, self.boot).record(self.decision.trial, self.outlook)
         self.publish()
+
+    @property
+    def policy(self) -> Policy:
+        return replace(
+            Config().policy,
+            armed=self.mode == "armed",
+            probation_seconds=self.probation_seconds,
+            second_trial=self.second_trial,
+            unsure_rolls_back=self.second_trial,
+        )
+
+    def _observe(self, event: Event) -> None:
+        trial, before = self.decision.trial, store.load_observed(self.host)
+        observed = before
+        if isinstance(event, Judgement):
+            observed = observe_verdict(before, trial, event, self.policy)
+        elif isinstance(event, Booted) and self.outlook:
+            observed = observe_boot(before, trial, event, self.outlook.wanted, self.policy)
+            observed = replace(observed, entry=self.outlook.good_entry)
+        if observed != before:
+            store.OBSERVED.save(self.host, observed)
 
     def publish(self) -> None:
         """Write the state file, the login message and the notice of a package run."""
@@ -396,6 +432,13 @@ class Life(Node):
             delivered = store.Delivered(
                 desired=self.desired, cordoned=self.desired.cordoned, foreign=False
             )
+        if self.outlook:
+            self.behind = update_behind(
+                self.behind, trial, self.outlook, no_permission=no_permission
+            )
+        due = (
+            second_trial_at(trial, trial.condemned[-1], self.policy) if trial.condemned else NEVER
+        )
         return build_state_json(
             StateSources(
                 at=self.host.timestamp(),
@@ -420,6 +463,9 @@ class Life(Node):
                 probation_seconds=self.probation_seconds,
                 transactions=self.journal,
                 last_sound_start=read_last_sound_boot_time_if_needed(self.host, trial),
+                behind=self.behind,
+                observed=store.load_observed(self.host),
+                second_trial_at=due,
                 asked=asked,
                 is_member=self.board is not None,
                 no_permission=no_permission,

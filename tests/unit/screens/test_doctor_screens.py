@@ -5,6 +5,7 @@ from pathlib import Path
 from typing import Any, Final
 
 import pytest
+from trialboot.core.trial.observed import Would
 
 from tests.unit.features.doctor.rules.hosts import (
     BARE,
@@ -16,6 +17,7 @@ from tests.unit.features.doctor.rules.hosts import (
     kernels,
 )
 from tests.unit.recorded import compare
+from tests.unit.report.states import observed
 from trialboot.core.facts import Keepers, Unknown
 from trialboot.core.loaders.menu import GRUB_BLS, SAVED
 from trialboot.core.safety import assess_protection, grubenv_write_obstacles
@@ -31,6 +33,7 @@ FRESH: Final = replace(
     WELL,
     menu=BARE,
     kept=None,
+    observed=(),
     running="ro",
     following="ro",
     watchdogs=replace(DOGS, runtime=0.0, early=False, asked_early=False),
@@ -77,6 +80,15 @@ HOSTS: Final = {
         rpm=True,
         has_grubby=True,
         kernels=None,
+    ),
+    "after_weeks_of_observing": host(
+        FRESH,
+        board=BoardStatus(seen=True),
+        networkd=("ManageForeignRoutes", "ManageForeignRoutingPolicyRules"),
+        observed=(
+            observed(Would.KEEP),
+            observed(Would.ROLL_BACK, "0 of nvidia.com/gpu are allocatable, 8 before"),
+        ),
     ),
     "armed": ARMED,
     "armed_today": replace(ARMED, kept=replace(GOOD, entry_has_booted=False), drill=None),

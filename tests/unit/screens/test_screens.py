@@ -25,6 +25,8 @@ from tests.unit.scenarios.node import NEW, OLD
 from tests.unit.screens.life import Life, Load, life
 from tests.unit.screens.reader import Terminal, as_nobody, terminal_of
 from tests.unit.screens.steady_nodes import (
+    observed_update,
+    rolled_back,
     steady_with_a_known_good,
     steady_with_somebodys_one_shot,
 )
@@ -438,6 +440,40 @@ def steady_after_a_failed_and_a_sound_trial(root: Path) -> Life:
     return node
 
 
+@story
+def recovered_until_its_second_trial(root: Path) -> Life:
+    return rolled_back(root, CUT_OFF)
+
+
+@story
+def armed_for_a_second_trial(root: Path) -> Life:
+    """Nobody has typed anything, nor rebooted the node."""
+    node = recovered_until_its_second_trial(root)
+    node.clock += 16 * 86400
+    node.observe_changes()
+    return node
+
+
+# --- observe mode -------------------------------------------------------------------------------
+
+
+@story
+def observing_a_good_kernel(root: Path) -> Life:
+    return observed_update(root, SOUND)
+
+
+@story
+def observing_a_bad_kernel(root: Path) -> Life:
+    return observed_update(root, worse())
+
+
+@story
+def observing_after_a_rollback(root: Path) -> Life:
+    node = recovered(root)
+    node.disarm()
+    return node
+
+
 # --- after a blessing ---------------------------------------------------------------------------
 
 
@@ -693,7 +729,9 @@ def assert_reads_at_a_glance(said: str) -> None:
     assert len(lines) <= HEIGHT, said
     assert re.match(r"[A-Z][A-Z ]+: ", lines[0]), said
     assert sum(line.startswith(("Run:", "More:")) for line in lines) <= 1, said
-    assert "armed" not in re.sub(r"mode +armed|be armed|watchdog\s+is\s+armed", "", said), said
+    assert "armed" not in re.sub(r"mode +armed|an armed node|watchdog\s+is\s+armed", "", said), (
+        said
+    )
 
 
 def assert_word_fits_exit_code(node: Life) -> None:

@@ -1,5 +1,6 @@
 """Implements `trialboot doctor`. It runs as root in the operator's process, without the daemon."""
 
+from trialboot.cli.daemon import require_root
 from trialboot.cli.terminal import print_json, print_screen
 from trialboot.config import (
     read_config,
@@ -24,6 +25,8 @@ def doctor_command(
     verbose: bool = False,
 ) -> int:
     """Print which failures this host survives, and what can be improved; or improve one thing."""
+    if to_set or to_unset:
+        require_root()
     if to_set:
         return settings.apply_setting(host, dropins.DoctorSetting(to_set))
     if to_unset:

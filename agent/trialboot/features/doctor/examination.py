@@ -70,6 +70,7 @@ def read_host_facts(host: Host) -> DoctorFacts:
     settings = Config() if isinstance(config, Unknown) else config
     api = _create_api_client(host, config)
     is_rpm = safeguards.uses_rpm(host)
+    is_this_boot = known.boot == _read_or_unknown(host.boot_id)
     return DoctorFacts(
         as_root=os.geteuid() == 0,
         is_armed=is_armed(host) is True,
@@ -113,6 +114,9 @@ def read_host_facts(host: Host) -> DoctorFacts:
         kernels=read_kernel_packages(host, is_rpm=is_rpm),
         disabled=safeguards.find_disabled_units(host),
         metrics=safeguards.read_metrics_socket_status(host),
+        networkd=safeguards.read_networkd_cleanup(host),
+        verdict=known.judged if is_this_boot else None,
+        observed=store.load_observed(host).boots,
         daemon=_why_unknown(_read_or_unknown(lambda: host.call(*MANAGER, "Status"))),
         state_age=_read_or_unknown(
             lambda: max(0.0, now - host.path(store.STATE_FILE).stat().st_mtime)

@@ -1,11 +1,13 @@
 """Formats a diagnosis for tools, and lays out the screens of `doctor` and `arm`."""
 
-from collections.abc import Iterable, Mapping
+from collections.abc import Iterable, Mapping, Sequence
 from typing import Any, Final
 
+from trialboot.core.cause import summarize_cause
 from trialboot.core.facts import Unknown
 from trialboot.core.protection import is_below_minimum_protection
-from trialboot.core.words import Level
+from trialboot.core.trial.observed import ObservedBoot
+from trialboot.core.words import Level, Outcome
 from trialboot.features.doctor.rules import recovery
 from trialboot.features.doctor.rules.diagnosis import Diagnosis
 from trialboot.features.doctor.rules.facts import DoctorRow, Severity, note
@@ -22,6 +24,9 @@ from trialboot.report.layout import (
     success_text,
     warning_text,
 )
+from trialboot.report.observed import WOULD
+from trialboot.report.rows import Row
+from trialboot.report.situation import WATCH
 
 _ANSWERS: Final[Mapping[RecoveryAnswer, Cell]] = {
     RecoveryAnswer.YES: success_text("yes"),
@@ -29,6 +34,11 @@ _ANSWERS: Final[Mapping[RecoveryAnswer, Cell]] = {
     RecoveryAnswer.NO: error_text("NO"),
     RecoveryAnswer.UNKNOWN: warning_text("unknown"),
 }
+_UNSOUND: Final[Mapping[Outcome | None, str]] = {
+    Outcome.WORSE: "this boot fails its checks",
+    Outcome.UNSURE: "the checks cannot tell whether this boot works",
+}
+_MAX_STOPPED: Final = 3
 _MARKS: Final[Mapping[Severity, Cell]] = {
     Severity.BLOCKS: error_text("problem"),
     Severity.LOWERS: warning_text("warning"),
@@ -59,24 +69,34 @@ def diagnosis_to_json(diagnosis: Diagnosis) -> dict[str, Any]:
 
 def render_doctor_screen(diagnosis: Diagnosis, *, verbose: bool = False) -> list[Block]:
     """Return the screen of `doctor`: may I arm, what this host survives, and what to type."""
-    headline, command = _headline_and_next_command(diagnosis)
+    headline, command = _headline_and_next_command(
+        diagnosis, diagnosis.rows if verbose else _rows_for_short_screen(diagnosis)
+    )
     body = _render_verbose_findings(diagnosis) if verbose else render_findings(diagnosis)
     return [headline, "", *body, "", command]
 
 
-def _headline_and_next_command(diagnosis: Diagnosis) -> tuple[Headline, Block]:
+def _headline_and_next_command(
+    diagnosis: Diagnosis, shown: Sequence[DoctorRow]
+) -> tuple[Headline, Block]:
     """Return whether this host can be armed, and the command to type next, if there is one."""
     if not diagnosis.as_root and not diagnosis.blocking_rows:
         text = "only root can tell whether this host can be armed"
         return Headline(Tone.WARNING, "UNKNOWN", text), Command("sudo trialboot doctor")
     obstacle, command = _arming_obstacle_and_command(diagnosis)
+    obstacle = obstacle or _UNSOUND.get(diagnosis.outcome, "")
     if obstacle and diagnosis.is_armed:
         return Headline(Tone.BAD, "NEEDS YOU", f"this host is armed, but {obstacle}"), command
     if obstacle:
         return Headline(Tone.BAD, "NOT READY TO ARM", obstacle), command
     if diagnosis.is_armed:
-        return make_armed_host_headline(diagnosis), ""
-    return _make_protection_level_headline(diagnosis, "READY TO ARM"), Command("trialboot arm")
+        return _make_protection_level_headline(diagnosis, "ARMED", shown), ""
+    if diagnosis.outcome is None:
+        text = f"protection {diagnosis.level}, but this boot is still being checked"
+        return Headline(Tone.WARNING, "WAITING", text), Command(WATCH, "More:")
+    return _make_protection_level_headline(diagnosis, "READY TO ARM", shown), Command(
+        "trialboot arm"
+    )
 
 
 def _arming_obstacle_and_command(diagnosis: Diagnosis) -> tuple[str, Block]:
@@ -98,7 +118,7 @@ def _arming_obstacle_and_command(diagnosis: Diagnosis) -> tuple[str, Block]:
 
 def make_armed_host_headline(diagnosis: Diagnosis) -> Headline:
     """Return the first line for a host that is armed."""
-    return _make_protection_level_headline(diagnosis, "ARMED")
+    return _make_protection_level_headline(diagnosis, "ARMED", _rows_for_short_screen(diagnosis))
 
 
 def command_to_lower_min_protection(level: Level) -> Command:
@@ -106,12 +126,12 @@ def command_to_lower_min_protection(level: Level) -> Command:
     return Command(f"trialboot arm --accept-protection {level}", "Or accept this level:")
 
 
-def _make_protection_level_headline(diagnosis: Diagnosis, state: str) -> Headline:
+def _make_protection_level_headline(
+    diagnosis: Diagnosis, state: str, shown: Sequence[DoctorRow]
+) -> Headline:
     """Return the first line for a host without an obstacle. It counts the warnings below it."""
     text = f"protection {diagnosis.level}"
-    if count := sum(
-        r.is_warning or r.severity is Severity.LOWERS for r in _rows_for_short_screen(diagnosis)
-    ):
+    if count := sum(r.is_warning or r.severity is Severity.LOWERS for r in shown):
         return Headline(
             Tone.WARNING, state, f"{text}, with {_format_count_with_noun(count, 'warning')}"
         )
@@ -138,6 +158,8 @@ def render_findings(diagnosis: Diagnosis) -> list[Block]:
         "",
         _render_findings_table(shown),
         "",
+        _render_stopped_boots(diagnosis.stopped[:_MAX_STOPPED] if can_recover else (), lines=2),
+        "",
         dimmed_text(f"{counts}: «trialboot doctor --verbose»"),
     ]
 
@@ -147,7 +169,17 @@ def _render_verbose_findings(diagnosis: Diagnosis) -> list[Block]:
         _render_recovery_table(diagnosis, with_steps=False),
         "",
         _render_findings_table(_all_rows_worst_first(diagnosis)),
+        "",
+        _render_stopped_boots(diagnosis.stopped, lines=0),
     ]
+
+
+def _render_stopped_boots(boots: Sequence[ObservedBoot], *, lines: int) -> Table:
+    rows: list[Row] = []
+    for boot in boots:
+        result = WOULD[boot.result]._replace(rest=f" {boot.choice.boot_set.release}")
+        rows += [(boot.at[:10], result), ("", summarize_cause(boot.reasons or [boot.why]))]
+    return Table(rows, most=lines)
 
 
 def _all_rows_worst_first(diagnosis: Diagnosis) -> list[DoctorRow]:

@@ -29,7 +29,10 @@ from trialboot.loaders.choice import loader_for_menu
 from trialboot.loaders.grub import Grub
 from trialboot.loaders.grub_bls import GrubBls
 from trialboot.loaders.menu_files import menu_path_to_host_path, read_menu
-from trialboot.readers.settings import find_systemd_drop_in_that_sets
+from trialboot.readers.settings import (
+    find_systemd_drop_in_that_sets,
+    read_networkd_cleanup_settings,
+)
 from trialboot.writers import dropins
 from trialboot.writers.dropins import DROP_INS, DoctorSetting
 
@@ -50,6 +53,7 @@ _IN_FORCE: Final[Mapping[DoctorSetting, str]] = {
         f"in force in initrds that are built from now on: «{{rebuild}}». A rebuilt initrd {_TRIAL}"
     ),
     DoctorSetting.METRICS: "in force now",
+    DoctorSetting.NETWORKD: "in force from networkd's next start on; it need not be restarted now",
 }
 """When setting or removing each setting takes effect."""
 
@@ -67,6 +71,8 @@ def apply_setting(host: Host, setting: DoctorSetting) -> int:
             _enable_runtime_watchdog(host)
         case DoctorSetting.WATCHDOG_IN_INITRD:
             _enable_initrd_watchdog(host)
+        case DoctorSetting.NETWORKD:
+            _keep_foreign_routes(host)
         case DoctorSetting.METRICS:
             if not _expose_metrics(host):
                 print_message_to_stderr(
@@ -195,6 +201,14 @@ def _enable_initrd_watchdog(host: Host) -> None:
             "«systemctl daemon-reexec»"
         )
     dropins.write_drop_in(host, DoctorSetting.WATCHDOG_IN_INITRD)
+
+
+def _keep_foreign_routes(host: Host) -> None:
+    is_new = dropins.write_drop_in(host, DoctorSetting.NETWORKD)
+    for key, source in read_networkd_cleanup_settings(host).items():
+        if is_new:
+            dropins.remove_drop_in(host, DoctorSetting.NETWORKD)
+        raise HostError(f"{source} sets {key} after ours")
 
 
 def _expose_metrics(host: Host) -> bool:

@@ -1,47 +1,51 @@
-"""Implements `trialboot history`: past boots, a line each, and how long they took by kernel."""
+"""Implements `trialboot history`: past boots, and how long they took by kernel."""
 
-import sys
 from collections import defaultdict
-from collections.abc import Mapping, Sequence
+from collections.abc import Iterator, Mapping, Sequence
 from datetime import datetime, timedelta
 from statistics import median
 from typing import Any, Final
 
-from trialboot.cli.terminal import print_text_or_json, terminal_width
+from trialboot.cli.terminal import print_json, print_screen
 from trialboot.cli.verdict_report import NO_PERMISSION
+from trialboot.core.cause import sort_cause_first
 from trialboot.core.errors import HostError
 from trialboot.core.facts import Unknown
+from trialboot.core.nextboot.sentence import format_count
 from trialboot.core.timestamp import Timestamp
 from trialboot.core.trial.boot_end import BootEnd, Ending
 from trialboot.core.words import Outcome, phase_display_name
-from trialboot.features.history.history_file import read_history
-from trialboot.features.history.rules.boots import History, PastBoot
+from trialboot.features.history.history_file import read_history, read_package_runs
+from trialboot.features.history.rules.boots import End, History, PastBoot
 from trialboot.features.history.rules.past_trial import last_unsound_verdict
+from trialboot.features.history.timeline import TONES
 from trialboot.host.door import Host
 from trialboot.report.crashes import boot_end_to_json
+from trialboot.report.layout import Block, ColoredText, Headline, Table, Tone
+from trialboot.report.observed import PENDING, WOULD, observed_reasons
+from trialboot.report.rows import Row, format_mm_ss
+from trialboot.report.state import observed_boot_to_json
 from trialboot.writers import store
 
-NARROWEST: Final = 80
 DIGITS: Final = 4
 """The minimum number of boot id digits shown; `trialboot report --boot` accepts them."""
-_LONGEST_KERNEL: Final = 18
-"""Columns for the name of a kernel; a wide terminal has more."""
 _RECENT: Final = timedelta(days=300)
 """Younger boots are shown with the time of day, older ones with the year."""
-_AWAY: Final = "Out of service for a trial, until the uncordon in this boot, in minutes:"
+_TONES: Final = {"good": Tone.GOOD, "bad": Tone.BAD, "open": Tone.WARNING}
 EMPTY: Final = "No boot is recorded yet: that happens with its first verdict."
 
 
 def history_command(host: Host, *, as_json: bool) -> int:
     """Print the history of this node. Raises `HostError` if it cannot be read."""
     boots = read_history_or_raise(host)
-    lines = format_history_lines(boots, host.now(), max(terminal_width(sys.stdout), NARROWEST))
-    record = store.load_boot_ends(host)
+    record, runs = store.load_boot_ends(host), read_package_runs(host)
     ends = record.ends[::-1] if record else ()
-    values = {**history_to_json(boots), "ends": [boot_end_to_json(end) for end in ends]}
-    print_text_or_json(
-        [*lines, *format_abrupt_end_lines(ends, host.now())], values, for_tools=as_json
-    )
+    observed = [observed_boot_to_json(each, runs) for each in store.load_observed(host).boots]
+    if as_json:
+        more = {"ends": [*map(boot_end_to_json, ends)], "observed": observed[::-1]}
+        print_json({**history_to_json(boots), **more})
+    else:
+        print_screen(render_history_screen(boots, host.now(), observed, ends))
     return 0
 
 
@@ -92,56 +96,72 @@ def _boot_to_json(past: PastBoot) -> dict[str, Any]:
     }
 
 
-def format_history_lines(boots: History, now: datetime, width: int) -> list[str]:
-    """Return a line for each boot, the newest first, then how long they took by kernel."""
+def render_history_screen(
+    boots: History,
+    now: datetime,
+    observed: Sequence[Mapping[str, Any]] = (),
+    ends: Sequence[BootEnd] = (),
+) -> list[Block]:
+    """Return the boots, the newest first, their duration by kernel, and those that crashed."""
     if not boots:
-        return [EMPTY]
-    digits = _shortest_unique_id_length(boots)
-    head = ("started UTC", "boot", "kernel", "took", "trial", "end", "why")
-    rows = [head, *(_format_boot_row(past, now, digits, width) for past in reversed(boots))]
-    widths = [max(len(row[column]) for row in rows) for column in range(len(head) - 1)]
-    lines = [
-        " ".join([*(cell.ljust(wide) for cell, wide in zip(row, widths, strict=False)), row[-1]])
-        for row in rows
-    ]
-    away = [
-        f"  {_format_start_time(past.at, now)}  {past.boot[:digits]}  "
-        f"{_format_minutes_seconds(past.away)}"
+        return [EMPTY, "", *_render_abrupt_ends(ends, now)]
+    digits, failed = _shortest_unique_id_length(boots), sum(bool(b.condemned_at) for b in boots)
+    trials = format_count(sum(past.trial for past in boots), "trial")
+    text = f"{format_count(len(boots), 'boot')}, {trials}, {failed} rolled back"
+    results = {each["boot"]: each for each in observed if each["result"] != PENDING}
+    rows = [
+        row
         for past in reversed(boots)
-        if past.away is not None
+        for row in _boot_rows(past, results.get(past.boot), now, digits)
+    ]
+    times = [
+        (release, str(len(seconds)), format_mm_ss(median(seconds)))
+        for release, seconds in _group_boot_durations_by_kernel(boots).items()
     ]
     return [
-        *(_truncate_at_word(line.rstrip(), width) for line in lines),
-        *_format_boot_duration_lines(boots),
-        *(["", _AWAY, *away] if away else []),
+        Headline(Tone.PLAIN, "HISTORY", text),
+        "",
+        Table(rows, header=("STARTED UTC", "BOOT", "KERNEL", "TOOK", "RESULT"), most=2),
+        "",
+        Table(times, header=("KERNEL", "BOOTS", "MEDIAN TO VERDICT")) if times else "",
+        "",
+        *_render_abrupt_ends(ends, now),
     ]
 
 
-def format_abrupt_end_lines(ends: Sequence[BootEnd], now: datetime) -> list[str]:
-    """Return a line for each boot that ended without a shutdown, and the number of the others."""
-    if not ends:
-        return []
-    abrupt = [end for end in ends if end.how is not Ending.ORDERLY]
-    orderly = f"Of the last {len(ends)} boots, {len(ends) - len(abrupt)} ended with a shutdown"
-    rows = (
-        f"  {_format_start_time(end.at, now)}  {end.boot[:DIGITS] or '-':{DIGITS}}  {end.release} "
-        f" {end.how}"
-        f"{', in a drill' if end.on_purpose else ''}"
-        for end in abrupt
-    )
-    return ["", f"{orderly}; the others:" if abrupt else f"{orderly}.", *rows]
-
-
-def _format_boot_row(past: PastBoot, now: datetime, digits: int, width: int) -> tuple[str, ...]:
-    return (
+def _boot_rows(
+    past: PastBoot, observed: Mapping[str, Any] | None, now: datetime, digits: int
+) -> Iterator[Row]:
+    """Yield the row of a boot, and below it what went wrong and for how long the node was away."""
+    kind = " (trial)" if past.trial and past.end is not End.ON_TRIAL else ""
+    result = ColoredText(_TONES[TONES[past.end]], phase_display_name(past.end), kind)
+    yield (
         _format_start_time(past.at, now),
         past.boot[:digits] or "-",
-        _truncate_at_word(past.release, max(_LONGEST_KERNEL, width // 7)),
-        _format_minutes_seconds(past.seconds).rjust(len("took")),
-        "trial" if past.trial else "",
-        phase_display_name(past.end),
-        _first_reason_for_boot_outcome(past),
+        past.release,
+        "-" if past.seconds is None else format_mm_ss(past.seconds),
+        WOULD[observed["result"]] if observed else result,
     )
+    causes = observed_reasons(observed) if observed else []
+    if cause := causes[0] if causes else _describe_trouble(past):
+        yield "", cause
+    if past.away is not None:
+        yield "", f"back in service {format_mm_ss(past.away)} minutes after the trial's reboot"
+
+
+def _render_abrupt_ends(ends: Sequence[BootEnd], now: datetime) -> list[Block]:
+    rows = [
+        (
+            _format_start_time(end.at, now),
+            end.boot[:DIGITS] or "-",
+            end.release,
+            f"{end.how}{', in a drill' if end.on_purpose else ''}",
+        )
+        for end in ends
+        if end.how is not Ending.ORDERLY
+    ]
+    title = f"{len(rows)} of {format_count(len(ends), 'boot')} ended without a shutdown:"
+    return [title, Table(rows)] if rows else []
 
 
 def _shortest_unique_id_length(boots: History) -> int:
@@ -160,44 +180,15 @@ def _format_start_time(at: Timestamp, now: datetime) -> str:
     return f"{day[5:]} {time[:5]}" if is_recent else day
 
 
-def _format_minutes_seconds(seconds: float | None) -> str:
-    return "-" if seconds is None else f"{int(seconds) // 60}:{int(seconds) % 60:02}"
-
-
-def _truncate_at_word(text: str, width: int) -> str:
-    """Cut a text after the last whole word that fits; a single long word is cut in the middle."""
-    if len(text) <= width:
-        return text
-    words, _, rest = text[: width - 1].rpartition(" ")
-    return f"{words} …" if words.strip() and rest else f"{text[: width - 1]}…"
-
-
-def _first_reason_for_boot_outcome(past: PastBoot) -> str:
-    """Return the first reason for the end of a boot, or for what was wrong in it before."""
+def _describe_trouble(past: PastBoot) -> str:
+    """Return why a boot failed, what was wrong in it for a while, or its drill; often empty."""
     if past.why:
         return past.why.removeprefix(f"{past.release} ")
-    if not past.verdicts:
-        return ""
-    last, bad = past.verdicts[-1].verdict, last_unsound_verdict(past)
-    if past.drill and bad is None:
+    if (bad := last_unsound_verdict(past)) is None:
         return past.drill
-    reason = "".join((bad or last).reasons[:1])
-    return f"{bad.outcome} before: {reason}" if bad and last.outcome is Outcome.SOUND else reason
-
-
-def _format_boot_duration_lines(boots: History) -> Sequence[str]:
-    by_kernel = _group_boot_durations_by_kernel(boots)
-    if not by_kernel:
-        return []
-    wide = max(map(len, by_kernel))
-    lines = ["", "From power-on to the first verdict, in minutes:"]
-    for release, seconds in by_kernel.items():
-        number = f"{len(seconds)} boot{'' if len(seconds) == 1 else 's'}"
-        lines.append(
-            f"  {release.ljust(wide)}  median {_format_minutes_seconds(median(seconds))} "
-            f"of {number}"
-        )
-    return lines
+    cause = "".join(sort_cause_first((*bad.reasons, *bad.evidence))[:1])
+    has_ended = past.verdicts[-1].verdict.outcome is Outcome.SOUND
+    return f"{bad.outcome} before: {cause}" if has_ended else cause
 
 
 def _group_boot_durations_by_kernel(boots: History) -> Mapping[str, Sequence[float]]:

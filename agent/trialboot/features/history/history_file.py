@@ -3,9 +3,11 @@
 from typing import Final
 
 from trialboot.core.facts import Unknown
+from trialboot.core.packages.transaction import Journal
 from trialboot.core.timestamp import NEVER, Timestamp
 from trialboot.core.trial.values import Trial, is_last_failure_a_shared_fault
 from trialboot.core.words import Phase
+from trialboot.daemon.package_runs import JOURNAL
 from trialboot.features.history.rules.boots import History, PastBoot, last_sound_boot_start_time
 from trialboot.host.door import Host
 from trialboot.host.records import Record
@@ -30,3 +32,9 @@ def read_last_sound_boot_time_if_needed(host: Host, trial: Trial) -> Timestamp:
     if isinstance(history, Unknown):
         return NEVER
     return last_sound_boot_start_time(history, trial.condemned[-1].at)
+
+
+def read_package_runs(host: Host) -> Journal:
+    """Return the recorded package runs; none if they cannot be read."""
+    runs = JOURNAL.load(host)
+    return runs if isinstance(runs, tuple) else ()

@@ -4,7 +4,11 @@ from collections.abc import Iterable, Mapping, Sequence
 from typing import Final
 
 from trialboot import __version__
+from trialboot.core.cause import summarize_cause
+from trialboot.core.packages.origin import find_boot_set_origin
+from trialboot.core.packages.transaction import Journal
 from trialboot.core.timestamp import Timestamp
+from trialboot.core.trial.observed import ObservedBoot, Would
 from trialboot.core.verify.check_name import describe_check
 from trialboot.core.verify.verdict import Check, CheckAnswer, Verdict
 from trialboot.core.words import Outcome, Risk, phase_display_name
@@ -18,6 +22,9 @@ from trialboot.features.history.rules.past_trial import (
     last_unsound_verdict,
 )
 from trialboot.features.history.timeline import TONES, render_timeline_svg
+from trialboot.report.observed import describe_observed_boot, observed_reasons
+from trialboot.report.rows import describe_package_run
+from trialboot.report.state import observed_boot_to_json
 
 _NEXT: Final = "The next boot "
 """The start of a candidate's summary, which was written before its trial."""
@@ -28,9 +35,21 @@ _RISKS: Final[Mapping[Risk, str]] = {
 }
 
 
-def render_trial_page(trial: PastTrial, node: str, at: Timestamp) -> str:
+def render_trial_page(
+    trial: PastTrial,
+    node: str,
+    at: Timestamp,
+    runs: Journal = (),
+    observed: Sequence[ObservedBoot] = (),
+) -> str:
     """Return the page. `node` is the name of the host, and `at` the current time."""
     boot, reason = trial.boot, format_reason_for_boot_outcome(trial.boot)
+    headline, before = format_trial_headline(trial, node), boot.known_good
+    for each in observed:
+        if each.boot == boot.boot and each.result is not Would.PENDING:
+            found, before = observed_boot_to_json(each, runs), each.good.release
+            headline = f"{node} only observes: {describe_observed_boot(found)}."
+            reason = summarize_cause(observed_reasons(found)) or reason
     policy = "default-src 'none'; style-src 'unsafe-inline'"
     head = make_element(
         "head",
@@ -42,8 +61,9 @@ def render_trial_page(trial: PastTrial, node: str, at: Timestamp) -> str:
     )
     main = make_element(
         "main",
-        make_element("h1", format_trial_headline(trial, node)),
+        make_element("h1", headline),
         *([make_element("p", reason, class_=f"lead {TONES[boot.end]}")] if reason else []),
+        *_render_package_run(boot, before, runs),
         *_render_section(
             "What happened", [render_timeline_svg(trial), _render_timeline_list(trial)]
         ),
@@ -60,6 +80,16 @@ def render_trial_page(trial: PastTrial, node: str, at: Timestamp) -> str:
         make_element("footer", f"Written {at} by trialboot {__version__}. Times are in UTC."),
     )
     return serialize_page(make_element("html", head, make_element("body", main), lang="en"))
+
+
+def _render_package_run(boot: PastBoot, before: str, runs: Journal) -> list[Element]:
+    """Return the run that brought a change from the kernel `before`; nothing without a change."""
+    origin = find_boot_set_origin(runs, boot.release, boot.at, new_kernel=before != boot.release)
+    if not origin or not (before or boot.condemned_at):
+        return []
+    run = origin.run
+    text = describe_package_run(run.command or run.manager, run.user, run.time)
+    return [make_element("p", f"The change came with {text}.")]
 
 
 def _render_section(title: str, inside: Sequence[Element]) -> list[Element]:

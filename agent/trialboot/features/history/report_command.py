@@ -6,6 +6,7 @@ from pathlib import Path
 from trialboot.cli.terminal import print_message_to_stderr
 from trialboot.core.errors import HostError
 from trialboot.features.history.command import EMPTY, read_history_or_raise
+from trialboot.features.history.history_file import read_package_runs
 from trialboot.features.history.page import render_trial_page
 from trialboot.features.history.rules.boots import History
 from trialboot.features.history.rules.past_trial import (
@@ -15,6 +16,7 @@ from trialboot.features.history.rules.past_trial import (
 from trialboot.host.door import Host
 from trialboot.host.files import reraise_oserror_as
 from trialboot.host.output import write_and_flush
+from trialboot.writers import store
 
 _HOST_NAME = "/proc/sys/kernel/hostname"
 
@@ -27,9 +29,15 @@ def report_command(host: Host, *, boot: str = "", output: str = "") -> int:
     history = read_history_or_raise(host)
     if not history:
         raise HostError(EMPTY)
-    place = _find_boot_index(history, boot) if boot else index_of_last_failure_or_trial(history)
+    observed = store.load_observed(host).boots
+    place = (
+        _find_boot_index(history, boot)
+        if boot
+        else index_of_last_failure_or_trial(history, observed)
+    )
     node = host.read_text(_HOST_NAME).strip()
-    page = render_trial_page(find_trial_for_boot_index(history, place), node, host.timestamp())
+    trial = find_trial_for_boot_index(history, place)
+    page = render_trial_page(trial, node, host.timestamp(), read_package_runs(host), observed)
     if not output:
         write_and_flush(sys.stdout, page)
         return 0

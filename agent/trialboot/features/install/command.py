@@ -11,7 +11,7 @@ from pathlib import Path
 from typing import Final
 
 from trialboot import __file__ as package_file
-from trialboot.cli.terminal import print_lines, print_message_to_stderr
+from trialboot.cli.terminal import print_lines, print_message_to_stderr, warn_and_confirm
 from trialboot.core.errors import HostError
 from trialboot.features.install import local_files
 from trialboot.features.install.local_files import PythonEnvironment
@@ -20,6 +20,7 @@ from trialboot.host import systemd
 from trialboot.host.door import Host
 from trialboot.loaders.boot_files import GRUB_CFG
 from trialboot.loaders.menu_files import KEPT_FIRMWARE, kept_boot_sets_dir
+from trialboot.report.leaving import read_warning_before_leaving
 from trialboot.writers import dropins, store
 
 _INIT: Final = ("/usr/lib/systemd/systemd", "/lib/systemd/systemd")
@@ -148,13 +149,16 @@ def _reload_systemd_and_start_units(host: Host, *, is_first: bool) -> None:
         systemd.start_or_restart_trialboot_units(host, "try-restart", *_RESTARTED)
 
 
-def uninstall_command(host: Host, environment: PythonEnvironment | None = None) -> int:
+def uninstall_command(
+    host: Host, environment: PythonEnvironment | None = None, *, yes: bool = False
+) -> int:
     """Give the boot loader back, and delete what `install` wrote. Raises `HostError`."""
     if not os.access(host.path("/etc"), os.W_OK):
         raise HostError("/etc cannot be written: are you root?")
     if not host.exists(local_files.LIST):
         print_message_to_stderr("nothing on this host was written by «trialboot install»")
         return 0
+    warn_and_confirm(read_warning_before_leaving(host), yes=yes)
     _stop_daemon_and_restore_loader(host, environment or current_python_environment())
     for setting in dropins.DoctorSetting:
         if dropins.drop_in_exists(host, setting):

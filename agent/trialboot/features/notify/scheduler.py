@@ -10,8 +10,10 @@ from typing import Final
 
 from trialboot.core.errors import StoreError, TrialbootError
 from trialboot.core.trial.after_downgrade import is_placeholder_record
+from trialboot.core.trial.observed import ObservedBoot, Would
 from trialboot.core.trial.values import Decision
 from trialboot.daemon.jobs import DaemonContext
+from trialboot.features.history.history_file import read_package_runs
 from trialboot.features.notify import queue
 from trialboot.features.notify.rules.notification import (
     Delivery,
@@ -45,7 +47,7 @@ class NotificationScheduler:
         if not isinstance(known, Known) or (
             is_placeholder_record(known.trial) and decision.trial.known_good
         ):
-            known = Known(trial=decision.trial)
+            known = Known(trial=decision.trial, observed=self._read_last_observed_result())
         self._known = known
 
     def queue_new_events(self, decision: Decision, damage: tuple[str, ...] | None) -> None:
@@ -55,7 +57,8 @@ class NotificationScheduler:
         that cannot be queued now are queued by the next call.
         """
         lost = self._known.damage if damage is None else damage
-        after = replace(self._known, trial=decision.trial, damage=lost)
+        observed = self._read_last_observed_result()
+        after = replace(self._known, trial=decision.trial, damage=lost, observed=observed)
         if after == self._known or must_still_keep_or_pin_boot_set(decision):
             return
         try:
@@ -64,6 +67,10 @@ class NotificationScheduler:
             self._publisher.set_trouble("notices", str(error) or type(error).__name__)
         else:
             self._publisher.clear_trouble("notices")
+
+    def _read_last_observed_result(self) -> ObservedBoot | None:
+        boots = reversed(store.load_observed(self._host).boots)
+        return next((boot for boot in boots if boot.result is not Would.PENDING), None)
 
     def _queue_events_for_state_change(self, before: Known, after: Known) -> Known:
         """Queue the events between two states; return the later one, with `alarmed` updated."""
@@ -78,7 +85,8 @@ class NotificationScheduler:
             has_unresolved_problem,
         )
 
-        events = derive_notifications(before, after, self._host.timestamp())
+        runs = () if before.observed == after.observed else read_package_runs(self._host)
+        events = derive_notifications(before, after, self._host.timestamp(), runs)
         if events:
             queue.enqueue_deliveries(
                 self._host,

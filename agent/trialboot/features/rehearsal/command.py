@@ -3,7 +3,7 @@
 from contextlib import suppress
 from typing import Final
 
-from trialboot.cli.daemon import call_daemon
+from trialboot.cli.daemon import call_daemon, require_root
 from trialboot.cli.refresh import read_latest_state
 from trialboot.cli.terminal import open_progress_line, print_json, print_screen
 from trialboot.core.errors import HostError
@@ -34,6 +34,7 @@ _RESULTS: Final = {
 
 def rehearse_command(host: Host, *, as_json: bool) -> int:
     """Run a rehearsal and print its result; return 0 accepted, 1 refused, 2 not known."""
+    require_root()
     guest = host.architecture.guest
     if not guest.qemu:
         raise HostError("nothing can be rehearsed on this architecture yet")

@@ -10,64 +10,61 @@ from tests.unit.core.trial.incident import BAD_BOOT, incident
 from tests.unit.core.trial.samples import SOUND, WORSE
 from tests.unit.features.history.rules import stories
 from trialboot.core.facts import BootId
-from trialboot.features.history.command import format_history_lines
+from trialboot.features.history.command import render_history_screen
 from trialboot.features.history.history_file import HISTORY
 from trialboot.features.history.rules.boots import End, History, PastBoot
+from trialboot.report.layout import Style, render_blocks
 from trialboot.writers import store
 
 NOW: Final = datetime(2026, 12, 22, 8, tzinfo=timezone.utc)
 
 
 def lines(boots: History, width: int = 80) -> list[str]:
-    return format_history_lines(boots, NOW, width)
+    return render_blocks(render_history_screen(boots, NOW), Style(width))
 
 
 def test_history_of_failed_trial_fits_in_80_columns() -> None:
     assert lines(incident().history) == [
-        "started UTC boot kernel             took trial end       why",
-        "12-21 04:00 230b 6.12.121+deb12-cl… 1:13       recovered all 13 checks passed",
-        "12-21 03:56 1a7d 7.2.13+deb14-clou… 1:51 trial failed    testcni.service is …",
-        "12-21 03:48 a342 6.12.121+deb12-cl… 1:44       sound     all 13 checks passed",
+        "HISTORY: 3 boots, 1 trial, 1 rolled back",
         "",
-        "From power-on to the first verdict, in minutes:",
-        "  6.12.121+deb12-cloud-amd64  median 1:28 of 2 boots",
-        "  7.2.13+deb14-cloud-amd64    median 1:51 of 1 boot",
+        "  STARTED UTC  BOOT  KERNEL                      TOOK  RESULT",
+        "  12-21 04:00  230b  6.12.121+deb12-cloud-amd64  1:13  recovered",
+        "  12-21 03:56  1a7d  7.2.13+deb14-cloud-amd64    1:51  failed (trial)",
+        '               the kernel refused a program: level=fatal msg="failed to probe',
+        "               bpf_set_retval: load program: EINVAL: 0: R1=ctx() R10=fp0 | 0: …",
+        "  12-21 03:48  a342  6.12.121+deb12-cloud-amd64  1:44  sound",
+        "",
+        "  KERNEL                      BOOTS  MEDIAN TO VERDICT",
+        "  6.12.121+deb12-cloud-amd64  2      1:28",
+        "  7.2.13+deb14-cloud-amd64    1      1:51",
     ]
 
 
 def test_drill_result_is_shown_only_for_sound_boot() -> None:
     past = incident().history[-1]
     drilled = replace(past, drill="this host survives a panic: back after 143 s")
-    assert "this host survives a panic: back after 143 s" in lines((drilled,), 200)[1]
+    assert "this host survives a panic: back after 143 s" in lines((drilled,), 200)[4]
     bad = next(boot for boot in incident().history if boot.end is End.CONDEMNED)
-    assert "survives" not in lines((replace(bad, drill=drilled.drill),), 200)[1]
+    assert "survives" not in lines((replace(bad, drill=drilled.drill),), 200)[4]
 
 
 def test_history_shows_time_out_of_service() -> None:
-    first, *others = incident().history
-    *_, last = others
-    assert lines((first, *others[:-1], replace(last, away=462.0)))[-3:] == [
-        "",
-        "Out of service for a trial, until the uncordon in this boot, in minutes:",
-        "  12-21 04:00  230b  7:42",
-    ]
+    last = replace(incident().history[-1], away=462.0)
+    assert lines((last,))[4].strip() == "back in service 7:42 minutes after the trial's reboot"
 
 
 def test_a_wide_terminal_shows_more_of_the_reason() -> None:
-    reason = "testcni.service is activating, restarted 9 times in this boot"
-    assert reason in lines(incident().history, 120)[2]
+    assert lines(incident().history, 120)[6].endswith('R1 is not a scalar"')
 
 
 def test_history_shows_candidate_that_never_booted_and_earlier_worse_verdict() -> None:
     node = stories.played(*stories.NEVER_CAME_UP, WORSE, SOUND)
-    assert lines(node.history) == [
-        "started UTC boot   kernel   took trial end       why",
-        "2026-01-01  boot-b 6.1-good    -       recovered worse before: because worse",
-        "2026-01-01  -      6.1-new     - trial failed    was started, and ended before …",
-        "2026-01-01  boot-a 6.1-good 1:40       sound     because sound",
-        "",
-        "From power-on to the first verdict, in minutes:",
-        "  6.1-good  median 1:40 of 1 boot",
+    assert lines(node.history, 200)[3:8] == [
+        "  2026-01-01   boot-b  6.1-good  -     recovered",
+        "               worse before: because worse",
+        "  2026-01-01   -       6.1-new   -     failed (trial)",
+        f"               {node.history[1].why.removeprefix('6.1-new ')}",
+        "  2026-01-01   boot-a  6.1-good  1:40  sound",
     ]
 
 
@@ -77,16 +74,13 @@ def test_empty_history_prints_an_explanation() -> None:
 
 def test_unparsable_timestamp_is_shown_verbatim() -> None:
     past = PastBoot(boot=BootId("b"), at="yesterday", release="6.1", end=End.ON_TRIAL)
-    assert lines((past,)) == [
-        "started UTC boot kernel took trial end      why",
-        "yesterday   b    6.1       -       on trial",
-    ]
+    assert lines((past,))[3:] == ["  yesterday    b     6.1     -     on trial"]
 
 
 def test_boot_ids_are_abbreviated_to_unique_prefixes() -> None:
     first = incident().history[0]
     twin = replace(first, boot=BootId("a3423c"))
-    shown = [line.split()[2] for line in lines((first, twin))[1:3]]
+    shown = [line.split()[2] for line in lines((first, twin))[3:5]]
     assert shown == ["a3423c", "a3423b"]
 
 
@@ -118,7 +112,7 @@ def test_history_is_not_truncated_without_a_terminal(shell: Shell) -> None:
     assert shell.run("history") == 0
     (trial,) = (line for line in shell.out.splitlines() if " failed " in line)
     assert " 7.2.13+deb14-cloud-amd64 " in trial, "without a terminal, nothing is cut"
-    assert "…" not in trial
+    assert "…" not in shell.out
 
 
 def test_corrupt_history_exits_74_with_explanation(shell: Shell) -> None:

@@ -208,7 +208,9 @@ def _check_known_good_entry_in_menu(host: DoctorFacts, menu: Menu) -> DoctorRow:
         return lowers(f"«{first.title}» comes before it", "update-grub")
     if not kept.entry_has_booted:
         text = "never booted on this host, so it is not known to boot"
-        return note(text, "trialboot drill panic, at a time of your choice", is_prominent=True)
+        return note(
+            text, "trialboot drill panic, on a drained node: it reboots twice", is_prominent=True
+        )
     return fine("in the menu")
 
 

@@ -11,11 +11,14 @@ from typing import Final
 from trialboot.core.dataclass import dataclass
 from trialboot.core.facts import Unknown
 from trialboot.core.protection import Protection
-from trialboot.core.words import Level
-from trialboot.features.doctor.rules import boot, cluster, crashes, host, updates
+from trialboot.core.trial.observed import ObservedBoot, Would
+from trialboot.core.words import Level, Outcome
+from trialboot.features.doctor.rules import boot, cluster, crashes, dry_run, host, updates
 from trialboot.features.doctor.rules.facts import DoctorFacts, DoctorRow, Severity
 
 ROWS: Final[Mapping[str, Callable[[DoctorFacts], DoctorRow | None]]] = {
+    "this boot": dry_run.check_this_boot,
+    "observed boots": dry_run.check_observed_boots,
     "boot loader": boot.check_boot_loader,
     "one-shot": boot.check_one_shot_carrier,
     "known-good": boot.check_known_good,
@@ -46,18 +49,21 @@ ROWS: Final[Mapping[str, Callable[[DoctorFacts], DoctorRow | None]]] = {
     "installed files": host.check_installed_files_match_build,
     "fleet": cluster.check_fleet,
     "metrics": cluster.check_metrics_socket,
+    "networkd": cluster.check_networkd,
     "kexec": boot.check_kexec_does_not_bypass_loader,
     "Secure Boot": boot.check_secure_boot,
     "rpm host": boot.warn_if_rpm_or_bls_host,
 }
 """The function that judges each subject. docs/operations/arming.md lists the same subjects."""
 _WITHOUT_TRIALS: Final = frozenset({
+    "this boot",
     "boot loader",
     "contract",
     "room in /",
     "kernel updates",
     "daemon",
     "metrics",
+    "networkd",
     "state file",
     "installed files",
 })  # fmt: skip
@@ -82,6 +88,10 @@ class Diagnosis:
     is_invalid: bool = False
     """The configuration has a mistake."""
     has_daemon: bool = True
+    outcome: Outcome | None = None
+    """The verdict on the running boot; None until there is one."""
+    stopped: tuple[ObservedBoot, ...] = ()
+    """The changed boots that this observing host would not have kept, the newest first."""
 
     @property
     def blocking_rows(self) -> tuple[DoctorRow, ...]:
@@ -106,6 +116,12 @@ def diagnose(examined: DoctorFacts) -> Diagnosis:
         least=examined.least,
         is_invalid=bool(examined.invalid),
         has_daemon=not examined.daemon,
+        outcome=examined.verdict.outcome if examined.verdict else None,
+        stopped=tuple(
+            each
+            for each in reversed(examined.observed)
+            if each.result in {Would.ROLL_BACK, Would.NOT_TRY} and not examined.is_armed
+        ),
     )
 
 

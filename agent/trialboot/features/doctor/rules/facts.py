@@ -12,6 +12,8 @@ from trialboot.core.loaders.boot_path import BootOrder, MenuDiversion
 from trialboot.core.loaders.menu import Menu
 from trialboot.core.protection import Protection
 from trialboot.core.timestamp import Timestamp
+from trialboot.core.trial.observed import ObservedBoot
+from trialboot.core.verify.verdict import Verdict
 from trialboot.core.words import Level
 
 ALMOST_FULL: Final = 64 << 20
@@ -228,6 +230,12 @@ class DoctorFacts:
     """Our units that a boot should start, and that are not enabled."""
     metrics: MetricsSocket | Unknown | None = None
     """None without systemd or our units, and if the operator has masked the socket."""
+    networkd: tuple[str, ...] | Unknown | None = None
+    """The settings by which networkd deletes a CNI's routes; None without networkd or a CNI."""
+    verdict: Verdict | None = None
+    """The daemon's last verdict on the running boot."""
+    observed: tuple[ObservedBoot, ...] = ()
+    """The changed boots of observe mode, the oldest first."""
     daemon: str
     """Why the daemon does not answer; empty if it does."""
     state_age: float | Unknown

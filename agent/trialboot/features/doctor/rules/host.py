@@ -11,6 +11,7 @@ from trialboot.core.safety import (
     obstacles_to_reboot_after_panic,
     runtime_watchdog_obstacles,
 )
+from trialboot.core.words import WAITS_FOR_CONTRACT
 from trialboot.features.doctor.rules.facts import (
     ALMOST_FULL,
     DoctorFacts,
@@ -162,7 +163,7 @@ def check_last_drill(host: DoctorFacts) -> DoctorRow | None:
     last = host.drill
     if last is None:
         text = "none yet: only its settings suggest that this host recovers by itself"
-        return note(text, "trialboot drill panic, at a time of your choice")
+        return note(text, "trialboot drill panic, on a drained node: it reboots twice")
     text = f"{last.at[:10]}: {last.text}"
     if last.survived:
         return fine(text)
@@ -173,6 +174,10 @@ def check_contract_is_ready_for_trials(host: DoctorFacts) -> DoctorRow | None:
     """Judge whether a trial could be judged by what this node's network promises."""
     if host.no_trial is None:
         return None
+    if host.no_trial.startswith(WAITS_FOR_CONTRACT):
+        until = host.no_trial.removeprefix(WAITS_FOR_CONTRACT).partition(": ")[0]
+        text = f"updates wait while this node's baseline is learned{until}"
+        return note(text, is_prominent=True)
     if host.no_trial:
         return note(f"no change is tried yet: {host.no_trial}", is_prominent=True)
     return fine("a trial can be judged")

@@ -110,6 +110,7 @@ def update_history(history: History, trial: Trial, now: RunningBoot) -> History:
     for failed in trial.condemned:
         history = _record_failed_boot_set(history, trial, failed, now)
     history = _record_running_boot(history, trial, now)
+    history = tuple(_restore_blessing(past, trial) for past in history)
     return tuple(_add_candidate_changes(past, now.outlook) for past in history)[-MAX_BOOTS:]
 
 
@@ -262,6 +263,14 @@ def _mark_trial_cut_short_if_unfinished(past: PastBoot, running: BootId) -> Past
     """Mark an earlier boot that is still recorded as on trial as cut short."""
     is_open = past.end is End.ON_TRIAL and past.boot != running
     return replace(past, end=End.CUT_SHORT) if is_open else past
+
+
+def _restore_blessing(past: PastBoot, trial: Trial) -> PastBoot:
+    """Mark a trial as blessed again that an older release, without the record, cut short."""
+    is_good = trial.known_good is not None and trial.known_good.fingerprint == past.fingerprint
+    was_blessed = any(m.boot == past.boot and m.text.startswith("blessed: ") for m in past.story)
+    is_lost = past.end is End.CUT_SHORT and is_good and was_blessed
+    return replace(past, end=End.BLESSED) if is_lost else past
 
 
 def _add_or_update_verdict(

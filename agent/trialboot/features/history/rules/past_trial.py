@@ -1,7 +1,11 @@
 """Finds the boots of one trial in the history, and says in one sentence how it went."""
 
+from collections.abc import Sequence
+
+from trialboot.core.cause import summarize_cause
 from trialboot.core.dataclass import dataclass
-from trialboot.core.trial.values import Moment, summarize_verdict_reasons
+from trialboot.core.trial.observed import ObservedBoot, Would
+from trialboot.core.trial.values import Moment
 from trialboot.core.verify.verdict import Verdict
 from trialboot.core.words import SAME_FAULT, Outcome
 from trialboot.features.history.rules.boots import FAILED, End, History, PastBoot
@@ -29,14 +33,16 @@ class PastTrial:
         return tuple(dict.fromkeys(moments))
 
 
-def index_of_last_failure_or_trial(history: History) -> int:
+def index_of_last_failure_or_trial(history: History, observed: Sequence[ObservedBoot] = ()) -> int:
     """Return the index of the last failed trial, or else of the last trial or the last boot.
 
-    The history must not be empty.
+    The changed boots of observe mode count as trials. The history must not be empty.
     """
     places = range(len(history) - 1, -1, -1)
-    failed = (place for place in places if history[place].end in FAILED)
-    tried = (place for place in places if history[place].trial)
+    changed = {each.boot for each in observed}
+    bad = {each.boot for each in observed if each.result is Would.ROLL_BACK}
+    failed = (i for i in places if history[i].end in FAILED or history[i].boot in bad)
+    tried = (i for i in places if history[i].trial or history[i].boot in changed)
     return next(failed, next(tried, len(history) - 1))
 
 
@@ -75,11 +81,11 @@ def last_unsound_verdict(past: PastBoot) -> Verdict | None:
 
 
 def format_reason_for_boot_outcome(past: PastBoot) -> str:
-    """Return the first reason for the end of a boot, and how many more there are; or empty."""
+    """Return the cause of the end of a boot, and how many more there are; or empty."""
     if past.why:
         return past.why
     verdict = last_unsound_verdict(past) or (past.verdicts[-1].verdict if past.verdicts else None)
-    return summarize_verdict_reasons(verdict) if verdict and verdict.reasons else ""
+    return summarize_cause((*verdict.reasons, *verdict.evidence)) if verdict else ""
 
 
 def format_trial_headline(trial: PastTrial, node: str) -> str:
@@ -105,6 +111,9 @@ def _format_failure_headline(trial: PastTrial, node: str) -> str:
     head = f"The trial of {boot.release} on {node} failed"
     if not boot.trial:
         head = f"{boot.release} was given up on {node}"
+    how = " by itself"
+    if boot.why.startswith("rolled back by the operator"):
+        head, how = f"The operator rolled back {boot.release} on {node}", ""
     back = last.release if last else boot.known_good or "the known-good"
     if boot.why.startswith(SAME_FAULT):
         human = "; the node needs a human" if last and last.end is End.STRANDED else ""
@@ -113,7 +122,7 @@ def _format_failure_headline(trial: PastTrial, node: str) -> str:
     if last and last.end is End.STRANDED:
         return f"{head}, and {back} fails too: the node needs a human"
     if last and last.end is End.RECOVERED:
-        return f"{head}, and the node went back by itself to {back}, which has passed its checks"
+        return f"{head}, and the node went back{how} to {back}, which has passed its checks"
     # Without a boot id, a later boot reported that this one never came up.
     goes = "goes" if boot.boot and last is None else "went"
     return f"{head}, and the node {goes} back to {back}"

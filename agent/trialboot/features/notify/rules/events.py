@@ -3,7 +3,11 @@
 from collections.abc import Iterable
 from typing import Final, TypeAlias
 
+from trialboot.core.cause import summarize_cause
+from trialboot.core.packages.origin import find_boot_set_origin
+from trialboot.core.packages.transaction import Journal
 from trialboot.core.timestamp import Timestamp
+from trialboot.core.trial.observed import ObservedBoot, Would
 from trialboot.core.trial.values import (
     AT_REST,
     Trial,
@@ -27,11 +31,18 @@ _BAD: Final = frozenset(
         NotifiedEvent.NETWORK_WORSE,
     }
 )
+_WOULD: Final = {
+    Would.KEEP: (NotifiedEvent.WOULD_KEEP, "would have kept"),
+    Would.ROLL_BACK: (NotifiedEvent.WOULD_ROLL_BACK, "would have rolled back"),
+    Would.NOT_TRY: (NotifiedEvent.WOULD_NOT_TRY, "would not have tried"),
+}
 _Told: TypeAlias = tuple[str, tuple[str, ...]] | None
 """The text and the reasons of an event; None if it has not happened."""
 
 
-def derive_notifications(before: Known, after: Known, at: Timestamp) -> tuple[Notification, ...]:
+def derive_notifications(
+    before: Known, after: Known, at: Timestamp, runs: Journal = ()
+) -> tuple[Notification, ...]:
     """Return the events between two states, in the order in which they happened."""
     told = {
         NotifiedEvent.TRIAL_BEGAN: _detect_trial_started(before.trial, after.trial),
@@ -45,6 +56,8 @@ def derive_notifications(before: Known, after: Known, at: Timestamp) -> tuple[No
     }
     if not any(told.values()):
         told = {NotifiedEvent.RESOLVED: _detect_problem_resolved(before, after)}
+    # First, because a program that does not know these events takes them for the end of an alarm.
+    told = {**_detect_observed_result(before.observed, after.observed, runs), **told}
     trial = after.trial
     candidate = trial.candidate or before.trial.candidate
     return tuple(
@@ -67,6 +80,19 @@ def has_unresolved_problem(before: Known, after: Known, told: Iterable[Notificat
     return any(each.event in _BAD for each in told) or (
         before.alarmed and not _is_node_healthy(after)
     )
+
+
+def _detect_observed_result(
+    before: ObservedBoot | None, boot: ObservedBoot | None, runs: Journal
+) -> dict[NotifiedEvent, _Told]:
+    if boot is None or (before and (before.boot, before.result) == (boot.boot, boot.result)):
+        return {}
+    (event, would), release = _WOULD[boot.result], boot.choice.boot_set.release
+    origin = find_boot_set_origin(runs, release, boot.at, new_kernel=release != boot.good.release)
+    run = f", which came with {origin.run.command or origin.run.manager}" if origin else ""
+    reasons = () if boot.result is Would.KEEP else boot.reasons or (boot.why,)
+    cause = f": {summarize_cause(reasons)}" if reasons else ""
+    return {event: (f"an armed node {would} {release}{run}{cause}", reasons)}
 
 
 def _detect_trial_started(before: Trial, after: Trial) -> _Told:
@@ -112,6 +138,8 @@ def _detect_trial_failed(before: Trial, after: Trial) -> _Told:
         head = (
             f"the trial of {_candidate_kernel_release(after)} found a fault that may lie elsewhere"
         )
+    elif _is_in_doubt(after):
+        head = f"{_candidate_kernel_release(after)} is in doubt"
     return f"{head}, and {end}: {last_failure_reason(after)}", _last_failure_reasons(after)
 
 
@@ -146,7 +174,12 @@ def _detect_recovered(before: Trial, after: Trial) -> _Told:
         f"the node has recovered on {_known_good_kernel_release(after)}, after "
         f"{_candidate_kernel_release(after)} failed"
     )
-    if is_last_failure_a_shared_fault(after):
+    if _is_in_doubt(after):
+        words = (
+            f"the node is back in service on {_known_good_kernel_release(after)}, and a later "
+            f"reboot tries {_candidate_kernel_release(after)} once more"
+        )
+    elif is_last_failure_a_shared_fault(after):
         words = (
             f"the node is back in service on {_known_good_kernel_release(after)}, and "
             f"{_candidate_kernel_release(after)} is "
@@ -174,6 +207,10 @@ def _detect_problem_resolved(before: Known, after: Known) -> _Told:
         f", and {_known_good_kernel_release(after.trial)} is intact" if after.trial.pinned else ""
     )
     return f"all is well again: the node is sound{whole}", ()
+
+
+def _is_in_doubt(trial: Trial) -> bool:
+    return bool(trial.condemned) and trial.condemned[-1].in_doubt
 
 
 def _is_node_healthy(known: Known) -> bool:

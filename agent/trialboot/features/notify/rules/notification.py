@@ -1,12 +1,13 @@
 """Defines the notification that the operator's programs receive, and its JSON document."""
 
-from typing import Any, Final
+from typing import Any, ClassVar, Final
 
 from trialboot.core.dataclass import dataclass
 from trialboot.core.language import Word
 from trialboot.core.plain_text import escape_to_single_line
 from trialboot.core.timestamp import Timestamp
 from trialboot.core.trial.actions import Keep, PinKnownGood
+from trialboot.core.trial.observed import ObservedBoot
 from trialboot.core.trial.values import Decision, Trial
 
 FORMAT: Final = 1
@@ -24,6 +25,9 @@ class NotifiedEvent(Word):
     STRANDED = "stranded"
     RECOVERED = "recovered"
     NETWORK_WORSE = "network-worse"
+    WOULD_KEEP = "would-keep"
+    WOULD_ROLL_BACK = "would-roll-back"
+    WOULD_NOT_TRY = "would-not-try"
     RESOLVED = "resolved"
     """A problem that was reported is over, and no other event says so."""
     TEST = "test"
@@ -59,10 +63,14 @@ class Delivery:
 class Known:
     """The state from which events are derived: the trial, and any damage to the known-good."""
 
+    LEFT_OUT: ClassVar[frozenset[str]] = frozenset({"observed"})
+
     trial: Trial
     damage: tuple[str, ...] = ()
     alarmed: bool = False
     """A problem was reported, and its end has not been reported yet."""
+    observed: ObservedBoot | None = None
+    """The last changed boot of observe mode that has a result."""
 
 
 def must_still_keep_or_pin_boot_set(decision: Decision) -> bool:

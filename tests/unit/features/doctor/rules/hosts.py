@@ -3,6 +3,9 @@
 from dataclasses import replace
 from typing import Final
 
+from trialboot.core.trial.observed import Would
+
+from tests.unit.report.states import PROVEN, observed
 from trialboot.core.boot_set import Fingerprint
 from trialboot.core.facts import EntryId, Keepers, Package, Unknown
 from trialboot.core.loaders.menu import KNOWN_GOOD, SAVED, Menu, MenuEntry
@@ -86,6 +89,9 @@ WELL: Final = DoctorFacts(
     secure_boot=False,
     kexec=(),
     rpm=False,
+    networkd=(),
+    verdict=PROVEN,
+    observed=(observed(Would.KEEP),),
     daemon="",
     state_age=60.0,
     rehearses=True,

@@ -92,6 +92,8 @@ def test_advice_on_trials_is_omitted_if_boot_loader_is_unsupported() -> None:
         "daemon",
         "state file",
         "metrics",
+        "networkd",
+        "this boot",
     }
 
 
@@ -360,7 +362,8 @@ CASES: Final[dict[str, list[tuple[dict[str, Any], Severity | None, str]]]] = {
 
 
 def test_every_doctor_row_has_test_cases() -> None:
-    assert set(CASES) == set(ROWS)
+    in_test_dry_run = {"this boot", "observed boots", "networkd"}
+    assert {*CASES, *in_test_dry_run} == set(ROWS)
 
 
 @pytest.mark.parametrize(

@@ -222,3 +222,12 @@ def test_merged_history_keeps_its_newest_boots() -> None:
         for number in range(MAX_BOOTS + 1)
     )
     assert merge_histories(boots[:-1], boots[-1:]) == boots[1:]
+
+
+@pytest.mark.parametrize(("has_story", "end"), [(True, End.BLESSED), (False, End.CUT_SHORT)])
+def test_blessing_that_a_downgrade_cut_short_is_restored(has_story: bool, end: End) -> None:
+    blessed = played(*ON_TRIAL, SOUND).history[-1]
+    lost = replace(blessed, end=End.CUT_SHORT, story=blessed.story if has_story else ())
+    now = RunningBoot(at=lost.at, started=lost.at, release="", seconds=0, version="", outlook=None)
+    later = Trial(known_good=NEW.boot_set, boot=C)
+    assert update_history((lost,), later, now) == (replace(lost, end=end),)

@@ -6,8 +6,10 @@ import pytest
 
 from tests.unit.core.trial.incident import incident
 from tests.unit.features.history.rules.stories import STORIES, played
+from tests.unit.report.states import observed
 from trialboot.core.facts import BootId
 from trialboot.core.trial.events import Judgement
+from trialboot.core.trial.observed import Would
 from trialboot.core.verify.verdict import Verdict
 from trialboot.core.words import Outcome
 from trialboot.features.history.rules.boots import End, PastBoot
@@ -139,3 +141,18 @@ def test_reason_for_boot_outcome_prefers_a_failure_to_a_sound_verdict() -> None:
         format_reason_for_boot_outcome(past(End.CONDEMNED, why="by hand", verdicts=(sound,)))
         == "by hand"
     )
+
+
+def test_rollback_by_hand_is_not_said_to_have_happened_by_itself() -> None:
+    boot = failed(why="rolled back by the operator: packet loss")
+    assert format_trial_headline(PastTrial(boot=boot, after=(past(End.RECOVERED),)), "n1") == (
+        "The operator rolled back 6.1-b on n1, and the node went back to 6.1-a, which has passed "
+        "its checks."
+    )
+
+
+@pytest.mark.parametrize(("first", "index"), [(Would.ROLL_BACK, 0), (Would.KEEP, 1)])
+def test_observed_boots_are_chosen_like_trials(first: Would, index: int) -> None:
+    history = tuple(past(End.SOUND, name) for name in "abc")
+    changed = (observed(first, boot="a"), observed(Would.KEEP, boot="b"))
+    assert index_of_last_failure_or_trial(history, changed) == index

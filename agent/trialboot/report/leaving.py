@@ -1,0 +1,54 @@
+"""Warns before the boot loader is given back to a host whose own default is known to be bad."""
+
+from collections.abc import Mapping
+from typing import Any
+
+from trialboot.core.errors import HostError
+from trialboot.core.words import Answer
+from trialboot.host.door import Host
+from trialboot.report.next_boot import failure_of_own_default
+from trialboot.report.rows import failure_reasons
+from trialboot.report.state import StateSources, build_state_json
+from trialboot.report.state_file import read_state
+from trialboot.writers import store
+
+
+def read_warning_before_leaving(host: Host) -> list[str]:
+    """Return the lines that `disarm` and a removal print first; usually none."""
+    try:
+        state = read_state(host)
+    except HostError:  # the daemon has not run in this boot
+        trial = store.read_trial(host)
+        state = build_state_json(
+            StateSources(at=host.timestamp(), mode="observe", trial=trial, outlook=None)
+        )
+    if not (why := _why_own_default_is_bad(state)):
+        return []
+    good = state["known_good"]["release"] if state["known_good"] else "a kernel that works"
+    return [
+        f"WARNING: {why}",
+        (
+            "Nothing will roll that boot back. Before you reboot, undo that update, install a "
+            f"fixed one, or make {good} the boot loader's default."
+        ),
+    ]
+
+
+def _why_own_default_is_bad(state: Mapping[str, Any]) -> str:
+    outlook, refused, fleet = state["next"] or {}, state["refused"], state.get("fleet") or {}
+    failed, verb = failure_of_own_default(state), "will"
+    if state["condemned"] and (not outlook.get("wanted") or outlook.get("outdated")):
+        failed, verb = failed or state["condemned"][-1], "may"
+    if failed:
+        what = "was recalled" if failed.get("recalled") else "has failed here"
+        cause = failure_reasons(failed)[0]
+        return f"the next boot {verb} load {failed['release']}, which {what}: {cause}"
+    if second := state.get("second_trial"):  # not in older states
+        return f"the next boot will load {second['release']}, which is in doubt: {second['why']}"
+    if refused and refused["objections"]:
+        cause = refused["objections"][0]
+        return f"the next boot will load {refused['release']}, which failed a pre-check: {cause}"
+    if state["candidate"] and fleet.get("answer") == Answer.FAILED:
+        release = state["candidate"]["release"]
+        return f"the next boot will load {release}, which the fleet has stopped: {fleet['why']}"
+    return ""

@@ -1,0 +1,46 @@
+"""Tests advice that would be wrong in another situation."""
+
+from dataclasses import replace
+
+import pytest
+
+from tests.unit.report.states import NEW, PROVEN, WHOSE, WISH, WORSE, outlook, state, trial
+from trialboot.core.verify.verdict import Check, CheckAnswer, Verdict
+from trialboot.core.words import Phase
+from trialboot.report.layout import Style, render_blocks
+from trialboot.report.rows import describe_cordon
+from trialboot.report.situation import most_urgent_situation
+from trialboot.writers.store import Delivered
+
+
+@pytest.mark.parametrize(
+    ("phase", "verdict", "advised"),
+    [(Phase.STEADY, PROVEN, True), (Phase.STEADY, WORSE, False), (Phase.TRIAL, None, False)],
+)
+def test_uncordon_is_only_suggested_for_a_node_that_works(
+    phase: Phase, verdict: Verdict | None, advised: bool
+) -> None:
+    cordon = Delivered(desired=WISH, cordoned=True, foreign=True, whose=WHOSE)
+    cell = describe_cordon(state(trial(phase, judged=verdict), delivered=cordon))
+    advice = "; 'kubectl uncordon node-a' ends that" * advised
+    assert render_blocks([cell], Style()) == [f"cordoned by kubectl-cordon{advice}"]
+
+
+def test_silent_pings_point_to_other_nodes_and_policies() -> None:
+    silent = replace(WORSE, elsewhere=True, checks=(Check(name="proof", answer=CheckAnswer.FAIL),))
+    assert most_urgent_situation(state(trial(Phase.STEADY, judged=silent))).todo == (
+        "look for the cause in the cluster: are other nodes down? If a network policy or a "
+        "firewall drops these packets on purpose, add their «reach:» line to «ignore» in "
+        "/etc/trialboot/contract.toml"
+    )
+
+
+@pytest.mark.parametrize(
+    ("phase", "no_permission", "is_trial"),
+    [(Phase.ARMED, "", True), (Phase.ARMED, "not its turn", False), (Phase.STEADY, "", False)],
+)
+def test_state_tells_a_trial_from_any_other_one_shot(
+    phase: Phase, no_permission: str, is_trial: bool
+) -> None:
+    made, seen = trial(phase, candidate=NEW), outlook(once_pending=True)
+    assert state(made, outlook=seen, no_permission=no_permission)["next"]["trial"] is is_trial
