@@ -34,6 +34,7 @@ esac"""
 _LOAD = 12
 # Releases of kernels that are never really booted: tests/system/cluster_node.py plays that.
 KERNELS: Final = ("6.12.1-toy", "6.12.2-toy")
+THIRD_KERNEL: Final = "6.12.3-toy"
 
 
 @dataclass(frozen=True)
@@ -65,7 +66,7 @@ def toys() -> tuple[Toy, ...]:
             scripts={"postinst": _DRACUT},
         ),
         *(Toy(f"toy-load-{number}") for number in range(_LOAD)),
-        *map(kernel, KERNELS),
+        *map(kernel, (*KERNELS, THIRD_KERNEL)),
         Toy("toy-load", depends=", ".join(f"toy-load-{number}" for number in range(_LOAD))),
     )
 
