@@ -4,14 +4,13 @@ import json
 from dataclasses import replace
 from typing import Any, Final
 
-from trialboot.core.trial.observed import ObservedBoot, Would
-
 from tests.unit.core.verify.samples import boot_set
 from trialboot.core.facts import BootId, EntryId
 from trialboot.core.nextboot.change import Change
 from trialboot.core.packages.transaction import State, Transaction
 from trialboot.core.protection import Protection
 from trialboot.core.trial.node import DesiredState
+from trialboot.core.trial.observed import ObservedBoot, Would
 from trialboot.core.trial.outlook import Outlook
 from trialboot.core.trial.values import Choice, Condemned, Moment, Refused, Trial
 from trialboot.core.verify.verdict import Check, CheckAnswer, Verdict

@@ -14,10 +14,6 @@ from datetime import datetime, timedelta, timezone
 from pathlib import Path
 from typing import Any, Final
 
-from trialboot.core.trial.behind import Behind, update_behind
-from trialboot.core.trial.doubt import second_trial_at
-from trialboot.core.trial.observed import observe_boot, observe_verdict
-
 from tests.unit.loaders.host_folder import Mkconfig
 from tests.unit.scenarios.node import NEW, OLD, Node, furnish
 from trialboot.config import Config, read_config
@@ -33,9 +29,12 @@ from trialboot.core.loaders.grub import format_environment
 from trialboot.core.packages.transaction import Journal
 from trialboot.core.timestamp import NEVER
 from trialboot.core.trial.actions import Action, Keep, Repair
+from trialboot.core.trial.behind import Behind, update_behind
+from trialboot.core.trial.doubt import second_trial_at
 from trialboot.core.trial.events import Booted, Damaged, Event, Judgement, KeepFailed, Seen
 from trialboot.core.trial.may_reboot import reboot_obstacles
 from trialboot.core.trial.node import DesiredState
+from trialboot.core.trial.observed import observe_boot, observe_verdict
 from trialboot.core.trial.outlook import Outlook, make_booted_event
 from trialboot.core.trial.requests import why_request_refused
 from trialboot.core.trial.values import Decision, Policy, Trial

@@ -3,11 +3,11 @@
 from dataclasses import replace
 
 import pytest
-from trialboot.core.trial.observed import Would
 
 from tests.unit.report.states import AT, NEW, WORSE, condemned, observed, trial
 from trialboot.core.packages.change import PackageChange
 from trialboot.core.packages.transaction import Journal, State, Transaction
+from trialboot.core.trial.observed import Would
 from trialboot.core.trial.values import Trial
 from trialboot.core.words import Phase
 from trialboot.features.notify.rules.events import derive_notifications
