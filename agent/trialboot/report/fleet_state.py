@@ -56,6 +56,8 @@ def _board_entry_to_json(entry: Entry, asked: Asked) -> dict[str, Any]:
         "why": entry.why,
         "shared": entry.shared,
         "soaking": entry.soaking,
+        "in_doubt": entry.said is Said.WORSE and entry.doubts == 1,
+        "idle": entry.idle,
         "silent": is_soak_confirmation_overdue(entry, asked.soak, asked.at),
         "changes": list(entry.candidate.parts),
         "like": entry.candidate.like,

@@ -135,6 +135,7 @@ def _read_node_summary(host: Host, config: Config, desired: DesiredState) -> Nod
         late=config.fleet.late_seconds,
         has_lock=bool(config.fleet.lock),
         in_vain=why_stop_requesting_reboots(read_reservation(host, trial)),
+        behind=store.load_behind(host),
     )
 
 

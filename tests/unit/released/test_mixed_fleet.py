@@ -16,11 +16,13 @@ import pytest
 from tests.unit.features.fleet.rules.samples import NEW, at, board, says
 from tests.vm.released import RELEASES
 from trialboot.core.gate.board import Entry
+from trialboot.core.trial.values import Trial
 from trialboot.core.words import Answer, Said
 from trialboot.features.fleet.rules.decision import decide_permission as ask
 from trialboot.features.fleet.rules.messages import parse_board
 from trialboot.features.fleet.rules.messages import serialize_entry as entry_text
 from trialboot.features.fleet.rules.own_entry import merge_reports_into_entry as joined
+from trialboot.features.fleet.rules.quorum import new_quorum_turn
 
 _ASK: Final = """
 import json, sys
@@ -34,6 +36,12 @@ leave = ask(board, "old", candidate, now="2026-01-01T10:00:00Z")
 entry = Entry(node="old", said=Said.WORSE, at="2026-01-01T10:00:00Z", candidate=candidate, why="w")
 print(json.dumps([list(board.unread), leave.answer, leave.why, entry_text(entry)]))
 """
+_ASK_SINCE_0_4: Final = (
+    _ASK.replace("core.fleet.board", "core.gate.board")
+    .replace("core.fleet", "features.fleet.rules")
+    .replace("import ask", "import decide_permission as ask")
+    .replace("import entry_text", "import serialize_entry as entry_text")
+)
 
 
 @pytest.fixture(scope="module", params=[version for version in RELEASES if version != "0.1.0"])
@@ -49,8 +57,9 @@ def older(request: pytest.FixtureRequest, tmp_path_factory: pytest.TempPathFacto
 def asks(older: Path, *entries: Entry | None) -> Any:
     """Let a node of the release read these entries, ask, and write that it has failed."""
     data = {f"node.{entry.node}": entry_text(entry) for entry in entries if entry}
+    script = _ASK_SINCE_0_4 if (older / "trialboot/features").exists() else _ASK
     done = subprocess.run(
-        [sys.executable, "-c", _ASK, json.dumps(data)],
+        [sys.executable, "-c", script, json.dumps(data)],
         env={**os.environ, "PYTHONPATH": str(older)},
         check=True,
         capture_output=True,
@@ -75,6 +84,12 @@ def test_a_node_of_today_keeps_off_what_failed_on_an_older_one(older: Path) -> N
     assert read == replace(board(replace(says("old", Said.WORSE, 600), why="w")), size=len(text))
 
 
-def test_an_older_node_holds_back_for_a_fault_that_the_known_good_shares(older: Path) -> None:
-    for said, answer in ((Said.TRYING, "wait"), (Said.WORSE, "failed")):
-        assert asks(older, replace(says("new", said), shared=True))[:2] == [[], answer]
+def test_an_older_node_keeps_off_a_doubt_of_a_control_plane_node(older: Path) -> None:
+    doubt = replace(says("new", Said.WORSE), doubts=1, retries=True, shared=True)
+    entry = joined(new_quorum_turn("new", Trial(), at(5)), doubt)
+    assert asks(older, entry)[:2] == [[], "failed"]
+
+
+def test_an_older_node_holds_back_for_faults_that_the_known_good_shares(older: Path) -> None:
+    shared = (replace(says(name, Said.TRYING), shared=True) for name in "ab")
+    assert asks(older, *shared)[:2] == [[], "wait"]

@@ -40,7 +40,18 @@ class Entry:
     """One node's report on a candidate, with its earlier reports."""
 
     LEFT_OUT: ClassVar[frozenset[str]] = frozenset(
-        {"shared", "soaking", "boot", "volunteers", "control_plane"}
+        {
+            "shared",
+            "soaking",
+            "boot",
+            "volunteers",
+            "control_plane",
+            "doubts",
+            "retries",
+            "idle",
+            "rechecked",
+            "days",
+        }
     )
 
     node: str
@@ -74,6 +85,16 @@ class Entry:
     """For `next`: a worker is ready to go first, but no reboot was requested."""
     control_plane: bool = False
     """For `next` and `trying`: the report is that of a control plane node."""
+    doubts: int = 0
+    """The node's trials of this change that failed without proof. Older releases ignore this."""
+    retries: bool = False
+    """After one doubt: this node will run the second trial itself."""
+    idle: bool = False
+    """For `sound`: the soak has not seen the node's usual work."""
+    rechecked: bool = False
+    """For `idle`: the node was still well after the next node's drain."""
+    days: int = 0
+    """For `sound`: the whole days for which the node has seen the change work under load."""
     earlier: tuple[Entry, ...] = ()
     """The node's reports on other candidates that are still valid."""
 
@@ -85,7 +106,7 @@ class Entry:
     @property
     def all_reports(self) -> tuple[Entry, ...]:
         """All reports of the node as a flat tuple."""
-        return (replace(self, earlier=()), *self.earlier)
+        return (replace(self, earlier=()), *self.earlier) if self.earlier else (self,)
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)

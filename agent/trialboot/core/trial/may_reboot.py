@@ -18,11 +18,13 @@ from trialboot.core.trial.values import (
     AT_REST,
     Choice,
     Trial,
+    is_exempt_from_permission,
     is_known_good,
     is_network_drill_active,
     obstacles_and_objections,
+    summarize_verdict_reasons,
 )
-from trialboot.core.words import Area, Phase, Risk
+from trialboot.core.words import Area, Outcome, Phase, Risk
 
 NOT_LOOKED_AT: Final = "what changed last was not looked at yet: ask again in a moment"
 
@@ -53,6 +55,7 @@ def reboot_obstacles(
         *_pending_work_obstacles(package_run, unfinished=unfinished, stale=stale),
         *_package_obstacles(outlook, outdated),
         *_phase_obstacles(trial),
+        *_verdict_obstacles(trial),
         *(_unprotected_boot_obstacles(trial, outlook) if armed else ()),
         *_next_boot_obstacles(
             trial, outlook, no_permission, without_change=without_change, is_current=not outdated
@@ -110,6 +113,13 @@ def _phase_obstacles(trial: Trial) -> Iterator[str]:
             yield describe_stranded_phase(trial)
         case Phase.STEADY | Phase.ARMED | Phase.RECOVERED:
             return
+
+
+def _verdict_obstacles(trial: Trial) -> Iterator[str]:
+    """Yield a reason if the known-good cannot be judged: neither could the candidate."""
+    verdict = trial.judged if trial.phase is Phase.ARMED else None
+    if verdict and verdict.outcome is Outcome.UNSURE and not is_exempt_from_permission(trial):
+        yield f"a trial could reach no verdict: {summarize_verdict_reasons(verdict)}"
 
 
 def _unprotected_boot_obstacles(trial: Trial, outlook: Outlook | None) -> Iterator[str]:

@@ -31,8 +31,8 @@ from trialboot.features.fleet.board_client import read_board, update_entry_with_
 from trialboot.features.fleet.node_facts import read_node_facts
 from trialboot.features.fleet.rules.decision import (
     grant_by_operator_override,
-    reports_for_change_parts,
 )
+from trialboot.features.fleet.rules.evidence import reports_for_change_parts
 from trialboot.features.fleet.rules.own_entry import ThisNode, build_entry_for_permitted_trial
 from trialboot.features.fleet.rules.poll import decide_entry_and_permission
 from trialboot.features.fleet.rules.reservation import (
@@ -190,6 +190,7 @@ def _request_turn_on_board(
             wanted=claim.candidate,
             since=time_when_candidate_was_armed(trial),
             late=config.fleet.late_seconds,
+            second_trial=config.boot.second_trial,
             is_control_plane=read_control_plane_flag(host),
             reserved=reservation_time_if_still_valid(reservation, asked.at),
             in_vain=why_stop_requesting_reboots(reservation),

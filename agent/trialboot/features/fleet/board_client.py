@@ -85,11 +85,12 @@ def update_entry_with_retries(
     for attempt in count():
         if found is None:
             return None
-        entry = decide(replace(found, nodes=board.nodes))
+        found = replace(found, nodes=board.nodes)
+        entry = decide(found)
         if entry == found.entry_for_node(node):
             return found
         with suppress(ConflictError):
-            return write_entry(api, found, node, entry)
+            return replace(write_entry(api, found, node, entry), nodes=board.nodes)
         if not api.sleep_before_retry(SPREAD * jitter_fraction(f"{node} {attempt}")):
             break
         found = read_board(api)

@@ -29,9 +29,11 @@ _WORDS: Final[Mapping[str, ColoredText]] = MappingProxyType(
 )
 _SPECIAL: Final[Mapping[str, ColoredText]] = MappingProxyType(
     {
+        "in_doubt": warning_text("in doubt"),
         "shared": warning_text("in vain"),
         "silent": error_text("silent"),
         "soaking": warning_text("soaking"),
+        "idle": warning_text("no load"),
     }
 )
 """The words for the flags of a report. Older state files lack these keys."""

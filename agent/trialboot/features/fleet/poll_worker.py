@@ -14,7 +14,11 @@ from trialboot.config import Config, is_armed, read_config
 from trialboot.core.dataclass import dataclass
 from trialboot.core.errors import ClusterAwayError, ClusterError, HostError
 from trialboot.core.facts import Unknown
-from trialboot.core.gate.armed import candidate_if_armed, time_when_candidate_was_armed
+from trialboot.core.gate.armed import (
+    candidate_if_armed,
+    has_fleet_answer_for_candidate,
+    time_when_candidate_was_armed,
+)
 from trialboot.core.gate.board import Asked, Board, Candidate, Entry, Membership, Permission
 from trialboot.core.timestamp import NEVER, Timestamp, seconds_between
 from trialboot.core.trial.outlook import Outlook
@@ -27,7 +31,7 @@ from trialboot.features.fleet.board_client import (
     update_entry_with_retries,
 )
 from trialboot.features.fleet.node_facts import read_node_facts
-from trialboot.features.fleet.rules.decision import reports_for_change_parts
+from trialboot.features.fleet.rules.evidence import reports_for_change_parts
 from trialboot.features.fleet.rules.own_entry import (
     ThisNode,
     build_own_entry,
@@ -46,6 +50,7 @@ from trialboot.features.fleet.rules.reservation import (
     Reservation,
     expects_no_fleet_answer_at_shutdown,
     has_reboot_skipped_candidate,
+    is_second_trial_armed,
     release_reservation,
     renew_reservation,
     reservation_time_if_still_valid,
@@ -57,6 +62,7 @@ from trialboot.features.fleet.stored_state import (
     RESERVATION,
     read_change_for_armed_candidate,
     read_control_plane_flag,
+    read_last_fleet_answer,
     read_reservation,
     was_control_plane,
 )
@@ -151,13 +157,15 @@ def _read_local_node_state(
         read_reservation(host, trial),
     )
     is_control_plane = read_control_plane_flag(host)
-    if is_control_plane is None:
+    if is_control_plane is None or _has_new_reason_to_reboot(host, trial):
         is_control_plane = has_control_plane_role(api, node)
     # Package hooks requested the reboot that did not try the candidate, and will not ask again.
     can_call = not expects_no_fleet_answer_at_shutdown(
         reservation, control_plane=bool(is_control_plane)
     )
-    is_missed = has_reboot_skipped_candidate(trial, api.server_time(), host.uptime())
+    is_missed = has_reboot_skipped_candidate(
+        trial, api.server_time(), host.uptime()
+    ) or is_second_trial_armed(trial)
     return ThisNode(
         node=node,
         trial=trial,
@@ -170,6 +178,7 @@ def _read_local_node_state(
             trial, outlook if isinstance(outlook, Outlook) else None
         ),
         late=config.fleet.late_seconds,
+        second_trial=config.boot.second_trial,
         must_call=can_call and is_missed and not reboot_flag.is_reboot_requested_by_others(host),
         is_control_plane=is_control_plane,
         reserved=reservation_time_if_still_valid(reservation, host.timestamp()),
@@ -177,8 +186,15 @@ def _read_local_node_state(
     )
 
 
+def _has_new_reason_to_reboot(host: Host, trial: Trial) -> bool:
+    """Return whether the role must be read again: a Node may get its labels long after a boot."""
+    candidate, asked = candidate_if_armed(trial), read_last_fleet_answer(host)
+    is_new = candidate is not None and not has_fleet_answer_for_candidate(candidate, asked)
+    return is_new or bool(trial.wants_reboot) or host.exists(REBOOT_INTENT)
+
+
 def _with_node_health_if_soaking(host: Host, api: Api, board: Board, member: ThisNode) -> ThisNode:
-    """Add what the API server shows of this node's work, if others wait for its soak."""
+    """Add what the API server shows of this node's work, if it soaks or watches a change."""
     now, claim = api.server_time(), member.claim
     after = board.with_entry(member.node, build_own_entry(board, member, now=now))
     if claim is None or not is_soaking(after, member.node, claim, now):

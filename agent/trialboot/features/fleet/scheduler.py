@@ -22,13 +22,17 @@ from trialboot.core.trial.values import Decision, is_exempt_from_permission
 from trialboot.daemon.jobs import DaemonContext
 from trialboot.features.fleet.rules.poll_times import (
     RARELY,
+    SHORTEST,
     SOON,
     LocalFleetState,
     seconds_until_next_poll,
     seconds_until_slot_release,
 )
 from trialboot.features.fleet.rules.recall import why_recall_impossible
-from trialboot.features.fleet.rules.reservation import has_reboot_skipped_candidate
+from trialboot.features.fleet.rules.reservation import (
+    has_reboot_skipped_candidate,
+    is_second_trial_armed,
+)
 from trialboot.features.fleet.stored_state import read_last_fleet_answer, read_local_fleet_state
 from trialboot.writers import reboot_flag, store
 
@@ -99,7 +103,8 @@ class FleetPollScheduler:
             self._handle_board_errors_and_recall()
         elif is_member:  # a node without a fleet misses nothing
             self._publisher.add_worker_trouble("fleet", result, None)
-        self._not_before = self._host.monotonic() + self._pause
+        pause = SHORTEST if result == "done" and self._do_others_wait() else self._pause
+        self._not_before = self._host.monotonic() + pause
         if result != "done":
             longest = (
                 SOON
@@ -110,6 +115,12 @@ class FleetPollScheduler:
         self._update_reboot_required_flag()
         self._schedule_next_poll()
         self._publisher.write_state_file()
+
+    def _do_others_wait(self) -> bool:
+        """Return whether other nodes may be waiting for this node's next report."""
+        last = self._read_local_state().last
+        reports = last.entry.all_reports if last and last.entry else ()
+        return any(each.is_under_way or each.soaking or each.idle for each in reports)
 
     def _is_early_poll_useful(self) -> bool:
         """Return whether a poll that is not due is of use. It may find a board that is new."""
@@ -222,8 +233,14 @@ class FleetPollScheduler:
         last, trial = self._read_local_state().last, self._present()[0].trial
         calls = last is not None and last.calls and last.boot == self._boot
         returns = trial.wants_reboot and trial.boot == self._boot and not self.why_no_permission
+        # Without a board it asks in one boot only, so that a lost one-shot causes no loop.
+        repeats = not self.is_member and trial.boot == self._boot and is_second_trial_armed(trial)
         try:
-            if returns or (calls and candidate_if_armed(trial) and self.is_member):
+            if repeats:
+                repeats = not has_reboot_skipped_candidate(
+                    trial, self._host.timestamp(), self._host.uptime()
+                )
+            if repeats or returns or (calls and candidate_if_armed(trial) and self.is_member):
                 reboot_flag.set_reboot_required(self._host)
             else:
                 reboot_flag.clear_reboot_required(self._host)

@@ -13,7 +13,7 @@ from trialboot.core.packages.transaction import Condition, HalfDone
 from trialboot.core.trial.may_reboot import NOT_LOOKED_AT, reboot_obstacles
 from trialboot.core.trial.outlook import Outlook
 from trialboot.core.trial.values import Hold, Trial
-from trialboot.core.words import KNOWN_GOOD, Area, Phase, Risk
+from trialboot.core.words import KNOWN_GOOD, Area, Outcome, Phase, Risk
 
 OUTLOOK = replace(outlooks.OUTLOOK, running=NEW, changes=())
 ELSEWHERE = Change(
@@ -235,3 +235,11 @@ def test_reboot_is_refused_while_a_change_could_not_be_armed() -> None:
     unarmed = replace(outlooks.OUTLOOK, next_entry=KNOWN_GOOD)
     assert reasons(STEADY, unarmed) == ("it is not armed yet",)
     assert reasons(STEADY, unarmed, stale=True) == (NOT_LOOKED_AT,)
+
+
+def test_no_trial_begins_while_no_verdict_can_be_reached() -> None:
+    unsure = replace(SOUND, outcome=Outcome.UNSURE, reasons=("too many pods",))
+    armed = Trial(phase=Phase.ARMED, candidate=NEW, judged=unsure)
+    assert reasons(armed) == ("a trial could reach no verdict: too many pods",)
+    assert reasons(replace(armed, alone=NEW.boot_set.fingerprint)) == ()
+    assert reasons(replace(armed, judged=SOUND)) == reasons(Trial(judged=unsure)) == ()

@@ -97,6 +97,7 @@ def test_earlier_failure_of_this_node_stays_on_board(down, server):
 
 def test_second_node_waits_and_writes_no_board_entry(down, server):
     server.add_board({"node.worker-1": serialize_entry(says("worker-1", Said.TRYING))})
+    server.add_node("worker-1")
     asked = down.asks()
     assert asked.permission.answer is Answer.WAIT
     assert "worker-1" in asked.permission.why
@@ -118,6 +119,7 @@ def alone(down):
 @pytest.mark.parametrize("others", [Said.TRYING, Said.WORSE])
 def test_go_alone_exemption_overrides_denial_and_trial_is_still_announced(alone, server, others):
     server.add_board({"node.worker-1": serialize_entry(says("worker-1", others))})
+    server.add_node("worker-1")
     asked = alone.asks()
     assert asked.permission.answer is Answer.GO
     assert "by the operator's decision, although" in asked.permission.why

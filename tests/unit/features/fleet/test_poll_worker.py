@@ -191,6 +191,7 @@ def test_waiting_node_learns_who_tries_first_and_stores_only_related_board_entri
 ) -> None:
     first, other = says("worker-1", Said.TRYING), says("worker-2", Said.SOUND, 0, "kernel 1")
     server.add_board({f"node.{entry.node}": serialize_entry(entry) for entry in (first, other)})
+    server.add_node("worker-1")
     poll_worker.work(host)
     assert sent(server) == ["GET"]
     assert read_why_candidate_lacks_permission(host, WAITING) == "worker-1 tries it first"

@@ -333,3 +333,14 @@ def test_node_needs_no_reservation_if_operator_lets_it_bypass_the_fleet(desk: Fl
     assert before is not None
     assert before.must_reserve
     assert desk.fleet.last_answer == replace(before, must_reserve=False)
+
+
+@pytest.mark.parametrize(("armed_at", "is_raised"), [(719, True), (0, False)])
+def test_node_without_a_board_asks_once_for_its_second_trial(
+    desk: FleetDesk, armed_at: int, *, is_raised: bool
+) -> None:
+    doubt = replace(trials.condemned(trials.NEW), in_doubt=True)
+    story = (Moment(at=at(armed_at), boot=trials.HERE, text="armed"),)
+    desk.decision = Decision(trial=replace(trials.WAITING, forgiven=(doubt,), story=story))
+    desk.fleet.reschedule_if_changed()
+    assert desk.host.exists(reboot_flag.FLAG) is is_raised

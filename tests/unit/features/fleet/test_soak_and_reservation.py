@@ -13,7 +13,7 @@ from tests.fakes.folder import NOON, folder_host, write
 from tests.fakes.pki import PKI
 from tests.unit.core.trial.outlooks import OUTLOOK
 from tests.unit.features.fleet.rules.nodes import BLESSED, CLAIM, WAITING
-from tests.unit.features.fleet.rules.samples import NEW
+from tests.unit.features.fleet.rules.samples import NEW, says
 from trialboot.cluster.view import parse_pods_that_should_run
 from trialboot.core.errors import ClusterAwayError
 from trialboot.core.gate.board import Asked, Entry, Membership
@@ -22,7 +22,7 @@ from trialboot.core.verify.cluster_promises import Resource
 from trialboot.core.verify.contract import Contract
 from trialboot.core.words import Answer, Said
 from trialboot.features.fleet import ask_worker, poll_worker
-from trialboot.features.fleet.rules.messages import parse_board
+from trialboot.features.fleet.rules.messages import parse_board, serialize_entry
 from trialboot.features.fleet.rules.quorum import new_quorum_turn
 from trialboot.features.fleet.stored_state import read_last_fleet_answer, read_reservation
 from trialboot.host.door import Host
@@ -188,3 +188,15 @@ def test_server_without_an_answer_does_not_assume_that_the_others_are_up(
     asked = read_last_fleet_answer(control_plane.at(1))
     assert asked is not None
     assert asked.quorum_waits.startswith("whether the other control plane nodes are up")
+
+
+@pytest.mark.parametrize(("may_read", "answer"), [(True, Answer.GO), (False, Answer.WAIT)])
+def test_turn_of_deleted_node_passes_on_only_with_the_right_to_see_that(
+    control_plane: Node, answer: Answer, *, may_read: bool
+) -> None:
+    control_plane.server.cluster.may_read_nodes = may_read
+    control_plane.server.change_board({"node.gone": serialize_entry(says("gone", Said.TRYING))})
+    control_plane.poll(0)
+    asked = read_last_fleet_answer(control_plane.at(0))
+    assert asked is not None
+    assert asked.permission.answer is answer

@@ -12,6 +12,8 @@ from trialboot.features.fleet.rules.messages import NAME, NAMESPACE, parse_board
 from trialboot.host.kubectl import Kubectl
 
 _BOARD = ("configmap", NAME, f"--namespace={NAMESPACE}")
+_MANAGER = "--field-manager=flux-client-side-apply"
+"""Flux removes the fields that kubectl's own managers have set, and keeps those of this one."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -58,7 +60,7 @@ def annotate_node(kubectl: Kubectl, node: str, key: str, value: str) -> None:
 
 
 def _apply_merge_patch(kubectl: Kubectl, target: tuple[str, ...], patch: object) -> dict[str, Any]:
-    return kubectl.run("patch", *target, "--type=merge", f"--patch={json.dumps(patch)}")
+    return kubectl.run("patch", *target, "--type=merge", _MANAGER, f"--patch={json.dumps(patch)}")
 
 
 def _parse_stored_board(found: Mapping[str, Any]) -> StoredBoard:

@@ -28,7 +28,9 @@ from trialboot.features.fleet.rules.overview import (
     NodeRolloutStatus,
     RolloutStage,
     derive_node_statuses,
+    find_unmatched_settings,
 )
+from trialboot.features.fleet.rules.quorum import is_quorum_turn
 from trialboot.features.fleet.rules.settings import parse_rollout_rules, split_recall_setting
 from trialboot.features.fleet.rules.summary import RETRY
 from trialboot.host.kubectl import Kubectl
@@ -92,9 +94,13 @@ def request_retry(kubectl: Kubectl, name: str, confirm: Confirm) -> list[Block]:
         raise TrialbootError(
             f"{name} is not armed, or has trialboot 0.3.0 or older: run «trialboot retry» there"
         )
-    reports = (each for each in entry.all_reports if each.said is not Said.SOUND) if entry else ()
+    reports = (each for each in entry.all_reports if each.why) if entry else ()
     reasons = dict.fromkeys(filter(None, (summary.failure, *(each.why for each in reports))))
-    if not reasons and standing.stage not in {RolloutStage.FAILED, RolloutStage.STRANDED}:
+    has_turn = entry is not None and any(map(is_quorum_turn, entry.all_reports))
+    if not (reasons or has_turn) and standing.stage not in {
+        RolloutStage.FAILED,
+        RolloutStage.STRANDED,
+    }:
         raise TrialbootError(f"nothing has failed on {name}")
     what = f"{name} will withdraw its failures, and each node may try these changes again."
     confirm([what, Table([("reason", reason) for reason in reasons], most=3)])
@@ -129,7 +135,10 @@ def cancel_recall(kubectl: Kubectl, change: str) -> list[Block]:
 def _read_statuses_and_board(kubectl: Kubectl) -> tuple[list[NodeRolloutStatus], Board | None]:
     nodes, stored = read_nodes(kubectl), read_stored_board(kubectl)
     board = stored.board if stored else None
-    return derive_node_statuses(nodes, board, kubectl.timestamp()), board
+    found = derive_node_statuses(nodes, board, kubectl.timestamp())
+    if board:
+        board = replace(board, unread=(*board.unread, *find_unmatched_settings(found, board)))
+    return found, board
 
 
 def _find_node_status(found: Sequence[NodeRolloutStatus], name: str) -> NodeRolloutStatus:

@@ -37,7 +37,6 @@ MAX_OF_A_STAGE: Final = 5
 NEEDS_PERSON: Final = (
     RolloutStage.STRANDED,
     RolloutStage.SILENT,
-    RolloutStage.GONE,
     RolloutStage.UNSURE,
     RolloutStage.STALLED,
 )
@@ -106,11 +105,23 @@ def format_stage_details(standing: NodeRolloutStatus, now: Timestamp) -> str:
         standing.why,
         standing.since and f"since {format_short_time(standing.since)}",
         until,
+        _describe_time_behind(standing, now),
         "a retry is requested" if node.is_retry_requested else "",
         "cordoned" if is_calm and node.is_cordoned else "",
         "" if node.is_ready else "not Ready",
     )
     return "; ".join(filter(None, facts))
+
+
+def _describe_time_behind(standing: NodeRolloutStatus, now: Timestamp) -> str:
+    """Return for how long a node has had an update that it does not run, from a day on."""
+    summary = standing.node.summary
+    days = timedelta(seconds=seconds_between(summary.behind_since, now)).days if summary else 0
+    return (
+        f"{format_count(days, 'day')} behind ({summary.behind_reason})"
+        if summary and days > 0
+        else ""
+    )
 
 
 def format_count(number: int, noun: str) -> str:
@@ -252,7 +263,7 @@ def _nodes_sharing_part_of_change(
 def _rollout_progress_headlines(
     fleet: _NodesByStage, board: Board | None, now: Timestamp
 ) -> Iterator[_Answer]:
-    stages = (RolloutStage.TRYING, RolloutStage.SOAKING, *_WAITS)
+    stages = (RolloutStage.IN_DOUBT, RolloutStage.TRYING, RolloutStage.SOAKING, *_WAITS)
     busy = fleet.nodes_in_stages(*stages)
     if not busy:
         return

@@ -14,7 +14,7 @@ from trialboot.features.fleet.board_reports import (
 )
 from trialboot.features.fleet.kubectl.status_screen import TONES, format_stage_details
 from trialboot.features.fleet.rules.cluster_nodes import ClusterNode
-from trialboot.features.fleet.rules.decision import reports_for_change_parts
+from trialboot.features.fleet.rules.evidence import reports_for_change_parts
 from trialboot.features.fleet.rules.overview import NodeRolloutStatus, RolloutStage
 from trialboot.report.fleet_state import fleet_answer_to_json
 from trialboot.report.layout import Block, Command, Headline, Table
@@ -96,7 +96,7 @@ def _suggested_command(standing: NodeRolloutStatus, board: Board | None) -> Bloc
     node, stage = standing.node, standing.stage
     retry = f"kubectl trialboot retry {node.name}"
     if stage is RolloutStage.GONE:
-        return Command(retry, "To remove its entry, so that the others go on:")
+        return Command(retry, "If the change was not to blame:")
     if stage is RolloutStage.FAILED and not node.is_retry_requested:
         label = "If the change was not to blame"
         if node.summary:

@@ -1,12 +1,11 @@
 """Decides whether a node may try its candidate now.
 
-The rule applies to each part that a candidate changes: as many nodes may try it at once as have
-proven it, and one node if none has. Once `ENOUGH` nodes of the same cohort have proven the
-candidate, all may. A failure stops the other nodes. A fault from elsewhere passes the turn on.
-A success counts once its node has confirmed it at the end of the soak.
+The rule applies to each part that a candidate changes: one node may try it at a time, and more as
+nodes prove it under load. Once `ENOUGH` nodes of the same cohort have, all may. A failure stops
+the other nodes. After a doubt they wait for one more trial.
 """
 
-from collections.abc import Iterable, Sequence
+from collections.abc import Iterable, Iterator, Sequence
 from fnmatch import fnmatchcase
 from typing import Final
 
@@ -23,17 +22,27 @@ from trialboot.core.gate.board import (
 )
 from trialboot.core.timestamp import NEVER, Timestamp, seconds_between
 from trialboot.core.words import Answer, Said
+from trialboot.features.fleet.rules.evidence import (
+    PAUSE,
+    Evidence,
+    count_distinct_nodes,
+    find_failures,
+    find_soak_to_recheck,
+    gather_evidence,
+    is_confirmed_success,
+    is_entry_about_any_change_part,
+    is_same_cohort,
+    will_retry,
+)
 from trialboot.features.fleet.rules.quorum import why_quorum_waits
+from trialboot.features.fleet.rules.settings import matches_recall
+from trialboot.features.fleet.rules.soak import MAX_DAYS
+from trialboot.features.fleet.rules.waits import FleetWait
 
 NEXT_LASTS: Final = 48 * 3600.0
 """Seconds after which the fleet stops waiting for a node that has requested its reboot."""
-MAX_ELSEWHERE: Final = 2
-"""The number of nodes with a lasting fault from elsewhere at which the others wait for its end.
-
-Each further trial would cost two reboots, and the cause may be a package that every node has.
-"""
-
-
+GROWTH: Final = 3
+"""The factor by which each day under load multiplies the nodes that a success lets go."""
 _FIRST: Final = "this node tries it first"
 
 
@@ -58,79 +67,52 @@ def decide_permission(
     - `control_plane`: the node lets a worker of its cohort go first, and waits for its peers.
     - `reserved`: the node has its turn already. Only a failure or the operator can end that.
     """
-    permission = _decide_by_reports(
-        board,
-        node,
-        candidate,
-        now=now,
-        late=late,
-        since=since,
-        calls=calls,
-        control_plane=control_plane,
-        reserved=reserved,
+    evidence = gather_evidence(board, node, candidate, now, late)
+    has_doubt = any(doubt.node == node for doubt in evidence.doubts)
+    is_enough = evidence.loaded >= ENOUGH
+
+    def refusals() -> Iterator[Permission]:
+        yield from _stop_for_trouble(board, node, candidate, evidence, now)
+        if reserved:
+            return
+        yield from _wait_for_second_trial(node, evidence, now)
+        if is_enough:
+            return
+        ages = (seconds_between(at, now) for at in (since, *(e.at for e in evidence.successes)))
+        if late and max(ages) < late:
+            yield FleetWait.LATE.answer()
+        rivals = (
+            e
+            for e in evidence.others
+            if control_plane or not (e.control_plane and e.said is Said.NEXT)
+        )
+        busy = [
+            e
+            for e in rivals
+            if _does_entry_hold_rollout_turn(e, board, now, calls=calls and not has_doubt)
+        ]
+        yield from _wait_for_turn(board, candidate, evidence, busy, now)
+        if not has_doubt:
+            yield from _wait_for_first_nodes(
+                board.rules, node, candidate, evidence, now, control_plane=control_plane
+            )
+
+    permission = _answer_forced_by_board_settings(board.rules, candidate) or next(
+        refusals(), _grant(evidence, reserved=reserved)
     )
     why = why_quorum_waits(board, node) if control_plane and permission.is_granted else ""
-    return _make_wait_answer(why) if why else permission
+    return Permission(answer=Answer.WAIT, why=why) if why else permission
 
 
-def _decide_by_reports(  # noqa: PLR0911  a table: the first row that fits is the answer
-    board: Board,
-    node: str,
-    candidate: Candidate,
-    *,
-    now: Timestamp,
-    late: float,
-    since: Timestamp,
-    calls: bool,
-    control_plane: bool,
-    reserved: bool,
-) -> Permission:
-    if permission := _answer_forced_by_board_settings(board.rules, candidate):
-        return permission
-    own = (e for e in board.reports_by(node) if e.candidate.parts == candidate.parts)
-    if failed := next((each for each in own if each.said is Said.WORSE), None):
-        return _make_change_blocked_answer(
-            f"{_describe_failure(failed, 'this node')}; «trialboot retry» forgives it"
-        )
-    others = [
-        e
-        for e in board.reports_by_others(node)
-        if is_entry_about_any_change_part(e, candidate.parts)
-    ]
-    successes = confirmed_successes_on_other_nodes(board, node, candidate, now)
-    old = [success for success in successes if seconds_between(success.at, now) >= late]
-    proven = [success for success in old if success.candidate.like == candidate.like]
-    failures = [e for e in others if _is_blocking_failure(e, candidate, proven)]
-    failed_on, alike = count_distinct_nodes(failures), count_distinct_nodes(proven)
-    if failed_on >= (board.rules.failures if alike >= ENOUGH else 1):
-        more = f", and on {failed_on - 1} more" if failed_on > 1 else ""
-        return _make_change_blocked_answer(
-            f"{_describe_failure(failures[0], failures[0].node)}{more}"
-        )
-    if alike >= ENOUGH:
-        return Permission(answer=Answer.GO, why=f"proven by {alike} nodes like this one")
+def _grant(evidence: Evidence, *, reserved: bool) -> Permission:
+    if evidence.loaded >= ENOUGH:
+        return Permission(answer=Answer.GO, why=f"proven by {evidence.loaded} nodes like this one")
+    why = "this node runs the second trial after a doubt" if evidence.doubts else _FIRST
     if reserved:
-        return Permission(answer=Answer.GO, why="this node has reserved its turn", claims=True)
-    if late and not old and seconds_between(since, now) < late:
-        return _make_wait_answer(
-            "this node follows others (fleet.late_seconds), and no success is old enough"
-        )
-    settled = [e for e in others if is_confirmed_success(e, board.rules, now)]
-    rivals = (e for e in others if control_plane or not e.control_plane)
-    busy = [e for e in rivals if _does_entry_hold_rollout_turn(e, board, now, calls=calls)]
-    first = _find_entry_ahead_in_queue(busy, settled, candidate, proven)
-    against = (
-        _describe_node_ahead_in_queue(first, board.rules, now)
-        if first
-        else _why_shared_faults_block_rollout(others)
-    )
-    worker = (
-        find_waiting_worker_node(others, candidate, now) if control_plane and not proven else None
-    )
-    if against := against or _why_other_nodes_go_first(board.rules, node, settled, worker):
-        return _make_wait_answer(against)
-    why = f"proven by {count_distinct_nodes(successes)}: this node is next"
-    return Permission(answer=Answer.GO, why=why if successes else _FIRST, claims=True)
+        why = "this node has reserved its turn"
+    elif evidence.successes:
+        why = f"proven by {count_distinct_nodes(evidence.successes)}: this node is next"
+    return Permission(answer=Answer.GO, why=why, claims=True)
 
 
 def grant_by_operator_override(permission: Permission) -> Permission:
@@ -147,44 +129,7 @@ def grant_by_operator_override(permission: Permission) -> Permission:
 def find_recalled_change_part(rules: Rules, parts: Iterable[str]) -> str:
     """Return the operator's words for the first recalled one of these parts; or empty."""
     pairs = ((recall, part) for part in parts for recall in rules.recall)
-    return next((recall for recall, part in pairs if f"{part} ".startswith(f"{recall} ")), "")
-
-
-def is_proven_on_enough_nodes(
-    board: Board, node: str, candidate: Candidate, now: Timestamp
-) -> bool:
-    """Return whether enough nodes of this cohort have proven a candidate for all to proceed."""
-    successes = confirmed_successes_on_other_nodes(board, node, candidate, now)
-    return (
-        count_distinct_nodes(p for p in successes if p.candidate.like == candidate.like) >= ENOUGH
-    )
-
-
-def confirmed_successes_on_other_nodes(
-    board: Board, node: str, candidate: Candidate, now: Timestamp
-) -> list[Entry]:
-    """Return other nodes' successes that cover all parts of a candidate and outlasted the soak."""
-    return [
-        entry
-        for entry in board.reports_by_others(node)
-        if is_confirmed_success(entry, board.rules, now)
-        and {*candidate.parts} <= {*entry.candidate.parts}
-    ]
-
-
-def reports_for_change_parts(board: Board, parts: Sequence[str]) -> tuple[Entry, ...]:
-    """Return the reports of all nodes on these parts as a flat tuple."""
-    return tuple(
-        said
-        for e in board.entries
-        for said in e.all_reports
-        if is_entry_about_any_change_part(said, parts)
-    )
-
-
-def count_distinct_nodes(entries: Iterable[Entry]) -> int:
-    """Return the number of distinct nodes: one may have tried the same part more than once."""
-    return len({entry.node for entry in entries})
+    return next((recall for recall, part in pairs if matches_recall(recall, part)), "")
 
 
 def _answer_forced_by_board_settings(rules: Rules, candidate: Candidate) -> Permission | None:
@@ -192,56 +137,63 @@ def _answer_forced_by_board_settings(rules: Rules, candidate: Candidate) -> Perm
         return _make_change_blocked_answer(f"the operator has recalled {part}")
     match gate := rules.gate:
         case Unknown():
-            return _make_wait_answer(f"the gate of the fleet is not known: {gate.why}")
+            return FleetWait.GATE_UNKNOWN.answer(why=gate.why)
         case Gate.CLOSED:
-            return _make_wait_answer("the gate of the fleet is closed")
+            return FleetWait.GATE_CLOSED.answer()
         case Gate.OPEN:
             return Permission(answer=Answer.GO, why="the gate of the fleet is open")
         case Gate.ASKS:
             return None
 
 
-def _make_wait_answer(why: str) -> Permission:
-    return Permission(answer=Answer.WAIT, why=why)
-
-
 def _make_change_blocked_answer(why: str) -> Permission:
     return Permission(answer=Answer.FAILED, why=why)
 
 
-# --- what an entry means for a candidate --------------------------------------------------------
+# --- failures and doubts ------------------------------------------------------------------------
 
 
-def is_entry_about_any_change_part(entry: Entry, parts: Sequence[str]) -> bool:
-    """Return whether an entry is about one of these parts; one without parts is about any."""
-    own = entry.candidate.parts
-    return not own or not {*own}.isdisjoint(parts)
+def _stop_for_trouble(
+    board: Board, node: str, candidate: Candidate, evidence: Evidence, now: Timestamp
+) -> Iterator[Permission]:
+    """Yield the answer for failures, and for soaks in which a node does not do its work."""
+    for own in board.reports_by(node):
+        if own.said is Said.WORSE and own.doubts != 1 and own.candidate.parts == candidate.parts:
+            yield _make_change_blocked_answer(
+                f"{_describe_failure(own, 'this node')}; «trialboot retry» forgives it"
+            )
+    limit = board.rules.failures if evidence.loaded >= ENOUGH else 1
+    failures = find_failures(evidence, candidate, now)
+    if (count := count_distinct_nodes(failures)) >= limit:
+        more = f", and on {count - 1} more" if count > 1 else ""
+        yield _make_change_blocked_answer(
+            f"{_describe_failure(failures[0], failures[0].node)}{more}"
+        )
+    stalled = [each for each in evidence.against if each.soaking and each.boot and each.why]
+    if count_distinct_nodes(stalled) >= limit:
+        yield FleetWait.STALLED.answer(stalled[0].node, stalled[0].why)
 
 
-def _is_same_cohort(entry: Entry, candidate: Candidate) -> bool:
-    """Return whether an entry is from the candidate's cohort, or names no cohort."""
-    return entry.candidate.like in {"", candidate.like}
+def _find_open_doubts(evidence: Evidence) -> list[Entry]:
+    """Return the doubts after which no node of the cohort has proven the change."""
+    last = max((each.at for each in evidence.proven), default=None)
+    return [each for each in evidence.doubts if last is None or each.at >= last]
 
 
-def _is_blocking_failure(entry: Entry, candidate: Candidate, proven: Sequence[Entry]) -> bool:
-    """Return whether an entry is a failure that blocks this candidate.
+def _wait_for_second_trial(node: str, evidence: Evidence, now: Timestamp) -> Iterator[Permission]:
+    """Yield the answer while the second trial is another node's, or its pause lasts."""
+    doubts = _find_open_doubts(evidence)
+    is_outweighed = evidence.loaded >= ENOUGH and len(doubts) == 1
+    if is_outweighed or any(each.node == node for each in evidence.doubts):
+        return
+    for doubt in doubts:
+        if will_retry(doubt, now):
+            yield FleetWait.SECOND_TRIAL.answer(doubt.node, doubt.why)
+        elif doubt.doubts and doubt.at and abs(seconds_between(doubt.at, now)) < PAUSE:
+            yield FleetWait.PAUSE.answer(doubt.node, doubt.why)
 
-    A success in this node's cohort outweighs a failure in another cohort, and any rehearsal.
-    """
-    if entry.unless and {*entry.unless} <= {*candidate.parts}:
-        return False
-    if entry.said is Said.WORSE:
-        return not proven or _is_same_cohort(entry, candidate)
-    return entry.said is Said.REFUSED and not proven
 
-
-def is_confirmed_success(entry: Entry, rules: Rules, now: Timestamp) -> bool:
-    """Return whether an entry is a confirmed success that has outlasted the soak.
-
-    Releases up to 0.3.0 confirm nothing: their successes count by age alone.
-    """
-    is_confirmed = entry.said is Said.SOUND and not entry.soaking
-    return is_confirmed and seconds_between(entry.at, now) >= rules.soak
+# --- turns --------------------------------------------------------------------------------------
 
 
 def is_unexpired_reboot_request(entry: Entry, now: Timestamp) -> bool:
@@ -263,22 +215,24 @@ def _does_entry_hold_rollout_turn(
             return False
 
 
-def _find_entry_ahead_in_queue(
-    busy: Sequence[Entry], settled: Sequence[Entry], candidate: Candidate, proven: Sequence[Entry]
-) -> Entry | None:
-    """Return the entry of a node that goes first; None if it is this node's turn."""
-    if not proven:
-        alike = (entry for entry in busy if _is_same_cohort(entry, candidate))
-        if first := next(alike, None):
-            return first
+def _wait_for_turn(
+    board: Board, candidate: Candidate, evidence: Evidence, busy: Sequence[Entry], now: Timestamp
+) -> Iterator[Permission]:
+    """Yield the answer while as many nodes are `busy` with a part as may try it at once."""
+    settled = [each for each in evidence.others if is_confirmed_success(each, board.rules, now)]
+    widening = [] if _find_open_doubts(evidence) else [each for each in settled if not each.idle]
     for part in candidate.parts:
-        trying = [entry for entry in busy if is_entry_about_any_change_part(entry, (part,))]
-        proven_by = count_distinct_nodes(
-            entry for entry in settled if is_entry_about_any_change_part(entry, (part,))
-        )
-        if count_distinct_nodes(trying) >= max(1, proven_by):
-            return trying[0]
-    return None
+        trying = [each for each in busy if is_entry_about_any_change_part(each, (part,))]
+        proofs = [each for each in widening if part in each.candidate.parts]
+        width = sum({e.node: GROWTH ** min(e.days, MAX_DAYS) for e in proofs}.values())
+        alike = [each for each in trying if is_same_cohort(each, candidate)]
+        if alike and all(each.candidate.like != candidate.like for each in proofs):
+            yield _wait_for_node(alike[0], board.rules, now)
+        elif count_distinct_nodes(trying) >= max(1, width):
+            yield _wait_for_node(trying[0], board.rules, now)
+    for each in () if evidence.loaded else evidence.against:
+        if find_soak_to_recheck(board, each):
+            yield FleetWait.RECHECK.answer(each.node)
 
 
 # --- who goes first -----------------------------------------------------------------------------
@@ -293,15 +247,28 @@ def find_waiting_worker_node(
     return next((e for e in alike if {*candidate.parts} <= {*e.candidate.parts}), None)
 
 
-def _why_other_nodes_go_first(
-    rules: Rules, node: str, settled: Sequence[Entry], worker: Entry | None
-) -> str:
-    """Return why other nodes go before this one; `worker` is one that this node yields to."""
-    if any(fnmatchcase(node, pattern) for pattern in rules.first):
-        return ""
-    if rules.first and not settled:
-        return f"the board's «first» names {', '.join(rules.first)}, and no node has proven it yet"
-    return f"{worker.node} waits with it too, and goes before the control plane" if worker else ""
+def is_named_first(rules: Rules, node: str) -> bool:
+    """Return whether the setting `first` names a node."""
+    return any(fnmatchcase(node, pattern) for pattern in rules.first)
+
+
+def _wait_for_first_nodes(
+    rules: Rules,
+    node: str,
+    candidate: Candidate,
+    evidence: Evidence,
+    now: Timestamp,
+    *,
+    control_plane: bool,
+) -> Iterator[Permission]:
+    """Yield the answer while the named nodes, or a worker, have yet to go before this node."""
+    if is_named_first(rules, node):
+        return
+    if rules.first and not any(is_confirmed_success(e, rules, now) for e in evidence.others):
+        yield FleetWait.FIRST.answer(", ".join(rules.first))
+    worker = find_waiting_worker_node(evidence.others, candidate, now)
+    if worker and control_plane and not evidence.proven:
+        yield FleetWait.WORKER_FIRST.answer(worker.node)
 
 
 # --- sentences ----------------------------------------------------------------------------------
@@ -316,32 +283,14 @@ def _describe_failure(entry: Entry, node: str) -> str:
     return f"{what}: {entry.why}" if entry.why else what
 
 
-def _why_shared_faults_block_rollout(others: Sequence[Entry]) -> str:
-    """Return why to wait for the end of faults from elsewhere; empty if few nodes have one."""
-    lasting = [entry for entry in others if entry.said is Said.TRYING and entry.shared]
-    if count_distinct_nodes(lasting) < MAX_ELSEWHERE:
-        return ""
-    names = f"{lasting[0].node} and {count_distinct_nodes(lasting) - 1} more"
-    return f"{names} have a fault on their known-good too, and are not sound again yet"
-
-
-def _describe_pending_soak(entry: Entry, rules: Rules, now: Timestamp) -> str:
-    if is_soak_confirmation_overdue(entry, rules.soak, now):
-        return f"{entry.node} is silent: it has not confirmed its soak, and may hang"
-    if entry.why:
-        return f"{entry.node} cannot confirm its soak: {entry.why}"
-    return f"{entry.node} has just proven it, and its soak time has not passed"
-
-
-def _describe_node_ahead_in_queue(first: Entry, rules: Rules, now: Timestamp) -> str:
+def _wait_for_node(first: Entry, rules: Rules, now: Timestamp) -> Permission:
+    wait = FleetWait.FAULT if first.why else FleetWait.TRYING
     if not first.candidate.parts:
-        return f"{first.node} may be trying it: its entry does not say what it tries"
-    match first.said:
-        case Said.SOUND:
-            return _describe_pending_soak(first, rules, now)
-        case Said.NEXT:
-            return f"{first.node} is to be rebooted first"
-        case _ if first.why:
-            return f"{first.node} has a fault whose cause is not known yet: {first.why}"
-        case _:
-            return f"{first.node} tries it first"
+        wait = FleetWait.UNREADABLE
+    elif is_soak_confirmation_overdue(first, rules.soak, now):
+        wait = FleetWait.SILENT
+    elif first.said is Said.SOUND:
+        wait = FleetWait.STALLED if first.why else FleetWait.SOAK
+    elif first.said is Said.NEXT:
+        wait = FleetWait.REQUESTED
+    return wait.answer(first.node, first.why)

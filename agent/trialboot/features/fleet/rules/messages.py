@@ -125,7 +125,17 @@ def _parse_report(key: str, found: Mapping[str, Any]) -> Entry | Unknown:
         boot=_truncate_and_sanitize(_string_or_empty(found, "boot")),
         volunteers=found.get("volunteers") is True,
         control_plane=found.get("control_plane") is True,
+        doubts=_parse_count(found, "doubts"),
+        retries=found.get("retries") is True,
+        idle=found.get("idle") is True,
+        rechecked=found.get("rechecked") is True,
+        days=_parse_count(found, "days"),
     )
+
+
+def _parse_count(found: Mapping[str, Any], key: str) -> int:
+    value = found.get(key)
+    return max(0, value) if type(value) is int else 0
 
 
 def _parse_json_object(text: str) -> Mapping[str, Any] | Unknown:
@@ -173,6 +183,11 @@ def _entry_to_dict(entry: Entry) -> dict[str, Any]:
         "boot": entry.boot,
         "volunteers": entry.volunteers,
         "control_plane": entry.control_plane,
+        "doubts": entry.doubts,
+        "retries": entry.retries,
+        "idle": entry.idle,
+        "rechecked": entry.rechecked,
+        "days": entry.days,
         "earlier": [_entry_to_dict(each) for each in entry.earlier],
     }
     return {key: value for key, value in row.items() if value}

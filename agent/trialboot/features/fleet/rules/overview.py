@@ -10,7 +10,14 @@ from functools import partial
 from typing import Final
 
 from trialboot.core.dataclass import dataclass
-from trialboot.core.gate.board import Board, Entry, Permission, Rules, is_soak_confirmation_overdue
+from trialboot.core.gate.board import (
+    Board,
+    Entry,
+    NodeFacts,
+    Permission,
+    Rules,
+    is_soak_confirmation_overdue,
+)
 from trialboot.core.language import Word
 from trialboot.core.timestamp import NEVER, Timestamp, add_seconds, seconds_between
 from trialboot.core.trial.node import TRIAL_BEGINS
@@ -20,8 +27,12 @@ from trialboot.features.fleet.rules.cluster_nodes import ClusterNode
 from trialboot.features.fleet.rules.decision import (
     decide_permission,
     find_recalled_change_part,
-    is_confirmed_success,
+    is_named_first,
     is_unexpired_reboot_request,
+)
+from trialboot.features.fleet.rules.evidence import (
+    is_confirmed_success,
+    is_entry_about_any_change_part,
     reports_for_change_parts,
 )
 from trialboot.features.fleet.rules.messages import NOTE
@@ -39,13 +50,15 @@ class RolloutStage(Word):
     STRANDED = "stranded"
     SILENT = "silent"
     GONE = "gone"
-    """Its Node was deleted, and its entry still holds the others."""
+    """Its Node was deleted before it had a result, which counts as a doubt."""
     UNSURE = "unsure"
     STALLED = "stalled"
     """It cannot confirm its soak."""
     FAILED = "failed"
     WORSE = "worse"
     """Its last verdict is worse, with no change to blame."""
+    IN_DOUBT = "in doubt"
+    """Its trial has failed without proof, and will be repeated."""
     TRYING = "trying"
     SOAKING = "soaking"
     RECALLED = "recalled"
@@ -95,30 +108,87 @@ _BY_REASON: Final = {
     AHEAD: RolloutStage.TRYING,
 }
 """The reasons of the Node's condition that name a stage. All releases write them."""
-_WORSE: Final = frozenset({"NetworkWorse", "FaultElsewhere"})
+_WORSE: Final = frozenset({"NetworkWorse", "FaultElsewhere", "RecoveredUnsure"})
 _WAITS: Final = frozenset(
     {RolloutStage.BLOCKED, RolloutStage.CLEARED, RolloutStage.WAITING, RolloutStage.HELD}
 )
+_GONE: Final = "its Node is deleted: a doubt, to nodes that may read Nodes"
 _FAILURES: Final = frozenset({Said.WORSE, Said.REFUSED})
 
 
 def derive_node_statuses(
     nodes: Sequence[ClusterNode], board: Board | None, now: Timestamp
 ) -> list[NodeRolloutStatus]:
-    """Return each node's standing by name, and that of deleted nodes which hold the others."""
-    names = {node.name for node in nodes}
+    """Return each node's standing by name, and that of deleted nodes whose change still waits."""
+    board = board and replace(board, nodes=_derive_node_facts(nodes, board))
     found = [_derive_node_status(node, board, now) for node in nodes]
-    for entry in board.entries if board else ():
-        holds = (e for e in entry.all_reports if e.is_under_way or e.soaking)
-        report = next(holds, None)
-        if report and entry.node not in names and not entry.node.startswith(NOTE):
-            gone, why = ClusterNode(name=entry.node), "its Node is deleted, and it keeps its turn"
+    found = [*_with_permissions(found, board, now)]
+    wanted = [*{part for each in found if each.stage in _WAITS for part in each.parts}]
+    for name in board.nodes.gone if board else ():
+        turns = (
+            e for e in (board.reports_by(name) if board else ()) if e.is_under_way or e.soaking
+        )
+        if report := next((e for e in turns if is_entry_about_any_change_part(e, wanted)), None):
+            gone, parts = ClusterNode(name=name), report.candidate.parts
             found.append(
-                NodeRolloutStatus(
-                    node=gone, stage=RolloutStage.GONE, parts=report.candidate.parts, why=why
-                )
+                NodeRolloutStatus(node=gone, stage=RolloutStage.GONE, parts=parts, why=_GONE)
             )
     return sorted(found, key=lambda each: each.node.name)
+
+
+def _derive_node_facts(nodes: Sequence[ClusterNode], board: Board) -> NodeFacts:
+    servers = [node for node in nodes if node.is_control_plane]
+    authors = frozenset(e.node for e in board.entries if not e.node.startswith(NOTE))
+    return NodeFacts(
+        servers=frozenset(node.name for node in servers),
+        unready=tuple(node.name for node in servers if not node.is_ready),
+        gone=authors - {node.name for node in nodes},
+    )
+
+
+def _with_permissions(
+    found: Sequence[NodeRolloutStatus], board: Board | None, now: Timestamp
+) -> Iterator[NodeRolloutStatus]:
+    """Add the board's answer to each waiting node. Nodes that ask alike share one."""
+    known: dict[object, NodeRolloutStatus] = {}
+    for each in found:
+        node, summary = each.node, each.node.summary
+        if each.stage is not RolloutStage.WAITING or summary is None:
+            yield each
+            continue
+        own = (
+            (
+                e
+                for e in board.reports_by(node.name)
+                if is_entry_about_any_change_part(e, summary.parts)
+            )
+            if board
+            else iter(())
+        )
+        is_special = node.is_control_plane or any(own)
+        asks = replace(
+            summary, token="", behind_since=NEVER, since=summary.since if summary.late else NEVER
+        )
+        key = node.name if is_special else (asks, board and is_named_first(board.rules, node.name))
+        if key not in known:
+            known[key] = _status_of_waiting_node(each, summary, board, now)
+        yield replace(known[key], node=node)
+
+
+def find_unmatched_settings(found: Sequence[NodeRolloutStatus], board: Board) -> Iterator[str]:
+    """Yield a sentence for each item of `first` and `recall` that matches nothing."""
+    nodes = [each.node for each in found if each.stage is not RolloutStage.GONE]
+    for pattern in board.rules.first:
+        if not any(is_named_first(Rules(first=(pattern,)), node.name) for node in nodes):
+            yield f"first: «{pattern}» matches no node"
+    parts = {
+        part for e in board.entries for each in e.all_reports for part in each.candidate.parts
+    }
+    parts |= {part for each in found for part in each.parts}
+    parts |= {f"kernel {node.kernel}" for node in nodes}
+    for recall in board.rules.recall:
+        if not find_recalled_change_part(Rules(recall=(recall,)), parts):
+            yield f"recall: «{recall}» matches no change that a node runs or waits for"
 
 
 def _is_about_change(report: Entry) -> bool:
@@ -139,7 +209,7 @@ def _derive_node_status(
     if stages:
         return stages[0]
     if node.summary:
-        return _status_from_summary(node, node.summary, board, now)
+        return _status_from_summary(node, node.summary, board)
     return _status_from_reports(node, reports, now)
 
 
@@ -151,6 +221,8 @@ def _status_if_on_trial(
     stage, summary = _BY_REASON.get(node.reason), node.summary
     if stage is None and (turn is None or (summary and summary.failure)):
         return
+    if stage is RolloutStage.FAILED and summary and summary.in_doubt:
+        stage = RolloutStage.IN_DOUBT
     about = turn or next((each for each in reports if each.said is Said.WORSE), None)
     parts = about.candidate.parts if about and (turn or stage is not RolloutStage.TRYING) else ()
     found = NodeRolloutStatus(
@@ -194,7 +266,7 @@ def _status_if_soaking(
 
 
 def _status_from_summary(
-    node: ClusterNode, summary: NodeSummary, board: Board | None, now: Timestamp
+    node: ClusterNode, summary: NodeSummary, board: Board | None
 ) -> NodeRolloutStatus:
     """Return the standing of a node at rest."""
     release = (f"kernel {summary.release}",) if summary.release else ()
@@ -210,13 +282,14 @@ def _status_from_summary(
         is_recalled = board is not None and find_recalled_change_part(board.rules, found.parts)
         if is_recalled:
             return replace(found, why="it is back from a recalled change")
-        return replace(found, stage=RolloutStage.FAILED, why=summary.failure)
+        stage = RolloutStage.IN_DOUBT if summary.in_doubt else RolloutStage.FAILED
+        return replace(found, stage=stage, why=summary.failure)
     if recalled:
         why = "it has not gone back yet"
         return replace(found, stage=RolloutStage.RECALLED, parts=(recalled,), why=why)
     if node.reason in _WORSE:
         return replace(found, stage=RolloutStage.WORSE, why=node.message)
-    return _status_of_waiting_node(found, summary, board, now) if summary.waits else found
+    return replace(found, stage=RolloutStage.WAITING) if summary.waits else found
 
 
 def _status_of_waiting_node(
@@ -325,14 +398,16 @@ def _summarize_change(
     said = [each for each in reports if each.candidate.parts == parts]
     stages = {each.node.name: each.stage for each in found if each.parts == parts}
     proven = {each.node for each in said if is_confirmed_success(each, rules, now)}
-    failed = {each.node for each in said if each.said in _FAILURES or each.shared}
+    failed = {
+        each.node for each in said if (each.said in _FAILURES or each.shared) and not each.retries
+    }
     failed |= {
         name
         for name, stage in stages.items()
         if stage in {RolloutStage.FAILED, RolloutStage.STRANDED}
     }
     waiting = {name for name, stage in stages.items() if stage in _WAITS}
-    idle = {RolloutStage.STEADY, RolloutStage.WORSE, RolloutStage.RECALLED}
+    idle = {RolloutStage.STEADY, RolloutStage.WORSE, RolloutStage.RECALLED, RolloutStage.GONE}
     busy = {name for name, stage in stages.items() if stage not in idle}
     return ChangeProgress(
         parts=parts,

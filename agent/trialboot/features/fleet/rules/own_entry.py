@@ -14,16 +14,17 @@ from trialboot.core.facts import Unknown
 from trialboot.core.gate.armed import candidate_if_armed, wanted_boot_set_as_fleet_candidate
 from trialboot.core.gate.board import ENOUGH, Board, Candidate, Claim, Entry, Gate
 from trialboot.core.nextboot.objection import objection_for_change
-from trialboot.core.timestamp import NEVER, Timestamp, seconds_between
+from trialboot.core.timestamp import NEVER, Timestamp
+from trialboot.core.trial.doubt import open_doubts
 from trialboot.core.trial.outlook import Outlook
 from trialboot.core.trial.probation import why_crashes_block_fleet
-from trialboot.core.trial.values import Condemned, Trial, summarize_verdict_reasons
-from trialboot.core.words import Control, Outcome, Phase, Said, short_fingerprint
-from trialboot.features.fleet.rules.decision import (
+from trialboot.core.trial.values import Trial
+from trialboot.core.words import Outcome, Phase, Said, short_fingerprint
+from trialboot.features.fleet.rules.decision import is_unexpired_reboot_request
+from trialboot.features.fleet.rules.evidence import (
     count_distinct_nodes,
+    gather_evidence,
     is_confirmed_success,
-    is_proven_on_enough_nodes,
-    is_unexpired_reboot_request,
 )
 from trialboot.features.fleet.rules.messages import MAX_BYTES, serialize_entry
 from trialboot.features.fleet.rules.quorum import is_quorum_turn, new_quorum_turn
@@ -31,10 +32,16 @@ from trialboot.features.fleet.rules.recall import (
     is_report_on_non_trial_reboot,
     own_report_on_non_trial_reboot,
 )
-from trialboot.features.fleet.rules.soak import SoakObservation, advance_soak
+from trialboot.features.fleet.rules.soak import SoakObservation, is_watched
+from trialboot.features.fleet.rules.trial_report import LEAVE_LASTS as LEAVE_LASTS  # noqa: PLC0414  part of this interface
+from trialboot.features.fleet.rules.trial_report import (
+    build_failure_report,
+    build_trial_result_report,
+    build_trial_started_report,
+)
 
-LEAVE_LASTS: Final = 600.0
-"""Seconds from a permission to its boot, after which the reboot counts as called off."""
+MAX_SUCCESSES: Final = 4
+"""The successes that an entry keeps, for nodes that are a few updates behind."""
 CROWDED: Final = 450_000
 """The size of a board, in bytes, above which nodes drop their earlier successes."""
 
@@ -73,6 +80,8 @@ class ThisNode:
     """Why no further reboot is requested for the candidate; or empty."""
     leaves: bool = False
     """`may-reboot` asks for the control plane's turn."""
+    second_trial: bool = True
+    """The setting `boot.second_trial`."""
 
 
 def build_own_entry(board: Board, this: ThisNode, *, now: Timestamp) -> Entry | None:
@@ -92,7 +101,11 @@ def build_own_entry(board: Board, this: ThisNode, *, now: Timestamp) -> Entry | 
         if not is_report_on_non_trial_reboot(each)
     ]
     result, reserved = (
-        _build_trial_result_report(board, said, this, now),
+        build_trial_result_report(
+            board, said, trial, this.claim, now, seen=this.observed, second_trial=this.second_trial
+        )
+        if this.claim
+        else None,
         _build_reservation_report(this, waits),
     )
     if result and reserved and result.boot_set == reserved.boot_set:
@@ -111,10 +124,13 @@ def build_own_entry(board: Board, this: ThisNode, *, now: Timestamp) -> Entry | 
 
 
 def is_soaking(board: Board, node: str, claim: Claim | None, now: Timestamp) -> bool:
-    """Return whether a node's success with its last candidate is on the board, and not settled."""
+    """Return whether a node's success with its last candidate is still soaking, or watched."""
     own = (each for each in board.reports_by(node) if claim and each.candidate == claim.candidate)
     return any(
-        each.said is Said.SOUND and not is_confirmed_success(each, board.rules, now)
+        each.said is Said.SOUND
+        and (
+            is_watched(each, board.rules, now) or not is_confirmed_success(each, board.rules, now)
+        )
         for each in own
     )
 
@@ -125,8 +141,8 @@ def _build_reservation_report(this: ThisNode, waits: Candidate | None) -> Entry 
     if not (this.reserved and waits and candidate):
         return None
     fingerprint = candidate.boot_set.fingerprint
-    return _build_trial_started_report(
-        Claim(fingerprint=fingerprint, candidate=waits, at=this.reserved)
+    return build_trial_started_report(
+        this.trial, Claim(fingerprint=fingerprint, candidate=waits, at=this.reserved)
     )
 
 
@@ -136,7 +152,7 @@ def build_entry_for_permitted_trial(board: Board, this: ThisNode, claim: Claim) 
     The result of its last claim may not be on the board yet.
     """
     told = build_own_entry(board, this, now=claim.at)
-    entry = replace(_build_trial_started_report(claim), node=this.node)
+    entry = replace(build_trial_started_report(this.trial, claim), node=this.node)
     before = (
         [each for each in told.all_reports if not is_report_on_non_trial_reboot(each)]
         if told
@@ -145,13 +161,6 @@ def build_entry_for_permitted_trial(board: Board, this: ThisNode, claim: Claim) 
     turn = [new_quorum_turn(this.node, this.trial, claim.at)] if this.is_control_plane else []
     return merge_reports_into_entry(
         entry, *turn, *select_still_valid_reports(before, (entry,), board, this.trial, claim.at)
-    )
-
-
-def _build_trial_started_report(claim: Claim) -> Entry:
-    digits = short_fingerprint(claim.fingerprint)
-    return Entry(
-        node="", said=Said.TRYING, at=claim.at, candidate=claim.candidate, boot_set=digits
     )
 
 
@@ -177,114 +186,19 @@ def _pending_reboot_request(said: Iterable[Entry], trial: Trial, now: Timestamp)
     return call if lasts else None
 
 
-def _build_trial_result_report(
-    board: Board, said: Iterable[Entry], this: ThisNode, now: Timestamp
-) -> Entry | None:
-    """Return the report on the last candidate that had permission; None if there is no result."""
-    trial, claim = this.trial, this.claim
-    if claim is None:
-        return None
-    entry = _build_trial_started_report(claim)
-    if failed := _find_failure_of_permitted_trial(trial, claim):
-        return _build_failure_report(failed, entry)
-    if _is_permitted_trial_in_progress(trial, claim, now):
-        return entry
-    if trial.known_good and trial.known_good.fingerprint == claim.fingerprint:
-        return _build_report_on_blessed_candidate(
-            board, said, this, claim, replace(entry, said=Said.SOUND, at=now)
-        )
-    return None
-
-
-def _build_failure_report(failed: Condemned, entry: Entry) -> Entry | None:
-    """Return the report of a failed trial; None if its fault lay elsewhere, or after a recall.
-
-    A fault that may lie elsewhere is never `worse`, unless the known-good turns out to be sound.
-    """
-    if failed.control is Control.OVER or failed.recalled:
-        return None
-    is_open = failed.control in {Control.DOUBTED, Control.ELSEWHERE}
-    return replace(
-        entry,
-        said=Said.TRYING if is_open else Said.WORSE,
-        at=failed.at,
-        why=failed.why,
-        boot_set=short_fingerprint(failed.fingerprint),
-        shared=failed.is_shared,
-    )
-
-
 def _is_redundant_report(board: Board, entry: Entry, now: Timestamp) -> bool:
     """Return whether `ENOUGH` other nodes have reported the same, or nobody has to wait for it."""
     if entry.said is Said.WORSE:
-        told = (e for e in board.reports_by_others(entry.node) if e.said is Said.WORSE)
+        told = (
+            e
+            for e in board.reports_by_others(entry.node)
+            if e.said is Said.WORSE and e.doubts == entry.doubts
+        )
         parts, like = {*entry.candidate.parts}, entry.candidate.like
         same = (e for e in told if e.candidate.like == like and parts <= {*e.candidate.parts})
         return count_distinct_nodes(same) >= ENOUGH
     is_open = board.rules.gate is Gate.OPEN and entry.said is Said.TRYING
-    return is_open or is_proven_on_enough_nodes(board, entry.node, entry.candidate, now)
-
-
-def _find_failure_of_permitted_trial(trial: Trial, claim: Claim) -> Condemned | None:
-    """Return the failure of the candidate that had permission; None if it has not failed.
-
-    A package run between the permission and the boot changes the candidate's fingerprint. So the
-    first failure since the permission counts too, unless the candidate has proven itself.
-    """
-    for failed in trial.condemned:
-        if failed.fingerprint == claim.fingerprint:
-            return failed
-    proven = (trial.known_good, trial.previous)
-    if any(good and good.fingerprint == claim.fingerprint for good in proven):
-        return None
-    return next((failed for failed in trial.condemned if failed.at >= claim.at), None)
-
-
-def _is_permitted_trial_in_progress(trial: Trial, claim: Claim, now: Timestamp) -> bool:
-    """Return whether the candidate that had permission is running, or its reboot is under way."""
-    candidate = candidate_if_armed(trial)
-    if candidate is None or candidate.boot_set.fingerprint != claim.fingerprint:
-        return trial.phase is Phase.TRIAL
-    if claim.at < trial.forgiven_at:  # «retry» has armed it again: that permission is spent
-        return False
-    return trial.running is None or seconds_between(claim.at, now) < LEAVE_LASTS
-
-
-def _build_report_on_blessed_candidate(
-    board: Board, said: Iterable[Entry], this: ThisNode, claim: Claim, sound: Entry
-) -> Entry:
-    """Return a node's report on a candidate that it has proven: `sound`, unless it broke since.
-
-    If the network breaks during the soak, the report is `worse` until the next sound verdict, or
-    `trying` if the fault may lie elsewhere. After the soak, only a crash counts against it.
-    """
-    trial, now = this.trial, sound.at
-    runs = trial.running and trial.running.boot_set.fingerprint == claim.fingerprint
-    verdict = trial.judged if runs else None
-    same = (each for each in said if each.boot_set in {"", sound.boot_set})
-    before = next((each for each in same if each.candidate == claim.candidate), None)
-    success = before if before and before.said is Said.SOUND else None
-    broke = (
-        before if before and not success and (before.said is Said.WORSE or before.why) else None
-    )
-    if crash := why_crashes_block_fleet(trial):
-        is_told = broke is not None and broke.said is Said.WORSE
-        return broke if broke and is_told else replace(sound, said=Said.WORSE, why=crash)
-    outcome = verdict.outcome if verdict else None
-    if verdict and outcome is Outcome.WORSE:
-        if broke and (broke.said is Said.WORSE or verdict.elsewhere):
-            return broke
-        is_fresh = seconds_between(before.at if before else claim.at, now) < board.rules.soak
-        if broke or is_fresh or (success and success.soaking):
-            how = Said.TRYING if verdict.elsewhere else Said.WORSE
-            return replace(sound, said=how, why=summarize_verdict_reasons(verdict))
-    elif broke and outcome is not Outcome.SOUND:
-        return broke
-    if success and is_confirmed_success(success, board.rules, now):
-        return success
-    return advance_soak(
-        success or replace(sound, soaking=True), trial, this.observed, board.rules, now
-    )
+    return is_open or gather_evidence(board, entry.node, entry.candidate, now).loaded >= ENOUGH
 
 
 # --- the report of a rehearsal ------------------------------------------------------------------
@@ -316,12 +230,20 @@ def merge_reports_into_entry(*said: Entry) -> Entry | None:
     if not said:
         return None
     newest = sorted(said, key=lambda each: each.at, reverse=True)
-    first, *rest = sorted(newest, key=_report_sort_key)
+    surplus = [each for each in newest if each.said is Said.SOUND][MAX_SUCCESSES:]
+    first, *rest = sorted((each for each in newest if each not in surplus), key=_report_sort_key)
+    if not rest:
+        return first
+    room, earlier = MAX_BYTES - _size(first) - len(',"earlier":[]'), []
     for each in sorted(rest, key=lambda each: not is_quorum_turn(each)):
-        longer = replace(first, earlier=(*first.earlier, each))
-        if len(serialize_entry(longer).encode()) <= MAX_BYTES:
-            first = longer
-    return first
+        if (size := _size(each)) <= room:
+            earlier.append(each)
+            room -= size + 1
+    return replace(first, earlier=tuple(earlier))
+
+
+def _size(report: Entry) -> int:
+    return len(serialize_entry(report).encode())
 
 
 def _report_sort_key(report: Entry) -> int:
@@ -337,18 +259,21 @@ def select_still_valid_reports(
     said: Iterable[Entry], new: Sequence[Entry], board: Board, trial: Trial, now: Timestamp
 ) -> Iterator[Entry]:
     """Yield the node's earlier reports that are still valid and not replaced by `new` ones."""
-    failures = {short_fingerprint(failed.fingerprint): failed for failed in trial.condemned}
+    failures = {
+        short_fingerprint(failed.fingerprint): failed
+        for failed in (*open_doubts(trial), *trial.condemned)
+    }
     for each in said:
         if any(_supersedes_report(one, each) for one in new):
             continue
         if failed := failures.get(each.boot_set):
-            if report := _build_failure_report(failed, each):
-                yield each if (each.said, each.shared) == (report.said, report.shared) else report
+            if report := build_failure_report(trial, failed, each):
+                yield each if replace(report, at=each.at, why=each.why) == each else report
         elif each.said is Said.SOUND:
             if is_confirmed_success(each, board.rules, now) and board.size <= CROWDED:
-                yield each
+                yield replace(each, rechecked=each.idle)  # the node no longer watches it
         elif each.said in {Said.WORSE, Said.REFUSED} and not _is_failure_withdrawn(each, trial):
-            yield each
+            yield replace(each, retries=False)
 
 
 def _supersedes_report(new: Entry, before: Entry) -> bool:

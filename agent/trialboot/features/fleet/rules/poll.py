@@ -16,9 +16,14 @@ from trialboot.core.timestamp import Timestamp, seconds_between
 from trialboot.core.trial.values import Trial
 from trialboot.core.words import Answer, Said
 from trialboot.features.fleet.rules.decision import (
-    confirmed_successes_on_other_nodes,
     decide_permission,
     find_waiting_worker_node,
+)
+from trialboot.features.fleet.rules.evidence import (
+    find_kernel_part,
+    gather_evidence,
+    owes_result,
+    reports_for_change_parts,
 )
 from trialboot.features.fleet.rules.messages import NOTE
 from trialboot.features.fleet.rules.own_entry import (
@@ -88,11 +93,24 @@ def without_stale_running_boot_set(trial: Trial, boot: BootId) -> Trial:
 
 def find_nodes_to_look_up(board: Board, this: ThisNode, now: Timestamp) -> list[str]:
     """Return the overdue nodes for which this one may be waiting: their Node may be deleted."""
-    waits = (
-        e for e in board.reports_by_others(this.node) if this.is_control_plane and e.is_under_way
+    reports = (
+        reports_for_change_parts(board, this.wanted.parts)
+        if isinstance(this.wanted, Candidate) and this.second_trial
+        else ()
     )
+    waits = [e for e in reports if _may_end_with_its_node(board, e, now)]
+    if this.is_control_plane:
+        waits += [e for e in board.reports_by_others(this.node) if e.is_under_way]
     overdue = {e.node for e in waits if seconds_between(e.at, now) >= OVERDUE}
-    return sorted(name for name in overdue if not name.startswith(NOTE))
+    return sorted(name for name in overdue if name != this.node and not name.startswith(NOTE))
+
+
+def _may_end_with_its_node(board: Board, report: Entry, now: Timestamp) -> bool:
+    if report.soaking:
+        return seconds_between(report.at, now) >= board.rules.soak
+    if report.said in {Said.WORSE, Said.REFUSED}:
+        return report.retries or not find_kernel_part(report.candidate)
+    return owes_result(board, report)
 
 
 def decide_entry_and_permission(board: Board, this: ThisNode, *, now: Timestamp) -> PollDecision:
@@ -207,15 +225,11 @@ def _update_offer_to_go_first(
     entry, node = result.entry, this.node
     if _find_reboot_request(entry):
         return result
-    proven = (
-        e
-        for e in confirmed_successes_on_other_nodes(board, node, wanted, now)
-        if e.candidate.like == wanted.like
-    )
+    proven = gather_evidence(board, node, wanted, now).proven
     own = find_waiting_worker_node(entry.all_reports if entry else (), wanted, now)
     is_ready = result.permission.claims and this.is_control_plane is False
     is_leaving = entry is not None and entry.is_under_way
-    is_needed = not any(proven) and not find_waiting_worker_node(
+    is_needed = not proven and not find_waiting_worker_node(
         board.reports_by_others(node), wanted, now
     )
     report = None

@@ -14,18 +14,20 @@ from trialboot.core.gate.armed import candidate_if_armed, has_fleet_answer_for_c
 from trialboot.core.gate.board import Asked, Candidate, Claim, Entry, Membership, Rules
 from trialboot.core.sha256 import sha256
 from trialboot.core.timestamp import Timestamp, seconds_between
+from trialboot.core.trial.doubt import first_doubt, open_doubts
 from trialboot.core.trial.values import Trial, is_known_good
 from trialboot.core.words import Answer, Control, Outcome, Phase
 from trialboot.features.fleet.rules.own_entry import LEAVE_LASTS, ThisNode
 from trialboot.features.fleet.rules.poll import CONTROL_PLANE, Looked, has_own_entry_changed
 from trialboot.features.fleet.rules.reservation import Reservation, reservation_time_if_still_valid
+from trialboot.features.fleet.rules.soak import is_watched
 
 SOON, RARELY = 600.0, 3600.0
 """Seconds between two polls while a candidate waits; `RARELY` once it has failed somewhere."""
 DAY: Final = 86400.0
 RECALL_WATCH: Final = 7 * DAY
 """Seconds after its permission for which a node that has accepted a change polls each hour."""
-_SHORTEST: Final = 15.0
+SHORTEST: Final = 15.0
 _WITH_QUORUM_TURN: Final = 60.0
 _SOAK: Final = Rules().soak
 
@@ -104,6 +106,18 @@ def _applicable_poll_intervals(known: LocalFleetState, now: Timestamp) -> Iterat
     for report in last.entry.all_reports if last and last.entry else ():
         if last and report.soaking:
             yield _soak_poll_interval(report, last, trial, known.membership.looked_at)
+        elif last and _awaits_load(report, last, claim, now):
+            yield _idle_poll_interval(report, last, now)
+
+
+def _awaits_load(report: Entry, last: Looked, claim: Claim | None, now: Timestamp) -> bool:
+    is_current = claim is not None and claim.candidate == report.candidate
+    return report.idle and is_current and is_watched(report, Rules(soak=last.soak), now)
+
+
+def _idle_poll_interval(report: Entry, last: Looked, now: Timestamp) -> float:
+    """Return a pause in which the next node's soak cannot end; `SOON` once the rollout rests."""
+    return min(SOON, max(SHORTEST, last.soak / 3, seconds_between(report.at, now) / 10))
 
 
 def _soak_poll_interval(report: Entry, last: Looked, trial: Trial, looked_at: Timestamp) -> float:
@@ -111,7 +125,7 @@ def _soak_poll_interval(report: Entry, last: Looked, trial: Trial, looked_at: Ti
     if last.boot != trial.boot:
         return 0.0
     age = seconds_between(report.at, looked_at)
-    return min(SOON, max(_SHORTEST, abs(last.soak - age) if report.boot else age))
+    return min(SOON, max(SHORTEST, abs(last.soak - age) if report.boot else age))
 
 
 def _seconds_until_daily_poll(looked_at: Timestamp, now: Timestamp, share: float) -> float:
@@ -163,11 +177,11 @@ def why_keep_fleetlock_slot(
 def _reasons_to_keep_slot(
     trial: Trial, claim: Claim | None, now: Timestamp, uptime: float
 ) -> Iterator[str]:
-    for failed in trial.condemned:
+    for failed in (*trial.condemned, *open_doubts(trial)):
         if (
             claim
             and failed.fingerprint == claim.fingerprint
-            and failed.control is not Control.OVER
+            and (first_doubt(trial, failed.fingerprint) or failed.control is not Control.OVER)
         ):
             what = "is not proven" if failed.is_shared else "failed"
             yield f"{failed.release} {what} here: {failed.why}"

@@ -12,6 +12,7 @@ from trialboot.core.timestamp import Timestamp, seconds_between
 from trialboot.core.trial.values import AT_REST, Trial
 from trialboot.core.words import Outcome, Said
 from trialboot.features.fleet.rules.soak import boot_digest
+from trialboot.features.fleet.rules.waits import FleetWait
 
 UNUSED_TURN_LASTS: Final = 180.0
 """Seconds for which a node that has no change to try keeps the turn after a yes."""
@@ -34,11 +35,11 @@ def why_quorum_waits(board: Board, node: str) -> str:
         if not report.is_under_way or report.node in board.nodes.gone:
             continue
         if report.control_plane or (not isinstance(servers, Unknown) and report.node in servers):
-            return f"the control plane node {report.node} is being rebooted, or not sound yet"
+            return FleetWait.SERVER_AWAY.describe(report.node)
         if isinstance(servers, Unknown):
-            return f"{report.node} is on trial, and may be a control plane node: {servers.why}"
+            return FleetWait.SERVER_UNKNOWN.describe(report.node, servers.why)
     down = [name for name in board.nodes.unready if name != node]
-    return f"the control plane node {down[0]} is not Ready" if down else ""
+    return FleetWait.SERVER_UNREADY.describe(down[0]) if down else ""
 
 
 def new_quorum_turn(node: str, trial: Trial, now: Timestamp) -> Entry:

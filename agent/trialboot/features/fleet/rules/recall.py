@@ -22,8 +22,11 @@ from trialboot.core.timestamp import Timestamp, seconds_between
 from trialboot.core.trial.probation import why_cannot_recall_now
 from trialboot.core.trial.values import Trial
 from trialboot.core.words import Answer, Outcome, Said
-from trialboot.features.fleet.rules.decision import count_distinct_nodes, find_recalled_change_part
+from trialboot.features.fleet.rules.decision import find_recalled_change_part
+from trialboot.features.fleet.rules.evidence import count_distinct_nodes
 from trialboot.features.fleet.rules.quorum import why_quorum_waits
+from trialboot.features.fleet.rules.settings import matches_recall
+from trialboot.features.fleet.rules.waits import FleetWait
 
 TURN_LASTS: Final = 26 * 3600.0
 """Seconds for which the others wait for a node's return: it may be rebooted only at night."""
@@ -44,8 +47,12 @@ def find_recall_of_known_good(rules: Rules, trial: Trial, claim: Claim | None) -
 
 def why_recall_impossible(trial: Trial, recall: Recall) -> str:
     """Return why a recall cannot take this node off the recalled part; empty if it can."""
-    if trial.previous and recall.part == f"kernel {trial.previous.release}":
-        return "the known-good before it has the same kernel"
+    if trial.previous and matches_recall(recall.part, f"kernel {trial.previous.release}"):
+        return (
+            "the known-good before it has the same kernel"
+            if recall.part == f"kernel {trial.previous.release}"
+            else "the known-good before it is recalled too"
+        )
     return why_cannot_recall_now(trial, recall.fingerprint)
 
 
@@ -111,9 +118,9 @@ def _decide_return_turn(
     if all_may and not control_plane:  # a control plane node's request must be able to expire
         return go, None
     if not all_may and count_distinct_nodes(going) >= max(1, back):
-        return Permission(answer=Answer.WAIT, why=f"{going[0].node} is to be rebooted first"), None
+        return FleetWait.REQUESTED.answer(going[0].node), None
     if own:
-        return Permission(answer=Answer.WAIT, why="nobody rebooted this node in its turn"), None
+        return FleetWait.TURN_UNUSED.answer(), None
     return go, Entry(node=node, said=Said.NEXT, at=now, candidate=target)
 
 

@@ -13,6 +13,7 @@ from trialboot.core.dataclass import dataclass
 from trialboot.core.facts import BootId
 from trialboot.core.gate.armed import IN_VAIN, candidate_if_armed, time_when_candidate_was_armed
 from trialboot.core.timestamp import NEVER, Timestamp, seconds_between
+from trialboot.core.trial.doubt import first_doubt
 from trialboot.core.trial.values import Choice, Trial
 from trialboot.core.words import Phase
 
@@ -56,6 +57,12 @@ def has_reboot_skipped_candidate(trial: Trial, now: Timestamp, uptime: float) ->
         candidate_if_armed(trial) is not None
         and seconds_between(time_when_candidate_was_armed(trial), now) > uptime
     )
+
+
+def is_second_trial_armed(trial: Trial) -> bool:
+    """Return whether the candidate waits after a doubt. No package asks for that reboot."""
+    candidate = candidate_if_armed(trial)
+    return candidate is not None and first_doubt(trial, candidate.boot_set.fingerprint) is not None
 
 
 def reservation_time_if_still_valid(reservation: Reservation | None, now: Timestamp) -> Timestamp:

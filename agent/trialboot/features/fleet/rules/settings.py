@@ -1,6 +1,7 @@
 """Parses the operator's settings on the board. A mistake is reported, and read conservatively."""
 
 from collections.abc import Mapping
+from fnmatch import fnmatchcase
 from typing import Final
 
 from trialboot.core.duration import parse_duration
@@ -15,10 +16,17 @@ _SOAK_OF_ONE_UNIT: Final = regex(r"([0-9]{1,6}) ?([smhd])")
 _CAREFUL_SOAK: Final = 86400.0
 """Seconds used for an unreadable soak: longer than any useful one, but the rollout continues."""
 _FAILURES: Final = regex(r"[1-9][0-9]{0,5}")
-_PART: Final = regex(r"(kernel|firmware|modules?|argument|initrd|no module|no argument) \S.*")
-_RELEASE: Final = regex(r"[0-9]+\.[0-9]+\S*")
-_SEPARATOR: Final = regex(r",\s|\n")
-"""Separates recalled parts. A comma without a space may belong to a kernel argument."""
+_KINDS: Final = "kernel|firmware|modules?|argument|initrd|no module|no argument"
+_NAME: Final = r"[\w.+~*?-]+"
+_PART: Final = regex(rf"kernel {_NAME}( [0-9a-f]{{6,}}| #[0-9].*)?|(?!kernel)({_KINDS}) \S.*")
+_RELEASE: Final = regex(rf"[0-9]+\.[0-9*]({_NAME})?")
+_SEPARATOR: Final = regex(rf"\n|[,;](?=\s|$|(?:{_KINDS}) )")
+"""Separates recalled parts. Another comma may belong to a kernel argument."""
+_COMMENT: Final = regex(r"(?m)(^|[ \t])#(?![0-9]\S* (SMP|PREEMPT)).*$")
+"""Matches a comment, but not the banner of a kernel's build."""
+_BETWEEN_WORDS: Final = regex(r"""[\s,;"']+""")
+_NODE_PATTERN: Final = regex(r"([a-z0-9.*?-]|\[!?[a-z0-9.-]+\])+")
+_LIST: Final = regex(r"(?s)\[((?:[^\[\]]|\[[^\[\]]*\])*)\]")
 _LONGEST_QUOTE: Final = 40
 
 
@@ -31,7 +39,15 @@ def parse_rollout_rules(data: Mapping[str, str]) -> tuple[Rules, dict[str, Unkno
     unread = next((each for each in recall if isinstance(each, Unknown)), None)
     strange = {key: _describe_unknown_setting(key) for key in data if key not in _SETTINGS}
     misspelled = next((key for key in strange if key.lower() in _SETTINGS), "")
-    found = {"gate": gate, "soak": soak, "failures": failures, "recall": unread, **strange}
+    first = _split_words(_without_decoration(data.get("first", "")))
+    found = {
+        "first": _find_invalid_node_name(first),
+        "gate": gate,
+        "soak": soak,
+        "failures": failures,
+        "recall": unread,
+        **strange,
+    }
     if misspelled:
         gate = Unknown(f"«{misspelled}» on the board must be «{misspelled.lower()}»")
     elif unread:
@@ -40,15 +56,47 @@ def parse_rollout_rules(data: Mapping[str, str]) -> tuple[Rules, dict[str, Unkno
         gate=gate,
         soak=_CAREFUL_SOAK if isinstance(soak, Unknown) else soak,
         failures=1 if isinstance(failures, Unknown) else failures,
-        first=tuple(data.get("first", "").replace(",", " ").split()),
-        recall=tuple(each for each in recall if isinstance(each, str) and each),
+        first=tuple(first),
+        recall=tuple(each for each in recall if isinstance(each, str)),
     )
     return rules, {key: value for key, value in found.items() if isinstance(value, Unknown)}
 
 
 def split_recall_setting(setting: str) -> list[str]:
     """Split the setting `recall` into the texts of its parts."""
-    return [text for text in _SEPARATOR.split(setting) if text]
+    texts = []
+    for item in _SEPARATOR.split(_without_decoration(setting)):
+        text, words = _unquote(item.strip()), _split_words(item)
+        releases = [word for word in words if word != "kernel"]
+        is_list = len(releases) > 1 and all(map(_RELEASE.fullmatch, releases))
+        texts += releases if is_list else [text]
+    return [text for text in texts if text]
+
+
+def matches_recall(recall: str, part: str) -> bool:
+    """Return whether a recall names a part: by its first words, or a release's start."""
+    ends = "[ .+~_-]*" if recall.startswith("kernel ") else " *"
+    return f"{part} ".startswith(f"{recall} ") or fnmatchcase(f"{part} ", f"{recall}{ends}")
+
+
+def _without_decoration(setting: str) -> str:
+    """Return a list without comments, and without the brackets that it has in YAML."""
+    text = _COMMENT.sub("", setting).strip()
+    inner = _LIST.fullmatch(text)
+    return inner[1] if inner else text
+
+
+def _unquote(text: str) -> str:
+    return text[1:-1] if text.startswith(('"', "'")) and text.endswith(text[0]) else text
+
+
+def _split_words(text: str) -> list[str]:
+    return [word for word in _BETWEEN_WORDS.split(text) if word]
+
+
+def _find_invalid_node_name(patterns: list[str]) -> Unknown | None:
+    odd = next((each for each in patterns if not _NODE_PATTERN.fullmatch(each)), None)
+    return Unknown(f"{_truncate_and_quote(odd)} cannot be the name of a Node") if odd else None
 
 
 def _describe_unknown_setting(key: str) -> Unknown:

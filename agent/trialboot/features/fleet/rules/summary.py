@@ -17,6 +17,7 @@ from trialboot.core.gate.armed import candidate_if_armed, time_when_candidate_wa
 from trialboot.core.regex import regex
 from trialboot.core.sha256 import sha256
 from trialboot.core.timestamp import NEVER, Timestamp, parse_rfc3339_time
+from trialboot.core.trial.behind import Behind
 from trialboot.core.trial.outlook import Outlook
 from trialboot.core.trial.probation import why_crashes_block_fleet
 from trialboot.core.trial.reboot import why_change_held_back
@@ -68,6 +69,11 @@ class NodeSummary:
     """As `Trial.wants_reboot`."""
     token: str = ""
     """Changes with each failure and each retry, so that a request for a retry applies once."""
+    in_doubt: bool = False
+    """`failure` is a first doubt, so that a second trial follows."""
+    behind_since: Timestamp = NEVER
+    behind_reason: str = ""
+    """`behind_since` and `behind_reason` are those of `Behind`; empty if it is up to date."""
 
     @property
     def candidate(self) -> Candidate:
@@ -82,6 +88,7 @@ def build_node_summary(
     late: float = 0.0,
     has_lock: bool = False,
     in_vain: str = "",
+    behind: Behind | None = None,
 ) -> NodeSummary:
     """Return a node's summary. `in_vain` is why no reboot is requested for its candidate."""
     good = trial.known_good if trial.pinned else None
@@ -93,6 +100,8 @@ def build_node_summary(
         failure=why_crashes_block_fleet(trial)[:_LONGEST_REASON],
         returns=trial.wants_reboot[:_LONGEST_REASON],
         token=short_fingerprint(sha256(repr(history).encode())),
+        behind_since=behind.since if behind else NEVER,
+        behind_reason=str(behind.reason) if behind else "",
     )
     change = _find_pending_or_failed_boot_set(trial, outlook)
     if change is None:
@@ -105,8 +114,8 @@ def build_node_summary(
     ):
         summary = replace(summary, parts=outlook.parts, like=outlook.like)
     if is_failed_boot_set(trial, change.boot_set):
-        whys = {failed.fingerprint: failed.why for failed in trial.condemned}
-        return replace(summary, failure=whys[change.boot_set.fingerprint][:_LONGEST_REASON])
+        failed = {each.fingerprint: each for each in trial.condemned}[change.boot_set.fingerprint]
+        return replace(summary, failure=failed.why[:_LONGEST_REASON], in_doubt=failed.in_doubt)
     if trial.phase not in AT_REST:
         return summary
     is_exempt = is_exempt_from_permission(trial)
@@ -161,8 +170,8 @@ def parse_summary(text: str) -> NodeSummary | None:
     except (ValueError, RecursionError, KeyError, TypeError):
         return None
     values = _filter_valid_summary_fields(found)
-    since = parse_rfc3339_time(values.get("since", ""))
-    return NodeSummary(**{**values, "phase": phase, "since": since})
+    times = {key: parse_rfc3339_time(values.get(key, "")) for key in ("since", "behind_since")}
+    return NodeSummary(**{**values, "phase": phase, **times})
 
 
 def _filter_valid_summary_fields(found: Mapping[str, Any]) -> dict[str, Any]:

@@ -43,7 +43,8 @@ class Laptop:
             if self.events is None:
                 raise ClusterError("«kubectl get events» has failed")
             return {"items": self.events}
-        verb, *target, kind, patch = words
+        verb, *target, kind, manager, patch = words
+        assert manager == "--field-manager=flux-client-side-apply"
         assert (verb, kind) == ("patch", "--type=merge")
         self.patches += 1
         return self._patch(tuple(target), json.loads(patch.removeprefix("--patch=")))

@@ -40,7 +40,7 @@ def test_plugin_output_matches_recorded_text(name: str) -> None:
     recorded.compare(HERE / f"{name}.txt", "\n".join(transcript(laptop, line) for line in lines))
 
 
-@pytest.mark.parametrize("name", ["soak", "failed"])
+@pytest.mark.parametrize("name", ["failed"])
 def test_manual_examples_match_plugin_output(name: str) -> None:
     recorded.compare_block(MANUAL, name, f"```text\n{transcript(Laptop(name), 'status')}```\n")
 

@@ -113,6 +113,14 @@ SAMPLES = {
         data(soaking("w1", 10, "0 of nvidia.com/gpu are allocatable, 1 before")),
     ),
     "gone": Sample(WAITERS, data(report("w1", Said.TRYING, 5))),
+    "in_doubt": Sample(
+        [
+            node("w1", replace(RECOVERED, failure="no peer answers", in_doubt=True)),
+            node("w2", replace(ARMED, behind_since="2025-12-20T00:00:00Z", behind_reason="fleet")),
+        ],
+        data(replace(FAILURE, why="no peer answers", doubts=1, retries=True)),
+    ),
+    "unmatched": Sample(WAITERS, data(first="w2, canary-*", recall="6.12.90")),
     "failed": Sample([node("w1", RECOVERED), *WAITERS], data(FAILURE)),
     "failed_with_an_open_gate": Sample(
         [node("w1", RECOVERED), *WAITERS], data(FAILURE, gate="open")

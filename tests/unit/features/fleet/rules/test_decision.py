@@ -11,8 +11,8 @@ from trialboot.core.words import Answer, Said
 from trialboot.features.fleet.rules.decision import (
     decide_permission,
     grant_by_operator_override,
-    reports_for_change_parts,
 )
+from trialboot.features.fleet.rules.evidence import reports_for_change_parts
 
 BOTH = Candidate(parts=(FIRMWARE, KERNEL), like="ice")
 

@@ -19,7 +19,7 @@ from tests.unit.features.fleet.rules.rollout import (
 from tests.unit.features.fleet.rules.samples import says
 from trialboot.core.gate.board import ENOUGH, Candidate
 from trialboot.core.words import Said
-from trialboot.features.fleet.rules import decision, own_entry
+from trialboot.features.fleet.rules import decision, evidence, own_entry, trial_report
 from trialboot.features.fleet.rules.own_entry import ThisNode
 from trialboot.features.fleet.rules.poll import (
     build_state_for_next_poll,
@@ -114,7 +114,7 @@ def test_rollout_does_not_stall_just_below_success_threshold() -> None:
 
 # --- a wrong rule is found out ------------------------------------------------------------------
 
-RULES = (decision, own_entry, rollout)
+RULES = (decision, evidence, own_entry, trial_report, rollout)
 MUTANTS = {mutant.name: mutant for module in RULES for mutant in mutants_of(module)}
 BAD_TWICE = {
     "the board takes what was decided by an older one": (
@@ -125,17 +125,17 @@ BAD_TWICE = {
         "decision._does_entry_hold_rollout_turn: return entry.is_under_way -> return ()"
     ),
     "a failure is forgotten when its node tries a newer kernel": (
-        "own_entry.select_still_valid_reports: yield (each if (each.said, each.shared) == "
-        "(report.said, report.shared) else report) -> pass"
+        "own_entry.select_still_valid_reports: yield (each if replace(report, at=each.at, "
+        "why=each.why) == each else report) -> pass"
     ),
     "a node on trial takes its entry back": (
-        "own_entry._build_trial_result_report: _is_permitted_trial_in_progress(trial, "
+        "trial_report.build_trial_result_report: _is_permitted_trial_in_progress(trial, "
         "claim, now) -> False"
     ),
 }
 STUCK = {
     "a permission that was not used is never given back": (
-        "own_entry._build_trial_result_report: _is_permitted_trial_in_progress(trial, "
+        "trial_report.build_trial_result_report: _is_permitted_trial_in_progress(trial, "
         "claim, now) -> True"
     ),
     "a success counts as trying for ever": (
@@ -143,8 +143,7 @@ STUCK = {
         "board.rules, now) -> return True"
     ),
     "nobody is ever late enough": (
-        "decision._decide_by_reports: seconds_between(success.at, now) >= late -> "
-        "seconds_between(success.at, now) < late"
+        "decision.decide_permission: max(ages) < late -> max(ages) >= late"
     ),
 }
 
@@ -162,6 +161,6 @@ def test_rollout_model_catches_mutant_that_stalls_good_candidate(name: str) -> N
 
 
 def test_rollout_model_catches_mutant_that_deadlocks_failed_nodes() -> None:
-    rule = "entry.unless and {*entry.unless} <= {*candidate.parts}"
-    with MUTANTS[f"decision._is_blocking_failure: {rule} -> False"].alive():
+    rule = "report.unless and {*report.unless} <= {*candidate.parts}"
+    with MUTANTS[f"evidence._applies_to: {rule} -> False"].alive():
         assert _stuck(Rollout("aa", worse="a", newer="a", next=MORE))

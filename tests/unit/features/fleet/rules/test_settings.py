@@ -4,7 +4,7 @@ import pytest
 
 from tests.unit.features.fleet.rules.samples import NEW, at
 from trialboot.core.words import Answer
-from trialboot.features.fleet.rules.decision import decide_permission
+from trialboot.features.fleet.rules.decision import decide_permission, find_recalled_change_part
 from trialboot.features.fleet.rules.messages import parse_board
 
 
@@ -16,7 +16,13 @@ def test_soak_accepts_compound_and_legacy_duration_formats(text: str, seconds: i
 
 @pytest.mark.parametrize(
     ("key", "value"),
-    [("Gate", "closed"), ("RECALL", "6.1"), ("recall", "kernel"), ("recall", "x y")],
+    [
+        ("Gate", "closed"),
+        ("RECALL", "6.1"),
+        ("recall", "kernel"),
+        ("recall", "x y"),
+        ("recall", "kernel 6.1 and 6.2"),
+    ],
 )
 def test_typo_in_gate_or_recall_is_reported_and_blocks_trials(key: str, value: str) -> None:
     board = parse_board({key: value}, "1")
@@ -35,3 +41,37 @@ def test_list_settings_are_split_at_commas_and_newlines() -> None:
     rules = parse_board(data, "1").rules
     assert rules.first == ("a", "b", "canary-*")
     assert rules.recall == ("kernel 6.12.9-amd64", "argument console=tty0,9600")
+
+
+@pytest.mark.parametrize(
+    "text",
+    [
+        "6.12.8-amd64,6.12.9-amd64",
+        "6.12.9-amd64,",
+        "kernel 6.12.8; kernel 6.12.9",
+        "kernel 6.12.8 6.12.9",
+        "6.12.*",
+        "kernel 6.12.9-amd64 # INC-7",
+        "6.12.9 #4711",
+        '["6.12.8", "kernel 6.12.9"]',
+        "argument quiet,kernel 6.12.9",
+        "kernel 6.12.9-amd64 #1 SMP",
+    ],
+)
+def test_recall_is_understood_as_people_type_it(text: str) -> None:
+    board = parse_board({"recall": text}, "1")
+    assert not board.unread
+    assert find_recalled_change_part(board.rules, ["kernel 6.12.9-amd64 #1 SMP"])
+    assert not find_recalled_change_part(board.rules, ["kernel 6.120.9-amd64 #1 SMP"])
+
+
+@pytest.mark.parametrize("text", ["[w1, w[23]]", "w1;w[23]", '"w1", "w[23]" # canaries'])
+def test_first_is_understood_as_people_type_it(text: str) -> None:
+    board = parse_board({"first": text}, "1")
+    assert (board.rules.first, board.unread) == (("w1", "w[23]"), ())
+
+
+def test_first_that_cannot_name_a_node_is_reported() -> None:
+    assert parse_board({"first": "role=canary"}, "1").unread == (
+        "first: «role=canary» cannot be the name of a Node",
+    )

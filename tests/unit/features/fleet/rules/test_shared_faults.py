@@ -62,7 +62,7 @@ STORIES = {
     "a fault on the node": ((*ON_TRIAL, NO_CARD), Answer.FAILED, "it failed on n1"),
     "a doubtful fault": ((*ON_TRIAL, CUT_OFF, GOOD), Answer.WAIT, "cause is not known yet"),
     "the known-good is sound": (BLAMED, Answer.FAILED, "it failed on n1"),
-    "both are cut off": (CUT_OFF_ON_BOTH, Answer.GO, "this node tries it first"),
+    "both are cut off": (CUT_OFF_ON_BOTH, Answer.GO, "the second trial"),
     "the cluster is back": ((*CUT_OFF_ON_BOTH, SOUND), Answer.GO, "this node tries it first"),
     "both are broken": (BROKEN_ON_BOTH, Answer.FAILED, "its trial on n1 decided nothing"),
     "a cold start cures it": ((*BROKEN_ON_BOTH, GOOD, SOUND), Answer.FAILED, "decided nothing"),
@@ -105,8 +105,8 @@ def test_two_nodes_with_persistent_external_fault_block_the_fleet() -> None:
     first, second = (replace(says(name, Said.TRYING), shared=True) for name in ("a", "b"))
     assert answer(board(first)).answer is Answer.GO
     assert answer(board(first, second)) == Permission(
-        answer=Answer.WAIT,
-        why="a and 1 more have a fault on their known-good too, and are not sound again yet",
+        answer=Answer.FAILED,
+        why="its trial on a decided nothing, and on 1 more",
     )
 
 

@@ -34,6 +34,7 @@ from trialboot.features.fleet.rules.poll_times import (
     seconds_until_next_poll,
 )
 from trialboot.features.fleet.rules.soak import SoakObservation
+from trialboot.features.fleet.rules.waits import FleetWait
 
 WELL, CORDONED = SoakObservation(), SoakObservation(out_of_service="it is cordoned")
 STUCK = SoakObservation(trouble="pods do not start")
@@ -117,13 +118,13 @@ def test_pod_problems_or_unsure_verdict_delay_soak_confirmation(
     assert poll(BEGUN, 30, seen, trial) == BEGUN
     held = poll(BEGUN, 50, seen, trial)
     assert next_node(held, 600).why.startswith("me cannot confirm its soak: ")
-    assert poll(held, 600) == CONFIRMED
+    assert poll(held, 600) == replace(CONFIRMED, at=at(570))
 
 
 def test_worse_verdict_is_reported_only_until_soak_is_confirmed() -> None:
     broken = replace(BLESSED, judged=trials.WORSE)
     assert poll(BEGUN, 600, trial=broken).said is Said.WORSE
-    assert poll(CONFIRMED, 600, STUCK, broken) == CONFIRMED
+    assert poll(CONFIRMED, 600, WELL, broken) == CONFIRMED
 
 
 def test_increasing_soak_time_resets_confirmed_soak_to_unconfirmed() -> None:
@@ -143,9 +144,10 @@ def test_crash_after_confirmed_soak_still_blocks_the_fleet() -> None:
     assert build_own_entry(board(crashed), moved_on, now=at(700)) == crashed
 
 
-def test_only_unconfirmed_success_counts_as_soaking() -> None:
-    found = [is_soaking(board(entry), "me", CLAIM, at(60)) for entry in (BEGUN, CONFIRMED)]
-    assert found == [True, False]
+def test_success_is_watched_for_fifteen_days() -> None:
+    times = (at(60), "2026-01-17T00:00:00Z")
+    found = [is_soaking(board(e), "me", CLAIM, now) for e in (BEGUN, CONFIRMED) for now in times]
+    assert found == [True, True, True, False]
 
 
 def test_permission_granted_before_retry_creates_no_board_entry() -> None:
@@ -163,6 +165,7 @@ def test_permission_granted_before_retry_creates_no_board_entry() -> None:
         (BEGUN, REBOOTED, 47, 0),
         (poll(None, 20, CORDONED), BLESSED, 22, 120),
         (CONFIRMED, BLESSED, 50, RARELY),
+        (replace(CONFIRMED, idle=True), BLESSED, 50, SOON),
     ],
 )
 def test_next_poll_is_scheduled_no_later_than_end_of_soak(
@@ -177,3 +180,77 @@ def test_next_poll_is_scheduled_no_later_than_end_of_soak(
         share=0.5,
     )
     assert seconds_until_next_poll(known, now=at(minute)) == pause
+
+
+# --- load, and the time after the confirmation --------------------------------------------------
+
+EMPTY = SoakObservation(missing_work="no application runs here")
+IDLE = replace(CONFIRMED, idle=True)
+SECOND = replace(IDLE, node="second", at=at(60))
+
+
+def watch(entry: Entry, seen: SoakObservation, now: str, trial: Trial = BLESSED) -> Entry | None:
+    return build_own_entry(board(entry, SECOND), this_node(trial, observed=seen), now=now)
+
+
+def why_third(*entries: Entry) -> str:
+    return decide_permission(board(*entries), "third", NEW, now=at(600)).why
+
+
+def test_empty_soaks_let_one_node_go_at_a_time() -> None:
+    assert poll(BEGUN, 50, EMPTY) == IDLE
+    many = [replace(IDLE, node=str(n), rechecked=True) for n in range(20)]
+    assert why_third(*many) == "proven by 20: this node is next"
+    assert why_third(*many, says("a", Said.TRYING)) == "a tries it first"
+
+
+def test_third_node_waits_until_the_first_has_seen_the_drain_of_the_second() -> None:
+    assert why_third(IDLE, SECOND) == FleetWait.RECHECK.describe("me")
+    assert watch(IDLE, EMPTY, at(74)) == watch(IDLE, CORDONED, at(75)) == IDLE
+    rechecked = replace(IDLE, rechecked=True)
+    assert watch(IDLE, EMPTY, at(75)) == watch(IDLE, STUCK, "2026-02-01T00:00:00Z") == rechecked
+    assert why_third(rechecked, SECOND) == "proven by 2: this node is next"
+
+
+def test_idle_node_soaks_again_when_load_comes() -> None:
+    assert poll(IDLE, 70) == replace(BEGUN, at=at(70))
+    assert poll(IDLE, 70, trial=replace(BLESSED, judged=trials.WORSE)).said is Said.WORSE
+
+
+@pytest.mark.parametrize("entry", [IDLE, CONFIRMED])
+def test_trouble_takes_a_success_back_and_holds_all_until_it_ends(entry: Entry) -> None:
+    back, proofs = poll(entry, 70, STUCK), [says(str(n), Said.SOUND) for n in range(16)]
+    assert why_third(back, *proofs) == FleetWait.STALLED.describe("me", STUCK.trouble)
+    assert poll(back, 80) == replace(CONFIRMED, at=at(50))
+
+
+def test_each_day_that_a_node_reports_triples_its_followers() -> None:
+    now, trying = "2026-01-03T01:00:00Z", [says(str(n), Said.TRYING) for n in range(9)]
+    aged = replace(CONFIRMED, days=2)
+    assert watch(CONFIRMED, WELL, now) == aged
+    for seen, trial in ((EMPTY, BLESSED), (WELL, REBOOTED), (WELL, NOT_SURE)):
+        assert watch(CONFIRMED, seen, now, trial) == CONFIRMED
+    boards = (board(aged, *trying[1:]), board(aged, *trying), board(CONFIRMED, trying[0]))
+    assert [decide_permission(b, "x", NEW, now=now).is_granted for b in boards] == [
+        True,
+        False,
+        False,
+    ]
+
+
+def test_worse_verdict_without_proof_is_a_doubt_until_proof_comes() -> None:
+    locked_up = replace(BLESSED, judged=replace(trials.WORSE, in_doubt=True))
+    doubt = poll(BEGUN, 30, trial=locked_up)
+    assert poll(doubt, 40, trial=locked_up) == doubt
+    assert [next_node(doubt, minute).answer for minute in (89, 90)] == [Answer.WAIT, Answer.GO]
+    for trial in (replace(BLESSED, judged=trials.WORSE), CRASHED):
+        assert next_node(poll(doubt, 40, trial=trial), 600).answer is Answer.FAILED
+    strict = this_node(locked_up, second_trial=False)
+    assert build_own_entry(board(BEGUN), strict, now=at(30)) == replace(doubt, doubts=0)
+
+
+@pytest.mark.parametrize("trial", [BLESSED, replace(BLESSED, judged=trials.WORSE)])
+def test_retry_withdraws_trouble_that_lasts(trial: Trial) -> None:
+    retried = this_node(replace(trial, forgiven_at=at(70)), observed=STUCK)
+    for found in (board(poll(BEGUN, 60, STUCK, trial)), board()):
+        assert build_own_entry(found, retried, now=at(71)) is None

@@ -1,0 +1,178 @@
+"""Derives this node's report on the last candidate for which it had permission."""
+
+from collections.abc import Iterable
+from dataclasses import replace
+from typing import Final
+
+from trialboot.core.gate.armed import candidate_if_armed
+from trialboot.core.gate.board import Board, Claim, Entry
+from trialboot.core.timestamp import Timestamp, seconds_between
+from trialboot.core.trial.doubt import first_doubt
+from trialboot.core.trial.probation import why_crashes_block_fleet
+from trialboot.core.trial.values import Condemned, Trial, summarize_verdict_reasons
+from trialboot.core.verify.verdict import Verdict
+from trialboot.core.words import Control, Outcome, Phase, Said, short_fingerprint
+from trialboot.features.fleet.rules.evidence import is_confirmed_success
+from trialboot.features.fleet.rules.soak import (
+    SoakObservation,
+    advance_soak,
+    is_watched,
+    watch_success,
+)
+
+LEAVE_LASTS: Final = 600.0
+"""Seconds from a permission to its boot, after which the reboot counts as called off."""
+
+
+def build_trial_started_report(trial: Trial, claim: Claim) -> Entry:
+    """Return the report with which a node takes its turn, without the node's name."""
+    doubts = 1 if first_doubt(trial, claim.fingerprint) else 0
+    digits = short_fingerprint(claim.fingerprint)
+    return Entry(
+        node="",
+        said=Said.TRYING,
+        at=claim.at,
+        candidate=claim.candidate,
+        boot_set=digits,
+        doubts=doubts,
+    )
+
+
+def build_trial_result_report(
+    board: Board,
+    said: Iterable[Entry],
+    trial: Trial,
+    claim: Claim,
+    now: Timestamp,
+    *,
+    seen: SoakObservation | None,
+    second_trial: bool,
+) -> Entry | None:
+    """Return the report; None if there is no result. `said` are the node's reports so far."""
+    entry = build_trial_started_report(trial, claim)
+    if failed := _find_failure_of_permitted_trial(trial, claim):
+        return build_failure_report(trial, failed, entry)
+    if _is_permitted_trial_in_progress(trial, claim, now):
+        return entry
+    if doubt := first_doubt(trial, claim.fingerprint):
+        return build_failure_report(trial, doubt, entry)
+    if trial.known_good is None or trial.known_good.fingerprint != claim.fingerprint:
+        return None
+    same = (each for each in said if each.boot_set in {"", entry.boot_set})
+    before = next((each for each in same if each.candidate == claim.candidate), None)
+    sound = replace(entry, said=Said.SOUND, at=now)
+    if crash := why_crashes_block_fleet(trial):
+        return (
+            before if before and _is_final(before) else replace(sound, said=Said.WORSE, why=crash)
+        )
+    report = _build_soak_report(board, before, trial, claim, sound, seen=seen)
+    return report if second_trial or report is None else replace(report, doubts=0)
+
+
+def build_failure_report(trial: Trial, failed: Condemned, entry: Entry) -> Entry | None:
+    """Return the report of a failed trial; None after a recall.
+
+    A node that repeats no trial (`boot.second_trial`) reports a fault that may lie elsewhere as
+    `trying`, and only while it lasts.
+    """
+    doubts = 0
+    if first_doubt(trial, failed.fingerprint):
+        doubts = 1 if failed.in_doubt else 2
+    if failed.recalled or (failed.control is Control.OVER and not doubts):
+        return None
+    is_open = failed.control in {Control.DOUBTED, Control.ELSEWHERE} and not doubts
+    return Entry(
+        node=entry.node,
+        said=Said.TRYING if is_open else Said.WORSE,
+        at=failed.at,
+        candidate=entry.candidate,
+        why=failed.why,
+        boot_set=short_fingerprint(failed.fingerprint),
+        unless=entry.unless,
+        shared=failed.is_shared,
+        doubts=doubts,
+        retries=failed.in_doubt and _can_retry(trial, failed),
+    )
+
+
+def _can_retry(trial: Trial, doubt: Condemned) -> bool:
+    """Return whether a node is on its way to the second trial of a boot set."""
+    if trial.hold or trial.refused or trial.phase in {Phase.STEADY, Phase.STRANDED}:
+        return False
+    return trial.candidate is None or trial.candidate.boot_set.fingerprint == doubt.fingerprint
+
+
+def _find_failure_of_permitted_trial(trial: Trial, claim: Claim) -> Condemned | None:
+    """Return the failure of the candidate that had permission; None if it has not failed.
+
+    A package run between the permission and the boot changes the candidate's fingerprint. So the
+    first failure since the permission counts too, unless the candidate has proven itself.
+    """
+    for failed in trial.condemned:
+        if failed.fingerprint == claim.fingerprint:
+            return failed
+    proven = (trial.known_good, trial.previous)
+    if any(good and good.fingerprint == claim.fingerprint for good in proven):
+        return None
+    return next((failed for failed in trial.condemned if failed.at >= claim.at), None)
+
+
+def _is_permitted_trial_in_progress(trial: Trial, claim: Claim, now: Timestamp) -> bool:
+    """Return whether the candidate that had permission is running, or its reboot is under way."""
+    candidate = candidate_if_armed(trial)
+    if candidate is None or candidate.boot_set.fingerprint != claim.fingerprint:
+        return trial.phase is Phase.TRIAL
+    if claim.at < trial.forgiven_at:  # «retry» has armed it again: that permission is spent
+        return False
+    doubt = first_doubt(trial, claim.fingerprint)
+    if doubt and trial.running and claim.at <= doubt.at:  # that of the first trial is spent too
+        return False
+    return trial.running is None or seconds_between(claim.at, now) < LEAVE_LASTS
+
+
+def _build_soak_report(
+    board: Board,
+    before: Entry | None,
+    trial: Trial,
+    claim: Claim,
+    sound: Entry,
+    *,
+    seen: SoakObservation | None,
+) -> Entry | None:
+    """Return the report on a blessed candidate: `sound`, unless the node broke in its soak."""
+    now, rules = sound.at, board.rules
+    runs = trial.running and trial.running.boot_set.fingerprint == claim.fingerprint
+    verdict = trial.judged if runs else None
+    success = before if before and before.said is Said.SOUND else None
+    broke = (
+        before if before and not success and (before.said is Said.WORSE or before.why) else None
+    )
+    if broke and verdict and verdict.outcome is Outcome.SOUND:
+        broke = None
+    elif claim.at < trial.forgiven_at and (
+        before is None or (before.why and before.at <= trial.forgiven_at)
+    ):
+        return None  # «retry» has withdrawn the trouble, although it lasts
+    is_fresh = seconds_between(before.at if before else claim.at, now) < rules.soak
+    is_open = success and (success.soaking or (success.idle and is_watched(success, rules, now)))
+    if verdict and verdict.outcome is Outcome.WORSE and (broke or is_fresh or is_open):
+        return _build_worse_report(broke, verdict, sound)
+    if broke:
+        return broke
+    if success and is_confirmed_success(success, rules, now):
+        return watch_success(board, success, trial, seen, now)
+    return advance_soak(success or replace(sound, soaking=True), trial, seen, rules, now)
+
+
+def _build_worse_report(before: Entry | None, verdict: Verdict, sound: Entry) -> Entry:
+    """Return the report of a worse verdict in a soak. Only stronger evidence replaces one."""
+    why = summarize_verdict_reasons(verdict)
+    if verdict.elsewhere:
+        return before or replace(sound, said=Said.TRYING, why=why)
+    if before and (_is_final(before) or (before.doubts and verdict.in_doubt)):
+        return before
+    return replace(sound, said=Said.WORSE, why=why, doubts=int(verdict.in_doubt))
+
+
+def _is_final(report: Entry) -> bool:
+    return report.said is Said.WORSE and not report.doubts

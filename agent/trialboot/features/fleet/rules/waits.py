@@ -1,0 +1,38 @@
+"""Lists each reason for which the board makes a node wait, with its sentence."""
+
+from enum import Enum
+
+from trialboot.core.gate.board import Permission
+from trialboot.core.words import Answer
+
+
+class FleetWait(Enum):
+    """A reason for the answer `wait`. The answer `failed` has two: a failure and a recall."""
+
+    GATE_CLOSED = "the gate of the fleet is closed"
+    GATE_UNKNOWN = "the gate of the fleet is not known: {why}"
+    LATE = "this node follows others (fleet.late_seconds), and no success is old enough"
+    FIRST = "the board's «first» names {node}, and no node has proven it yet"
+    WORKER_FIRST = "{node} waits with it too, and goes before the control plane"
+    REQUESTED = "{node} is to be rebooted first"
+    TURN_UNUSED = "nobody rebooted this node in its turn"
+    TRYING = "{node} tries it first"
+    UNREADABLE = "{node} may be trying it: its entry does not say what it tries"
+    FAULT = "{node} has a fault whose cause is not known yet: {why}"
+    SOAK = "{node} has just proven it, and its soak time has not passed"
+    STALLED = "{node} cannot confirm its soak: {why}"
+    SILENT = "{node} is silent: it has not confirmed its soak, and may hang"
+    RECHECK = "{node} soaked without load, and has not reported since the next node's reboot"
+    SECOND_TRIAL = "{node} is to try it a second time: {why}"
+    PAUSE = "its trial on {node} ended in doubt less than an hour ago: {why}"
+    SERVER_AWAY = "the control plane node {node} is being rebooted, or not sound yet"
+    SERVER_UNREADY = "the control plane node {node} is not Ready"
+    SERVER_UNKNOWN = "{node} is on trial, and may be a control plane node: {why}"
+
+    def describe(self, node: str = "", why: str = "") -> str:
+        """Return the sentence."""
+        return self.value.format(node=node, why=why).removesuffix(": ")
+
+    def answer(self, node: str = "", why: str = "") -> Permission:
+        """Return the answer `wait` for this reason."""
+        return Permission(answer=Answer.WAIT, why=self.describe(node, why))

@@ -1,0 +1,155 @@
+"""A doubt gets one second trial, and a failure holds back only what it is evidence against."""
+
+from dataclasses import replace
+
+import pytest
+
+from tests.unit.core.trial import samples as trials
+from tests.unit.features.fleet.rules.nodes import CLAIM, this_node, waiting_node
+from tests.unit.features.fleet.rules.own_entries import TRYING, mine, others
+from tests.unit.features.fleet.rules.samples import FIRMWARE, KERNEL, NEW, at, board, says
+from trialboot.core.gate.board import Candidate, Entry, NodeFacts
+from trialboot.core.trial.values import Comparison, Hold, Trial
+from trialboot.core.words import Answer, Control, Phase, Said
+from trialboot.features.fleet.rules.decision import decide_permission
+from trialboot.features.fleet.rules.messages import parse_board, serialize_entry
+from trialboot.features.fleet.rules.own_entry import (
+    build_entry_for_permitted_trial,
+    build_own_entry,
+)
+from trialboot.features.fleet.rules.poll import find_nodes_to_look_up
+from trialboot.features.fleet.rules.poll_times import why_keep_fleetlock_slot
+from trialboot.features.fleet.rules.reservation import is_second_trial_armed
+
+GO, WAIT, FAILED = Answer.GO, Answer.WAIT, Answer.FAILED
+NOW, NEXT_YEAR = at(600), "2027-01-01T00:00:00Z"
+FIRST = replace(trials.condemned(trials.NEW), at=at(15), in_doubt=True)
+PAUSED = replace(trials.RECOVERED, condemned=(FIRST,))
+AGAIN = replace(trials.WAITING, forgiven=(FIRST,))
+DOUBT = replace(mine(Said.WORSE, 15), why="bad", doubts=1, retries=True)
+FOUR = others(Said.SOUND, 4)
+
+
+def doubt(node: str, minute: int = 100, *, count: int = 1, like: str = "ice") -> Entry:
+    return replace(says(node, Said.WORSE, minute, like=like), doubts=count)
+
+
+def retrying(node: str, minute: int = 100) -> Entry:
+    return replace(doubt(node, minute), retries=True)
+
+
+def answer(*entries: Entry, gone: str = "", now: str = NOW, wants: Candidate = NEW) -> Answer:
+    """Return the answer for the node x. Each letter of `gone` is a deleted Node."""
+    read = parse_board({f"node.{each.node}": serialize_entry(each) for each in entries}, "1")
+    return decide_permission(
+        replace(read, nodes=NodeFacts(gone=frozenset(gone))), "x", wants, now=now
+    ).answer
+
+
+BOARDS = {
+    "the same node goes again": ([retrying("x")], GO),
+    "the others wait for it": ([retrying("a")], WAIT),
+    "it cannot: a pause": ([doubt("a", 541)], WAIT),
+    "it cannot: one other": ([doubt("a", 540)], GO),
+    "never two at once": ([doubt("a"), says("b", Said.TRYING)], WAIT),
+    "nor beside the same node": ([retrying("x"), says("b", Said.TRYING)], WAIT),
+    "two on one node": ([doubt("a", count=2)], FAILED),
+    "two on this node": ([doubt("x", count=2)], FAILED),
+    "two on two nodes": ([doubt("a"), retrying("x", 101)], FAILED),
+    "two in another pool": ([doubt("a", count=2, like="gpu"), doubt("b", like="gpu")], GO),
+    "and one in this pool": ([doubt("a", count=2, like="gpu"), retrying("x")], FAILED),
+    "a doubt narrows a wide rollout": ([*FOUR, doubt("a"), says("b", Said.TRYING)], WAIT),
+    "a later success answers it": ([retrying("a"), says("b", Said.SOUND, 101)], GO),
+    "one accident hits a batch": ([*FOUR, doubt("a"), doubt("b", 159), retrying("x", 300)], GO),
+    "two accidents": ([*FOUR, doubt("a"), doubt("b", 160)], FAILED),
+    "sixteen outweigh one": ([*others(Said.SOUND), retrying("a")], GO),
+    "but not two": ([*others(Said.SOUND), retrying("a"), retrying("b")], WAIT),
+}
+
+
+@pytest.mark.parametrize(("entries", "expected"), BOARDS.values(), ids=BOARDS)
+def test_answer_after_doubts(entries: list[Entry], expected: Answer) -> None:
+    assert answer(*entries) is expected
+
+
+@pytest.mark.parametrize(
+    "turn", [says("a", Said.TRYING), replace(says("a", Said.SOUND), soaking=True)]
+)
+def test_silent_turn_passes_on_only_with_its_node_and_only_once(turn: Entry) -> None:
+    assert answer(turn, now=NEXT_YEAR) is WAIT
+    assert answer(turn, gone="a") is GO
+    assert answer(turn, replace(turn, node="b"), gone="ab") is FAILED
+    assert answer(replace(turn, doubts=1), gone="a") is FAILED
+
+
+def test_second_trial_passes_on_if_its_node_is_gone_or_never_rebooted() -> None:
+    assert answer(retrying("a"), gone="a") is answer(retrying("a"), now=NEXT_YEAR) is GO
+
+
+@pytest.mark.parametrize(
+    ("failed", "gone", "expected"),
+    [
+        ((FIRMWARE, "kernel 1"), "", GO),
+        ((KERNEL,), "a", FAILED),
+        ((FIRMWARE,), "", FAILED),
+        ((FIRMWARE,), "a", GO),
+    ],
+)
+def test_failure_does_not_hold_back_later_kernels_for_ever(
+    failed: tuple[str, ...], gone: str, expected: Answer
+) -> None:
+    wants = replace(NEW, parts=(FIRMWARE, KERNEL))
+    assert answer(says("a", Said.WORSE, 0, *failed), gone=gone, wants=wants) is expected
+
+
+def test_only_overdue_nodes_that_hold_this_one_are_looked_up() -> None:
+    found = board(
+        says("a", Said.TRYING),
+        retrying("b"),
+        replace(says("c", Said.SOUND), soaking=True),
+        says("fresh", Said.TRYING, 590),
+        says("proven", Said.SOUND),
+        says("failed", Said.WORSE),
+        says("note.x", Said.TRYING),
+        says("other", Said.TRYING, 0, "kernel 3"),
+    )
+    assert find_nodes_to_look_up(found, waiting_node(), NOW) == ["a", "b", "c"]
+    server = waiting_node(is_control_plane=True, second_trial=False)
+    assert find_nodes_to_look_up(found, server, NOW) == ["a", "other"]
+
+
+@pytest.mark.parametrize(
+    ("trial", "retries"),
+    [
+        (PAUSED, True),
+        (AGAIN, True),
+        (replace(PAUSED, phase=Phase.STRANDED), False),
+        (replace(PAUSED, hold=Hold(at=at(16), why="")), False),
+        (replace(AGAIN, candidate=trials.OTHER), False),
+    ],
+)
+def test_node_reports_whether_it_will_try_again(trial: Trial, *, retries: bool) -> None:
+    for before in (TRYING, DOUBT):
+        assert build_own_entry(board(before), this_node(trial), now=at(17)) == replace(
+            DOUBT, retries=retries
+        )
+
+
+def test_second_trial_carries_the_first_doubt_and_its_failure_lasts() -> None:
+    claim = replace(CLAIM, at=at(90))
+    trying = replace(TRYING, at=at(90), doubts=1)
+    assert build_entry_for_permitted_trial(board(DOUBT), this_node(AGAIN), claim) == trying
+    assert build_own_entry(board(trying), this_node(AGAIN, claim=claim), now=NOW) == DOUBT
+    second = replace(FIRST, at=at(95), in_doubt=False, comparison=Comparison(result=Control.OVER))
+    failed = this_node(replace(PAUSED, forgiven=(FIRST,), condemned=(second,)), claim=claim)
+    assert build_own_entry(board(trying), failed, now=NOW) == replace(
+        DOUBT, at=at(95), doubts=2, retries=False, shared=True
+    )
+
+
+def test_node_keeps_its_fleetlock_slot_for_the_second_trial() -> None:
+    assert [*map(is_second_trial_armed, (trials.WAITING, PAUSED, AGAIN))] == [False, False, True]
+    assert (
+        why_keep_fleetlock_slot(AGAIN, CLAIM, now=NOW, uptime=9000)
+        == f"{FIRST.release} failed here: bad"
+    )
