@@ -50,14 +50,17 @@ class Pods:
     changes: list[tuple[int, Body | None, Body | None]] = field(default_factory=list)
     """The version of each change, and the pod before and after it."""
 
-    def add(self, name: str, node: str = "", *, owner: str = "ReplicaSet") -> None:
+    def add(self, name: str, node: str = "", *, owner: str = "ReplicaSet", size: int = 0) -> None:
         """Create a pod that runs on a node, or waits for one. `Node` owns static pods."""
         of = {"apiVersion": "apps/v1", "kind": owner, "name": f"{name}-owner", "uid": "1"}
         metadata: Body = {"name": name, "namespace": "default", "ownerReferences": [of]}
         if owner == "Node":
             metadata["annotations"] = {"kubernetes.io/config.mirror": "x"}
+        elif size:
+            metadata["annotations"] = {"padding": "x" * size}
         status = {"phase": "Running" if node else "Pending", "conditions": []}
         spec = {"nodeName": node} if node else {}
+        spec["restartPolicy"] = "Never" if owner == "Job" else "Always"
         self._keep(name, {"metadata": metadata, "spec": spec, "status": status})
 
     def change(self, name: str, patch: Mapping[str, Body]) -> None:
@@ -92,12 +95,23 @@ class Pods:
             and pod["metadata"]["ownerReferences"][0]["kind"] not in {"DaemonSet", "Node"}
         ]
 
-    def listed(self, node: str, version: str) -> Body:
-        """The answer to who lists the pods of a node."""
+    def listed(self, query: Mapping[str, str], version: str) -> Body:
+        """Return a page of pods. The cache, which answers for version 0, ignores the limit."""
+        terms = [term.split("=") for term in query["fieldSelector"].split(",")]
+        after, is_cached = query.get("continue", ""), query.get("resourceVersion") == "0"
+        if after and "resourceVersion" in query:
+            raise unknown("a later page with a version")
         items = [
-            pod for _, pod in sorted(self.found.items()) if pod["spec"].get("nodeName") == node
+            pod
+            for name, pod in sorted(self.found.items())
+            if name > after
+            and all(pod["spec"].get(key.removeprefix("spec.")) == value for key, value in terms)
         ]
-        return {"kind": "PodList", "metadata": {"resourceVersion": version}, "items": items}
+        metadata, limit = {"resourceVersion": version}, int(query.get("limit", 0))
+        if 0 < limit < len(items) and not is_cached:
+            items = items[:limit]
+            metadata["continue"] = items[-1]["metadata"]["name"]
+        return {"kind": "PodList", "metadata": metadata, "items": items}
 
     def watched(self, node: str, since: int) -> str:
         """The answer to a watch of the pods of a node: all changes since a version, a line each.
@@ -269,11 +283,12 @@ class Cluster:
         return Success(201, event)
 
     def _get_pods(self, node: str, asked: Asked) -> Success:
-        if asked.query.get("fieldSelector") != f"spec.nodeName={node}":
+        own = f"spec.nodeName={node}"
+        if asked.query.get("fieldSelector") not in {own, f"{own},spec.restartPolicy=Always"}:
             raise unknown("what is said to who wants the pods of others")
         if "watch" in asked.query:
             return Success(200, self.pods.watched(node, int(asked.query["resourceVersion"])))
-        return Success(200, self.pods.listed(node, str(self.version)))
+        return Success(200, self.pods.listed(asked.query, str(self.version)))
 
     def _list_dns(self, _node: str, asked: Asked) -> Success:
         if asked.query.get("labelSelector") != "k8s-app=kube-dns":
