@@ -16,6 +16,7 @@ def test_observing_node_is_behind_until_its_update_is_removed(machine: Machine) 
     assert store.load_behind(machine.host) == Behind(
         since=AT, release=NEW.boot_set.release, reason=Wait.REBOOT, why="it waits for a reboot"
     )
+    assert machine.state()["behind"]["since"] == AT
     machine.script(snapshot=[outlook()])
     machine.ask("Reload")
     wait_for("the end of the wait", lambda: not machine.host.exists(store.BEHIND))
