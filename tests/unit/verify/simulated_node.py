@@ -147,7 +147,8 @@ class SimulatedNode:
         assert isinstance(judgement, Judgement)
         self.observed = observe_verdict(self.observed, self.trial, judgement, self.policy)
         self.trial = step(self.trial, judgement, self.policy).trial
-        return judgement.verdict
+        # The worker adds the sizes of the real kernel's programs. Each check keeps its own notes.
+        return replace(judgement.verdict, headroom=(), notes=())
 
 
 def learned(

@@ -40,14 +40,16 @@ MODULES = (
     test_routes,
     test_work,
 )
-STORIES = [
-    pytest.param(story, id=name, marks=() if module is test_outages else pytest.mark.deep)
+STORIES = {
+    id(story): pytest.param(
+        story, id=name, marks=() if module is test_outages else pytest.mark.deep
+    )
     for module in MODULES
     for table in vars(module).values()
     if isinstance(table, dict)
     for name, story in table.items()
     if isinstance(story, Story) and story.learned  # no change is tried without a contract
-]
+}
 
 
 def play(root: Path, story: Story, *, armed: bool) -> tuple[SimulatedNode, Verdict]:
@@ -64,7 +66,7 @@ def play(root: Path, story: Story, *, armed: bool) -> tuple[SimulatedNode, Verdi
     return node, node.verify(lambda at: Moment(story.shows[: sum(t <= at for t in TIMES)][-1]))
 
 
-@pytest.mark.parametrize("story", STORIES)
+@pytest.mark.parametrize("story", STORIES.values())
 def test_observing_node_predicts_armed_node(tmp_path: Path, story: Story) -> None:
     armed, verdict = play(tmp_path / "armed", story, armed=True)
     observing, prediction = play(tmp_path / "observing", story, armed=False)
