@@ -386,7 +386,8 @@ def _alerts() -> Iterator[str]:
 
 def _chart_values() -> Iterator[str]:
     values = yaml.safe_load((SOURCE / "packaging/helm/trialboot/values.yaml").read_text())
-    yield from (f"{table}.{key}" for table, keys in values.items() for key in keys)
+    for name, value in values.items():
+        yield from (f"{name}.{key}" for key in value) if isinstance(value, dict) else (name,)
 
 
 def _bus() -> Iterator[str]:
