@@ -1,7 +1,6 @@
 """Defines what one boot loads, and the fingerprint by which two boot sets are compared."""
 
 from collections.abc import Sequence
-from dataclasses import astuple
 from typing import ClassVar, Final, NewType
 
 from trialboot.core.dataclass import dataclass
@@ -39,8 +38,9 @@ class BootSet:
     @property
     def fingerprint(self) -> Fingerprint:
         """The hash over all fields. They hold no paths, so a copy has the same fingerprint."""
-        *always, devicetree = astuple(self)
-        identities = "\0".join([*always, devicetree] if devicetree else always)
+        files = (self.kernel, self.initrd, self.modules, self.firmware)
+        always = (self.release, *files, self.command_line)
+        identities = "\0".join((*always, self.devicetree) if self.devicetree else always)
         return Fingerprint(sha256(identities.encode("utf-8", ANY_NAME)))
 
 
