@@ -68,8 +68,9 @@ def test_each_panic_counts_once(node: Path, backend: str, unlink: str) -> None:
 def test_doctor_promises_what_arrives(node: Path, settings: str, arrives: bool) -> None:
     write(node, "/etc/systemd/pstore.conf.d/own.conf", f"[PStore]\n{settings}\n")
     write(node, "/sys/module/pstore/parameters/backend", "ramoops\n")
-    boot(node, "a")
-    panic(node, "ramoops", 1)
-    archive(node)
+    for number in (1, 2):  # with Storage=journal, systemd 252 still leaves the first log
+        boot(node, str(number))
+        panic(node, "ramoops", number)
+        archive(node)
     is_promised = bool(read_crash_capture_support(folder_host(node)).pstore)
-    assert (is_promised, boot(node, "b").ends[0].is_crash) == (arrives, arrives)
+    assert (is_promised, boot(node, "3").ends[-1].is_crash) == (arrives, arrives)

@@ -10,10 +10,11 @@ from tests.unit.report.states import state
 from trialboot.core.facts import Keepers
 from trialboot.core.trial.boot_end import Ends
 from trialboot.core.trial.values import Trial
-from trialboot.features.history.command import format_abrupt_end_lines
+from trialboot.features.history.command import render_history_screen
 from trialboot.nextboot.boot_ends import UPTIMES, record_how_earlier_boots_ended
 from trialboot.readers.crashes import read_crash_capture_support
 from trialboot.report.crashes import crashes_to_json
+from trialboot.report.layout import Style, render_blocks
 from trialboot.writers import store
 
 PANIC = "Kernel panic - not syncing: Fatal exception"
@@ -72,10 +73,10 @@ def test_panic_log_archived_twice_is_counted_once(tmp_path: Path) -> None:
     assert crashes_to_json(ends)["by_release"] == {"7.0": 1}
     lines = why(state(Trial(), ends=ends))
     assert lines[2:4] == ["last crash a panic of 7.0, 01-01 12:00 UTC", PANIC]
-    assert format_abrupt_end_lines(ends.ends, NOON)[1:] == [
-        "Of the last 2 boots, 0 ended with a shutdown; the others:",
-        "  01-01 12:00  a     7.0  panic",
-        "  01-01 12:00  b     7.0  unknown",
+    assert render_blocks(render_history_screen((), NOON, ends=ends.ends), Style())[2:] == [
+        "2 of 2 boots ended without a shutdown:",
+        "  01-01 12:00  a  7.0  panic",
+        "  01-01 12:00  b  7.0  unknown",
     ]
 
 

@@ -12,7 +12,7 @@ _FOLDERS: Final = ("KDUMP_COREDIR", "KDUMP_SAVEDIR", "path")
 
 def find_kdump_diversion(text: str) -> str:
     """Return the name of a setting that keeps kdump's log out of /var/crash; empty if none."""
-    for name, value in dict[str, str](_SETTING.findall(text)).items():
+    for name, value in _parse_settings(text).items():
         is_moved = name in _FOLDERS and value.removeprefix("file://").rstrip("/") != "/var/crash"
         if value and (name in _TARGETS or is_moved or (name, value) == ("KDUMP_DUMP_DMESG", "0")):
             return name
@@ -21,6 +21,10 @@ def find_kdump_diversion(text: str) -> str:
 
 def does_pstore_discard_logs(text: str) -> bool:
     """Return whether systemd-pstore deletes the kernel's records without archiving them."""
-    settings = dict[str, str](_SETTING.findall(text))
+    settings = _parse_settings(text)
     keeps = settings.get("Unlink", "").lower() in {"0", "no", "n", "false", "f", "off"}
     return settings.get("Storage") == "journal" and not keeps
+
+
+def _parse_settings(text: str) -> dict[str, str]:
+    return dict(_SETTING.findall(text))
