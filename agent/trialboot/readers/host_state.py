@@ -10,6 +10,7 @@ from collections.abc import Callable, Iterator
 from pathlib import Path
 from typing import Final, TypeVar
 
+from trialboot.core.errors import HostError
 from trialboot.core.facts import Unknown
 from trialboot.core.regex import regex
 from trialboot.core.verify.host_facts import (
@@ -61,7 +62,15 @@ def read_host_state(host: Host) -> HostState:
         raids=_collect_or_unknown(host, _read_active_raids),
         boot_raids=_collect_or_unknown(host, _read_mdadm_conf_uuids),
         kernel=_collect_or_unknown(host, _read_taint_and_fault_counters),
+        is_up_for_a_day=_is_up_for_a_day(host),
     )
+
+
+def _is_up_for_a_day(host: Host) -> bool:
+    try:
+        return host.uptime() >= 24 * 3600
+    except HostError:
+        return False
 
 
 def _collect_or_unknown(

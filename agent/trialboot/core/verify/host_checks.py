@@ -33,6 +33,8 @@ _NO_SUBSTITUTE: Final = "nouveau"
 """It takes a card if `nvidia` is missing, but programs for that driver cannot use it."""
 _SLOW_DEVICES: Final = ("gpu", "accelerator")
 """Kinds of devices whose driver a service or a pod may load minutes after the boot."""
+_BOOT_PLACES: Final = ("/boot", "/boot/efi", "/efi")
+"""Without these no later update arrives, so a unit that has vanished is no excuse."""
 
 
 class _Severity(Enum):
@@ -43,17 +45,22 @@ class _Severity(Enum):
     MISSING = auto()
     """The boot has failed, unless it appears by the deadline: a file system check takes time."""
     AWAITED = auto()
-    """It depends on a pod or a server: the trial waits for it, but never fails by it."""
+    """It depends on a pod: the trial waits for it, but never fails by it."""
     EXCUSED = auto()
     """Somebody removed it."""
     HARMLESS = auto()
     """The promise holds, even if it is pinned."""
 
 
+_FAILING: Final = (_Severity.LOST, _Severity.MISSING)
+
+
 class _Difference(NamedTuple):
     promise: Promise
     weight: _Severity
     words: str
+    is_proof: bool = False
+    """False if a slow check, a server or a dying disk could explain it too."""
 
 
 def build_host_checks(
@@ -84,19 +91,25 @@ def _check_promises(
     if isinstance(differences, Unknown):
         return make_check(name, undecided=[f"{name}: {differences.why}"])
     failed, awaited, notes, clear = [], [], [], []
-    for promise, weight, words in differences:
+    has_proof = False
+    for promise, weight, words, is_proof in differences:
         is_pinned = weight is not _Severity.HARMLESS and promise_matches_any_pattern(
             promise, pinned
         )
-        if is_pinned or (on_trial and weight in {_Severity.LOST, _Severity.MISSING}):
+        if is_pinned or (on_trial and weight in _FAILING):
             failed.append(Finding(promise.subject, words))
+            has_proof |= is_proof
             if weight is _Severity.LOST:
                 clear.append(promise.subject)
         elif on_trial and weight is _Severity.AWAITED:
             awaited.append(words)
         else:
             notes.append(words)
-    return replace(make_check(name, failed, notes, awaited, waits=True), clear=tuple(clear))
+    return replace(
+        make_check(name, failed, notes, awaited, waits=True),
+        clear=tuple(clear),
+        is_proof=has_proof,
+    )
 
 
 # --- devices ------------------------------------------------------------------------------------
@@ -132,7 +145,7 @@ def _compare_devices(
             words = f"{name} has {' or '.join(sorted(set(working)))}, had {had}"
         else:
             continue
-        differences.append(_Difference(promised, weight, words))
+        differences.append(_Difference(promised, weight, words, is_proof=weight in _FAILING))
     return differences
 
 
@@ -151,23 +164,29 @@ def _compare_mounts(
         {zfs_pool_name(mount) for mount in state.mounts},
     )
     declared = {mount.place: mount.options for mount in state.boot_mounts}
+    # Where something is listed but not present, an automount has taken over.
+    wanted = {*declared} | ({*_BOOT_PLACES} - {mount.place for mount in state.mounts})
     differences = []
     for promised in promises:
         mount = present.get(promised.place)
         name = f"file system {promised.place} ({promised.file_system})"
         if mount is None:
-            weight, why = _classify_missing_mount(promised, promised.place in declared, pools)
+            weight, why = _classify_missing_mount(promised, promised.place in wanted, pools)
             differences.append(_Difference(promised, weight, f"{name} is not mounted{why}"))
         elif promised.is_writable and mount.is_read_only:
             is_wanted = "ro" in declared.get(promised.place, ())
             weight = _Severity.EXCUSED if is_wanted else _Severity.LOST
-            differences.append(_Difference(promised, weight, f"{name} is read-only, was writable"))
+            differences.append(
+                _Difference(
+                    promised, weight, f"{name} is read-only, was writable", is_proof=not is_wanted
+                )
+            )
     return differences
 
 
 def _classify_missing_mount(
     promised: HostMount,
-    is_declared: bool,  # noqa: FBT001  a fact, not a switch
+    is_wanted: bool,  # noqa: FBT001  a fact, not a switch
     pools: set[str],
 ) -> tuple[_Severity, str]:
     """Return what it means that a file system is not mounted, and the end of the sentence."""
@@ -175,12 +194,9 @@ def _classify_missing_mount(
         if promised.pool in pools:
             return _Severity.EXCUSED, f", but other datasets of the pool {promised.pool} are"
         return _Severity.MISSING, f", nor is any other dataset of the pool {promised.pool}"
-    if not is_declared:
+    if not is_wanted:
         return _Severity.EXCUSED, ", and neither /etc/fstab nor a unit asks for it any more"
-    if promised.is_remote:
-        # It stays mounted while its server is down, so the last boot says nothing of the server.
-        return _Severity.AWAITED, "; its server may be down"
-    return _Severity.MISSING, ""
+    return _Severity.MISSING, "; its server may be down" if promised.is_remote else ""
 
 
 # --- RAIDs --------------------------------------------------------------------------------------
@@ -219,20 +235,27 @@ def _compare_raids(
 
 
 def _check_kernel_health(promises: Sequence[KernelHealth], state: HostState) -> Check:
-    """Fail on a fault that the last good boot did not have, in a trial or not: it never heals."""
+    """Fail on a fault that the last good boot did not have, in a trial or not.
+
+    A paused virtual machine has a soft lockup too, and goes on unharmed. So that is no proof, and
+    counts only on the first day of a boot.
+    """
     if not promises or not state.kernel:
         return make_check(CheckName.KERNEL, idle=UNPROMISED)
     if isinstance(state.kernel, Unknown):
         return make_check(CheckName.KERNEL, undecided=[f"kernel: {state.kernel.why}"])
     promised = {promise.fault: promise for promise in promises}
-    failed, notes = [], []
+    failed, notes, has_proof = [], [], False
     for event in (*KERNEL_FAULTS, *KERNEL_WARNINGS):
         if evidence := event.find_evidence(state.kernel):
             words = (
                 f"kernel {event.name} in this boot ({', '.join(evidence)}): see «journalctl -k»"
             )
-            if event.name in promised:
+            is_soft = event.name == "lockup" and not dict(state.kernel).get("hardlockup_count")
+            if event.name in promised and not (is_soft and state.is_up_for_a_day):
+                has_proof |= not is_soft
                 failed.append(Finding(promised[event.name].subject, words))
             else:
                 notes.append(words)
-    return make_check(CheckName.KERNEL, failed, notes, conclusive=bool(failed))
+    check = make_check(CheckName.KERNEL, failed, notes, conclusive=bool(failed))
+    return replace(check, is_proof=has_proof)

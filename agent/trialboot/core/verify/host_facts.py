@@ -1,5 +1,7 @@
 """Defines what a verdict sees of the host itself: devices, mounts, RAIDs and the kernel."""
 
+from typing import ClassVar
+
 from trialboot.core.dataclass import dataclass
 from trialboot.core.facts import Unknown
 
@@ -59,6 +61,8 @@ class RaidArray:
 class HostState:
     """The host at one moment. In a container only the mounts are its own; the rest is empty."""
 
+    LEFT_OUT: ClassVar[frozenset[str]] = frozenset({"is_up_for_a_day"})
+
     devices: tuple[BusDevice, ...] | Unknown = ()
     mounts: tuple[MountedFileSystem, ...] | Unknown = ()
     """In the order in which they were mounted."""
@@ -68,3 +72,4 @@ class HostState:
     """The UUIDs of the arrays that mdadm.conf lists."""
     kernel: tuple[tuple[str, int], ...] | Unknown = ()
     """The values of `tainted` and of each counter that this kernel has, such as `oops_count`."""
+    is_up_for_a_day: bool = False

@@ -159,6 +159,26 @@ LOSSES = [
         MIRROR,
     ),
     Change({}, {"raids": ()}, STOPPED),
+    *(
+        Change(
+            {"mounts": (ROOT, mounted("/data", kind)), "boot_mounts": fstab("/data", option)},
+            ONLY_ROOT,
+            f"file system /data ({kind}) is not mounted; its server may be down",
+        )
+        for kind, option in (
+            *((kind, "rw") for kind in ("nfs4", "cifs", "smb3", "ceph", "lustre")),
+            *((kind, "rw") for kind in ("glusterfs", "fuse.s3fs")),
+            ("xfs", "_netdev"),
+        )
+    ),
+    *(
+        Change(
+            {"mounts": (ROOT, mounted(place)), "boot_mounts": fstab(place)},
+            {**ONLY_ROOT, "boot_mounts": ()},
+            f"file system {place} (xfs) is not mounted",
+        )
+        for place in ("/boot", "/boot/efi", "/efi")
+    ),
 ]
 
 
@@ -168,6 +188,8 @@ def test_lost_driver_mount_or_raid_fails_check_only_on_trial_or_if_line_is_pinne
 ) -> None:
     assert_fails(remarkable(change), change.words)
     assert remarkable(change)[0].clear == change.clear
+    is_proof = change.words.startswith("device") or "read-only" in change.words
+    assert remarkable(change)[0].is_proof is is_proof
     assert_note(remarkable(change, on_trial=False), change.words)
     assert_fails(remarkable(change, on_trial=False, pin=True), change.words)
 
@@ -181,21 +203,9 @@ def test_lost_driver_mount_or_raid_fails_check_only_on_trial_or_if_line_is_pinne
             "device gpu 10de:20b5 at 0000:af:00.0 has no driver, had nouveau or nvidia, which "
             "a pod loads",
         ),
-        *(
-            Change(
-                {"mounts": (ROOT, mounted("/data", kind)), "boot_mounts": fstab("/data", option)},
-                ONLY_ROOT,
-                f"file system /data ({kind}) is not mounted; its server may be down",
-            )
-            for kind, option in (
-                *((kind, "rw") for kind in ("nfs4", "cifs", "smb3", "ceph", "lustre")),
-                *((kind, "rw") for kind in ("glusterfs", "fuse.s3fs")),
-                ("xfs", "_netdev"),
-            )
-        ),
     ],
 )
-def test_check_waits_for_missing_network_mount_or_driver_loaded_by_pod(change: Change) -> None:
+def test_check_waits_for_driver_loaded_by_pod(change: Change) -> None:
     (check,) = remarkable(change)
     assert (check.answer, check.reasons) == (CheckAnswer.NO_VERDICT, (change.words,))
     assert check.waits
@@ -230,9 +240,22 @@ def test_check_waits_for_missing_network_mount_or_driver_loaded_by_pod(change: C
             "file system /tank/db (zfs) is not mounted, but other datasets of the pool tank are",
         ),
         Change({"boot_raids": ()}, {"raids": ()}, f"{STOPPED}, and mdadm.conf does not list it"),
+        *(
+            Change(
+                {"mounts": (ROOT, mounted(place, kind)), "boot_mounts": fstab(place)},
+                {"mounts": (ROOT, *now), "boot_mounts": ()},
+                f"file system {place} ({kind}) is not mounted, and neither /etc/fstab nor a unit "
+                "asks for it any more",
+            )
+            for place, kind, now in (
+                ("/boot", "vfat", [mounted("/boot", "autofs")]),
+                ("/data", "nfs4", []),
+            )
+        ),
     ],
 )
 def test_deliberate_removal_only_adds_note_unless_contract_line_is_pinned(change: Change) -> None:
+    assert not remarkable(change, pin=True)[0].is_proof
     assert_note(remarkable(change), change.words)
     assert_fails(remarkable(change, pin=True), change.words)
 
@@ -360,3 +383,20 @@ def test_each_host_contract_line_can_be_ignored(ignored: str) -> None:
     checks = build_host_checks(promised, BROKEN, on_trial=True, pinned=())
     broken = [subject for check in checks for subject in check.broken]
     assert broken == [subject for subject in SUBJECTS if subject != ignored]
+
+
+@pytest.mark.parametrize(
+    ("values", "is_proof"),
+    [
+        (kernel(14), False),
+        (kernel(14, softlockup_count=4, hardlockup_count=0), False),
+        (kernel(hardlockup_count=1), True),
+        (kernel(5, 14), True),
+        (kernel(7), True),
+    ],
+)
+def test_soft_lockup_is_a_doubt_that_ends_after_a_day(values: object, is_proof: bool) -> None:
+    (early,) = remarkable(Change({}, {"kernel": values}), on_trial=False)
+    (late,) = remarkable(Change({}, {"kernel": values, "is_up_for_a_day": True}), on_trial=False)
+    assert (early.answer, early.is_proof) == (CheckAnswer.FAIL, is_proof)
+    assert late.answer is (CheckAnswer.FAIL if is_proof else CheckAnswer.PASS)
