@@ -31,6 +31,8 @@ class Real:
         self.versions: dict[str, str] = {}
         """The version of an object in the fake cluster, and the one that it has here."""
         self.list_versions: dict[str, str] = {}
+        self.next_page = ""
+        """The token with which the last list of pods goes on."""
 
     def do(self, method: str, path: str, body: object = None, manager: str = "admin") -> Any:
         """Do something as the administrator, and return the answer."""
@@ -77,8 +79,8 @@ class TwinPods(Pods):
         super().__init__(now=fake.now, next_version=fake.next_version)
         self._real = real
 
-    def add(self, name: str, node: str = "", *, owner: str = "ReplicaSet") -> None:
-        super().add(name, node, owner=owner)
+    def add(self, name: str, node: str = "", *, owner: str = "ReplicaSet", size: int = 0) -> None:
+        super().add(name, node, owner=owner, size=size)
         pod = self.found[name]
         metadata = {key: it for key, it in pod["metadata"].items() if key != "resourceVersion"}
         spec = {**pod["spec"], "containers": [{"name": "c", "image": "i"}]}
@@ -183,6 +185,8 @@ class TwinCluster(Cluster):
         versions, query, body = self._real.versions, dict(asked.query), asked.body
         if version := query.get("resourceVersion"):
             query["resourceVersion"] = self._real.list_versions.get(version, version)
+        if query.get("continue"):
+            query["continue"] = self._real.next_page
         if body and (version := body.get("metadata", {}).get("resourceVersion")):
             metadata = {**body["metadata"], "resourceVersion": versions.get(version, version)}
             body = {**body, "metadata": metadata}
@@ -200,6 +204,7 @@ class TwinCluster(Cluster):
         ours, theirs = _version_of(fake), _version_of(real)
         if isinstance(fake, dict) and fake.get("kind") == "PodList":
             self._real.list_versions[ours] = theirs
+            self._real.next_page = real["metadata"].get("continue", "")
         elif ours and self._real.versions.setdefault(ours, theirs) != theirs:
             self.differences.append(f"{what}: only the real cluster has changed something")
 
@@ -267,7 +272,7 @@ _READ: Final[Mapping[str | None, Callable[[Body], Any]]] = {
     "Node": _node,
     "ConfigMap": lambda board: board.get("data"),
     "Event": lambda event: {key: event[key] for key in event if key != "metadata"},
-    "PodList": lambda pods: list(map(_pod, pods["items"])),
+    "PodList": lambda pods: [*map(_pod, pods["items"]), "continue" in pods["metadata"]],
     "Service": _service,
     "ServiceList": lambda services: list(map(_service, services["items"])),
     "Endpoints": lambda endpoints: endpoints.get("subsets"),

@@ -54,6 +54,10 @@ class ConflictError(ClusterError):
     """Another client has changed the object meanwhile (409): read it again and decide again."""
 
 
+class TooLargeError(ClusterError):
+    """The answer is larger than this client reads. A list may still be read in pages."""
+
+
 @dataclass(frozen=True, slots=True)
 class Response:
     """The server's answer to one request: its status, and its JSON or its text as `message`."""
@@ -213,7 +217,7 @@ class Api:
         raw = response.read(_BODY_CAP + 1)
         if len(raw) > _BODY_CAP:
             self.close()
-            raise ClusterError(f"the answer to {method} {path} is larger than {_BODY_CAP} bytes")
+            raise TooLargeError(f"the answer to {method} {path} is larger than {_BODY_CAP} bytes")
         if response.length:  # with a limit, `read` does not raise for a truncated answer
             raise http.client.IncompleteRead(raw, response.length)
         again_in = _parse_retry_after(response.status, response.getheader("Retry-After") or "")

@@ -13,6 +13,7 @@ from enum import Enum, auto
 from typing import Any, Final, TypeAlias
 
 from trialboot.cluster.api import Api, dict_or_empty, dicts_or_empty
+from trialboot.cluster.pod_list import pods_path, read_pod_pages
 from trialboot.core.dataclass import dataclass
 from trialboot.core.errors import ClusterError, RefusedError
 from trialboot.core.timestamp import Timestamp
@@ -58,19 +59,22 @@ def check_pods_for_signs_of_drain(
     `since` is used only for the first check, when `before` is None.
     """
     since = before.since if before else since
-    path = f"/api/v1/pods?fieldSelector=spec.nodeName%3D{node}"
-    listed = api.get(f"{path}&resourceVersion=0")
-    pods = dicts_or_empty(listed.get("items"))
-    version = dict_or_empty(listed.get("metadata")).get("resourceVersion")
+    selector, version = f"spec.nodeName={node}", None
+    path = pods_path(selector)
+    evicted, is_any_left = before is not None and before.evicted, False
+    for page in read_pod_pages(api, selector):
+        pods = dicts_or_empty(page["items"])
+        version = dict_or_empty(page.get("metadata")).get("resourceVersion")
+        evicted = evicted or any(is_evicted(pod, since) for pod in pods)
+        is_any_left = is_any_left or any(map(is_pod_awaiting_eviction, pods))
     if not isinstance(version, str):
         raise ClusterError("what answered under the API server's address sent no list of pods")
-    evicted = (before is not None and before.evicted) or any(is_evicted(p, since) for p in pods)
     if before is not None and not evicted:
         changed = _watch_pod_changes(
             api, f"{path}&watch=1&timeoutSeconds=1&resourceVersion={before.version}"
         )
         evicted = any(is_evicted(pod, since) for pod in changed)
-    drained = evicted and not any(map(is_pod_awaiting_eviction, pods))
+    drained = evicted and not is_any_left
     return PodsSeen(since=since, version=version, evicted=evicted, drained=drained)
 
 

@@ -10,11 +10,11 @@ from ipaddress import ip_address
 from typing import Final
 
 from trialboot.cluster.api import Api, Body, dict_or_empty, dicts_or_empty, raise_for_status
-from trialboot.core.errors import ClusterError
+from trialboot.cluster.pod_list import read_pod_pages
 from trialboot.core.plain_text import escape_to_single_line
 from trialboot.core.regex import regex
 from trialboot.core.sha256 import sha256
-from trialboot.core.timestamp import parse_rfc3339_time
+from trialboot.core.timestamp import NEVER, Timestamp, parse_rfc3339_time
 from trialboot.core.trial.node import CONTROL_PLANE_ROLES
 from trialboot.core.verify.cluster_view import Backend, ClusterView, NodePod, PodContainer, Service
 
@@ -57,10 +57,10 @@ def read_node_and_pods(api: Api, name: str, boot: str) -> ClusterView:
     view = parse_node(api.get(f"/api/v1/nodes/{name}"), boot)
     if not view.is_of_this_boot:
         return view
-    listed = api.get(f"/api/v1/pods?fieldSelector=spec.nodeName%3D{name}&resourceVersion=0")
-    if not isinstance(listed.get("items"), list):
-        raise ClusterError("what answered under the API server's address sent no list of pods")
-    return replace(view, pods=parse_pods_that_should_run(listed, name))
+    # The policy leaves out the pods of Jobs, of which thousands may have ended.
+    pages = read_pod_pages(api, f"spec.nodeName={name},spec.restartPolicy=Always")
+    pods = (pod for page in pages for pod in parse_pods_that_should_run(page, name))
+    return replace(view, pods=tuple(pods))
 
 
 def has_control_plane_role(api: Api, name: str) -> bool | None:
@@ -87,16 +87,17 @@ def _read_dns_service(api: Api, before: Service | None) -> Service | None:
     """Read the DNS Service's endpoints, and the Service itself only if it may be another one."""
     if before:
         now = _read_dns_backends(api, before)
-        if now.version == before.version:
+        if now and now.version == before.version:
             return now
     listed = dicts_or_empty(_fetch_object_or_empty(api, _DNS_SERVICES).get("items"))
     services = [service for item in listed if (service := parse_service(item, _DNS_PORT))]
     return _read_dns_backends(api, services[0]) if services else None
 
 
-def _read_dns_backends(api: Api, service: Service) -> Service:
-    path = _DNS_SERVICE.format("endpoints", service.name)
-    return with_backends(service, _fetch_object_or_empty(api, path))
+def _read_dns_backends(api: Api, service: Service) -> Service | None:
+    """Return the Service with its backends; None if its Endpoints are gone or may not be read."""
+    endpoints = _fetch_object_or_empty(api, _DNS_SERVICE.format("endpoints", service.name))
+    return with_backends(service, endpoints) if endpoints else None
 
 
 # --- parsing ------------------------------------------------------------------------------------
@@ -155,18 +156,15 @@ def _parse_pod(pod: Body, node: str) -> NodePod:
         dict_or_empty(pod.get(part)) for part in ("metadata", "spec", "status")
     )
     static = dict_or_empty(metadata.get("annotations")).get(_STATIC)
-    template = static or dict_or_empty(metadata.get("labels")).get("controller-revision-hash")
+    labels = dict_or_empty(metadata.get("labels"))
+    template = static or labels.get("controller-revision-hash") or labels.get("pod-template-hash")
     declared = (
         *dicts_or_empty(spec.get("initContainers")),
         *dicts_or_empty(spec.get("containers")),
     )
     revision = repr((template, [container.get("image") for container in declared]))
-    init = dicts_or_empty(status.get("initContainerStatuses"))
-    gates = [
-        one.get("name")
-        for one in dicts_or_empty(spec.get("initContainers"))
-        if _container_waits_for_trialboot(one)
-    ]
+    release = labels.get("app.kubernetes.io/instance")
+    containers = list(_parse_containers(spec, status))
     return NodePod(
         uid=_to_short_line(static or metadata.get("uid")),
         name=_to_short_line(f"{metadata.get('namespace')}/{metadata.get('name')}"),
@@ -174,23 +172,33 @@ def _parse_pod(pod: Body, node: str) -> NodePod:
         revision=sha256(revision.encode(errors="replace"))[:16],
         is_ready=_find_condition(status, "Ready").get("status") == "True",
         in_host_network=spec.get("hostNetwork") is True,
-        containers=(
-            *(
-                replace(
-                    _parse_container_status(one, is_lasting=False),
-                    is_gate=one.get("name") in gates,
-                )
-                for one in init
-            ),
-            *(
-                _parse_container_status(one, is_lasting=True)
-                for one in dicts_or_empty(status.get("containerStatuses"))
-            ),
-        ),
+        containers=tuple(one for one, _ in containers),
         application=_pod_owner_name(metadata),
         has_volumes=any(_STORAGE.intersection(one) for one in dicts_or_empty(spec.get("volumes"))),
         bound_at=parse_rfc3339_time(str(status.get("startTime"))),
+        release=_to_short_line(release and f"{metadata.get('namespace')}/{release}"),
+        restarted_at=max((at for one, at in containers if one.is_lasting), default=NEVER),
+        is_dns=labels.get("k8s-app") == "kube-dns",
     )
+
+
+def _parse_containers(spec: Body, status: Body) -> Iterator[tuple[PodContainer, Timestamp]]:
+    """Yield each container, init containers first, with the time of its last repeated restart."""
+    inits = {str(one.get("name")): one for one in dicts_or_empty(spec.get("initContainers"))}
+    for one in dicts_or_empty(status.get("initContainerStatuses")):
+        declared = inits.get(str(one.get("name")), {})
+        init = _parse_container_status(one, is_lasting=declared.get("restartPolicy") == "Always")
+        yield replace(init, is_gate=_container_waits_for_trialboot(declared)), _restart_time(one)
+    for one in dicts_or_empty(status.get("containerStatuses")):
+        yield _parse_container_status(one, is_lasting=True), _restart_time(one)
+
+
+def _restart_time(status: Body) -> Timestamp:
+    """Return when a container's last run ended. A single restart may be that of a reboot."""
+    if status.get("restartCount", 0) in (0, 1):
+        return NEVER
+    ended = dict_or_empty(dict_or_empty(status.get("lastState")).get("terminated"))
+    return parse_rfc3339_time(str(ended.get("finishedAt")))
 
 
 def _container_waits_for_trialboot(container: Body) -> bool:

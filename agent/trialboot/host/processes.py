@@ -85,6 +85,16 @@ def find_live_processes_matching(
     return tuple(RunningProcess(pid=p, name=n, age=age) for p, n, age in ages if age is not None)
 
 
+def read_cpu_seconds(host: Host, pid: int) -> float:
+    """Return the CPU time of a process and of its children that have ended; 0 if it is gone."""
+    try:
+        # utime, stime, cutime and cstime of proc_pid_stat(5)
+        ticks = host.read_text(f"/proc/{pid}/stat").rpartition(")")[2].split()[11:15]
+    except HostError:
+        return 0.0
+    return sum(map(int, ticks)) / os.sysconf("SC_CLK_TCK")
+
+
 @contextmanager
 def _override_psutil_procfs_path(proc: str) -> Iterator[None]:
     """Point psutil to this folder, and restore it afterwards: the setting is global."""

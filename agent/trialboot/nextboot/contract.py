@@ -1,14 +1,19 @@
 """Reads whether a change has to wait, because there is no contract to judge its trial by."""
 
+from trialboot.config import read_config_ignoring_errors
 from trialboot.core.verify.learning import why_trial_awaits_contract
 from trialboot.host.door import Host
 from trialboot.readers.cni.configuration import read_cni_configuration
 from trialboot.writers import store
+from trialboot.writers.cluster_refusal import CLUSTER_REFUSAL
 from trialboot.writers.contracts import CONTRACTS
 
 
 def why_trial_must_wait_for_contract(host: Host) -> str:
-    """Return why no change can be tried before a contract is learned; empty if one can."""
-    contracts = CONTRACTS.load(host)
+    """Return why a trial would have no contract, or could not check it; empty if it could."""
+    contracts, refusal = CONTRACTS.load(host), CLUSTER_REFUSAL.load(host)
+    needs_view = isinstance(contracts, tuple) and any(one.node_ready for one in contracts[:1])
+    if needs_view and isinstance(refusal, str) and read_config_ignoring_errors(host).node.enabled:
+        return f"a trial would get no verdict, because this node's pods cannot be read: {refusal}"
     unlearned = store.UNLEARNED.load(host)
     return why_trial_awaits_contract(contracts, read_cni_configuration(host), unlearned)

@@ -7,7 +7,7 @@ from math import inf
 from typing import Any, Final
 
 from trialboot.config import read_config_ignoring_errors
-from trialboot.core.errors import ClusterError, StoreError, TrialbootError
+from trialboot.core.errors import ClusterAwayError, ClusterError, StoreError, TrialbootError
 from trialboot.core.facts import Unknown
 from trialboot.core.verify.cluster_checks import is_cluster_view_refresh_due
 from trialboot.core.verify.cluster_view import ClusterView
@@ -16,7 +16,9 @@ from trialboot.host.door import Host
 from trialboot.host.records import Record
 from trialboot.readers.cni.runs import with_container_age_and_restarts
 from trialboot.verify.sub_workers import run_sub_worker
+from trialboot.verify.work_store import load_known_work
 from trialboot.writers import store
+from trialboot.writers.cluster_refusal import CLUSTER_REFUSAL
 
 WORKER: Final = "view-cluster"
 _VIEW_OR_WHY_NOT: Final[Any] = ClusterView | Unknown
@@ -52,6 +54,9 @@ class ClusterPoller:
         age = self._host.monotonic() - self._polled_at
         if is_cluster_view_refresh_due(self._view, last, age, on_trial=self._on_trial):
             self._view, self._polled_at = poll_cluster_view(self._host), self._host.monotonic()
+            if self._on_trial and isinstance(self._view, ClusterView):
+                known = load_known_work(self._host)
+                self._view = replace(self._view, left_to_soak=known.left_to_soak)
         return self._view
 
 
@@ -75,9 +80,13 @@ def poll_and_store_cluster_view(host: Host) -> None:
         view = _fetch_cluster_view(host)
     except ClusterError as error:
         _RECORD.save(host, Unknown(str(error)))
+        if not isinstance(error, ClusterAwayError):
+            CLUSTER_REFUSAL.save(host, str(error))
         return
     _RECORD.save(host, view)
     with suppress(StoreError):
+        if host.exists(CLUSTER_REFUSAL):
+            CLUSTER_REFUSAL.remove(host)
         _SERVICES.save(host, replace(view, pods=()))
 
 

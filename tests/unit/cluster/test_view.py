@@ -6,6 +6,7 @@ from hypothesis import strategies as st
 
 from tests.fakes.apiserver import ApiServer
 from trialboot.cluster.api import Api, Body
+from trialboot.cluster.pod_list import MAX_PODS, PAGE_SIZE
 from trialboot.cluster.view import (
     parse_node,
     parse_pods_that_should_run,
@@ -13,7 +14,7 @@ from trialboot.cluster.view import (
     read_cluster_view,
     with_backends,
 )
-from trialboot.core.errors import ClusterAwayError
+from trialboot.core.errors import ClusterAwayError, ClusterError
 from trialboot.core.verify.cluster_view import Backend, ClusterView, NodePod, PodContainer, Service
 
 BOOT = "this-boot"
@@ -62,6 +63,43 @@ def test_failed_dns_service_request_raises_instead_of_reporting_no_dns(
     server.cluster.report_boot("node-a", BOOT)
     server.fail_next(500, path="kube-dns")
     with pytest.raises(ClusterAwayError):
+        poll(api)
+
+
+@pytest.mark.parametrize("status", [403, 404])
+def test_unreadable_endpoints_are_not_a_dns_without_pods(
+    server: ApiServer, api: Api, status: int
+) -> None:
+    server.cluster.report_boot("node-a", BOOT)
+    server.cluster.set_dns("10.96.0.10", "10.244.2.5")
+    server.fail_next(status, path="endpoints/kube-dns")
+    assert poll(api).dns_service is None
+
+
+def crowd(server: ApiServer, count: int, owner: str) -> None:
+    """Add pods that are too large for one answer together."""
+    server.cluster.report_boot("node-a", BOOT)
+    for number in range(count):
+        server.cluster.pods.add(f"p{number:04}", "node-a", owner=owner, size=(17 << 20) // count)
+
+
+def test_pods_of_jobs_are_not_fetched(server: ApiServer, api: Api) -> None:
+    crowd(server, 2500, "Job")
+    assert poll(api).pods == ()
+    assert sum("/pods" in request.path for request in server.log) == 1
+
+
+@pytest.mark.usefixtures("compared")
+def test_large_list_is_read_in_pages(server: ApiServer, api: Api) -> None:
+    count = PAGE_SIZE + 50
+    crowd(server, count, "ReplicaSet")
+    server.cluster.pods.add("job", "node-a", owner="Job")
+    assert [one.name for one in poll(api).pods] == [f"default/p{n:04}" for n in range(count)]
+
+
+def test_too_many_pods_are_refused_with_the_limit(server: ApiServer, api: Api) -> None:
+    crowd(server, MAX_PODS + 1, "ReplicaSet")
+    with pytest.raises(ClusterError, match="more than 5000 pods: delete those that have ended"):
         poll(api)
 
 
@@ -151,6 +189,28 @@ def test_init_container_waiting_for_trialboot_is_recognized(words: Body, is_gate
     spec = {"initContainers": [{"name": "other"}, {"name": "first", **words}]}
     found = parsed(pod(spec=spec, initContainerStatuses=[{"name": "other"}, {"name": "first"}]))
     assert [one.is_gate for one in found.containers] == [False, is_gate]
+
+
+@pytest.mark.parametrize(
+    ("policy", "count", "lasts", "restarted_at"),
+    [("Always", 2, True, "2026-01-01T12:00:00Z"), ("Always", 1, True, ""), (None, 2, False, "")],
+)
+def test_native_sidecar_counts_as_a_container(
+    policy: str | None, count: int, lasts: bool, restarted_at: str
+) -> None:
+    last = {"terminated": {"finishedAt": "2026-01-01T12:00:00Z"}}
+    status = {"name": "mesh", "restartCount": count, "lastState": last}
+    spec = {"initContainers": [{"name": "mesh", "restartPolicy": policy}]}
+    found = parsed(pod(spec=spec, initContainerStatuses=[status]))
+    assert found.containers == (PodContainer(name="mesh", is_lasting=lasts),)
+    assert found.restarted_at == restarted_at
+
+
+def test_labels_name_release_dns_and_template() -> None:
+    labels = {"app.kubernetes.io/instance": "a", "k8s-app": "kube-dns", "pod-template-hash": "b"}
+    plain, found = parsed(pod()), parsed(pod({"labels": labels}))
+    assert [(one.release, one.is_dns) for one in (plain, found)] == [("", False), ("ns/a", True)]
+    assert found.revision != plain.revision
 
 
 def test_crash_looping_container_reports_last_termination_message() -> None:

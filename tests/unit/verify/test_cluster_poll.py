@@ -20,6 +20,7 @@ from trialboot.core.verify.facts import Observation
 from trialboot.core.verify.verdict import Verdict
 from trialboot.core.words import Control, Outcome, Phase
 from trialboot.host.door import Host
+from trialboot.nextboot.contract import why_trial_must_wait_for_contract
 from trialboot.verify import cluster_poll, contract_store, verification
 from trialboot.writers import store
 from trialboot.writers.contracts import CONTRACTS
@@ -143,3 +144,17 @@ def test_unreachable_api_server_gives_unknown_result_without_raising(
     server.refuse_connections()
     cluster_poll.poll_and_store_cluster_view(host)
     assert cluster_poll.poll_cluster_view(host).why.startswith(f"{server.url} did not answer")
+
+
+@pytest.mark.parametrize(("status", "waits"), [(403, True), (500, False)])
+def test_no_trial_begins_while_pods_are_refused(
+    host: Host, server: ApiServer, status: int, waits: bool
+) -> None:
+    verify(host)
+    server.fail_next(status, path="pods")
+    cluster_poll.poll_cluster_view(host)
+    assert why_trial_must_wait_for_contract(host).partition(":")[0] == (
+        "a trial would get no verdict, because this node's pods cannot be read" if waits else ""
+    )
+    cluster_poll.poll_cluster_view(host)
+    assert why_trial_must_wait_for_contract(host) == ""

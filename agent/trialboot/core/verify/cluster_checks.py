@@ -45,7 +45,12 @@ RUNTIME_REFUSES: Final = frozenset({"StartError", "RunContainerError", "Containe
 """The kubelet's reasons for a container whose program was never started."""
 _EXITED: Final = "Error"
 """The kubelet's reason for a program that has started, and has failed by itself."""
+_BACKS_OFF: Final = "CrashLoopBackOff"
 _ENDED: Final = (_EXITED, "Completed", "Unknown")
+NOT_CREATED: Final = frozenset({"ContainerCreating", "PodInitializing", "Unknown"})
+"""The kubelet's reasons while it sets up a pod and pulls an image; the last after a reboot."""
+_BUSY_CORES: Final = 0.25
+"""The average CPU use from which a container that is not ready counts as working."""
 _POLL_AT_REST: Final = 30.0
 """The fewest seconds between two polls outside a trial: a whole fleet may be failing."""
 _STALE: Final = "the kubelet has not reported in this boot"
@@ -186,7 +191,7 @@ def _check_workloads(
     losses: list[tuple[Promise, str]] = list(
         _find_container_start_failures(contract.running_pods, view)
     )
-    excused, young, up = [], [], []
+    excused, untried, young, up = [], [], [], []
     for promised in contract.workloads:
         pods = [pod for pod in view.pods if pod.workload == promised.name]
         healthy = [pod for pod in pods if is_pod_up(pod) and not is_crash_looping(pod)]
@@ -198,10 +203,12 @@ def _check_workloads(
                 young.append(f"{promised.name} has just started")
         elif any(map(_is_pod_blocked_until_verdict, pods)):
             excused.append(f"{promised.name} waits for the end of the trial")
-        elif (
-            excuse := why_workload_excused(promised, pods, view)
-        ) and not promise_matches_any_pattern(promised, pinned):
+        elif promise_matches_any_pattern(promised, pinned):
+            losses.append((promised, f"{promised.name} {_describe_workload_fault(pods)}"))
+        elif excuse := why_workload_excused(promised, pods):
             excused.append(f"{promised.name} {excuse}")
+        elif cause := _why_left_to_soak(pods[0], view):
+            untried.append(f"{NOT_TRIED}{promised.name} is left to the soak: {cause}")
         else:
             losses.append((promised, f"{promised.name} {_describe_workload_fault(pods)}"))
     failed, notes = _split_into_failures_and_notes(losses, strict)
@@ -213,13 +220,49 @@ def _check_workloads(
         idle="" if contract.workloads or contract.running_pods else UNPROMISED,
         state=", ".join(up) if "*" in strict else "",
     )
+    lost = {one.subject: _pods_of_promise(one.subject, contract, view) for one in failed}
+    refused = tuple(subject for subject, pods in lost.items() if any(map(_is_refused, pods)))
+    late = [pod for pods in lost.values() for pod in pods]
     return replace(
         check,
         may_recover=bool(young) and not failed,
-        clear=tuple(
-            one.subject for one in failed if _has_runtime_start_error(one.subject, contract, view)
-        ),
+        untried=tuple(untried),
+        clear=refused,
+        is_proof=bool(refused),
+        is_busy=any(map(_is_pulling_or_building, late)) or _is_driver_due(late, contract, view),
     )
+
+
+def _is_pulling_or_building(pod: NodePod) -> bool:
+    """Return whether a pod that has not crashed pulls an image, or keeps a CPU busy."""
+    pending = pending_containers(pod)
+    # The kubelet pulls an image after it has set up the sandbox, and reports nothing meanwhile.
+    is_pulling = pod.has_sandbox and all(one.trouble in NOT_CREATED for one in pending)
+    is_building = any(one.age and one.cpu_seconds >= one.age * _BUSY_CORES for one in pending)
+    return (is_pulling or is_building) and not _has_crashed(pod)
+
+
+def _is_driver_due(late: Sequence[NodePod], contract: Contract, view: ClusterView) -> bool:
+    """Return whether devices are missing while pods start up, as when one downloads a driver."""
+    is_starting = any(map(_has_running_container, late)) and not any(map(_has_crashed, late))
+    return is_starting and bool(find_resource_shortfalls(contract.resources, view))
+
+
+def pending_containers(pod: NodePod) -> list[PodContainer]:
+    """Return the containers of a pod without the init containers that are done."""
+    return [
+        one
+        for one in pod.containers
+        if one.is_lasting or one.age is not None or one.last_end != "Completed"
+    ]
+
+
+def _has_running_container(pod: NodePod) -> bool:
+    return any(one.age is not None for one in pod.containers)
+
+
+def _has_crashed(pod: NodePod) -> bool:
+    return any(one.restarts or one.trouble == _BACKS_OFF for one in pod.containers)
 
 
 def _is_pod_blocked_until_verdict(pod: NodePod) -> bool:
@@ -227,33 +270,32 @@ def _is_pod_blocked_until_verdict(pod: NodePod) -> bool:
     return any(one.is_gate and one.age is not None for one in pod.containers)
 
 
-def why_workload_excused(promised: Workload, pods: Sequence[NodePod], view: ClusterView) -> str:
+def why_workload_excused(promised: Workload, pods: Sequence[NodePod]) -> str:
     """Return why it is not this boot's fault that a workload is not up; empty if it may be."""
     if not pods:
         return "has no pod on this node any more"
     if any(pod.revision != promised.revision for pod in pods):
         return "is not ready, but its image or template has changed"
-    return next((lack for pod in pods if (lack := _why_pod_blocked_externally(pod, view))), "")
+    return next((lack for pod in pods if (lack := _why_pod_blocked_externally(pod))), "")
 
 
-def _why_pod_blocked_externally(pod: NodePod, view: ClusterView) -> str:
+def _why_pod_blocked_externally(pod: NodePod) -> str:
     """Return what a pod waits for that only others can provide; empty if nothing."""
     for container in pod.containers:
         if container.trouble in _LACKS_IMAGE or _LACKS_OBJECT.search(container.message):
             return f"waits for its image or its configuration ({container.trouble})"
-    # In a small cluster the drain leaves the DNS pods without a node until this trial has ended.
-    is_drained = all(other.workload for other in view.pods)
-    has_no_dns = is_drained and view.dns_service is not None and not view.dns_service.backends
-    has_run = any(
-        one.age is not None or _has_container_exited_with_error(one) for one in pod.containers
-    )
-    needs_dns = has_no_dns and has_run and not pod.in_host_network
-    return "may wait for the cluster's DNS, which has no ready pod" if needs_dns else ""
+    return ""
 
 
-def _has_container_exited_with_error(container: PodContainer) -> bool:
+def _has_exited(container: PodContainer) -> bool:
     """Return whether a container's program ran in this boot, and failed by itself."""
-    return container.has_started and container.last_end == _EXITED
+    is_down = container.trouble in {_EXITED, _BACKS_OFF}
+    return is_down and container.has_started and container.last_end == _EXITED
+
+
+def _has_run(pod: NodePod) -> bool:
+    """Return whether the runtime has started a program of a pod in this boot."""
+    return _has_running_container(pod) or any(map(_has_exited, pod.containers))
 
 
 def _describe_workload_fault(pods: Sequence[NodePod]) -> str:
@@ -279,15 +321,15 @@ def describe_container_failure(pod: NodePod) -> str:
 def _find_container_start_failures(
     promises: Sequence[RunningPods], view: ClusterView
 ) -> Iterator[tuple[Promise, str]]:
-    """Yield a loss if pods that ran before are still here, and no pod of the pod network runs."""
+    """Yield a loss if pods that ran before are still here, and none in the pod network starts."""
     pods = [pod for pod in view.pods if not pod.in_host_network]
-    if any(one.age is not None for pod in pods for one in pod.containers):
+    if any(map(_has_run, pods)):
         return
     for promised in promises:
         known = [
             pod
             for pod in pods
-            if pod.uid in promised.uids and not _why_pod_blocked_externally(pod, view)
+            if pod.uid in promised.uids and not _why_pod_blocked_externally(pod)
         ]
         if known:
             words = f"no container of the pod network starts, {len(known)} of its pods ran before"
@@ -295,13 +337,51 @@ def _find_container_start_failures(
             yield promised, f"{words}: {first.name}{describe_container_failure(first)}"
 
 
-def _has_runtime_start_error(subject: str, contract: Contract, view: ClusterView) -> bool:
-    """Return whether the runtime could not even start a container that this promise is about."""
+def _pods_of_promise(subject: str, contract: Contract, view: ClusterView) -> list[NodePod]:
     names = {one.name for one in contract.workloads if one.subject == subject}
     uids = {uid for one in contract.running_pods if one.subject == subject for uid in one.uids}
+    return [pod for pod in view.pods if pod.workload in names or pod.uid in uids]
+
+
+def _is_refused(pod: NodePod) -> bool:
+    """Return whether the runtime could not even start a container of a pod."""
     return any(
-        container.age is None and {container.trouble, container.last_end} & RUNTIME_REFUSES
-        for pod in view.pods
-        if pod.workload in names or pod.uid in uids
-        for container in pod.containers
+        one.age is None and {one.trouble, one.last_end} & RUNTIME_REFUSES for one in pod.containers
     )
+
+
+# --- what the cordon causes ---------------------------------------------------------------------
+
+
+def update_left_to_soak(view: ClusterView, *, is_control: bool) -> tuple[str, ...]:
+    """Return the workloads that trials leave to the soak, after a verdict under the cordon.
+
+    A pod may need one that was drained and cannot return. The known-good's boot after a rollback
+    (`is_control`) shows that: the pod is not ready there either. One that is ready counts again.
+    """
+    waiting = {pod.workload for pod in view.pods if is_control and _may_wait_for_others(pod)}
+    ready = {pod.workload for pod in view.pods if is_pod_up(pod) and not is_crash_looping(pod)}
+    return tuple(sorted({*view.left_to_soak, *waiting} - ready - {""}))
+
+
+def _why_left_to_soak(pod: NodePod, view: ClusterView) -> str:
+    """Return the evidence that the cordon keeps a pod from being ready; empty without any."""
+    if pod.workload in view.left_to_soak and _may_wait_for_others(pod):
+        return "under the cordon it was not ready on the known-good either"
+    has_no_dns = view.dns_service is not None and not view.dns_service.backends
+    is_dns_drained = has_no_dns and not any(other.is_dns for other in view.pods)
+    if is_dns_drained and _has_run_in_pod_network(pod):
+        return "the cluster's DNS has no ready pod"
+    return ""
+
+
+def _has_run_in_pod_network(pod: NodePod) -> bool:
+    return _has_run(pod) and not pod.in_host_network and not _is_refused(pod)
+
+
+def _may_wait_for_others(pod: NodePod) -> bool:
+    """Return whether the node has done its part for a pod. Init containers load drivers."""
+    has_failed_init = any(
+        one.restarts or _has_exited(one) for one in pending_containers(pod) if not one.is_lasting
+    )
+    return _has_run_in_pod_network(pod) and not (has_failed_init or _is_pulling_or_building(pod))

@@ -1,5 +1,7 @@
 """Defines what the API server reports about this node: its state, its pods, and two Services."""
 
+from typing import ClassVar
+
 from trialboot.core.dataclass import dataclass
 from trialboot.core.timestamp import NEVER, Timestamp
 
@@ -29,11 +31,13 @@ class Service:
 class PodContainer:
     """One container of a pod, as the kubelet reports it and as this host shows it."""
 
+    LEFT_OUT: ClassVar[frozenset[str]] = frozenset({"cpu_seconds"})
+
     name: str
     identity: str = ""
     """The runtime's id of its last run; empty if it has had none."""
     is_lasting: bool = True
-    """False for an init container, which may end."""
+    """False for an init container that is meant to end, unlike a native sidecar."""
     is_gate: bool = False
     """An init container that keeps its pod from starting until the trial has ended, as kured's."""
     trouble: str = ""
@@ -51,11 +55,17 @@ class PodContainer:
     """Restarts in this boot."""
     has_started: bool = False
     """The kubelet has tried to start it in this boot."""
+    cpu_seconds: float = 0.0
+    """The CPU time of its processes. It is read only while its pod is not ready."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class NodePod:
     """One pod that is bound to this node, and is neither complete nor being deleted."""
+
+    LEFT_OUT: ClassVar[frozenset[str]] = frozenset(
+        {"release", "restarted_at", "is_dns", "has_sandbox"}
+    )
 
     uid: str
     """The kubelet's UID: for a static pod the hash of its file."""
@@ -74,11 +84,21 @@ class NodePod:
     """It needs a volume from a storage driver or a server."""
     bound_at: Timestamp = NEVER
     """When the kubelet accepted it."""
+    release: str = ""
+    """`NAMESPACE/NAME` of the Helm release or the like that has deployed it; empty if none."""
+    restarted_at: Timestamp = NEVER
+    """The last end of a container that the kubelet has restarted more than once."""
+    is_dns: bool = False
+    """It belongs to the cluster's DNS."""
+    has_sandbox: bool = False
+    """This host has a process of the pod, so its volumes and its network are set up."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class ClusterView:
     """The result of one poll of the API server."""
+
+    LEFT_OUT: ClassVar[frozenset[str]] = frozenset({"left_to_soak"})
 
     is_of_this_boot: bool
     """The kubelet has reported in this boot. Until then the rest is empty, except `unready`."""
@@ -90,3 +110,5 @@ class ClusterView:
     pods: tuple[NodePod, ...] = ()
     api_service: Service | None = None
     dns_service: Service | None = None
+    left_to_soak: tuple[str, ...] = ()
+    """The workloads that were not ready under the cordon, even on the known-good."""

@@ -1,4 +1,4 @@
-"""Judges the API server's view of a soaking node against its contract from before."""
+"""Judges the API server's view of a soaking node against its contract and its past."""
 
 from typing import Final
 
@@ -13,6 +13,7 @@ from trialboot.host.door import Host
 from trialboot.host.records import Record
 from trialboot.verify.amendments import read_contract_amendments
 from trialboot.verify.contract_store import load_newest_contract
+from trialboot.verify.work_store import load_known_work
 from trialboot.writers import store
 
 _BASELINE: Final = Record(f"{store.STATE}/soak.json", SoakBaseline)
@@ -27,7 +28,12 @@ def judge_soak(
     except ConfigError:  # the verification reports it
         ignored = ()
     return check_workloads_during_soak(
-        view, _load_or_create_baseline(host, fingerprint), ignored=ignored, soak=soak, now=now
+        view,
+        _load_or_create_baseline(host, fingerprint),
+        usual=load_known_work(host).before(fingerprint),
+        ignored=ignored,
+        soak=soak,
+        now=now,
     )
 
 

@@ -46,6 +46,27 @@ def refused(one: NodePod) -> NodePod:
     return down(one, "CrashLoopBackOff", "error loading seccomp filter", "StartError")
 
 
+def pulling(one: NodePod) -> NodePod:
+    container = PodContainer(name="main", trouble="ContainerCreating")
+    return replace(one, is_ready=False, has_sandbox=True, containers=(container,))
+
+
+def building(one: NodePod, cpu_seconds: float = 400) -> NodePod:
+    """Return a pod that has run for 400 seconds without getting ready."""
+    container = PodContainer(name="main", age=400, cpu_seconds=cpu_seconds, has_started=True)
+    return replace(one, is_ready=False, containers=(container,))
+
+
+def crashing(one: NodePod) -> NodePod:
+    return down(one, "CrashLoopBackOff", last_end="Error")
+
+
+def as_init(one: NodePod, **changes: object) -> NodePod:
+    """Return a pod whose container is an init container, for which the main one waits."""
+    init = replace(one.containers[0], name="init", is_lasting=False, **changes)
+    return replace(one, containers=(init, PodContainer(name="main", trouble="PodInitializing")))
+
+
 def view(*pods: NodePod, gpus: int = 0) -> ClusterView:
     resources = (("nvidia.com/gpu", gpus),)
     return ClusterView(is_of_this_boot=True, pods=pods, resources=resources, dns_service=DNS)

@@ -6,9 +6,13 @@ import pytest
 
 from tests.unit.core.verify.cluster_views import (
     DNS,
+    as_init,
+    building,
+    crashing,
     down,
     left_over,
     pod,
+    pulling,
     refused,
     running,
     unready,
@@ -17,11 +21,14 @@ from tests.unit.core.verify.cluster_views import (
 from tests.unit.core.verify.nodes import CILIUM, Node
 from tests.unit.core.verify.stories import Story, expected, promise, same, told, unsure, worse
 from trialboot.core.facts import Unknown
+from trialboot.core.timestamp import Timestamp, add_seconds
 from trialboot.core.verify.cluster_checks import (
     build_cluster_checks,
     is_cluster_view_refresh_due,
     mark_pods_and_resources_as_awaited,
+    update_left_to_soak,
 )
+from trialboot.core.verify.cluster_promises import Workload
 from trialboot.core.verify.cluster_view import ClusterView, NodePod, PodContainer
 from trialboot.core.verify.contract import (
     Amendments,
@@ -30,6 +37,7 @@ from trialboot.core.verify.contract import (
 )
 from trialboot.core.verify.facts import Observation
 from trialboot.core.verify.host_facts import HostState
+from trialboot.core.verify.usual_work import Application, UsualWork, learn_usual_work
 from trialboot.core.verify.verdict import Check, CheckAnswer
 
 CSI, ETCD, APP = pod("csi"), pod("etcd", "static", in_host_network=True), pod("app", "")
@@ -150,7 +158,6 @@ STORIES: dict[str, Story] = {
     "a pod runs and waits for DNS, and its sidecar for the pod": same(
         node(),
         node(pods=(joined(unready(CSI), down(CSI, "PodInitializing")), ETCD), dns_service=NO_DNS),
-        notes=("daemonset ns/csi may wait for the cluster's DNS, which has no ready pod",),
     ),
     "a pod is not ready, and the runtime refuses other pods": elsewhere(
         with_pods(unready(CSI), ETCD, refused(APP)), CSI_UNREADY
@@ -233,14 +240,13 @@ STORIES: dict[str, Story] = {
     "the only DNS pod was drained from this node": same(
         node(),
         node(pods=(down(CSI, "CrashLoopBackOff", last_end="Error"), ETCD), dns_service=NO_DNS),
-        notes=("daemonset ns/csi may wait for the cluster's DNS, which has no ready pod",),
     ),
     "there is no DNS, which a pod in the host's network does not need": elsewhere(
         node(pods=(CSI, unready(ETCD)), dns_service=NO_DNS),
         "static ns/etcd is not ready, it was before",
     ),
-    "there is no DNS, and its pod may be on this node": elsewhere(
-        node(pods=(unready(CSI), ETCD, APP), dns_service=NO_DNS), CSI_UNREADY
+    "there is no DNS, and its pod is on this node": elsewhere(
+        node(pods=(unready(CSI), ETCD, replace(APP, is_dns=True)), dns_service=NO_DNS), CSI_UNREADY
     ),
     "there is no DNS, and the pod was never started": worse(
         node(),
@@ -290,8 +296,16 @@ STORIES: dict[str, Story] = {
         )
         for end in ("Completed", "Unknown")
     },
-    "the only container has just failed": worse(
-        with_pods(APP), with_pods(down(APP, "Error")), f"{NONE_STARTS}: container main: Error"
+    "the only container was started, and has failed": same(
+        with_pods(APP), with_pods(down(APP, "Error", last_end="Error"))
+    ),
+    "a container that failed at the shutdown cannot be created": worse(
+        with_pods(APP),
+        with_pods(down(APP, "CreateContainerError", last_end="Error")),
+        f"{NONE_STARTS}: container main: CreateContainerError",
+    ),
+    "one pod starts and another does not": same(
+        with_pods(APP, pod("b", "")), with_pods(crashing(APP), refused(pod("b", "")))
     ),
     "the runtime refuses a container, and the cluster has no DNS": worse(
         with_pods(CSI),
@@ -410,7 +424,85 @@ def test_workload_failure_is_clear_only_if_container_runtime_refused_it() -> Non
     checks = build_cluster_checks(
         promise(node()), view(refused(CSI), unready(ETCD), APP), on_trial=True
     )
-    assert checks[1].clear == ("workload: daemonset ns/csi",)
+    assert (checks[1].clear, checks[1].is_proof) == (("workload: daemonset ns/csi",), True)
+    assert workloads(view(unready(CSI), joined(unready(CSI), refused(CSI)))).is_proof
+    assert not workloads(view(crashing(CSI), ETCD)).is_proof
+
+
+def workloads(seen: ClusterView) -> Check:
+    return build_cluster_checks(promise(node()), seen, on_trial=True)[1]
+
+
+def after_init(one: NodePod, **init: object) -> NodePod:
+    done = PodContainer(name="init", is_lasting=False, last_end="Completed", **init)
+    return replace(one, containers=(done, *one.containers))
+
+
+PROGRESS = {
+    "a pull": ((pulling(CSI), unready(ETCD)), 8, True),
+    "a pull after an init container": ((after_init(pulling(CSI)),), 8, True),
+    "a pull for an init container": ((as_init(pulling(CSI)),), 8, True),
+    "a pull after a reboot": ((replace(left_over(CSI, "Unknown"), has_sandbox=True),), 8, True),
+    "no sandbox": ((down(CSI, "ContainerCreating"),), 8, False),
+    "an idle init container": ((replace(as_init(unready(CSI)), has_sandbox=True),), 8, False),
+    "a build": ((building(CSI, 100),), 8, True),
+    "a build in an init container": ((as_init(building(CSI), last_end="Completed"),), 8, True),
+    "an idle pod": ((building(CSI, 99),), 8, False),
+    "a build that has failed once": ((as_init(building(CSI), restarts=1),), 8, False),
+    "an application's build": ((unready(CSI), building(APP)), 8, False),
+    "a driver's download": ((unready(CSI), down(ETCD, "PodInitializing")), 0, True),
+    "a driver's crash, for which others wait": ((crashing(CSI), unready(ETCD)), 0, False),
+    "a driver that never starts": ((down(CSI, "ContainerCreating"),), 0, False),
+}
+
+
+@pytest.mark.parametrize(("pods", "gpus", "is_busy"), PROGRESS.values(), ids=PROGRESS)
+def test_only_visible_work_gets_more_time(
+    pods: tuple[NodePod, ...], gpus: int, is_busy: bool
+) -> None:
+    check = workloads(view(*pods, gpus=gpus))
+    assert (check.answer, check.is_busy) == (CheckAnswer.FAIL, is_busy)
+
+
+UNDER_CORDON = {
+    "not ready": (unready(CSI), True),
+    "exits": (joined(crashing(CSI), down(CSI, "PodInitializing")), True),
+    "ready between crashes": (running(CSI, 40, 3), True),
+    "waits in an init container": (as_init(unready(CSI)), True),
+    "an init container has needed two attempts": (after_init(unready(CSI), restarts=1), True),
+    "an init container fails": (as_init(crashing(CSI)), False),
+    "an init container runs again": (as_init(unready(CSI), restarts=1), False),
+    "builds": (building(CSI), False),
+    "a sidecar is refused": (joined(unready(CSI), refused(CSI)), False),
+    "has no sandbox": (down(CSI, "ContainerCreating"), False),
+    "in the host's network": (replace(unready(CSI), in_host_network=True), False),
+}
+LEFT = "not tried: daemonset ns/csi is left to the soak: "
+
+
+@pytest.mark.parametrize(("one", "is_left"), UNDER_CORDON.values(), ids=UNDER_CORDON)
+def test_pod_that_waits_on_the_known_good_too_is_left_to_the_soak(
+    one: NodePod, is_left: bool
+) -> None:
+    seen, names = view(one, ETCD, unready(APP)), (CSI.workload,)
+    assert workloads(seen).answer is CheckAnswer.FAIL
+    assert update_left_to_soak(seen, is_control=False) == ()
+    assert update_left_to_soak(seen, is_control=True) == (names if is_left else ())
+    again = workloads(replace(seen, left_to_soak=names))
+    why = f"{LEFT}under the cordon it was not ready on the known-good either"
+    assert (again.answer, again.untried) == (
+        (CheckAnswer.PASS, (why,)) if is_left else (CheckAnswer.FAIL, ())
+    )
+
+
+def test_pod_that_gets_ready_under_the_cordon_is_judged_in_trials_again() -> None:
+    seen = replace(HEALTHY, left_to_soak=(CSI.workload, "daemonset ns/logs"))
+    assert update_left_to_soak(seen, is_control=False) == ("daemonset ns/logs",)
+
+
+def test_drained_dns_counts_although_a_pod_tolerates_the_cordon() -> None:
+    check = workloads(replace(view(unready(CSI), ETCD, APP), dns_service=NO_DNS))
+    assert (check.reasons, check.untried) == ((), (f"{LEFT}the cluster's DNS has no ready pod",))
 
 
 def test_running_workloads_must_stop_changing_only_during_trial() -> None:
@@ -465,3 +557,40 @@ def test_api_poll_repeats_only_during_trial_or_after_failure(
     seen: object, last: tuple[Check, ...], age: float, on_trial: bool, is_due: bool
 ) -> None:
     assert is_cluster_view_refresh_due(seen, last, age, on_trial=on_trial) is is_due
+
+
+NOW = Timestamp("2026-03-01T12:00:00Z")
+SHOP = replace(APP, application="shop", bound_at=add_seconds(NOW, -300))
+YOUNG = replace(SHOP, bound_at=add_seconds(NOW, -299))
+WORKING = Application(name="shop", revisions=("r1",), works=True, has_volumes=False)
+
+
+@pytest.mark.parametrize(
+    ("pods", "found"),
+    [
+        ((YOUNG,), ()),
+        ((unready(SHOP),), (replace(WORKING, works=False),)),
+        ((replace(SHOP, restarted_at=add_seconds(NOW, -599)),), (replace(WORKING, works=False),)),
+        ((replace(SHOP, restarted_at=add_seconds(NOW, -600)),), (WORKING,)),
+        (
+            (unready(SHOP), replace(YOUNG, revision="r2", has_volumes=True)),
+            (replace(WORKING, revisions=("r1", "r2"), has_volumes=True),),
+        ),
+    ],
+)
+def test_usual_work_groups_pods(pods: tuple[NodePod, ...], found: tuple[Application, ...]) -> None:
+    kured = replace(behind_init(pod("kured")), is_ready=True)
+    csi = replace(CSI, bound_at=SHOP.bound_at)
+    assert learn_usual_work(view(csi, unready(ETCD), kured, *pods), NOW) == UsualWork(
+        at=NOW, applications=found, workloads=(Workload(name=CSI.workload, revision="r1"),)
+    )
+
+
+def test_empty_node_remembers_its_applications_for_thirty_days() -> None:
+    before, end = learn_usual_work(view(SHOP, CSI), NOW), add_seconds(NOW, 30 * 86400)
+    last = add_seconds(end, -1)
+    assert learn_usual_work(view(), last, before) == UsualWork(at=NOW, applications=(WORKING,))
+    assert learn_usual_work(view(), end, before) == UsualWork(at=end)
+    assert learn_usual_work(view(SHOP), last, before) == UsualWork(
+        at=last, applications=(WORKING,)
+    )

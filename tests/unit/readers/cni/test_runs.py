@@ -1,9 +1,10 @@
 """Only a process of this host shows that a container runs in this boot."""
 
+import os
 from dataclasses import replace
 from pathlib import Path
 
-from tests.unit.core.verify.cluster_views import pod, view
+from tests.unit.core.verify.cluster_views import pod, unready, view
 from tests.unit.readers.cni.nodes import BEGAN, CILIUM, Node, identity, slice_of
 from trialboot.core.facts import Unknown
 from trialboot.core.verify.cluster_view import PodContainer
@@ -43,3 +44,13 @@ def test_container_age_and_restarts_are_unknown_if_proc_is_unreadable(tmp_path: 
     node = Node(tmp_path)
     (tmp_path / "proc/uptime").unlink()
     assert isinstance(with_container_age_and_restarts(node.host, VIEW), Unknown)
+
+
+def test_starting_pod_shows_its_sandbox_and_the_cpu_time_of_its_children(tmp_path: Path) -> None:
+    node = Node(tmp_path)
+    node.process(20, "make) -j", slice_of(CILIUM, identity("a")))
+    stat, second = tmp_path / "proc/20/stat", f" {os.sysconf('SC_CLK_TCK')}"
+    stat.write_text(stat.read_text().replace(f"S{' 0' * 14}", f"S{' 0' * 10}{second * 4}"))
+    seen = with_container_age_and_restarts(node.host, view(unready(VIEW.pods[0]), pod("other")))
+    found = [(one.has_sandbox, one.containers[0].cpu_seconds) for one in seen.pods]
+    assert found == [(True, 4.0), (False, 0.0)]

@@ -4,14 +4,16 @@ from dataclasses import replace
 
 import pytest
 
-from tests.unit.core.verify.cluster_views import down, pod, refused, unready, view
+from tests.unit.core.verify.cluster_views import crashing, down, pod, refused, unready, view
 from tests.unit.features.fleet.rules.samples import at
 from trialboot.core.boot_set import Fingerprint
 from trialboot.core.verify.cluster_promises import Resource, Workload
 from trialboot.core.verify.cluster_view import ClusterView, NodePod, PodContainer
+from trialboot.core.verify.usual_work import learn_usual_work
 from trialboot.features.fleet.rules.soak import SoakObservation
 from trialboot.features.fleet.rules.soak_checks import SoakBaseline, check_workloads_during_soak
 
+Pods = tuple[NodePod, ...]
 AGENT = pod("agent")
 BASELINE = SoakBaseline(
     fingerprint=Fingerprint("f"),
@@ -20,8 +22,11 @@ BASELINE = SoakBaseline(
 )
 
 
-def seen(found: ClusterView, *ignored: str) -> SoakObservation:
-    return check_workloads_during_soak(found, BASELINE, ignored=ignored, soak=1800, now=at(50))
+def seen(found: ClusterView, *ignored: str, past: Pods | None = ()) -> SoakObservation:
+    usual = None if past is None else learn_usual_work(view(*past), at(50))
+    return check_workloads_during_soak(
+        found, BASELINE, usual=usual, ignored=ignored, soak=1800, now=at(50)
+    )
 
 
 def app(name: str, *, volumes: bool = False, minute: int = 20) -> NodePod:
@@ -36,7 +41,17 @@ def after_init(one: NodePod, init: PodContainer) -> NodePod:
     return replace(one, containers=(init, *one.containers))
 
 
-RUNNING = (app("a"), app("b"), app("c"))
+def apps(names: str, **changes: object) -> Pods:
+    return tuple(replace(app(name), **changes) for name in names)
+
+
+def broken(names: str, **changes: object) -> Pods:
+    return tuple(map(crashing, apps(names, **changes)))
+
+
+RUNNING = apps("abc")
+FALL = "applications are not ready, or keep restarting: "
+NO_VOLUMES = "pods with volumes do not start: "
 INIT = PodContainer(name="init", is_lasting=False)
 
 
@@ -58,35 +73,74 @@ def test_removed_or_updated_daemonset_does_not_block_soak(pods: tuple[NodePod, .
     assert seen(view(*pods, gpus=2)) == SoakObservation()
 
 
-@pytest.mark.parametrize(
-    ("pods", "words"),
-    [
-        ((stuck("db"), stuck("queue"), *RUNNING), "pods with volumes do not start: ns/db-"),
-        ((after_init(stuck("db"), replace(INIT, last_end="Completed")), stuck("q")), "volumes"),
-        ((refused(app("x")), stuck("y", volumes=False), app("a")), "most pods do not start"),
-    ],
-)
-def test_several_applications_failing_to_start_block_soak(
-    pods: tuple[NodePod, ...], words: str
-) -> None:
-    assert words in seen(view(AGENT, *pods, gpus=2)).trouble
+def test_daemonset_that_the_trial_has_left_to_the_soak_is_judged() -> None:
+    logs = pod("logs")
+    found = seen(view(unready(logs), gpus=2), past=(logs,))
+    assert found == SoakObservation(trouble="daemonset ns/logs is not ready, it was before")
+
+
+FALLS = {
+    "all crash": (RUNNING, broken("abcdef"), f"{FALL}a, b, c"),
+    "the past is not known": (None, broken("xy"), f"{FALL}x, y"),
+    "half hang": (RUNNING, (*apps("ab"), *apps("xy", is_ready=False)), f"{FALL}x, y"),
+    "they keep restarting": (RUNNING, apps("ab", restarted_at=at(45)), f"{FALL}a, b"),
+    "one release that ran here": (RUNNING, broken("ab", release="shop"), f"{FALL}a, b"),
+    "one release that the runtime refuses": (
+        (),
+        tuple(map(refused, apps("xy", release="shop"))),
+        f"{FALL}x, y",
+    ),
+    "no sandbox": ((), (refused(app("x")), stuck("y", volumes=False), app("a")), f"{FALL}x, y"),
+    "a minority gets no volume": ((), (stuck("db"), stuck("q"), *RUNNING), f"{NO_VOLUMES}db, q"),
+    "an init container ran in the boot before": (
+        (),
+        (after_init(stuck("db"), replace(INIT, last_end="Completed")), stuck("q")),
+        f"{NO_VOLUMES}db, q",
+    ),
+}
+
+
+@pytest.mark.parametrize(("past", "pods", "words"), FALLS.values(), ids=FALLS)
+def test_clear_fall_names_the_applications(past: Pods | None, pods: Pods, words: str) -> None:
+    assert seen(view(*pods, gpus=2), past=past).trouble == words
+
+
+HARMLESS = {
+    "one application": ((), (stuck("db"), replace(stuck("db"), name="ns/db-2"))),
+    "one has just come": ((), (stuck("db"), stuck("queue", minute=47))),
+    "a replica runs": ((), (stuck("db"), stuck("a"), app("a"))),
+    "an init container runs": ((), (stuck("db"), after_init(stuck("queue"), INIT), *RUNNING)),
+    "a minority": (RUNNING, (*broken("xy"), *RUNNING)),
+    "a bad deployment of known applications": (RUNNING, broken("abc", revision="r2")),
+    "a bad release on an empty node": (RUNNING, broken("xyz", release="shop")),
+    "broken before": ((stuck("db"), stuck("q"), *RUNNING), (stuck("db"), stuck("q"))),
+    "as many were broken before": ((*apps("ab"), *broken("cd")), (*apps("ab"), *broken("xy"))),
+    "they have recovered": (RUNNING, apps("abc", restarted_at=at(40))),
+}
+
+
+@pytest.mark.parametrize(("past", "pods"), HARMLESS.values(), ids=HARMLESS)
+def test_faults_of_applications_hold_nothing(past: Pods, pods: Pods) -> None:
+    assert seen(view(*pods, gpus=2), past=past).trouble == ""
 
 
 @pytest.mark.parametrize(
-    "pods",
+    ("past", "pods", "words"),
     [
-        pytest.param((stuck("db"), replace(stuck("db"), name="ns/db-2")), id="one application"),
-        pytest.param((stuck("db"), stuck("queue", minute=47)), id="one has just come"),
-        pytest.param((stuck("db"), stuck("a"), app("a")), id="a replica runs"),
-        pytest.param((stuck("db"), after_init(stuck("queue"), INIT)), id="an init container runs"),
-        pytest.param((refused(app("x")), refused(app("y")), *RUNNING), id="a minority"),
-        pytest.param(
-            tuple(down(app(name, volumes=True), "ImagePullBackOff") for name in "xy"), id="images"
+        ((), (), ""),
+        (None, (), "no application runs here"),
+        (None, apps("x"), ""),
+        (RUNNING, (AGENT, app("x", minute=47), *broken("y")), "no application runs here"),
+        (RUNNING, apps("x"), "few applications run here"),
+        (apps("abcd"), apps("xy"), ""),
+        (apps("abcdefghij"), apps("xyz"), ""),
+        (
+            apps("d", has_volumes=True),
+            (*RUNNING, stuck("e")),
+            "no application with a volume runs here",
         ),
-        pytest.param(
-            tuple(down(app(name), "CrashLoopBackOff", "", "Error") for name in "xy"), id="crashes"
-        ),
+        (apps("d", has_volumes=True), apps("e", has_volumes=True), ""),
     ],
 )
-def test_application_specific_pod_failures_do_not_block_soak(pods: tuple[NodePod, ...]) -> None:
-    assert seen(view(AGENT, *pods, gpus=2)) == SoakObservation()
+def test_soak_says_which_usual_work_is_missing(past: Pods | None, pods: Pods, words: str) -> None:
+    assert seen(view(*pods, gpus=2), past=past) == SoakObservation(missing_work=words)

@@ -1,0 +1,68 @@
+"""Remembers what this node runs in service, and which pods do not get ready under the cordon."""
+
+from contextlib import suppress
+from dataclasses import replace
+from typing import Final
+
+from trialboot.core.boot_set import Fingerprint
+from trialboot.core.dataclass import dataclass
+from trialboot.core.errors import StoreError
+from trialboot.core.facts import Unknown
+from trialboot.core.trial.events import Judgement
+from trialboot.core.trial.values import is_known_good
+from trialboot.core.verify.cluster_checks import update_left_to_soak
+from trialboot.core.verify.cluster_view import ClusterView
+from trialboot.core.verify.usual_work import UsualWork, learn_usual_work
+from trialboot.core.words import Phase
+from trialboot.host.door import Host
+from trialboot.host.records import Record
+from trialboot.writers import store
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class KnownWork:
+    """What the verifications have seen of this node's pods."""
+
+    fingerprint: Fingerprint | None = None
+    """The last boot set that was in service."""
+    usual: UsualWork | None = None
+    earlier: UsualWork | None = None
+    """The work under the boot set before that one."""
+    left_to_soak: tuple[str, ...] = ()
+
+    def before(self, fingerprint: Fingerprint) -> UsualWork | None:
+        """Return the work from before a boot set ran; None if it is not known."""
+        return self.earlier if fingerprint == self.fingerprint else self.usual
+
+
+_RECORD: Final = Record(f"{store.STATE}/work.json", KnownWork)
+
+
+def load_known_work(host: Host) -> KnownWork:
+    """Return the record; an empty one if it is missing or damaged, which excuses nothing."""
+    known = _RECORD.load(host)
+    return known if isinstance(known, KnownWork) else KnownWork()
+
+
+def remember_work(host: Host, judgement: Judgement, view: ClusterView | Unknown | None) -> None:
+    """Update the record from the last view of a verification."""
+    if not isinstance(view, ClusterView) or view.unready or not view.is_of_this_boot:
+        return
+    trial = store.read_trial(host)
+    if trial.running is None or trial.boot != judgement.boot:
+        return
+    after = known = load_known_work(host)
+    if trial.phase in {Phase.TRIAL, Phase.CONDEMNED}:
+        is_control = trial.phase is Phase.CONDEMNED and is_known_good(trial, trial.running)
+        after = replace(known, left_to_soak=update_left_to_soak(view, is_control=is_control))
+    elif not view.is_cordoned:  # each drain begins with a cordon
+        fingerprint = trial.running.boot_set.fingerprint
+        after = replace(
+            known,
+            fingerprint=fingerprint,
+            usual=learn_usual_work(view, judgement.at, known.usual),
+            earlier=known.before(fingerprint),
+        )
+    if after != known:
+        with suppress(StoreError):  # a full disk is reported with the contract
+            _RECORD.save(host, after)

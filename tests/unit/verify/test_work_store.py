@@ -1,0 +1,72 @@
+"""What a node remembers of its pods from one boot set to the next, and how its soak uses that."""
+
+from dataclasses import replace
+from pathlib import Path
+
+import pytest
+
+from tests.fakes.folder import folder_host
+from tests.unit.core.trial.samples import choice
+from tests.unit.core.verify.cluster_views import pod, unready, view
+from tests.unit.core.verify.nodes import FLANNEL
+from tests.unit.core.verify.stories import promise
+from tests.unit.features.fleet.rules.samples import at
+from tests.unit.features.fleet.rules.test_soak_checks import FALL, apps, broken
+from trialboot.core.trial.events import Judgement
+from trialboot.core.trial.values import Decision, Trial
+from trialboot.core.verify.cluster_view import ClusterView
+from trialboot.core.verify.verdict import Verdict
+from trialboot.core.words import Outcome, Phase
+from trialboot.features.fleet.rules.soak import SoakObservation
+from trialboot.features.fleet.soak import judge_soak
+from trialboot.host.door import Host
+from trialboot.verify.work_store import KnownWork, load_known_work, remember_work
+from trialboot.writers import store
+from trialboot.writers.contracts import CONTRACTS
+
+
+@pytest.fixture
+def host(tmp_path: Path) -> Host:
+    return folder_host(tmp_path)
+
+
+def verify(host: Host, kernel: str, seen: ClusterView, **changes: object) -> None:
+    trial = Trial(boot="b", running=choice(kernel), known_good=choice("old").boot_set)
+    store.save_decision(host, Decision(trial=replace(trial, **changes)))
+    verdict = Verdict(outcome=Outcome.SOUND, reasons=())
+    remember_work(host, Judgement(boot="b", at=at(50), verdict=verdict), seen)
+
+
+def soak(host: Host, kernel: str, seen: ClusterView) -> SoakObservation:
+    return judge_soak(host, seen, choice(kernel).boot_set.fingerprint, soak=1800, now=at(50))
+
+
+def test_soak_compares_with_the_work_before_the_drain(host: Host) -> None:
+    usual, failing = view(*apps("ab", has_volumes=True)), view(*broken("ab"))
+    verify(host, "old", usual)
+    verify(host, "old", replace(failing, is_cordoned=True))
+    verify(host, "old", replace(failing, unready="it shuts down"))
+    for _ in range(3):  # what the new kernel shows never becomes its own past
+        assert soak(host, "new", failing).trouble == f"{FALL}a, b"
+        assert soak(host, "new", view(*apps("xy"))) == SoakObservation(
+            missing_work="no application with a volume runs here"
+        )
+        verify(host, "new", failing)
+    assert soak(host, "new", usual) == SoakObservation()
+
+
+def test_soak_does_not_use_the_baseline_of_an_earlier_change(host: Host) -> None:
+    for kernel, gpus in (("new", 1), ("newer", 2)):
+        CONTRACTS.save(host, (promise(replace(FLANNEL, cluster=view(gpus=gpus))),))
+        lost = f"0 of nvidia.com/gpu are allocatable, {gpus} before"
+        assert soak(host, kernel, view()).trouble == lost
+
+
+def test_only_the_known_good_shows_what_the_cordon_causes(host: Host) -> None:
+    waiting = view(unready(pod("logs")))
+    verify(host, "new", waiting, phase=Phase.TRIAL)
+    verify(host, "new", waiting, phase=Phase.CONDEMNED)
+    verify(host, "old", waiting, phase=Phase.CONDEMNED, boot="an earlier one")
+    assert load_known_work(host) == KnownWork()
+    verify(host, "old", waiting, phase=Phase.CONDEMNED)
+    assert load_known_work(host) == KnownWork(left_to_soak=("daemonset ns/logs",))
