@@ -4,7 +4,8 @@ from dataclasses import replace
 
 import pytest
 
-from tests.unit.core.verify.cluster_views import down, pod, unready, view
+from tests.unit.core.verify.cluster_views import as_init, crashing, down, pod, unready, view
+from tests.unit.core.verify.host_states import ROOT, SERVER, card, fstab, gpu, mounted
 from tests.unit.core.verify.nodes import CALICO, CILIUM
 from tests.unit.core.verify.stories import WORSE, Story, expected, told, worse
 
@@ -15,6 +16,8 @@ SUBPATH = 'failed to prepare subPath for volumeMount "config"'
 RUNTIME = "container runtime is down"
 READY = replace(CILIUM, cluster=view())
 NOT_READY = replace(CILIUM, cluster=replace(view(), unready=RUNTIME))
+SATELLITE, AGENT = pod("linstor-satellite"), pod("cilium", in_host_network=True)
+WITH_BOOT = replace(SERVER, mounts=(ROOT, mounted("/boot")), boot_mounts=fstab("/boot"))
 
 OUTAGES: dict[str, Story] = {
     "gpu-operator#1220: the driver's pod crashes on kernel 6.5": worse(
@@ -49,6 +52,35 @@ OUTAGES: dict[str, Story] = {
         replace(CILIUM, cluster=view(down(LOGS, "CreateContainerConfigError", SUBPATH), PLUGIN)),
         "daemonset ns/fluent-bit is not ready, it was before: "
         f"container main: CreateContainerConfigError: {SUBPATH}",
+        elsewhere=True,
+    ),
+    "zitseng.com: the network card is dead": worse(
+        replace(READY, host=SERVER),
+        replace(READY, host=replace(SERVER, devices=(card(""), card(port=1), gpu()))),
+        "device network 8086:1572 at 0000:3b:00.0 has no driver, had i40e",
+        at=130,
+    ),
+    "piraeus-operator#872: DRBD's loader fails, even for a pod that is left to the soak": worse(
+        replace(CILIUM, cluster=view(SATELLITE)),
+        replace(
+            CILIUM,
+            cluster=replace(
+                view(as_init(crashing(SATELLITE))), left_to_soak=(SATELLITE.workload,)
+            ),
+        ),
+        "daemonset ns/linstor-satellite is not ready, it was before: "
+        "container init: CrashLoopBackOff",
+        elsewhere=True,
+    ),
+    "fedora-coreos-tracker#322: the unit of /boot vanishes": worse(
+        replace(READY, host=WITH_BOOT),
+        replace(READY, host=replace(WITH_BOOT, mounts=(ROOT,), boot_mounts=())),
+        "file system /boot (xfs) is not mounted",
+    ),
+    "ClusterCreator#64: Cilium restarts again and again": worse(
+        replace(CILIUM, cluster=view(AGENT)),
+        replace(CILIUM, cluster=view(crashing(AGENT))),
+        "daemonset ns/cilium is not ready, it was before: container main: CrashLoopBackOff",
         elsewhere=True,
     ),
 }

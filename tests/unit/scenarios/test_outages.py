@@ -1,0 +1,95 @@
+"""Outages of docs/incidents.md that are stopped before or after the verdict, as data."""
+
+from pathlib import Path
+
+import pytest
+
+from tests.unit.core.nextboot.test_used_modules import compared, tree
+from tests.unit.core.trial import samples
+from tests.unit.core.trial.test_probation import AT, GUARDED, NEW, OLD, POLICY
+from tests.unit.core.verify.cluster_views import view
+from tests.unit.features.fleet.rules.samples import at
+from tests.unit.features.fleet.rules.test_soak_checks import FALL, Pods, apps, broken, seen
+from tests.unit.scenarios.whole_nodes import armed_node
+from trialboot.core.nextboot.compare import list_objections
+from trialboot.core.nextboot.facts import Module
+from trialboot.core.timestamp import add_seconds
+from trialboot.core.trial.boot_end import BootEnd, Ending
+from trialboot.core.trial.events import Booted
+from trialboot.core.trial.machine import step
+from trialboot.core.trial.may_reboot import reboot_obstacles
+from trialboot.core.words import Phase
+from trialboot.writers import store
+
+
+@pytest.mark.parametrize(
+    ("name", "folder"),
+    [
+        pytest.param("aufs", "ubuntu/aufs", id="kubernetes#14162"),
+        pytest.param("i915", "drivers/gpu/drm/i915", id="home-ops#8500"),
+    ],
+)
+def test_lost_module_is_refused(name: str, folder: str) -> None:
+    used = Module(name=name, references=2, path=f"kernel/{folder}/{name}.ko")
+    hint = "is a package such as linux-modules-extra missing?"
+    assert list_objections(compared(tree(name), tree(), used)) == (
+        f"{name} is missing from the next kernel (in use); {hint}",
+    )
+
+
+def test_cut_menu_forbids_the_reboot(tmp_path: Path) -> None:
+    """AKS#412."""
+    node, trial = armed_node(tmp_path)
+    menu = (tmp_path / "boot/grub/grub.cfg").read_text()
+    found = []
+    for text in (menu, f"true; fi\n{menu[menu.rindex('insmod gzio') :]}"):
+        node.write("/boot/grub/grub.cfg", text)
+        after = node.decide(trial)
+        outlook = store.OUTLOOK.load(node.host)
+        found.append(
+            reboot_obstacles(after, outlook, package_run="", unfinished=False, stale=False)
+        )
+    whole, (cut,) = found
+    assert whole == ()
+    assert cut.endswith("line 1: «fi» is a syntax error to GRUB there")
+
+
+def test_candidate_that_never_comes_up_fails() -> None:
+    """Intel's microcode#96 and lxc-ci#976: the one-shot is used up, and the known-good runs."""
+    trial = step(samples.WAITING, samples.booted(samples.GOOD), POLICY).trial
+    failed = [one.fingerprint for one in trial.condemned]
+    assert (trial.phase, failed) == (Phase.CONDEMNED, [samples.NEW.boot_set.fingerprint])
+
+
+@pytest.mark.parametrize(
+    ("how", "hours", "count"),
+    [
+        pytest.param(Ending.PANIC, 1, 2, id="AKS#1204"),
+        pytest.param(Ending.UNKNOWN, 8, 3, id="ansible-role-upgrade#11"),
+        pytest.param(Ending.UNKNOWN, 48, 3, id="microcode#15"),
+    ],
+)
+def test_crashes_fail_the_probation(how: Ending, hours: int, count: int) -> None:
+    trial, ends = GUARDED, ()
+    for number in range(1, count + 1):
+        assert trial.known_good == NEW.boot_set
+        now, boot = add_seconds(AT, number * hours * 3600), f"boot-{number}"
+        ends += (
+            BootEnd(boot=trial.boot, found_in=boot, at=now, release=NEW.boot_set.release, how=how),
+        )
+        event = Booted(at=now, boot=boot, running=NEW, once_pending=False, ends=ends)
+        trial = step(trial, event, POLICY).trial
+    assert (trial.phase, trial.known_good) == (Phase.CONDEMNED, OLD.boot_set)
+
+
+@pytest.mark.parametrize(
+    "hit",
+    [
+        pytest.param(apps("abc", restarted_at=at(47)), id="kubernetes#105762"),
+        pytest.param(broken("abc"), id="bottlerocket#4261"),
+        pytest.param(apps("abc", is_ready=False), id="bottlerocket#4308"),
+    ],
+)
+def test_soak_holds_the_fleet_if_half_the_applications_are_hit(hit: Pods) -> None:
+    found = seen(view(*hit, *apps("def"), gpus=2), past=apps("abcdef"))
+    assert found.trouble == f"{FALL}a, b, c"
