@@ -8,10 +8,12 @@
 groups:
   - name: trialboot-trials
     rules:
+      # A rollback that gets a second trial needs nobody.
       - alert: TrialbootRecovered
         expr: |
           (
             trialboot_phase{phase="recovered"} == 1
+            unless on (cluster, job, instance) trialboot_second_trial_pending == 1
             unless on (cluster, job, instance) (
               trialboot_boot_set_info{state="candidate"}
               and on (cluster, job, instance, release) trialboot_boot_set_info{state="unproven"}
@@ -28,7 +30,7 @@ groups:
           description: >-
             A trial of kernel {{ or $labels.release "(not known)" }} failed on {{ $labels.instance }}.
             The node rebooted into {{ $labels.running }}, its network is proven, and it accepts pods
-            again. The failed boot set is not tried a second time.
+            again. The failed boot set is not tried again.
           runbook_url: file:///usr/share/doc/trialboot/alerts.md#trialbootrecovered
 
       - alert: TrialbootUnproven
@@ -37,6 +39,7 @@ groups:
             trialboot_boot_set_info{state="candidate"}
             and on (cluster, job, instance, release) trialboot_boot_set_info{state="unproven"}
             and on (cluster, job, instance) trialboot_phase{phase="recovered"} == 1
+            unless on (cluster, job, instance) trialboot_second_trial_pending == 1
           )
           * on (cluster, job, instance) group_left (running) trialboot_info
         labels:
@@ -56,6 +59,7 @@ groups:
             unless on (cluster, job, instance, release) trialboot_boot_set_info{state="unproven"}
             and on (cluster, job, instance)
             trialboot_phase{phase=~"condemned|recovered|stranded"} == 1
+            unless on (cluster, job, instance, release) trialboot_boot_set_info{state="in_doubt"}
           ) >= 2
         labels:
           severity: critical
@@ -94,7 +98,7 @@ groups:
             reboot it again.
           runbook_url: file:///usr/share/doc/trialboot/alerts.md#trialbootstranded
 
-      # verify.deadline_seconds is 15 minutes at most; a restarting agent may get a few more.
+      # A verdict takes 20 minutes at most, even while a pull or a build goes on.
       - alert: TrialbootTrialOverdue
         expr: |
           (
@@ -148,6 +152,23 @@ groups:
 
   - name: trialboot-next-boot
     rules:
+      # The reason is no label, because each change of it would end the alert and begin another.
+      - alert: TrialbootNodeBehind
+        expr: |
+          (time() - trialboot_update_pending_since_timestamp_seconds > 13 * 86400)
+          * on (cluster, job, instance) group_left (running) trialboot_info
+        for: 1h
+        labels:
+          severity: warning
+        annotations:
+          summary: "{{ $labels.instance }} has an update that it does not run"
+          description: >-
+            {{ $labels.instance }} still runs kernel {{ $labels.running }}, and has had an update for
+            {{ $value | humanizeDuration }}. Reason:
+            {{ range printf "trialboot_update_pending_info{cluster=%q,job=%q,instance=%q}"
+            $labels.cluster $labels.job $labels.instance | query }}{{ .Labels.reason }}{{ end }}.
+          runbook_url: file:///usr/share/doc/trialboot/alerts.md#trialbootnodebehind
+
       # trialboot repairs most damage by itself, and a package run may cause it for some minutes.
       - alert: TrialbootKnownGoodDamaged
         expr: |
@@ -359,7 +380,7 @@ groups:
           description: >-
             A node began to try a change with kernel {{ $labels.release }}
             {{ $value | humanizeDuration }} ago. It may have hung, or be gone. The other nodes wait
-            until it reports a result, or until somebody removes its entry from the rollout board.
+            until it reports a result, or until its Node is deleted.
           runbook_url: file:///usr/share/doc/trialboot/alerts.md#trialbootfleetsilent
 
       # max_over_time bridges the minutes without an answer after a reboot: the week keeps counting.

@@ -178,7 +178,7 @@ def test_dashboard_lists_exactly_the_nodes_needing_attention(
 ) -> None:
     query, _ = QUERIES[0]
     fine = {"healthy", "trial", "upgraded", "unkept", "failed-run", "unprotected", *UNIFORM}
-    fine |= {"stopped", "silent", "untried"}
+    fine |= {"stopped", "silent", "untried", "in-doubt", "observing"}
     wanted = {*NODES} - fine
 
     def named() -> set[str]:

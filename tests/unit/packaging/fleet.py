@@ -13,10 +13,13 @@ from prometheus_client.parser import text_string_to_metric_families
 from tests.unit.core.verify.samples import boot_set
 from tests.unit.report.metrics_state import OUTLOOK, state
 from tests.unit.report.states import AT
-from trialboot.core.facts import EntryId, ProgramSize, Unknown
+from trialboot.core.facts import BootId, EntryId, ProgramSize, Unknown
 from trialboot.core.gate.board import Asked, Candidate, Entry, Permission
 from trialboot.core.packages.transaction import State, Transaction
 from trialboot.core.protection import Protection
+from trialboot.core.timestamp import Timestamp
+from trialboot.core.trial.behind import Behind, Wait
+from trialboot.core.trial.observed import Observed, ObservedBoot, Would
 from trialboot.core.trial.values import Choice, Comparison, Condemned, Probation, Refused, Trial
 from trialboot.core.verify import verdict as verdicts
 from trialboot.core.verify.verdict import Check, Verdict
@@ -86,6 +89,21 @@ def compared(phase: Phase, result: Control) -> dict[str, Any]:
     )
 
 
+def in_doubt(phase: Phase, result: Control | None = None) -> dict[str, Any]:
+    """Return the state of a node whose failed trial will be repeated."""
+    failed = replace(
+        FAILED, in_doubt=True, comparison=Comparison(result=result) if result else None
+    )
+    wanted = {"wanted": choice(NEW)}
+    return node(phase, trial={"condemned": (failed,)}, outlook=wanted, second_trial_at=AT)
+
+
+def behind(reason: Wait) -> dict[str, Any]:
+    """Return the state of a node that is 13 days behind when promtool's clock is 2:00."""
+    since = Timestamp("1969-12-19T02:00:00Z")
+    return node(behind=Behind(since=since, release=NEW, reason=reason, why="w"))
+
+
 def protected(level: Level) -> dict[str, Any]:
     return node(outlook={"protection": Protection(level=level)})
 
@@ -128,6 +146,9 @@ JUST_STARTED: Final = state(
     Trial(known_good=choice(OLD).boot_set, pinned=True), trouble=("node: away",), waiting=True
 )
 """What the daemon publishes before its first snapshot: it does not even know what runs."""
+OBSERVED: Final = ObservedBoot(
+    boot=BootId("b"), at=AT, choice=choice(NEW), good=choice(OLD).boot_set, result=Would.ROLL_BACK
+)
 STATES: Final[Mapping[str, dict[str, Any]]] = {
     "recovered": node(Phase.RECOVERED),
     "crashed": node(
@@ -152,10 +173,13 @@ STATES: Final[Mapping[str, dict[str, Any]]] = {
     "unprotected": protected(Level.NONE),
     "stopped": waits_for_fleet(Answer.FAILED),
     "silent": waits_for_fleet(Answer.WAIT, trying_since="2026-01-01T10:59:00Z"),
+    "behind": behind(Wait.HOLD),
+    "in-doubt": in_doubt(Phase.RECOVERED),
+    "observing": node(mode="observe", observed=Observed(boots=(OBSERVED,))),
     "untried": UNTRIED,
     "upgraded": node(running=NEW, known_good=NEW),
 }
-"""Nodes that need somebody, by what is wrong with them; and one with another kernel."""
+"""Nodes that need somebody, by what is wrong with them; and a few that only look different."""
 
 
 def page(shown: Mapping[str, Any], now: float, *, daemon_runs: bool = True) -> str:

@@ -1,4 +1,4 @@
-"""promtool plays hours of a cluster to the alert rules: each fires for its trouble, and no other.
+"""promtool simulates a cluster for the alert rules: each fires for its trouble, and no other.
 
 The samples come from pages that trialboot renders, so no rule can rely on a metric that is not
 there.
@@ -20,7 +20,9 @@ from tests.unit.packaging.fleet import (
     NEW,
     ON_TRIAL,
     STATES,
+    behind,
     compared,
+    in_doubt,
     node,
     package_run,
     page,
@@ -29,6 +31,7 @@ from tests.unit.packaging.fleet import (
     waits_for_fleet,
 )
 from trialboot.core.packages.transaction import State
+from trialboot.core.trial.behind import Wait
 from trialboot.core.words import Answer, Control, Level, Phase
 
 RUNBOOK: Final = ROOT / "docs/operations/alerts.md"
@@ -121,6 +124,7 @@ TROUBLES: Final[Mapping[str, tuple[int, Story]]] = {
     "TrialbootPackageRunFailed": (60, [(70, package_run(State.INTERRUPTED))]),
     "TrialbootDaemonDead": (10, [(20, DEAD)]),
     "TrialbootTrouble": (30, [(40, STATES["trouble"])]),
+    "TrialbootNodeBehind": (111, [(80, behind(Wait.FLEET)), (50, behind(Wait.REBOOT))]),
     "TrialbootGone": (20, [(30, GONE)]),
     "TrialbootProtectionLowered": (30, [(40, protected(Level.PANIC_ONLY))]),
 }
@@ -130,7 +134,7 @@ TROUBLES: Final[Mapping[str, tuple[int, Story]]] = {
 @pytest.mark.parametrize("alert", TROUBLES)
 def test_each_node_fault_fires_only_the_matching_alert(tmp_path: Path, alert: str) -> None:
     after, story = TROUBLES[alert]
-    stories = {"worker-7": [(BEFORE, HEALTHY), *story], "worker-8": [(2 * BEFORE, HEALTHY)]}
+    stories = {"worker-7": [(BEFORE, HEALTHY), *story], "worker-8": [(3 * BEFORE, HEALTHY)]}
     play(tmp_path, stories, quiet=BEFORE + after - 1, then=[f"{alert} worker-7"])
 
 
@@ -229,6 +233,13 @@ HEALTHY_STORIES: Final[Mapping[str, Story]] = {
         (20, node(Phase.TRIAL, None, running=NEW, trouble=("node: away",), waiting=True)),
         (5, node(running=NEW, known_good=NEW, trial={"pinned": False})),
         (90, STATES["upgraded"]),
+    ],
+    "first doubt": [
+        (5, ON_TRIAL),
+        (5, in_doubt(Phase.CONDEMNED)),
+        (30, in_doubt(Phase.RECOVERED)),
+        (30, in_doubt(Phase.RECOVERED, Control.OVER)),
+        (30, ARMED),
     ],
     "restart of the daemon": [(2, DEAD), (1, JUST_STARTED), (90, HEALTHY)],
 }
