@@ -35,6 +35,7 @@ from trialboot.host.records import Record
 from trialboot.readers import kernel
 from trialboot.verify import proof as proving
 from trialboot.verify.amendments import read_contract_amendments
+from trialboot.verify.work_store import remember_work
 from trialboot.writers import store
 from trialboot.writers.contracts import CONTRACTS, CONTRACTS_KEPT
 
@@ -91,8 +92,10 @@ def learn_and_store_contract(
 ) -> Contract | Unknown:
     """Renew and store the contract from a sound boot; Unknown if there is nothing to learn from.
 
-    The node must not be reported as NotReady, and its CNI must have run for a while.
+    The node must not be reported as NotReady, and its CNI must have run for a while. The
+    node's work and its old faults are stored after any verdict.
     """
+    remember_work(host, judgement, seen.cluster)
     _update_old_faults(host, judgement, seen)
     fresh = _learn_contract_from_this_boot(host, judgement, seen)
     if isinstance(fresh, Unknown):

@@ -186,7 +186,9 @@ def test_proof_is_rerun_when_dns_pods_become_ready(tmp_path: Path) -> None:
 
 def test_proof_check_waits_for_dns_pod_starting_on_this_node(tmp_path: Path) -> None:
     slow_checks = SlowChecks(host_with_services(tmp_path, (API,), (API, DNS)), Config())
-    starting = replace(NO_DNS_POD, pods=(NodePod(uid="1", name="kube-system/coredns-1"),))
+    starting = replace(
+        NO_DNS_POD, pods=(NodePod(uid="1", name="kube-system/coredns-1", is_dns=True),)
+    )
     _, check = slow_checks.run_if_due((), starting)
     assert (check.answer, check.waits) == (CheckAnswer.NO_VERDICT, True)
     assert check.reasons == (f"{DNS_SUBJECT}, because it has no ready backend",)

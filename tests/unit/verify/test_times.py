@@ -6,7 +6,7 @@ from pathlib import Path
 import pytest
 
 from tests.unit.core.trial.samples import GOOD
-from tests.unit.core.verify.cluster_views import DNS, pod, running, unready, view
+from tests.unit.core.verify.cluster_views import DNS, building, pod, running, unready, view
 from tests.unit.core.verify.nodes import agent, cni
 from tests.unit.verify.simulated_node import (
     APP,
@@ -118,3 +118,13 @@ def test_slow_known_good_is_not_cut_short(tmp_path: Path, why: str) -> None:
     node.verify(UNREADY)
     node.boot(GOOD)
     assert node.verify(lambda at: slow if at < 240 else WELL).outcome is Outcome.SOUND
+
+
+@pytest.mark.parametrize(
+    ("needs", "outcome", "seconds"), [(660, "sound", 740), (9999, "worse", 1220)]
+)
+def test_build_gets_more_time(tmp_path: Path, needs: int, outcome: str, seconds: int) -> None:
+    node, busy = learned(tmp_path), Moment(replace(K3S, cluster=view(building(PROXY), APP)))
+    node.boot()
+    verdict = node.verify(lambda at: busy if at < needs else WELL)
+    assert (verdict.outcome, node.clock.seconds) == (outcome, seconds)

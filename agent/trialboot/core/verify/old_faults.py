@@ -16,7 +16,7 @@ from trialboot.core.verify.proof import TARGETS
 from trialboot.core.verify.reach import subjects_created_by_agents
 from trialboot.core.verify.verdict import NOT_TRIED, Check, CheckAnswer, Verdict, broken_subjects
 
-BROKEN_BEFORE: Final = "it was broken before the reboot"
+_BROKEN_BEFORE: Final = "it was broken before the reboot"
 _FILTERED: Final = subjects_for_ping_groups(*(one for one in Group if one is not Group.API))
 """Pings that a firewall or a policy may drop while applications work."""
 
@@ -48,14 +48,15 @@ def find_bearable_faults(verdict: Verdict, case: ComparisonContext) -> frozenset
     spare = spare.difference(subjects_created_by_agents(contract)).union(_FILTERED)
     broken = broken_subjects(verdict.checks) - {TARGETS}
     broken -= {one.subject for one in contract.kernel_health}
-    return frozenset(broken) if broken <= spare else None
+    return None if broken - spare else frozenset(broken)
 
 
-def leave_out(check: Check, subjects: Collection[str], why: str = BROKEN_BEFORE) -> Check:
+def leave_out(check: Check, subjects: Collection[str], why: str = "") -> Check:
     """Return the check with these subjects as not tried. It passes if no other one is broken."""
     left_out = [subject for subject in check.broken if subject in subjects]
     if not left_out:
         return check
+    why = why or _BROKEN_BEFORE
     check = replace(
         check,
         broken=tuple(subject for subject in check.broken if subject not in subjects),

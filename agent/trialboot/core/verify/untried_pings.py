@@ -4,7 +4,7 @@ from collections.abc import Iterable, Iterator
 from typing import Final
 
 from trialboot.core.facts import Unknown
-from trialboot.core.verify.cluster_view import ClusterView, NodePod
+from trialboot.core.verify.cluster_view import ClusterView
 from trialboot.core.verify.contract import line_matches_any_pattern
 from trialboot.core.verify.pings import (
     FAMILIES,
@@ -49,20 +49,11 @@ def is_waiting_for_dns_pods(
         cluster
     ):
         return False
-    is_starting = any(_may_serve_dns(pod) and not pod.is_ready for pod in cluster.pods)
+    # Other pods may wait for the DNS or, like kured's, for this verdict.
+    is_starting = any(pod.is_dns and not pod.is_ready for pod in cluster.pods)
     return is_starting and any(
         _is_group_expected_to_answer(Group.DNS, one, before, ignore) for one in FAMILIES
     )
-
-
-def _may_serve_dns(pod: NodePod) -> bool:
-    """Return whether a pod may be a backend of the DNS Service, which is in `kube-system`.
-
-    A drain leaves the pods of DaemonSets. They may wait for the DNS or, like kured's, for the
-    verdict, so the verdict must not wait for them, unless the DNS itself is their DaemonSet.
-    """
-    is_near = pod.name.startswith("kube-system/") and not pod.in_host_network
-    return is_near and (not pod.workload or "dns" in pod.workload)
 
 
 def _is_group_expected_to_answer(

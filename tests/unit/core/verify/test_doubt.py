@@ -15,9 +15,10 @@ from trialboot.core.verify.contract import (
     NO_AMENDMENTS,
     Amendments,
     CniPromise,
+    iter_promises,
     with_non_network_promises,
 )
-from trialboot.core.verify.facts import Unit, UnitState
+from trialboot.core.verify.facts import Rule, Unit, UnitState
 from trialboot.core.verify.judging import (
     Sample,
     VerdictTimeLimits,
@@ -26,8 +27,8 @@ from trialboot.core.verify.judging import (
     judge_shared_fault,
 )
 from trialboot.core.verify.old_faults import find_bearable_faults, leave_out
-from trialboot.core.verify.pings import OTHER_NODES
-from trialboot.core.verify.promises import PolicyEnforcer
+from trialboot.core.verify.pings import OTHER_NODES, Group, subjects_for_ping_groups
+from trialboot.core.verify.promises import NodeLink, PolicyEnforcer
 from trialboot.core.verify.proof import TARGETS
 from trialboot.core.verify.reach import (
     excuse_control_plane_outage,
@@ -202,11 +203,26 @@ def test_lost_policy_fails_a_trial(
 
 
 def test_only_the_nodes_own_extras_are_bearable() -> None:
-    case = build_comparison_context(CONTRACT, NODE.network, Amendments(pin=("*10.0.0.0/24*",)))
-    promises = (*CONTRACT.links, *CONTRACT.routes, *CONTRACT.sysctls, *CONTRACT.tunnels)
+    own = Rule(
+        family=2,
+        priority=9,
+        source="",
+        destination="10.9.0.0/16",
+        mark="",
+        input_link="",
+        table=9,
+        action="lookup",
+    )
+    contract = promise(replace(NODE, rules=(own,)))
+    to_pods = replace(contract.routes[0], destination="10.244.1.0/24", link="cni0")
+    links = (*contract.links, NodeLink(name="tap0", kind="tun", master="cni0"))
+    contract = replace(contract, links=links, routes=(*contract.routes, to_pods))
+    case = build_comparison_context(contract, NODE.network, Amendments(pin=("*10.0.0.0/24*",)))
+    promises = (*contract.links, *contract.routes, *contract.rules, *contract.sysctls)
     assert [x.subject for x in promises if find_bearable_faults(worse(x.subject), case)] == [
         "link: eth1",
         "route: 10.9.0.0/16 dev eth0 table 254",
+        contract.rules[0].subject,
     ]
     assert find_bearable_faults(worse(EGRESS, TARGETS, "kernel: no oops"), case) == {EGRESS}
     assert find_bearable_faults(worse(EGRESS, "reach: API Service over IPv4"), case) is None
@@ -214,7 +230,29 @@ def test_only_the_nodes_own_extras_are_bearable() -> None:
 
 def test_check_passes_only_if_all_its_faults_are_left_out() -> None:
     untried = ("not tried: a, because it was broken before the reboot",)
-    assert leave_out(LATE, {"b"}) == LATE
+    nameless = replace(LATE, broken=())
+    assert (leave_out(LATE, {"b"}), leave_out(nameless, {"b"})) == (LATE, nameless)
+    again = leave_out(replace(LATE, untried=("x",)), {"a"}, "y")
+    assert again.untried == ("x", "not tried: a, because y")
     assert leave_out(LATE, {"a"}) == Check(name="links", answer=CheckAnswer.PASS, untried=untried)
     both = replace(LATE, broken=("a", "b"))
     assert leave_out(both, {"a"}) == replace(both, broken=("b",), untried=untried)
+
+
+@pytest.mark.parametrize("group", Group)
+def test_which_lost_pings_are_proof_and_which_bearable(group: Group) -> None:
+    case = build_comparison_context(CONTRACT, NODE.network)
+    for subject in subjects_for_ping_groups(group):
+        (lost,) = mark_ping_loss_as_clear_failure(
+            [replace(LATE, name="proof", broken=(subject,))], []
+        )
+        assert lost.is_proof is (group in {Group.PODS, Group.API})
+        assert find_bearable_faults(worse(subject), case) == (
+            None if group is Group.API else {subject}
+        )
+
+
+def test_policy_is_a_line_and_is_checked_only_where_promised() -> None:
+    assert POLICY in [one.line for one in iter_promises(CONTRACT)]
+    checks, _ = compare_with_contract(CONTRACT, SEEN, Amendments(ignore=(POLICY,)), on_trial=True)
+    assert "policy" not in [check.name for check in checks]

@@ -110,20 +110,16 @@ def test_previously_answering_service_is_untried_if_it_cannot_be_pinged() -> Non
 
 def test_dns_is_awaited_only_while_local_dns_pods_may_be_starting() -> None:
     before = ("ping dns IPv4 from any pod",)
-    pod = NodePod(uid="1", name="kube-system/coredns-1")
+    pod = NodePod(uid="1", name="kube-system/coredns-1", is_dns=True)
     starting = replace(CLUSTER, dns_service=replace(DNS, backends=()), pods=(pod,))
     assert is_waiting_for_dns_pods(starting, before, ())
-    on_each_node = replace(pod, workload="daemonset kube-system/coredns")
-    assert is_waiting_for_dns_pods(replace(starting, pods=(on_each_node,)), before, ())
     assert not is_waiting_for_dns_pods(starting, (), ())
     assert not is_waiting_for_dns_pods(starting, before, ("reach: cluster DNS*",))
     for cluster in (
         Unknown("away"),
         replace(starting, dns_service=DNS),
         replace(starting, pods=()),
-        replace(starting, pods=(replace(pod, workload="daemonset kube-system/kured"),)),
-        replace(starting, pods=(replace(pod, name="shop/operator-1"),)),
-        replace(starting, pods=(replace(pod, is_ready=True), replace(pod, in_host_network=True))),
+        replace(starting, pods=(replace(pod, is_ready=True), replace(pod, is_dns=False))),
     ):
         assert not is_waiting_for_dns_pods(cluster, before, ())
 
