@@ -41,6 +41,11 @@ def drill_command(host: Host, *, failure: str, yes: bool, call_off: bool) -> int
         raise HostError(f"no drill was started: {against}")
     raise_if_daemon_refuses(host, "drill", failure)
     _announce_drill(host, kind, state)
+    if (state.get("fleet") or {}).get("control_plane"):  # not in older states
+        print_message_to_stderr(
+            "WARNING: a drill takes no turn. If another control plane node is down, etcd can lose "
+            "its quorum: ask «trialboot may-reboot» first."
+        )
     require_confirmation(yes=yes)
     call_daemon(host, "Drill", failure)
     try:

@@ -88,7 +88,8 @@ def describe_wait_for_contract(state: Mapping[str, Any]) -> str:
     if not refused or refused["objections"] or len(refused["obstacles"]) != 1:
         return ""
     (why,) = refused["obstacles"]
-    return str(why).removeprefix("it ") if why.startswith(WAITS_FOR_CONTRACT) else ""
+    _, is_waiting, details = why.partition(WAITS_FOR_CONTRACT)
+    return f"waits for this node's baseline (its contract){details}" if is_waiting else ""
 
 
 def _describe_known_good_as_next_boot(state: Mapping[str, Any]) -> str:

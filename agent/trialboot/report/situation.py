@@ -391,6 +391,7 @@ def _armed_situation(state: Mapping[str, Any]) -> Situation:
         return Situation(WAITING, f"{new} is to be tried", f"no reboot yet: {why}", WATCH)
     fleet = state.get("fleet") or {}
     must_reserve = fleet.get("must_reserve") and not fleet["reserved_at"]
+    must_reserve = must_reserve or fleet.get("control_plane")  # another server may be down
     drain = "" if state["cluster"]["cordoned"] is None else "drain this node and "
     return Situation(
         READY,
@@ -416,8 +417,10 @@ def _waiting_for_fleet_situation(fleet: Mapping[str, Any], new: str) -> Situatio
             text = f"{new} waits, because the fleet is not reached"
             return Situation(ATTENTION, text, "find out why", "trialboot doctor")
         case _:
-            todo = f"{NOTHING}: a later reboot tries it"
-            return Situation(WAITING, f"{new} waits for this node's turn", todo, _FLEET)
+            is_in_doubt = any(entry.get("in_doubt") for entry in entries)
+            what = "a second trial in the fleet" if is_in_doubt else "this node's turn"
+            todo = f"{NOTHING}: a later reboot tries it{' if that passes' * is_in_doubt}"
+            return Situation(WAITING, f"{new} waits for {what}", todo, _FLEET)
 
 
 def _stalled_rollout_advice(fleet: Mapping[str, Any]) -> str:
@@ -429,7 +432,11 @@ def _stalled_rollout_advice(fleet: Mapping[str, Any]) -> str:
             return f"see what the soak of {entry['node']} waits for"
     if fleet["why"] == IN_VAIN:
         return "remove the cause, then «trialboot go-alone REASON» and reboot"
-    shared = [entry["node"] for entry in fleet["entries"] if entry.get("shared")]
+    shared = [
+        entry["node"]
+        for entry in fleet["entries"]
+        if entry.get("shared") and not entry.get("in_doubt")
+    ]
     return f"run «{WHY}» on {shared[0]}: its known-good has a fault too" if shared[1:] else ""
 
 

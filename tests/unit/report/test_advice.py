@@ -44,3 +44,21 @@ def test_state_tells_a_trial_from_any_other_one_shot(
 ) -> None:
     made, seen = trial(phase, candidate=NEW), outlook(once_pending=True)
     assert state(made, outlook=seen, no_permission=no_permission)["next"]["trial"] is is_trial
+
+
+def test_control_plane_node_is_told_to_ask_before_it_reboots() -> None:
+    armed = state(trial(Phase.ARMED, candidate=NEW), is_member=True)
+    armed["fleet"]["control_plane"] = True
+    assert most_urgent_situation(armed).command == "trialboot may-reboot && systemctl reboot"
+
+
+def test_doubt_of_another_node_needs_nobody() -> None:
+    waiting = state(trial(Phase.ARMED, candidate=NEW), is_member=True, no_permission="n1 retries")
+    doubts = [{"node": name, "says": "worse", "shared": True, "in_doubt": True} for name in "ab"]
+    waiting["fleet"] |= {"answer": "wait", "entries": doubts}
+    assert most_urgent_situation(waiting) == (
+        "WAITING",
+        "6.1-new waits for a second trial in the fleet",
+        "nothing: a later reboot tries it if that passes",
+        "trialboot fleet",
+    )

@@ -44,7 +44,7 @@ from trialboot.core.words import Said
 from trialboot.daemon import performing
 from trialboot.daemon.package_runs import PackageRuns
 from trialboot.daemon.requests import convert_request_to_event
-from trialboot.features.fleet.rules.decision import is_entry_about_any_change_part
+from trialboot.features.fleet.rules.evidence import is_entry_about_any_change_part
 from trialboot.features.fleet.rules.own_entry import ThisNode
 from trialboot.features.fleet.rules.poll import decide_entry_and_permission
 from trialboot.features.history.history_file import read_last_sound_boot_time_if_needed

@@ -8,8 +8,10 @@ import pytest
 from tests.unit.core.trial.samples import GOOD, NEW
 from tests.unit.daemon.desk import Desk
 from tests.unit.features.notify.queued import waiting
+from tests.unit.report.states import observed
 from trialboot.core.errors import HostError
 from trialboot.core.trial.actions import Action, PinKnownGood
+from trialboot.core.trial.observed import Observed, Would
 from trialboot.core.trial.values import Decision, Trial
 from trialboot.core.words import Phase
 from trialboot.features.notify.queue import BESIDE, FOLDER
@@ -19,6 +21,7 @@ from trialboot.features.notify.scheduler import (
     LONGEST_PAUSE,
     NotificationScheduler,
 )
+from trialboot.writers import store
 
 STEADY = Trial(known_good=GOOD.boot_set, pinned=True)
 TRIAL = replace(STEADY, phase=Phase.TRIAL, candidate=NEW)
@@ -152,3 +155,12 @@ def test_already_reported_damage_is_not_reported_again_after_restart(desk: Notic
     desk.notices.queue_new_events(Decision(trial=TRIAL), None)
     desk.notices.queue_new_events(Decision(trial=TRIAL), ("vmlinuz differs",))
     assert waiting(desk.host) == ["known-good-damaged", "trial-began"]
+
+
+def test_observed_result_is_queued_once_also_over_a_restart(desk: NoticeDesk) -> None:
+    for result, queued in ((Would.PENDING, []), (Would.KEEP, ["would-keep"])):
+        store.OBSERVED.save(desk.host, Observed(boots=(observed(result),)))
+        desk.learns(desk.trial)
+        desk.begins()
+        desk.learns(desk.trial)
+        assert waiting(desk.host) == queued
