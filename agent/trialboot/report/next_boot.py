@@ -89,7 +89,7 @@ def describe_wait_for_contract(state: Mapping[str, Any]) -> str:
         return ""
     (why,) = refused["obstacles"]
     _, is_waiting, details = why.partition(WAITS_FOR_CONTRACT)
-    return f"waits for this node's baseline (its contract){details}" if is_waiting else ""
+    return f"waits for a baseline (contract){details}" if is_waiting else ""
 
 
 def _describe_known_good_as_next_boot(state: Mapping[str, Any]) -> str:

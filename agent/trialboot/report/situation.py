@@ -403,7 +403,7 @@ def _armed_situation(state: Mapping[str, Any]) -> Situation:
 
 def _waiting_for_fleet_situation(fleet: Mapping[str, Any], new: str) -> Situation:
     entries, text = fleet.get("entries", ()), f"{new} waits, and the rollout has stopped"
-    failures = [e for e in entries if e["says"] in {Said.WORSE, Said.REFUSED}]
+    failures = [e for e in entries if e["says"] in {Said.WORSE, Said.REFUSED} or e.get("shared")]
     match fleet.get("answer"):
         case Answer.WAIT if todo := _stalled_rollout_advice(fleet):
             return Situation(ATTENTION, text, todo, _FLEET)
@@ -432,12 +432,7 @@ def _stalled_rollout_advice(fleet: Mapping[str, Any]) -> str:
             return f"see what the soak of {entry['node']} waits for"
     if fleet["why"] == IN_VAIN:
         return "remove the cause, then «trialboot go-alone REASON» and reboot"
-    shared = [
-        entry["node"]
-        for entry in fleet["entries"]
-        if entry.get("shared") and not entry.get("in_doubt")
-    ]
-    return f"run «{WHY}» on {shared[0]}: its known-good has a fault too" if shared[1:] else ""
+    return ""
 
 
 _BY_PHASE: Final[Mapping[Phase, Callable[[Mapping[str, Any]], Situation]]] = {

@@ -206,5 +206,5 @@ def test_candidate_with_same_release_as_known_good_is_labelled_changed() -> None
 
 def test_screen_shows_how_long_change_will_wait_for_contract() -> None:
     lines = following(state(WAITING))
-    assert lines[1] == f"reason 6.1-new waits for this node's baseline (its contract) {UNTIL}: w"
+    assert lines[1] == f"reason 6.1-new waits for a baseline (contract) {UNTIL}: w"
     assert not any("cannot try" in line for line in lines)

@@ -189,7 +189,7 @@ def test_candidate_waiting_for_fleet_is_reported_as_held_back() -> None:
 
 # --- what waits for the contract -----------------------------------------------------------------
 
-HELD = f"{STAYS}: 6.1-new waits for this node's baseline (its contract) {UNTIL}: w."
+HELD = f"{STAYS}: 6.1-new waits for a baseline (contract) {UNTIL}: w."
 
 
 def test_login_notice_shows_how_long_change_will_wait_for_contract() -> None:
