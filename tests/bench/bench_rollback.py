@@ -28,8 +28,9 @@ from tests.bus.conftest import (
     short_folder,
     wait_for,
 )
+from tests.unit.core.trial.flat import flat_trial
 from trialboot.core.trial.actions import Secure
-from trialboot.core.trial.values import Decision, Trial
+from trialboot.core.trial.state import Decision
 from trialboot.core.words import Outcome, Phase
 from trialboot.writers import store
 
@@ -41,7 +42,7 @@ from trialboot.workers import pin
 pin.work(Host(root=pathlib.Path(sys.argv[1]), now=utc_now))
 """
 _BY_HAND: Final = 'find "$1/lib" "$1/boot" -type f -exec sha256sum {} +'
-_ARMED: Final = Trial(known_good=GOOD.boot_set, pinned=True, phase=Phase.ARMED, candidate=NEW)
+_ARMED: Final = flat_trial(known_good=GOOD.boot_set, pinned=True, phase=Phase.ARMED, candidate=NEW)
 
 
 def figures() -> list[dict[str, Any]]:
@@ -51,7 +52,7 @@ def figures() -> list[dict[str, Any]]:
         host, wanted = make_host_to_pin(root)
         pin_all(host, wanted)
         todo = (Secure(wanted.boot_set),)
-        trial = Trial(known_good=wanted.boot_set, pinned=True, phase=Phase.CONDEMNED)
+        trial = flat_trial(known_good=wanted.boot_set, pinned=True, phase=Phase.CONDEMNED)
         store.save_decision(host, Decision(trial=trial, todo=todo))
         secured = least(_ROUNDS, lambda: _seconds([sys.executable, "-c", _WORKER, str(root)]))
         summed = least(_ROUNDS, lambda: _seconds(["/bin/sh", "-c", _BY_HAND, "sh", str(root)]))

@@ -6,7 +6,7 @@ from typing import Any, Final
 
 from tests.bench.cost import least, python_ms, row
 from tests.fakes.folder import folder_host
-from trialboot.core.trial.values import Trial
+from trialboot.core.trial.state import Trial
 from trialboot.report import state_file
 from trialboot.report.state import StateSources, build_state_json
 

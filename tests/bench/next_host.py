@@ -13,9 +13,11 @@ from typing import Any, Final
 from tests.fakes.folder import folder_host, write
 from tests.fakes.kernel_images import kernel_image
 from tests.fakes.module_files import PACK, SIGNATURE, depmod, install, load, module
+from tests.unit.core.trial.flat import flat_trial
 from tests.unit.loaders.host_folder import INITRAMFS, Mkconfig
 from tests.unit.workers.debian_host import ARGUMENTS, BOOT, NEW, OLD
-from trialboot.core.trial.values import Choice, Decision, Trial
+from trialboot.core.trial.state import Decision, Trial
+from trialboot.core.trial.values import Choice
 from trialboot.core.words import KNOWN_GOOD
 from trialboot.loaders.grub import Grub
 from trialboot.nextboot import snapshot
@@ -181,7 +183,7 @@ def _make_known_good(root: Path) -> None:
     Grub(host).install(parts.boot_files(host, good.fingerprint))
     Grub(host).make_default(KNOWN_GOOD)
     hash_cache.save(host, cache)
-    trial = Trial(known_good=good, pinned=True, running=outlook.running)
+    trial = flat_trial(known_good=good, pinned=True, running=outlook.running)
     store.save_decision(host, Decision(trial=replace(trial, boot=outlook.boot)))
 
 

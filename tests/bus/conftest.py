@@ -23,7 +23,8 @@ from trialboot.core.protection import Protection
 from trialboot.core.record import to_json_value
 from trialboot.core.trial.events import Judgement
 from trialboot.core.trial.outlook import Outlook
-from trialboot.core.trial.values import Choice, Decision
+from trialboot.core.trial.state import Decision
+from trialboot.core.trial.values import Choice
 from trialboot.core.verify.verdict import Verdict
 from trialboot.core.words import Level, Outcome
 from trialboot.host.door import Host

@@ -1,17 +1,16 @@
 """A boot that was not sound without the API server is judged again as soon as that answers."""
 
-from dataclasses import replace
-
 import pytest
 
 from tests.bus.conftest import GOOD, NEW, Machine, failing, judgement, outlook, wait_for
-from trialboot.core.trial.values import Decision, Trial
+from tests.unit.core.trial.flat import flat_replace, flat_trial
+from trialboot.core.trial.state import Decision
 from trialboot.core.words import Outcome, Phase
 
 pytestmark = pytest.mark.bus
 
 VERIFY = "trialboot-verify.service"
-PINNED = Trial(known_good=GOOD.boot_set, pinned=True)
+PINNED = flat_trial(known_good=GOOD.boot_set, pinned=True)
 
 
 @pytest.mark.parametrize(("outcome", "verifications"), [(Outcome.UNSURE, 2), (Outcome.SOUND, 1)])
@@ -19,7 +18,7 @@ def test_unsure_boot_is_verified_again_when_api_server_returns(
     machine: Machine, outcome: Outcome, verifications: int
 ) -> None:
     machine.configure('mode = "armed"\nverify.unsure = "stay"\n')
-    machine.remembers(Decision(trial=replace(PINNED, phase=Phase.ARMED, candidate=NEW)))
+    machine.remembers(Decision(trial=flat_replace(PINNED, phase=Phase.ARMED, candidate=NEW)))
     machine.script(
         snapshot=[outlook(NEW, NEW)],
         verify=[judgement(outcome), judgement(Outcome.SOUND)],

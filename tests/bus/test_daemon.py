@@ -35,6 +35,7 @@ from tests.bus.conftest import (
     wait_for,
 )
 from tests.bus.trial_steps import EARNED, note, on_trial, todo
+from tests.unit.core.trial.flat import flat_replace
 from trialboot.core.errors import HostError
 from trialboot.core.facts import BootId, Unknown
 from trialboot.core.nextboot.change import Change
@@ -50,7 +51,8 @@ from trialboot.core.trial.actions import (
 from trialboot.core.trial.events import BootPartitionFull, Judgement
 from trialboot.core.trial.may_reboot import NOT_LOOKED_AT
 from trialboot.core.trial.node import DesiredState
-from trialboot.core.trial.values import Condemned, Decision, Trial
+from trialboot.core.trial.state import Decision, Trial
+from trialboot.core.trial.values import Condemned
 from trialboot.core.verify.unlearned import Unlearned
 from trialboot.core.words import Area, Outcome, Phase
 from trialboot.daemon.verifications import SHORTEST_PAUSE
@@ -62,7 +64,7 @@ pytestmark = pytest.mark.bus
 MARK = Condemned(
     fingerprint=NEW.boot_set.fingerprint, release=NEW.boot_set.release, why="worse", at=AT
 )
-RECOVERED = replace(EARNED, phase=Phase.RECOVERED, candidate=NEW, condemned=(MARK,))
+RECOVERED = flat_replace(EARNED, phase=Phase.RECOVERED, candidate=NEW, condemned=(MARK,))
 
 
 def phase(call: dict[str, Any]) -> str:
@@ -488,7 +490,7 @@ CROWDED = BootPartitionFull(at=AT, fingerprint=OLDER.boot_set.fingerprint, why="
 
 
 def test_previous_known_good_is_dropped_when_boot_partition_is_full(machine: Machine) -> None:
-    machine.remembers(Decision(trial=replace(EARNED, previous=OLDER.boot_set)))
+    machine.remembers(Decision(trial=flat_replace(EARNED, previous=OLDER.boot_set)))
     machine.script(snapshot=[outlook(crowded=CROWDED)], pin=[failing("pin", "no menu")])
     machine.runs()
     assert todo(machine.starts(PIN)[0]) == ["GiveUp"]
@@ -498,7 +500,7 @@ def test_previous_known_good_is_dropped_when_boot_partition_is_full(machine: Mac
 
 
 def test_previous_known_good_is_kept_while_current_is_damaged(machine: Machine) -> None:
-    machine.remembers(Decision(trial=replace(EARNED, previous=OLDER.boot_set)))
+    machine.remembers(Decision(trial=flat_replace(EARNED, previous=OLDER.boot_set)))
     machine.script(snapshot=[outlook(crowded=CROWDED, damage=("its kernel is gone",))])
     machine.runs()
     assert [todo(start) for start in machine.starts(PIN)[:1]] == [["Mend"]]
@@ -675,7 +677,7 @@ def test_restart_in_observe_mode_unpins_even_if_old_pin_job_still_runs(
     machine: Machine,
 ) -> None:
     """To systemd a start of what is starting is that same job."""
-    armed = replace(EARNED, phase=Phase.ARMED, candidate=NEW, boot=BOOT, running=GOOD)
+    armed = flat_replace(EARNED, phase=Phase.ARMED, candidate=NEW, boot=BOOT, running=GOOD)
     pins = (PinKnownGood(GOOD.boot_set), Keep(NEW.boot_set, NEW.entry), BootOnce(NEW.entry))
     machine.remembers(Decision(trial=armed, todo=pins))
     machine.script(snapshot=[outlook(GOOD, NEW)], pin=[{"delay": 3.0}])
@@ -919,7 +921,7 @@ def test_candidate_stays_armed_if_host_rebooted_before_one_shot_was_set(
     machine: Machine,
 ) -> None:
     """The one-shot could not be set; the known-good was booted; now it can be set."""
-    armed = replace(EARNED, phase=Phase.ARMED, candidate=NEW, boot=BootId("boot-before"))
+    armed = flat_replace(EARNED, phase=Phase.ARMED, candidate=NEW, boot=BootId("boot-before"))
     machine.remembers(Decision(trial=armed, todo=(BootOnce(NEW.entry),)))
     machine.script(snapshot=[outlook(GOOD, NEW), outlook(GOOD, NEW, once=True)], pin=[{}])
     machine.runs()
@@ -992,7 +994,7 @@ def test_canceled_reboot_is_requested_again(machine: Machine) -> None:
 
 def test_no_reboot_is_requested_during_shutdown(machine: Machine) -> None:
     """It may be powered off; the record has the rest for a next time, and drops it."""
-    condemned = replace(EARNED, phase=Phase.CONDEMNED, candidate=NEW, condemned=(MARK,))
+    condemned = flat_replace(EARNED, phase=Phase.CONDEMNED, candidate=NEW, condemned=(MARK,))
     rest = (Secure(GOOD.boot_set), Reboot("worse", BOOT))
     machine.remembers(Decision(trial=condemned, todo=rest))
     machine.write("/units.json", json.dumps({"starting": ["shutdown.target"]}))
@@ -1005,7 +1007,9 @@ def test_no_reboot_is_requested_during_shutdown(machine: Machine) -> None:
 def test_pending_rollback_of_earlier_boot_is_dropped(machine: Machine) -> None:
     """It could not be secured, and somebody has booted the known-good by hand."""
     gone = BootId("boot-before")
-    condemned = replace(EARNED, phase=Phase.CONDEMNED, candidate=NEW, condemned=(MARK,), boot=gone)
+    condemned = flat_replace(
+        EARNED, phase=Phase.CONDEMNED, candidate=NEW, condemned=(MARK,), boot=gone
+    )
     rest = (Secure(GOOD.boot_set), Reboot("worse", gone))
     machine.remembers(Decision(trial=condemned, todo=rest))
     machine.script(snapshot=[outlook(GOOD, NEW)], pin=[failing("pin", "a restart would end on X")])
@@ -1058,7 +1062,7 @@ def test_rollback_does_not_reboot_unless_next_entry_is_known_good(machine: Machi
 
 
 def test_rollback_uses_previous_known_good_if_current_is_damaged(machine: Machine) -> None:
-    trial = replace(EARNED, phase=Phase.ARMED, candidate=NEW, previous=OLDER.boot_set)
+    trial = flat_replace(EARNED, phase=Phase.ARMED, candidate=NEW, previous=OLDER.boot_set)
     machine.remembers(Decision(trial=trial))
     damaged = failing("pin", "vmlinuz has changed since it was kept", "VaultError")
     machine.script(

@@ -7,9 +7,11 @@ import pytest
 
 from tests.bus.conftest import AT, GOOD, NEW, OLDER, PIN, Machine, judgement, outlook, wait_for
 from tests.bus.trial_steps import EARNED, on_trial, todo
+from tests.unit.core.trial.flat import flat_replace
 from trialboot.core.errors import HostError
 from trialboot.core.trial.may_reboot import NOT_LOOKED_AT
-from trialboot.core.trial.values import Condemned, Decision, Hold
+from trialboot.core.trial.state import Decision
+from trialboot.core.trial.values import Condemned, Hold
 from trialboot.core.words import Outcome
 from trialboot.writers.store import RETRY_REQUEST
 
@@ -80,7 +82,7 @@ def test_roll_back_command_marks_candidate_as_failed_and_reboots(machine: Machin
 
 
 def test_roll_back_command_after_blessing_restores_previous_known_good(machine: Machine) -> None:
-    machine.remembers(Decision(trial=replace(EARNED, previous=OLDER.boot_set)))
+    machine.remembers(Decision(trial=flat_replace(EARNED, previous=OLDER.boot_set)))
     machine.script(snapshot=[outlook()])
     machine.runs()
     assert machine.state()["previous"]["release"] == OLDER.boot_set.release

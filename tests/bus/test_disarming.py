@@ -1,19 +1,19 @@
 """A host that is disarmed while a decision is being performed gets no reboot and no one-shot."""
 
-from dataclasses import replace
 from typing import Final
 
 import pytest
 
 from tests.bus.conftest import BOOT, GOOD, NEW, OBSERVE, PIN, Machine, judgement, outlook, wait_for
+from tests.unit.core.trial.flat import flat_replace, flat_trial
 from trialboot.config import PATH
 from trialboot.core.trial.actions import Action, BootOnce, Keep, PinKnownGood
-from trialboot.core.trial.values import Decision, Trial
+from trialboot.core.trial.state import Decision
 from trialboot.core.words import Outcome, Phase
 
 pytestmark = pytest.mark.bus
 
-ARMED: Final = Trial(
+ARMED: Final = flat_trial(
     phase=Phase.ARMED,
     known_good=GOOD.boot_set,
     pinned=True,
@@ -27,7 +27,7 @@ def test_disarming_during_pre_reboot_notifications_cancels_reboot(machine: Machi
     """The notify worker's only run is the one just before the reboot; it changes the mode."""
     machine.write("/etc/trialboot/notify.d/10-test", "#!/bin/sh\n")
     (machine.root / "etc/trialboot/notify.d/10-test").chmod(0o755)
-    machine.remembers(Decision(trial=replace(ARMED, phase=Phase.TRIAL, running=NEW)))
+    machine.remembers(Decision(trial=flat_replace(ARMED, phase=Phase.TRIAL, running=NEW)))
     machine.script(
         snapshot=[outlook(NEW, NEW)],
         verify=[judgement(Outcome.WORSE)],

@@ -16,10 +16,12 @@ import pytest
 
 from tests.bus.conftest import AT, GOOD, NEW, Machine, judgement, outlook, wait_for
 from tests.fakes.folder import folder_host
+from tests.unit.core.trial.flat import flat_trial
 from tests.vm.released import RELEASES, Release
 from trialboot.cli import commands as cli
 from trialboot.core.facts import BootId
-from trialboot.core.trial.values import Condemned, Decision, Hold, Trial
+from trialboot.core.trial.state import Decision
+from trialboot.core.trial.values import Condemned, Hold
 from trialboot.core.words import Outcome, Phase
 from trialboot.features.history.history_file import HISTORY, read_history
 from trialboot.features.history.rules.boots import End, PastBoot
@@ -31,7 +33,7 @@ pytestmark = pytest.mark.bus
 MARK: Final = Condemned(
     fingerprint=NEW.boot_set.fingerprint, release=NEW.boot_set.release, why="worse", at=AT
 )
-FAILED: Final = Trial(
+FAILED: Final = flat_trial(
     phase=Phase.RECOVERED,
     known_good=GOOD.boot_set,
     pinned=True,

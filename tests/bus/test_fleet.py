@@ -1,13 +1,12 @@
 """The real daemon has the board looked at, and tells what the fleet has answered."""
 
-from dataclasses import replace
-
 import pytest
 
 from tests.bus.conftest import AT, NEW, SNAPSHOT, Machine, outlook, record, wait_for
 from tests.bus.trial_steps import EARNED
+from tests.unit.core.trial.flat import flat_replace
 from trialboot.core.gate.board import Asked, Membership, Permission
-from trialboot.core.trial.values import Decision
+from trialboot.core.trial.state import Decision
 from trialboot.core.words import Answer, Phase
 from trialboot.features.fleet.rules.poll import Looked
 from trialboot.features.fleet.stored_state import LOOKED
@@ -29,7 +28,7 @@ def answers(permission, **more):
 def member(machine: Machine) -> Machine:
     """Give a node whose candidate still waits after a reboot."""
     machine.configure('mode = "armed"\n')
-    machine.remembers(Decision(trial=replace(EARNED, phase=Phase.ARMED, candidate=NEW)))
+    machine.remembers(Decision(trial=flat_replace(EARNED, phase=Phase.ARMED, candidate=NEW)))
     machine.script(snapshot=[outlook(wanted=NEW, once=True)])
     return machine
 

@@ -3,15 +3,16 @@
 import pytest
 
 from tests.bus.conftest import GOOD, PIN, SNAPSHOT, Machine, outlook, wait_for
+from tests.unit.core.trial.flat import flat_trial
 from trialboot.core.trial.actions import Repair
-from trialboot.core.trial.values import Decision, Trial
+from trialboot.core.trial.state import Decision
 from trialboot.core.words import Phase
 
 pytestmark = pytest.mark.bus
 
 
 def test_reinstall_repins_known_good_before_first_snapshot(machine: Machine) -> None:
-    trial = Trial(phase=Phase.RECOVERED, known_good=GOOD.boot_set, pinned=True)
+    trial = flat_trial(phase=Phase.RECOVERED, known_good=GOOD.boot_set, pinned=True)
     machine.remembers(Decision(trial=trial, todo=(Repair(GOOD.boot_set),)))
     machine.script(snapshot=[outlook()], pin=[{"delay": 1.5}])
     machine.runs_until(PIN)

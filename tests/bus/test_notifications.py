@@ -5,7 +5,7 @@ import pytest
 from tests.bus.conftest import Machine, outlook, wait_for
 from tests.bus.trial_steps import EARNED, on_trial
 from tests.unit.features.notify.queued import waiting
-from trialboot.core.trial.values import Decision
+from trialboot.core.trial.state import Decision
 from trialboot.core.words import Outcome
 from trialboot.features.notify.scheduler import BEFORE_REBOOT, NOTIFY
 

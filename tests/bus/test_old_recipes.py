@@ -10,23 +10,25 @@ import pytest
 
 from tests.bus.conftest import AT, GOOD, NEW, Machine, outlook
 from tests.fakes.recipes import recipes_of
+from tests.unit.core.trial.flat import flat_replace, flat_trial
 from tests.vm.released import RELEASES
 from trialboot.core.nextboot.change import Kind, make_change
-from trialboot.core.trial.values import Condemned, Decision, Hold, Trial
+from trialboot.core.trial.state import Decision
+from trialboot.core.trial.values import Condemned, Hold
 from trialboot.core.words import Phase
 
 pytestmark = pytest.mark.bus
 
 ROOT: Final = Path(__file__).parents[2]
 SETTING: Final = "/etc/trialboot/trialboot.d/10-upgrade.toml"
-STEADY: Final = Trial(known_good=GOOD.boot_set, pinned=True)
+STEADY: Final = flat_trial(known_good=GOOD.boot_set, pinned=True)
 FAILURE: Final = Condemned(
     fingerprint=NEW.boot_set.fingerprint, release=NEW.boot_set.release, why="worse", at=AT
 )
 NODES: Final = {
     "armed": STEADY,
     "held": replace(STEADY, hold=Hold(at=AT, why="the freeze")),
-    "recovered": replace(STEADY, phase=Phase.RECOVERED, candidate=NEW, condemned=(FAILURE,)),
+    "recovered": flat_replace(STEADY, phase=Phase.RECOVERED, candidate=NEW, condemned=(FAILURE,)),
 }
 KINDS: Final = {
     "0.1.0": {"sentinel", "one-liner"},

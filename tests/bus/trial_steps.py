@@ -1,22 +1,13 @@
 """Brings the daemon on the private bus into a trial, and reads what it has left to do."""
 
-from dataclasses import replace
 from typing import Any
 
-from tests.bus.conftest import (
-    APT,
-    BOOT,
-    GOOD,
-    NEW,
-    Machine,
-    judgement,
-    outlook,
-    wait_for,
-)
-from trialboot.core.trial.values import Decision, Trial
+from tests.bus.conftest import APT, BOOT, GOOD, NEW, Machine, judgement, outlook, wait_for
+from tests.unit.core.trial.flat import flat_replace, flat_trial
+from trialboot.core.trial.state import Decision
 from trialboot.core.words import Outcome, Phase
 
-EARNED = Trial(known_good=GOOD.boot_set, pinned=True)
+EARNED = flat_trial(known_good=GOOD.boot_set, pinned=True)
 
 
 def todo(call: dict[str, Any]) -> list[str]:
@@ -28,7 +19,7 @@ def on_trial(machine: Machine, outcome: Outcome) -> None:
     """Have the candidate of an armed trial run now, and be judged; an unsure one stays."""
     if outcome is Outcome.UNSURE:
         machine.write("/etc/trialboot/trialboot.d/stay.toml", 'verify.unsure = "stay"\n')
-    machine.remembers(Decision(trial=replace(EARNED, phase=Phase.ARMED, candidate=NEW)))
+    machine.remembers(Decision(trial=flat_replace(EARNED, phase=Phase.ARMED, candidate=NEW)))
     machine.script(snapshot=[outlook(NEW, NEW)], verify=[judgement(outcome, "eBPF is missing")])
 
 

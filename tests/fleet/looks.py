@@ -24,7 +24,7 @@ from trialboot.core.gate.armed import (
 from trialboot.core.gate.board import CONFIRMATION_GRACE, Asked, Board
 from trialboot.core.timestamp import seconds_between
 from trialboot.core.trial.outlook import Outlook
-from trialboot.core.trial.values import Decision
+from trialboot.core.trial.state import Decision
 from trialboot.daemon.jobs import DaemonContext
 from trialboot.daemon.loop import Task, Timer
 from trialboot.daemon.state import StatePublisher

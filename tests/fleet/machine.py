@@ -33,8 +33,10 @@ from trialboot.core.trial.may_reboot import reboot_obstacles
 from trialboot.core.trial.node import DesiredState
 from trialboot.core.trial.outlook import Outlook
 from trialboot.core.trial.reboot import why_change_held_back, will_next_boot_set_differ
-from trialboot.core.trial.values import Choice, Decision, Phase, pinned_boot_set
+from trialboot.core.trial.state import Decision, desired_loader
+from trialboot.core.trial.values import Choice
 from trialboot.core.verify.verdict import Outcome, Verdict
+from trialboot.core.words import Phase
 from trialboot.daemon import performing
 from trialboot.features.fleet import ask_worker
 from trialboot.nextboot.waiting import is_candidate_waiting, needs_fleet_permission
@@ -187,7 +189,7 @@ class Machine:
     def _load(self) -> Choice:
         """Choose as the boot loader does: the one-shot, which is then gone, or the default."""
         once, self._once = self._once_choice(), None
-        default = pinned_boot_set(self.decision.trial)
+        default = desired_loader(self.decision.trial).default
         return once or next(each for each in (self.old, self.new) if each.boot_set == default)
 
     def _once_choice(self) -> Choice | None:

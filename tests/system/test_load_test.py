@@ -15,7 +15,7 @@ from tests.system.ours import host_of, judge, load, start
 from tests.system.packages import Installed
 from tests.unit.report.states import AT, outlook
 from trialboot.core.facts import BootId, Unknown
-from trialboot.core.trial.values import Trial
+from trialboot.core.trial.state import Trial
 from trialboot.core.verify.verdict import CheckAnswer
 from trialboot.core.words import Outcome
 from trialboot.features.load_test import object_store

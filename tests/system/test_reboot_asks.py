@@ -9,7 +9,7 @@ from tests.system.nspawn import Machine
 from tests.unit.core.trial import samples as trials
 from tests.unit.core.trial.outlooks import OUTLOOK
 from trialboot.core.gate.board import Asked, Membership
-from trialboot.core.trial.values import Decision
+from trialboot.core.trial.state import Decision
 from trialboot.core.words import Answer
 from trialboot.writers import store
 

@@ -13,13 +13,14 @@ from tests.fakes.folder import folder_host, write
 from tests.system import roots
 from tests.system.conftest import Lend
 from tests.system.nspawn import Machine
+from tests.unit.core.trial.flat import flat_replace
 from tests.unit.workers.standing import stand
 from trialboot.core.command_line import normalize_command_line
 from trialboot.core.facts import BootId
 from trialboot.core.kernel import Kernel
 from trialboot.core.loaders.menu import KNOWN_GOOD
 from trialboot.core.trial.marks import find_other_job_that_used_a_boot
-from trialboot.core.trial.values import Decision, Trial
+from trialboot.core.trial.state import Decision, Trial
 from trialboot.core.words import Phase
 from trialboot.host.door import Host
 from trialboot.nextboot.boot_marks import FORETOLD, MARKS, read_marks, read_predicted_boot_entry
@@ -98,7 +99,7 @@ def arm_what_runs(machine: Machine) -> None:
         release=runs.release,
         command_line=normalize_command_line(runs.command_line),
     )
-    armed = replace(trial, candidate=replace(trial.candidate, boot_set=boot_set))
+    armed = flat_replace(trial, candidate=replace(trial.candidate, boot_set=boot_set))
     store.save_decision(folder_host(machine.place), Decision(trial=armed))
 
 
@@ -162,7 +163,7 @@ def put_on_trial(machine: Machine) -> Trial:
     """Have the candidate be what runs; leave the machine in the midst of its verification."""
     machine.run(("systemctl", "stop", "trialbootd.service"))
     decision = record(machine)
-    on_trial = replace(
+    on_trial = flat_replace(
         decision.trial,
         phase=Phase.TRIAL,
         story=(),

@@ -10,6 +10,7 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
+from tests.unit.core.trial.flat import flat_trial
 from tests.unit.screens.reader import as_nobody
 from trialboot.config import (
     DROP_INS,
@@ -35,7 +36,8 @@ from trialboot.config import (
 )
 from trialboot.core.errors import ConfigError
 from trialboot.core.facts import Unknown
-from trialboot.core.trial.values import Decision, Policy, Trial
+from trialboot.core.trial.state import Decision
+from trialboot.core.trial.values import Policy
 from trialboot.daemon.settings import CurrentConfig
 from trialboot.host.door import Host
 from trialboot.writers import store
@@ -407,7 +409,7 @@ def test_config_error_does_not_stop_daemon_on_pinned_host(tmp_path: Path, wrong:
     host = file_in(tmp_path, f"{wrong}\n[node]\nenabled = false", site="mode = 'armed'")
     if "moed" in wrong:
         host.path(f"{DROP_INS}/site.toml").unlink()
-    trial = Trial(pinned=True)
+    trial = flat_trial(pinned=True)
     store.save_decision(host, Decision(trial=trial))
     current = CurrentConfig(host, publisher=None)
     assert current.mode(trial, None) is Mode.ARMED

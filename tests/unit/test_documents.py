@@ -19,7 +19,7 @@ from trialboot.config import Config
 from trialboot.core import errors
 from trialboot.core.errors import TrialbootError
 from trialboot.core.language import Word
-from trialboot.core.trial.values import Trial
+from trialboot.core.trial.state import Trial
 from trialboot.core.words import Level, Phase
 from trialboot.daemon import journal
 from trialboot.features.doctor.rules.diagnosis import ROWS

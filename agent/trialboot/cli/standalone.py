@@ -17,15 +17,12 @@ from trialboot.cli.terminal import (
     print_message_to_stderr,
     print_screen,
 )
-from trialboot.cli.verdict_report import (
-    format_contract_lines,
-    render_verdict_screen,
-)
+from trialboot.cli.verdict_report import format_contract_lines, render_verdict_screen
 from trialboot.config import Mode, read_config
 from trialboot.core.errors import HostError, TrialbootError
 from trialboot.core.facts import Unknown
 from trialboot.core.trial.events import Judgement
-from trialboot.core.trial.values import Trial
+from trialboot.core.trial.state import Trial
 from trialboot.core.verify.facts import empty_if_unknown
 from trialboot.core.verify.pings import contract_lines_for_ping_baseline
 from trialboot.core.verify.verdict import Verdict

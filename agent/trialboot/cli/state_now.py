@@ -8,7 +8,7 @@ from typing import Any
 from trialboot.config import read_config, read_config_ignoring_errors
 from trialboot.core.trial.may_reboot import reboot_obstacles
 from trialboot.core.trial.outlook import Outlook
-from trialboot.core.trial.values import Trial
+from trialboot.core.trial.state import Trial
 from trialboot.features.fleet.stored_state import read_why_candidate_lacks_permission
 from trialboot.host.door import Host
 from trialboot.nextboot.outlook import take_snapshot_and_read_outlook

@@ -7,6 +7,8 @@ missing key without a default and a wrong type raise `ValueError` with the path 
 A class can have these class variables:
 
 - `STORED_AS`: its name on disk.
+- `STORED_FORM`: another dataclass that is stored in its place. Each has the fields of the other,
+  as fields or as properties.
 - `STORED_KEYS`: the key on disk of each field that was renamed.
 - `SKIPS_UNKNOWN`: unknown keys are ignored, such as those of a newer release after a downgrade.
 - `LEFT_OUT`: keys that are not written while they are empty, so that a release which does not
@@ -54,7 +56,7 @@ def to_shallow_json(value: Any) -> Any:
     """
     if isinstance(value, frozenset):
         return list(value)
-    kind: Any = type(value)
+    kind: Any = getattr(value, "STORED_FORM", type(value))
     inner = {key: getattr(value, name) for key, name in field_names_by_stored_key(kind).items()}
     for name in getattr(kind, "LEFT_OUT", ()):
         if not inner[name]:
@@ -202,7 +204,16 @@ def _format_index_of_failed_item(whole: list[Any], rest: Any) -> str:
     return f"[{len(whole) - length_hint(rest) - 1}]"
 
 
+def convert(value: object, kind: type[_T]) -> _T:
+    """Return a dataclass `kind` whose fields are the value's attributes of the same names."""
+    hashable: Any = kind
+    names = field_names_by_stored_key(hashable).values()
+    return kind(**{name: getattr(value, name) for name in names})
+
+
 def _make_dataclass_reader(kind: Any) -> _Reader:
+    if form := getattr(kind, "STORED_FORM", None):
+        return lambda value: convert(_make_reader_for_type(form)(value), kind)
     name, names = stored_class_name(kind), field_names_by_stored_key(kind)
     skips_unknown = getattr(kind, "SKIPS_UNKNOWN", False)
 

@@ -6,7 +6,7 @@ from dataclasses import replace
 from trialboot.core.errors import StoreError
 from trialboot.core.trial.behind import update_behind
 from trialboot.core.trial.outlook import Outlook
-from trialboot.core.trial.values import Trial
+from trialboot.core.trial.state import Trial
 from trialboot.daemon.clock import ClockWatch
 from trialboot.host.door import Host
 from trialboot.writers import store

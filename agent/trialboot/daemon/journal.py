@@ -11,7 +11,7 @@ from typing import Final
 
 from trialboot.core.packages.transaction import Transaction, describe_transaction
 from trialboot.core.plain_text import escape_to_single_line
-from trialboot.core.trial.values import Trial
+from trialboot.core.trial.state import Trial
 from trialboot.core.verify.verdict import Verdict
 
 STEPPED: Final = "4b7f2a5c0d6e4c1f9a3e8b1d2c5f7a60"

@@ -16,7 +16,7 @@ from trialboot.core.trial.events import Event
 from trialboot.core.trial.may_reboot import reboot_obstacles, why_outlook_outdated
 from trialboot.core.trial.node import DesiredState
 from trialboot.core.trial.outlook import Outlook
-from trialboot.core.trial.values import Decision
+from trialboot.core.trial.state import Decision
 from trialboot.daemon import journal
 from trialboot.daemon.behind import BehindClock
 from trialboot.daemon.bus import Bus, Manager, Triggers

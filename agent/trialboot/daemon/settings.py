@@ -11,7 +11,7 @@ from trialboot.core.trial.mode import (
     is_pinned_but_config_lacks_mode,
 )
 from trialboot.core.trial.outlook import Outlook
-from trialboot.core.trial.values import Trial
+from trialboot.core.trial.state import Trial
 from trialboot.daemon import journal
 from trialboot.daemon.state import StatePublisher
 from trialboot.host.door import Host

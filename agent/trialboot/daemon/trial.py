@@ -40,7 +40,8 @@ from trialboot.core.trial.outlook import (
     make_booted_event,
     make_event_if_cni_programs_accepted,
 )
-from trialboot.core.trial.values import Decision, Policy, Trial
+from trialboot.core.trial.state import Decision, Trial
+from trialboot.core.trial.values import Policy
 from trialboot.core.words import Phase
 from trialboot.daemon import journal, performing
 from trialboot.daemon.clock import ClockWatch, UnknownBootSetTimer

@@ -10,7 +10,7 @@ from typing import Final
 
 from trialboot.core.facts import BootId
 from trialboot.core.trial.boot_end import EndedBoot, Evidence, is_unrecorded_boot, record_boot_ends
-from trialboot.core.trial.values import Trial
+from trialboot.core.trial.state import Trial
 from trialboot.host.door import Host
 from trialboot.nextboot.crash_logs import load_and_upgrade_boot_ends, save_boot_ends
 from trialboot.readers.crashes import read_crash_logs, was_reset_by_watchdog

@@ -28,7 +28,7 @@ from trialboot.core.loaders.menu import (
 )
 from trialboot.core.nextboot.provisional import can_be_provisional_known_good
 from trialboot.core.nextboot.snapshot import BootDetail, BootedSet
-from trialboot.core.trial.values import Trial
+from trialboot.core.trial.state import Trial
 from trialboot.core.words import Phase
 from trialboot.host.records import Record
 from trialboot.loaders import menu_files as bootmenu

@@ -10,7 +10,7 @@ from trialboot.core.file_tree import hash_file_tree
 from trialboot.core.loaders.menu import KNOWN_GOOD, SYSTEMD_BOOT, Menu, why_default_not_pinned
 from trialboot.core.nextboot.snapshot import BootDetail
 from trialboot.core.trial.events import BootPartitionFull
-from trialboot.core.trial.values import Trial, pinned_boot_set
+from trialboot.core.trial.state import Trial, desired_loader
 from trialboot.host.door import Host
 from trialboot.host.files import free_bytes
 from trialboot.host.hashes import cached_sha256, hash_tree, is_kernel_module_path
@@ -37,8 +37,8 @@ def find_known_good_damage(
 
     No damage is reported while its partition is not mounted.
     """
-    good = pinned_boot_set(trial)
-    if good is None or not trial.pinned or find_unmounted_boot_partition(context.host):
+    good = desired_loader(trial).default
+    if good is None or find_unmounted_boot_partition(context.host):
         return ()
     if good != trial.known_good:
         base = read_kept_boot_set_details(context, good)

@@ -7,7 +7,7 @@ from typing import Final
 
 from trialboot.core.errors import StoreError
 from trialboot.core.trial.drill import Order
-from trialboot.core.trial.values import Trial
+from trialboot.core.trial.state import Trial
 from trialboot.host.door import Host
 from trialboot.host.files import reraise_oserror_as
 from trialboot.host.records import Record

@@ -4,7 +4,7 @@ from trialboot.core.boot_set import BootSet
 from trialboot.core.errors import HostError
 from trialboot.core.facts import Unknown
 from trialboot.core.loaders.menu import MenuEntry
-from trialboot.core.trial.values import Trial
+from trialboot.core.trial.state import Trial
 from trialboot.host.hashes import cached_sha256
 from trialboot.nextboot.detail import NextBootContext, entry_file_paths
 from trialboot.writers import store

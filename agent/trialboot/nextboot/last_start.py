@@ -12,7 +12,7 @@ from trialboot.core.trial.marks import (
     has_candidate_booted,
     why_one_shot_skipped,
 )
-from trialboot.core.trial.values import Trial, one_shot_for_probation
+from trialboot.core.trial.state import Trial, one_shot_for_probation
 from trialboot.core.words import Phase
 from trialboot.host.door import Host
 from trialboot.loaders.one_shots.carriers import why_one_shot_may_be_lost

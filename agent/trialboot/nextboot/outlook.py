@@ -25,7 +25,8 @@ from trialboot.core.nextboot.sentence import NOTHING_SEEN, summarize_changes
 from trialboot.core.nextboot.snapshot import BootDetail, BootedSet, FactsOutsideBootSet, Snapshot
 from trialboot.core.protection import Protection, minimum_protection_errors
 from trialboot.core.trial.outlook import Outlook
-from trialboot.core.trial.values import Choice, Trial
+from trialboot.core.trial.state import Trial
+from trialboot.core.trial.values import Choice
 from trialboot.features.fleet.candidate import read_candidate_parts_and_cohort
 from trialboot.features.rehearsal.last_result import (
     RehearsedChanges,

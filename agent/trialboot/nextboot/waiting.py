@@ -5,7 +5,7 @@ from trialboot.core.errors import ConfigError
 from trialboot.core.facts import Unknown
 from trialboot.core.gate.armed import is_awaiting_permission
 from trialboot.core.gate.one_shot import FleetSettings, reboot_needs_permission
-from trialboot.core.trial.values import Trial
+from trialboot.core.trial.state import Trial
 from trialboot.core.words import Phase
 from trialboot.host.door import Host
 from trialboot.writers import store

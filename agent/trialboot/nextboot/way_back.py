@@ -12,7 +12,7 @@ from trialboot.core.facts import Unknown
 from trialboot.core.loaders.menu import Menu, without_one_shot
 from trialboot.core.trial import marks
 from trialboot.core.trial.standstill import why_reset_may_not_boot_known_good
-from trialboot.core.trial.values import Trial
+from trialboot.core.trial.state import Trial
 from trialboot.host.door import Host
 from trialboot.host.hashes import cached_sha256
 from trialboot.host.mounts import Mount, find_mount_for_path

@@ -38,14 +38,13 @@ from trialboot.core.trial.may_reboot import (
 from trialboot.core.trial.observed import Observed, ObservedBoot, Would
 from trialboot.core.trial.outlook import Outlook
 from trialboot.core.trial.reboot import why_change_held_back, will_next_boot_set_differ
-from trialboot.core.trial.values import (
-    Choice,
-    Condemned,
+from trialboot.core.trial.state import (
     Trial,
+    desired_loader,
     is_known_good,
     is_network_drill_active,
-    pinned_boot_set,
 )
+from trialboot.core.trial.values import Choice, Condemned
 from trialboot.core.verify.verdict import CheckAnswer, Verdict, is_check_idle
 from trialboot.core.words import Control, Outcome, Phase
 from trialboot.report.crashes import crashes_to_json, probation_to_json
@@ -204,8 +203,8 @@ def _describe_phase(view: StateSources) -> str:
 
 def _known_good_booted_flags_to_json(view: StateSources) -> dict[str, bool] | None:
     """Return whether our menu entry has booted what it holds now, and anything at all."""
-    good = pinned_boot_set(view.trial)
-    if good is None or not view.trial.pinned or view.being_kept or view.outlook is None:
+    good = desired_loader(view.trial).default
+    if good is None or view.being_kept or view.outlook is None:
         return None
     boots = view.outlook.kept_boots
     return {"booted": good.fingerprint in boots, "ever_booted": bool(boots)}

@@ -10,7 +10,7 @@ from trialboot.core.facts import ApiServer, Unknown
 from trialboot.core.trial.control import last_candidate_faults
 from trialboot.core.trial.events import Judgement
 from trialboot.core.trial.reboot_cordon import AHEAD
-from trialboot.core.trial.values import Decision, Trial, is_network_drill_active
+from trialboot.core.trial.state import Decision, Trial, is_network_drill_active
 from trialboot.core.verify.check_name import CheckName
 from trialboot.core.verify.checks import (
     check_basic_network_health,

@@ -9,7 +9,7 @@ from trialboot.core.dataclass import dataclass
 from trialboot.core.errors import StoreError
 from trialboot.core.facts import Unknown
 from trialboot.core.trial.events import Judgement
-from trialboot.core.trial.values import is_known_good
+from trialboot.core.trial.state import is_known_good
 from trialboot.core.verify.cluster_checks import update_left_to_soak
 from trialboot.core.verify.cluster_view import ClusterView
 from trialboot.core.verify.usual_work import UsualWork, learn_usual_work

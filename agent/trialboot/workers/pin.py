@@ -34,7 +34,8 @@ from trialboot.core.trial.actions import (
     Secure,
     Unpin,
 )
-from trialboot.core.trial.values import Choice, Decision, Trial
+from trialboot.core.trial.state import Decision, Trial
+from trialboot.core.trial.values import Choice
 from trialboot.core.words import short_fingerprint
 from trialboot.host.door import Host
 from trialboot.host.hashes import Cache

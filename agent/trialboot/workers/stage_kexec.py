@@ -17,7 +17,7 @@ from trialboot.core.errors import HostError, LoaderError
 from trialboot.core.facts import Unknown
 from trialboot.core.loaders.menu import KEXEC_WORD, MenuEntry
 from trialboot.core.trial.kexec_staging import KexecFacts, select_kexec_entry
-from trialboot.core.trial.values import Decision
+from trialboot.core.trial.state import Decision
 from trialboot.host import efi_variables, kexec_load
 from trialboot.host.door import Host
 from trialboot.loaders.menu_files import menu_path_to_host_path, read_menu

@@ -22,7 +22,8 @@ from trialboot.core.gate.one_shot import make_waiting_record
 from trialboot.core.gate.turn import OneShotAction, ShutdownFacts, decide_candidate_at_shutdown
 from trialboot.core.loaders.menu import KNOWN_GOOD, Menu, MenuEntry, resolve_one_shot_entry_id
 from trialboot.core.trial.pinning import decision_if_pinned, has_unpin_action
-from trialboot.core.trial.values import Choice, Decision, Trial
+from trialboot.core.trial.state import Decision, Trial
+from trialboot.core.trial.values import Choice
 from trialboot.host.door import Host
 from trialboot.loaders.choice import read_writable_loader_and_menu
 from trialboot.loaders.interface import Loader

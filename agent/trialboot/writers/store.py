@@ -25,7 +25,7 @@ from trialboot.core.trial.events import Judgement
 from trialboot.core.trial.node import DesiredState, Notice
 from trialboot.core.trial.observed import Observed
 from trialboot.core.trial.outlook import Outlook
-from trialboot.core.trial.values import Decision, Trial
+from trialboot.core.trial.state import Decision, Trial
 from trialboot.core.verify.unlearned import Unlearned
 from trialboot.host import records
 from trialboot.host.door import Host

@@ -19,7 +19,7 @@ from trialboot.cli import commands as cli
 from trialboot.cli.arming import set_key_in_config_text
 from trialboot.config import DISARMED, DROP_INS, PATH, MinimumProtection, Mode, parse_config
 from trialboot.core.errors import ConfigError, HostError, LoaderError
-from trialboot.core.trial.values import Decision, Trial
+from trialboot.core.trial.state import Decision, Trial
 from trialboot.core.verify.unlearned import Unlearned
 from trialboot.features.doctor.rules.diagnosis import ROWS
 from trialboot.writers import store

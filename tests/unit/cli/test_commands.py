@@ -25,7 +25,7 @@ from trialboot.cli import commands as cli
 from trialboot.cli import standalone
 from trialboot.core.errors import HostError
 from trialboot.core.nextboot.change import Change
-from trialboot.core.trial.values import Trial
+from trialboot.core.trial.state import Trial
 from trialboot.core.words import Area, Outcome, Phase
 from trialboot.report.layout import Style, render_blocks
 from trialboot.report.next_screen import build_next_boot_screen

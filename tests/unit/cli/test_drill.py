@@ -11,7 +11,8 @@ from tests.unit.cli.shell import Shell
 from tests.unit.report.states import GOOD, PROVEN, outlook, state, trial
 from trialboot.core.errors import HostError
 from trialboot.core.facts import BootId, EntryId
-from trialboot.core.trial.values import Drill, Failure, Moment, Trial
+from trialboot.core.trial.state import Trial
+from trialboot.core.trial.values import Drill, Failure, Moment
 from trialboot.core.words import Phase
 
 AT = "2026-01-01T00:00:00Z"

@@ -14,7 +14,8 @@ from trialboot.core.record import parse_record, to_json_value
 from trialboot.core.trial.actions import BootOnce, ForgetOnce, Reboot, Unpin
 from trialboot.core.trial.events import Judgement
 from trialboot.core.trial.outlook import Outlook
-from trialboot.core.trial.values import Choice, Decision, Trial
+from trialboot.core.trial.state import Decision, Trial
+from trialboot.core.trial.values import Choice
 from trialboot.core.verify.contract import Contract
 from trialboot.core.verify.facts import Network, Unit
 from trialboot.core.verify.judging import VerdictTimeLimits

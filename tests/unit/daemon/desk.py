@@ -8,7 +8,7 @@ from types import SimpleNamespace
 from tests.fakes.folder import NOON, Clock, folder_host, write
 from trialboot.core.errors import HostError, TrialbootError
 from trialboot.core.timestamp import to_timestamp
-from trialboot.core.trial.values import Trial
+from trialboot.core.trial.state import Trial
 from trialboot.daemon.jobs import DaemonContext
 from trialboot.daemon.loop import Loop
 from trialboot.daemon.state import StatePublisher

@@ -13,7 +13,8 @@ from trialboot.core.errors import HostError, TrialbootError
 from trialboot.core.facts import Unknown
 from trialboot.core.trial.actions import Action
 from trialboot.core.trial.outlook import Outlook
-from trialboot.core.trial.values import Choice, Decision, Trial
+from trialboot.core.trial.state import Decision, Trial
+from trialboot.core.trial.values import Choice
 from trialboot.daemon.jobs import DaemonContext, Jobs
 from trialboot.daemon.judging import VerdictHandler
 from trialboot.daemon.loop import Loop

@@ -9,7 +9,7 @@ import signal
 import sys
 from collections.abc import Callable
 from contextlib import suppress
-from dataclasses import dataclass, replace
+from dataclasses import dataclass
 from itertools import count
 from pathlib import Path
 from types import SimpleNamespace
@@ -19,8 +19,10 @@ import pytest
 
 from tests.bus.conftest import ARMED, BOOT, GOOD, NEW, VERIFY, judgement, outlook
 from tests.fakes.folder import Clock, folder_host, write
+from tests.unit.core.trial.flat import flat_replace, flat_trial
 from trialboot.core.trial.actions import Reboot, Secure
-from trialboot.core.trial.values import Choice, Decision, Trial
+from trialboot.core.trial.state import Decision
+from trialboot.core.trial.values import Choice
 from trialboot.core.words import Outcome, Phase
 from trialboot.report.state_file import read_state
 from trialboot.writers import store
@@ -29,9 +31,9 @@ dbus = pytest.importorskip("dbus")
 pytestmark = pytest.mark.deep
 _EFFECTS = {"os.rename", "os.mkdir", "os.remove"}
 _ERRORS = {True: (errno.ENOSPC, errno.EROFS), False: (errno.EIO, errno.ENODEV, errno.EACCES)}
-_EARNED = Trial(known_good=GOOD.boot_set, pinned=True)
-_ARMED = replace(_EARNED, phase=Phase.ARMED, candidate=NEW)
-_TRIED = replace(_ARMED, phase=Phase.TRIAL, boot=BOOT, running=NEW)
+_EARNED = flat_trial(known_good=GOOD.boot_set, pinned=True)
+_ARMED = flat_replace(_EARNED, phase=Phase.ARMED, candidate=NEW)
+_TRIED = flat_replace(_ARMED, phase=Phase.TRIAL, boot=BOOT, running=NEW)
 _LEAVE = (Secure(GOOD.boot_set), Reboot("worse", BOOT))
 _ASKED, _WELL_AGAIN, _ASKED_AGAIN, _END = 4, 9, 12, 24
 """Turns of the loop, of 100 seconds each."""
@@ -103,7 +105,7 @@ SCENES = {
     "a candidate that has just booted": Scene(Decision(trial=_ARMED), NEW),
     "a trial": Scene(Decision(trial=_TRIED), NEW),
     "a condemned candidate": Scene(
-        Decision(trial=replace(_TRIED, phase=Phase.CONDEMNED), todo=_LEAVE), NEW
+        Decision(trial=flat_replace(_TRIED, phase=Phase.CONDEMNED), todo=_LEAVE), NEW
     ),
     "an armed candidate": Scene(
         Decision(trial=_ARMED), GOOD, Outcome.SOUND, ("Hold", "busy", ""), step=11

@@ -11,7 +11,7 @@ from trialboot.core.errors import ClusterAwayError, RefusedError
 from trialboot.core.facts import BootId
 from trialboot.core.trial.node import DesiredState
 from trialboot.core.trial.reboot_cordon import AFTER_BOOT
-from trialboot.core.trial.values import Trial
+from trialboot.core.trial.state import Trial
 from trialboot.daemon.node_object import (
     DAILY,
     FIRST_PAUSE,

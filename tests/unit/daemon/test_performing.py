@@ -9,6 +9,7 @@ from typing import Final, get_args
 
 import pytest
 
+from tests.unit.core.trial.flat import flat_replace, flat_trial
 from tests.unit.core.verify.samples import boot_set
 from trialboot.core.errors import HostError, NotGivenBackError, StoreError, TrialbootError
 from trialboot.core.facts import BootId, EntryId
@@ -41,7 +42,8 @@ from trialboot.core.trial.events import (
 from trialboot.core.trial.loader_release import without_completed_actions
 from trialboot.core.trial.machine import step
 from trialboot.core.trial.node import DesiredState
-from trialboot.core.trial.values import Choice, Condemned, Decision, Policy, Trial
+from trialboot.core.trial.state import Decision, Trial
+from trialboot.core.trial.values import Choice, Condemned, Policy
 from trialboot.core.verify.verdict import Verdict
 from trialboot.core.words import Outcome, Phase
 from trialboot.daemon.performing import decide_and_perform, perform_remaining_actions
@@ -175,21 +177,21 @@ def parts(case: Case) -> tuple[Trial, Event, Policy]:
 def trials() -> Iterator[Trial]:
     """Give each phase as the machine leaves it, on what may run in it."""
     fresh = Trial(boot=NOW, running=GOOD)
-    rest = replace(fresh, known_good=GOOD.boot_set, pinned=True)
+    rest = flat_replace(fresh, known_good=GOOD.boot_set, pinned=True)
     mark = Condemned(
         fingerprint=NEW.boot_set.fingerprint, release="6.1-new", why="no routes", at=AT
     )
-    failed = replace(rest, candidate=NEW, condemned=(mark,))
+    failed = flat_replace(rest, candidate=NEW, condemned=(mark,))
     yield fresh
     yield rest
-    yield replace(rest, previous=OTHER.boot_set)
+    yield flat_replace(rest, previous=OTHER.boot_set)
     yield replace(rest, condemned=(mark,))
-    yield replace(rest, phase=Phase.ARMED, candidate=NEW)
-    yield replace(rest, phase=Phase.ARMED, candidate=OTHER, condemned=(mark,))
-    yield replace(rest, phase=Phase.TRIAL, candidate=NEW, running=NEW)
+    yield flat_replace(rest, phase=Phase.ARMED, candidate=NEW)
+    yield flat_replace(rest, phase=Phase.ARMED, candidate=OTHER, condemned=(mark,))
+    yield flat_replace(rest, phase=Phase.TRIAL, candidate=NEW, running=NEW)
     for phase in (Phase.CONDEMNED, Phase.RECOVERED, Phase.STRANDED):
-        yield replace(failed, phase=phase)
-    yield replace(failed, phase=Phase.CONDEMNED, running=NEW)
+        yield flat_replace(failed, phase=phase)
+    yield flat_replace(failed, phase=Phase.CONDEMNED, running=NEW)
 
 
 def events() -> Iterator[Event]:
@@ -280,7 +282,7 @@ def test_repeated_power_cuts_at_any_step_give_same_final_state(case: Case) -> No
 
 @pytest.mark.parametrize("power", [1, 2, 3, 4, 5])
 def test_rollback_resumed_after_power_cut_sets_default_without_rebooting(power: int) -> None:
-    blessed = Trial(
+    blessed = flat_trial(
         boot=NOW, running=NEW, known_good=NEW.boot_set, previous=GOOD.boot_set, pinned=True
     )
     vault = {NEW.boot_set.release, GOOD.boot_set.release}
@@ -431,7 +433,7 @@ def test_consumed_one_shot_is_not_set_again_even_if_disk_is_full() -> None:
 
 
 def test_no_op_event_causes_no_disk_write() -> None:
-    trial = Trial(boot=NOW, running=GOOD, known_good=GOOD.boot_set, pinned=True)
+    trial = flat_trial(boot=NOW, running=GOOD, known_good=GOOD.boot_set, pinned=True)
     world = World(power=0)
     assert decide_and_perform(trial, Seen(at=AT, wanted=GOOD), ARMED, world) == Decision(
         trial=trial
@@ -440,7 +442,7 @@ def test_no_op_event_causes_no_disk_write() -> None:
 
 
 def test_reboot_decision_is_stored_before_rebooting() -> None:
-    trial = Trial(
+    trial = flat_trial(
         boot=NOW,
         running=NEW,
         candidate=NEW,

@@ -8,7 +8,7 @@ from trialboot.config import Mode
 from trialboot.core.errors import HostError, RebootDelayedError
 from trialboot.core.trial.actions import Reboot, Secure
 from trialboot.core.trial.inhibitors import PATIENCE
-from trialboot.core.trial.values import make_node_update_action
+from trialboot.core.trial.node_updates import make_node_update_action
 from trialboot.daemon.trial import DELAYED, TRY_AGAIN
 
 ROLLBACK = (Secure(GOOD.boot_set), Reboot("verdict worse", HERE))

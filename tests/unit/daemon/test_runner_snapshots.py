@@ -4,6 +4,7 @@ from dataclasses import replace
 
 import pytest
 
+from tests.unit.core.trial.flat import flat_replace
 from tests.unit.core.trial.samples import (
     AT,
     BLESSED,
@@ -27,15 +28,9 @@ from trialboot.core.trial.boot_end import BootEnd, Ending, Ends
 from trialboot.core.trial.drill import Order
 from trialboot.core.trial.events import BootPartitionFull, DrillWanted, Held, Released
 from trialboot.core.trial.hold_expiry import LOOK_AGAIN
-from trialboot.core.trial.values import (
-    Decision,
-    Drill,
-    Failure,
-    Hold,
-    Probation,
-    Trial,
-    make_node_update_action,
-)
+from trialboot.core.trial.node_updates import make_node_update_action
+from trialboot.core.trial.state import Decision, Trial
+from trialboot.core.trial.values import Drill, Failure, Hold, Probation
 from trialboot.core.words import Phase
 from trialboot.daemon.trial import MAX_UNKNOWN_SECONDS
 from trialboot.nextboot import drill
@@ -44,7 +39,7 @@ from trialboot.writers import store
 UNCHANGED = outlook_of(GOOD, GOOD)
 DAMAGED = replace(UNCHANGED, damage=("its kernel is gone",))
 UNKNOWN = outlook_of(GOOD, BLIND)
-ON_PROBATION = replace(BLESSED, probation=Probation(blessed=NEW, since=AT))
+ON_PROBATION = flat_replace(BLESSED, probation=Probation(blessed=NEW, since=AT))
 
 
 def of_last_boot(trial: Trial) -> Trial:
@@ -113,7 +108,7 @@ def test_crash_of_previous_boot_counts_against_probation(start) -> None:
 
 def test_drill_records_the_boot_in_which_it_cut_off_the_network(start) -> None:
     wanted = Drill(failure=Failure.NETWORK, at=AT, boot=LATER, entry=GOOD.entry)
-    rig = start(of_last_boot(replace(STEADY, drill=wanted)))
+    rig = start(of_last_boot(flat_replace(STEADY, drill=wanted)))
     drill.ORDER.save(rig.host, Order(at=AT, boot=LATER, failed_at=AT, failed=HERE))
     rig.runner.handle_running_boot_set(UNCHANGED)
     assert rig.trial.drill.cut_off == HERE
@@ -173,7 +168,7 @@ def test_no_follow_up_snapshot_if_repair_decision_cannot_be_stored(start) -> Non
     ("outlook", "done"), [(UNCHANGED, "GiveUp other"), (DAMAGED, "Repair good")]
 )
 def test_boot_partition_space_is_freed_only_if_known_good_is_intact(start, outlook, done) -> None:
-    rig = start(replace(STEADY, previous=OTHER.boot_set))
+    rig = start(flat_replace(STEADY, previous=OTHER.boot_set))
     crowded = BootPartitionFull(at=AT, fingerprint=OTHER.boot_set.fingerprint, why="3 MiB free")
     rig.runner.handle_wanted_boot_set(replace(outlook, crowded=crowded))
     assert rig.pinned == [done]
@@ -187,7 +182,7 @@ def test_failed_boot_set_is_rearmed_at_once_if_new_cni_programs_load(start) -> N
 
 def test_new_change_ends_guard_and_is_armed_in_same_snapshot(start) -> None:
     guarded = replace(ON_PROBATION.probation, guard=NEW.entry)
-    rig = start(replace(ON_PROBATION, probation=guarded))
+    rig = start(flat_replace(ON_PROBATION, probation=guarded))
     rig.runner.handle_wanted_boot_set(outlook_of(NEW, OTHER, once=NEW))
     assert rig.pinned == [
         "ForgetOnce, PinKnownGood new",

@@ -9,7 +9,7 @@ from tests.fakes.folder import folder_host, write
 from tests.unit.core.trial.samples import FRESH, STEADY
 from trialboot.config import DROP_INS, PATH, Mode
 from trialboot.core.errors import ConfigError
-from trialboot.core.trial.values import Trial
+from trialboot.core.trial.state import Trial
 from trialboot.daemon.loop import Loop
 from trialboot.daemon.settings import CurrentConfig
 from trialboot.daemon.state import StatePublisher

@@ -6,7 +6,7 @@ from typing import Any
 import pytest
 
 from tests.fakes.folder import folder_host
-from trialboot.core.trial.values import Trial
+from trialboot.core.trial.state import Trial
 from trialboot.daemon.loop import Loop
 from trialboot.daemon.state import StatePublisher
 from trialboot.report.state import StateSources

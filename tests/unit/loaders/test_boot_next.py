@@ -8,6 +8,7 @@ from contextlib import suppress
 import pytest
 
 from tests.unit.answers import why_not
+from tests.unit.core.trial.flat import flat_trial
 from tests.unit.loaders.asked import against, protection_of
 from tests.unit.loaders.boot_next_host import FOLDER, OURS, block, grub_takes
 from tests.unit.loaders.efi_host import MOUNTS, arm, boot_next_node
@@ -31,7 +32,7 @@ from trialboot.core.loaders.menu import KNOWN_GOOD
 from trialboot.core.trial.actions import PIN_ACTIONS, ForgetOnce, Secure
 from trialboot.core.trial.events import Judgement
 from trialboot.core.trial.machine import step
-from trialboot.core.trial.values import Choice, Policy, Trial
+from trialboot.core.trial.values import Choice, Policy
 from trialboot.core.verify.verdict import Verdict
 from trialboot.core.words import Level, Outcome, Phase
 from trialboot.host import efi_variables
@@ -128,7 +129,7 @@ def after_a_sound_trial(node):
     """Return the pin worker's request after the newest kernel has proven itself."""
     new = Choice(entry=SIMPLE, boot_set=node.boot_set("6.12.117-amd64"))
     boot, at = BootId("here"), "2026-01-01T00:00:00Z"
-    trial = Trial(
+    trial = flat_trial(
         phase=Phase.TRIAL,
         known_good=node.boot_set(),
         pinned=True,

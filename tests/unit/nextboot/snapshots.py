@@ -3,19 +3,15 @@
 import time
 from typing import Final
 
+from tests.unit.core.trial.flat import flat_trial
 from tests.unit.loaders.host_folder import UUID
-from tests.unit.workers.debian_host import (
-    ARGUMENTS,
-    NEW,
-    NEXT_BOOT,
-    OLD,
-    Debian,
-)
+from tests.unit.workers.debian_host import ARGUMENTS, NEW, NEXT_BOOT, OLD, Debian
 from trialboot.core.boot_set import BootSet
 from trialboot.core.facts import Unknown
 from trialboot.core.loaders.menu import BOOT_WORD
 from trialboot.core.trial.outlook import Outlook
-from trialboot.core.trial.values import Choice, Trial
+from trialboot.core.trial.state import Trial
+from trialboot.core.trial.values import Choice
 from trialboot.core.words import Area
 from trialboot.nextboot import snapshot
 from trialboot.nextboot.outlook import read_outlook
@@ -67,7 +63,7 @@ def pinned(host: Debian, modules: str = "") -> tuple[BootSet, Trial]:
     """Keep what runs, and boot what was kept."""
     good = set_of(look(host).running)
     keep(host, good, modules=modules)
-    return good, Trial(known_good=good, pinned=True)
+    return good, flat_trial(known_good=good, pinned=True)
 
 
 def keep(host: Debian, boot_set: BootSet, release: str = OLD, modules: str = "") -> None:

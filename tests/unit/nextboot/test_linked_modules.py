@@ -5,6 +5,7 @@ from pathlib import Path
 
 import pytest
 
+from tests.unit.core.trial.flat import flat_trial
 from tests.unit.scenarios import node
 from tests.unit.scenarios.node import NEW, OLD, Node, Part
 from trialboot.core.facts import EntryId
@@ -16,7 +17,7 @@ from trialboot.core.trial.actions import Repair
 from trialboot.core.trial.events import Damaged
 from trialboot.core.trial.machine import step
 from trialboot.core.trial.outlook import Outlook
-from trialboot.core.trial.values import Choice, Policy, Trial
+from trialboot.core.trial.values import Choice, Policy
 from trialboot.host.hashes import MODULE_ENDINGS, hash_tree
 from trialboot.loaders.grub import Grub
 from trialboot.workers import pin
@@ -99,14 +100,14 @@ def test_known_good_whose_module_is_only_a_symlink_is_repaired_without_trial(mad
     assert earlier != running.boot_set
     boot_sets.store_boot_set_in_vault(made.host, earlier, SOURCES)
     made.arm()
-    made.remember(Trial(known_good=earlier, pinned=True, running=running))
+    made.remember(flat_trial(known_good=earlier, pinned=True, running=running))
     outlook = made.look()
     assert rows(outlook) == []
     assert isinstance(outlook.wanted, Choice)
     assert outlook.wanted.boot_set == earlier
     bare = "the kept weak-updates/ena/ena.ko is only a link to a module of another kernel"
     assert bare in outlook.damage
-    trial = Trial(known_good=earlier, pinned=True, running=running)
+    trial = flat_trial(known_good=earlier, pinned=True, running=running)
     found = Damaged(at=outlook.taken_at, why=outlook.damage)
     assert step(trial, found, Policy(armed=True)).todo == (Repair(earlier),)
     pin.perform_action(made.host, AnyLoader(made.host), Repair(earlier), {})

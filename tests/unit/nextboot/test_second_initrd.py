@@ -7,13 +7,14 @@ from pathlib import Path
 import pytest
 
 from tests.unit.boot_hosts import OLD, BootHost, controlled_fedora, controlled_systemd_boot
+from tests.unit.core.trial.flat import flat_trial
 from trialboot.core.boot_set import BootSet
 from trialboot.core.errors import VaultError
 from trialboot.core.facts import EntryId, Unknown
 from trialboot.core.file_tree import hash_file_tree
 from trialboot.core.loaders.menu import Menu
 from trialboot.core.trial.actions import Keep, PinKnownGood, Repair
-from trialboot.core.trial.values import Decision, Trial
+from trialboot.core.trial.state import Decision, Trial
 from trialboot.host.hashes import MODULE_ENDINGS, file_sha256, hash_tree
 from trialboot.loaders.menu_files import menu_path_to_host_path, read_menu
 from trialboot.nextboot import snapshot
@@ -55,7 +56,7 @@ def kept_by_an_older_version(host: BootHost, size: int) -> tuple[Trial, Path]:
         firmware=hash_file_tree(hash_tree(host.root / "lib/firmware")),
         command_line=entry.arguments,
     )
-    trial = Trial(known_good=good, pinned=True)
+    trial = flat_trial(known_good=good, pinned=True)
     todo = (Keep(good, EntryId(entry.id)), PinKnownGood(good))
     store.save_decision(host.host, Decision(trial=trial, todo=todo))
     pin.work(host.host)

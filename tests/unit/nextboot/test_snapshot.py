@@ -12,6 +12,7 @@ from typing import Final
 
 import pytest
 
+from tests.unit.core.trial.flat import flat_replace, flat_trial
 from tests.unit.core.verify.samples import contract
 from tests.unit.loaders.host_folder import UUID
 from tests.unit.nextboot.snapshots import (
@@ -50,7 +51,8 @@ from trialboot.core.protection import Protection
 from trialboot.core.trial.events import Seen
 from trialboot.core.trial.machine import step
 from trialboot.core.trial.marks import Foretold
-from trialboot.core.trial.values import Choice, Lack, Policy, Trial
+from trialboot.core.trial.state import Trial
+from trialboot.core.trial.values import Choice, Lack, Policy
 from trialboot.core.verify.contract import CniPromise
 from trialboot.core.verify.unlearned import Unlearned
 from trialboot.core.words import Area, Phase
@@ -498,7 +500,7 @@ def test_next_boot_is_compared_with_known_good_not_with_running_kernel(host: Deb
     outlook = look(host, trial)
     assert set_of(outlook.running).release == NEW
     assert rows(outlook) == [(Area.KERNEL, "release", good.release, NEW)]
-    assert look(host, replace(trial, pinned=False)).sentence == NOTHING
+    assert look(host, flat_replace(trial, pinned=False)).sentence == NOTHING
 
 
 def test_kernel_argument_lost_by_regenerating_menu_is_an_objection(host: Debian) -> None:
@@ -514,7 +516,7 @@ def test_kernel_argument_lost_by_regenerating_menu_is_an_objection(host: Debian)
 
     (why,) = wanted_by(host, trial).objections
     assert f"«{word}»; write it to GRUB_CMDLINE_LINUX" in why
-    assert wanted_by(host, replace(trial, pinned=False)).objections == ()
+    assert wanted_by(host, flat_replace(trial, pinned=False)).objections == ()
     own_menu.save_host_menu_backup(host.host, "made", Fingerprint("another"), lost)
     assert wanted_by(host, trial).objections == (), "another boot set has proven itself since"
 
@@ -553,7 +555,7 @@ def test_boot_of_known_good_entry_is_remembered_across_reboots(host: Debian) -> 
 def test_kept_kernel_without_hmac_is_reported_as_damage_in_fips_mode(host: Debian) -> None:
     good = replace(set_of(look(host).running), command_line="ro fips=1")
     keep(host, good)
-    trial = Trial(known_good=good, pinned=True)
+    trial = flat_trial(known_good=good, pinned=True)
     assert "FIPS" not in " ".join(look(host, trial).damage)
     host.write(f"/boot/.vmlinuz-{OLD}.hmac", f"{'a' * 128}  vmlinuz-{OLD}\n")
     assert "would halt in FIPS mode" in " ".join(look(host, trial).damage)
@@ -613,10 +615,10 @@ def test_previous_boot_set_is_flagged_for_deletion_if_space_is_needed(
     host.write(f"/boot/initrd.img-{OLD}", "initrd 2" * (1 << 18))
     good = set_of(look(host).wanted)
     keep(host, good)
-    trial = Trial(known_good=good, pinned=True)
+    trial = flat_trial(known_good=good, pinned=True)
     status = os.statvfs_result((1 << 20, 1 << 20, free, free, free, 0, 0, 0, 0, 255))
     monkeypatch.setattr(os, "statvfs", lambda _: status)
-    found = look(host, replace(trial, previous=before)).crowded
+    found = look(host, flat_replace(trial, previous=before)).crowded
     assert (found.why if found else "") == told
     assert found is None or found.fingerprint == before.fingerprint
     assert look(host, trial).crowded is None
@@ -628,7 +630,7 @@ def test_previous_boot_set_deleted_from_vault_is_flagged_as_gone(
     before, _ = pinned(host)
     host.write(f"/boot/initrd.img-{OLD}", "initrd 2")
     good = set_of(look(host).wanted)
-    trial = Trial(known_good=good, pinned=True, previous=before)
+    trial = flat_trial(known_good=good, pinned=True, previous=before)
     keep(host, good)
     assert look(host, trial).crowded is None
     boot_sets.delete_boot_set(host.host, before.fingerprint)
@@ -734,7 +736,7 @@ def armed_and_booted(host: Debian) -> Trial:
     candidate = wanted_by(host, trial)
     keep(host, candidate.boot_set, NEW)
     host.boots(NEW, boot=NEXT_BOOT)
-    return Trial(known_good=good, pinned=True, phase=Phase.ARMED, candidate=candidate)
+    return flat_trial(known_good=good, pinned=True, phase=Phase.ARMED, candidate=candidate)
 
 
 def changed_early(host: Debian) -> None:
@@ -778,9 +780,9 @@ def test_boot_is_not_taken_for_trial_unless_it_matches_armed_candidate(host: Deb
     changed_early(host)
     told = "has changed since this boot"
     for other in (
-        replace(trial, phase=Phase.STEADY),
-        replace(trial, candidate=None),
-        replace(trial, candidate=replace(trial.candidate, entry=EntryId(ENTRY_OF_OLD))),
+        flat_replace(trial, phase=Phase.STEADY),
+        flat_replace(trial, candidate=None),
+        flat_replace(trial, candidate=replace(trial.candidate, entry=EntryId(ENTRY_OF_OLD))),
     ):
         assert told in why(look(host, other).running)
     host.boots(OLD, boot=NEXT_BOOT, command_line=f"BOOT_IMAGE=/vmlinuz-{NEW} {ARGUMENTS}")

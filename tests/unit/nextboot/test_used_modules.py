@@ -6,7 +6,7 @@ from pathlib import Path
 import pytest
 
 from tests.unit.scenarios.node import OLD, Node, Part, furnish, observed
-from trialboot.core.trial.values import Trial
+from trialboot.core.trial.state import Trial
 from trialboot.core.words import Phase
 
 NVME_TCP = Part(folder="kernel/drivers/nvme/host", references=3)

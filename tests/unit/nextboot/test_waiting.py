@@ -4,6 +4,7 @@ from dataclasses import replace
 
 import pytest
 
+from tests.unit.core.trial.flat import flat_replace
 from tests.unit.nextboot.snapshots import ENTRY_OF_OLD, boot_kept, boot_known_good, look, upgrade
 from tests.unit.workers.debian_host import NEW, NEXT_BOOT, debian
 from trialboot.core.gate.armed import wanted_boot_set_as_fleet_candidate
@@ -31,7 +32,7 @@ def trial(host):
     candidate = Choice(entry=found.wanted.entry, boot_set=found.wanted.boot_set)
     waiting = Waiting(entry=candidate.entry, fingerprint=candidate.boot_set.fingerprint)
     store.save(host.host, store.WAITING, waiting)
-    return replace(trial, phase=Phase.ARMED, candidate=candidate)
+    return flat_replace(trial, phase=Phase.ARMED, candidate=candidate)
 
 
 def learned(trial):
@@ -66,7 +67,7 @@ def test_waiting_candidate_stays_pending_if_menu_is_unreadable(host, trial):
 def test_grub_fallback_is_not_attributed_to_waiting_candidate(host, trial):
     boot_known_good(host, trial.known_good, f" {INSTEAD_WORD}=fallback")
     assert look(host, trial).instead == ""
-    assert look(host, replace(trial, phase=Phase.STEADY)).instead == "fallback"
+    assert look(host, flat_replace(trial, phase=Phase.STEADY)).instead == "fallback"
 
 
 # --- what others know it by ---------------------------------------------------------------------

@@ -10,6 +10,7 @@ from typing import Any, Final
 
 from prometheus_client.parser import text_string_to_metric_families
 
+from tests.unit.core.trial.flat import flat_trial
 from tests.unit.core.verify.samples import boot_set
 from tests.unit.report.metrics_state import OUTLOOK, state
 from tests.unit.report.states import AT
@@ -20,7 +21,7 @@ from trialboot.core.protection import Protection
 from trialboot.core.timestamp import Timestamp
 from trialboot.core.trial.behind import Behind, Wait
 from trialboot.core.trial.observed import Observed, ObservedBoot, Would
-from trialboot.core.trial.values import Choice, Comparison, Condemned, Probation, Refused, Trial
+from trialboot.core.trial.values import Choice, Comparison, Condemned, Probation, Refused
 from trialboot.core.verify import verdict as verdicts
 from trialboot.core.verify.verdict import Check, Verdict
 from trialboot.core.words import Answer, Control, Level, Outcome, Phase, Said
@@ -76,7 +77,7 @@ def node(
         "condemned": (FAILED,) if phase in {Phase.CONDEMNED, *ENDED} else (),
     }
     view = {"outlook": replace(OUTLOOK, **(outlook or {})), "boot_duration": 95.0, **view}
-    return state(Trial(**{**fields, **(trial or {})}), **view)
+    return state(flat_trial(**{**fields, **(trial or {})}), **view)
 
 
 ENDED: Final = frozenset({Phase.RECOVERED, Phase.STRANDED})
@@ -143,7 +144,7 @@ UNTRIED: Final = node(
 ARMED: Final = node(Phase.ARMED)
 ON_TRIAL: Final = node(Phase.TRIAL, None, running=NEW)
 JUST_STARTED: Final = state(
-    Trial(known_good=choice(OLD).boot_set, pinned=True), trouble=("node: away",), waiting=True
+    flat_trial(known_good=choice(OLD).boot_set, pinned=True), trouble=("node: away",), waiting=True
 )
 """What the daemon publishes before its first snapshot: it does not even know what runs."""
 OBSERVED: Final = ObservedBoot(

@@ -6,12 +6,14 @@ from pathlib import Path
 import pytest
 
 from tests.fakes.folder import folder_host
+from tests.unit.core.trial.flat import flat_trial
 from tests.unit.packaging.scripts import DASH, ROOT, run, write_program
 from tests.unit.report.states import AT, GOOD, condemned
-from trialboot.core.trial.values import Decision, Probation, Trial
+from trialboot.core.trial.state import Decision, Trial
+from trialboot.core.trial.values import Probation
 from trialboot.writers import store
 
-GUARDED = Trial(probation=Probation(blessed=GOOD, since=AT, guard=GOOD.entry))
+GUARDED = flat_trial(probation=Probation(blessed=GOOD, since=AT, guard=GOOD.entry))
 FAILED = Trial(condemned=condemned())
 
 

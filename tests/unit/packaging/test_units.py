@@ -15,7 +15,7 @@ from tests.fakes.folder import folder_host
 from tests.unit.core.trial import samples as trials
 from tests.unit.report.states import AT, outlook
 from trialboot.core.facts import Unknown
-from trialboot.core.trial.values import Decision, Trial
+from trialboot.core.trial.state import Decision, Trial
 from trialboot.report import state as report
 from trialboot.report.state_file import write_state_and_login_message
 from trialboot.workers.late_start import LONGEST_START

@@ -49,7 +49,7 @@ from trialboot.core.trial.events import Judgement
 from trialboot.core.trial.marks import Foretold
 from trialboot.core.trial.node import DesiredState
 from trialboot.core.trial.outlook import Outlook
-from trialboot.core.trial.values import Decision, Trial
+from trialboot.core.trial.state import Decision, Trial
 from trialboot.core.verify.cluster_view import ClusterView
 from trialboot.core.verify.contract import Amendments, Contract
 from trialboot.core.verify.operator_checks import CheckLevel
@@ -297,7 +297,7 @@ def _fields_of(kind: Any, place: str = "") -> Iterator[str]:
 
 def _schema(kind: Any, seen: frozenset[Any] = frozenset()) -> Iterator[str]:
     """List what records hold of a class and of those in it, by the names that are on disk."""
-    kind = getattr(kind, "__supertype__", kind)
+    kind = getattr(kind, "__supertype__", getattr(kind, "STORED_FORM", kind))
     if not is_dataclass(kind):
         for one in get_args(kind):
             yield from _schema(one, seen)

@@ -24,7 +24,8 @@ from trialboot.core.facts import BootId, EntryId, ProgramSize, Unknown
 from trialboot.core.packages.change import PackageChange
 from trialboot.core.packages.transaction import Transaction
 from trialboot.core.trial.boot_end import BootEnd, Crashes, Ending, Ends
-from trialboot.core.trial.values import Comparison, Drill, Drilled, Failure, Hold, Probation, Trial
+from trialboot.core.trial.state import Trial
+from trialboot.core.trial.values import Comparison, Drill, Drilled, Failure, Hold, Probation
 from trialboot.core.words import Control, Level, Phase
 from trialboot.features.doctor.rules.diagnosis import Diagnosis
 from trialboot.features.doctor.rules.facts import DoctorRow, Severity

@@ -16,7 +16,7 @@ import pytest
 from tests.unit.features.fleet.rules.samples import NEW, at, board, says
 from tests.vm.released import RELEASES
 from trialboot.core.gate.board import Entry
-from trialboot.core.trial.values import Trial
+from trialboot.core.trial.state import Trial
 from trialboot.core.words import Answer, Said
 from trialboot.features.fleet.rules.decision import decide_permission as ask
 from trialboot.features.fleet.rules.messages import parse_board

@@ -25,7 +25,7 @@ from trialboot.core.trial.drill import Order
 from trialboot.core.trial.events import Judgement
 from trialboot.core.trial.node import DesiredState
 from trialboot.core.trial.outlook import Outlook
-from trialboot.core.trial.values import Decision
+from trialboot.core.trial.state import Decision
 from trialboot.core.verify.cluster_view import ClusterView
 from trialboot.core.verify.contract import Contract
 from trialboot.core.verify.proof import Proof

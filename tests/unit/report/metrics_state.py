@@ -5,7 +5,7 @@ from typing import Any, Final
 from tests.unit.report.states import GOOD, change, outlook
 from tests.unit.report.states import state as known
 from trialboot.core.protection import Protection
-from trialboot.core.trial.values import Trial
+from trialboot.core.trial.state import Trial
 from trialboot.core.words import Area, Level
 
 

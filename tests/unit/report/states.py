@@ -4,6 +4,7 @@ import json
 from dataclasses import replace
 from typing import Any, Final
 
+from tests.unit.core.trial.flat import flat_trial
 from tests.unit.core.verify.samples import boot_set
 from trialboot.core.facts import BootId, EntryId
 from trialboot.core.nextboot.change import Change
@@ -12,7 +13,8 @@ from trialboot.core.protection import Protection
 from trialboot.core.trial.node import DesiredState
 from trialboot.core.trial.observed import ObservedBoot, Would
 from trialboot.core.trial.outlook import Outlook
-from trialboot.core.trial.values import Choice, Condemned, Moment, Refused, Trial
+from trialboot.core.trial.state import Trial
+from trialboot.core.trial.values import Choice, Condemned, Moment, Refused
 from trialboot.core.verify.verdict import Check, CheckAnswer, Verdict
 from trialboot.core.words import (
     WAITS_FOR_CONTRACT,
@@ -85,7 +87,7 @@ def trial(phase: Phase, **other: Any) -> Trial:
         "running": GOOD,
         "story": told("armed: a new kernel"),
     }
-    return Trial(**{**parts, **other})
+    return flat_trial(**{**parts, **other})
 
 
 def told(*texts: str) -> tuple[Moment, ...]:

@@ -8,6 +8,7 @@ from hypothesis import HealthCheck, given, settings
 from hypothesis import strategies as st
 from prometheus_client.parser import text_string_to_metric_families
 
+from tests.unit.core.trial.flat import flat_trial
 from tests.unit.core.verify.samples import boot_set
 from tests.unit.report.metrics_state import OUTLOOK, state
 from tests.unit.report.states import AT, GOOD, WISH
@@ -17,7 +18,8 @@ from trialboot.core.gate import board
 from trialboot.core.packages.transaction import State, Transaction
 from trialboot.core.trial.boot_end import Crashes, Ends
 from trialboot.core.trial.outlook import Outlook
-from trialboot.core.trial.values import Choice, Condemned, Refused, Trial
+from trialboot.core.trial.state import Trial
+from trialboot.core.trial.values import Choice, Condemned, Refused
 from trialboot.core.verify.verdict import Check, CheckAnswer, Verdict
 from trialboot.core.words import Outcome, Phase
 from trialboot.report.metrics import MAX_CONDEMNED, render_metrics_page
@@ -41,7 +43,7 @@ def of(found: Samples, name: str) -> dict[str, float]:
 
 
 FULL: Final = state(
-    Trial(
+    flat_trial(
         phase=Phase.TRIAL,
         boot=BootId("b"),
         known_good=GOOD.boot_set,
@@ -74,7 +76,7 @@ FULL: Final = state(
 
 @pytest.mark.parametrize("phase", Phase)
 def test_phase_metric_is_one_for_current_phase_and_zero_for_others(phase: Phase) -> None:
-    found = of(samples(state(Trial(phase=phase))), "trialboot_phase")
+    found = of(samples(state(flat_trial(phase=phase))), "trialboot_phase")
     assert (len(found), sum(found.values()), found[phase]) == (len(Phase), 1, 1)
 
 
@@ -122,7 +124,9 @@ def test_boot_set_metric_lists_the_candidate_and_failed_or_refused_kernels() -> 
     refused = Refused(
         fingerprint=candidate.boot_set.fingerprint, release="6.3", objections=(), at=AT
     )
-    trial = Trial(candidate=candidate, condemned=condemned("6.2", "6.19", "6.2"), refused=refused)
+    trial = flat_trial(
+        candidate=candidate, condemned=condemned("6.2", "6.19", "6.2"), refused=refused
+    )
     assert of(samples(state(trial)), "trialboot_boot_set_info") == {
         "6.1-new/candidate": 1,
         "6.2/condemned": 1,
@@ -142,7 +146,7 @@ def test_boot_set_metric_lists_only_newest_failed_kernels() -> None:
 def test_unknown_next_boot_is_flagged_in_metrics_only_on_pinned_host() -> None:
     seen = replace(OUTLOOK, wanted=Unknown("no menu"), changes=Unknown("no menu"))
     for pinned in (False, True):
-        found = samples(state(Trial(known_good=GOOD.boot_set, pinned=pinned), outlook=seen))
+        found = samples(state(flat_trial(known_good=GOOD.boot_set, pinned=pinned), outlook=seen))
         assert of(found, "trialboot_next_boot_unknown") == {"": pinned}
 
 
@@ -150,7 +154,7 @@ def test_metrics_show_damaged_known_good_refused_candidate_and_reboot_safety() -
     refused = Refused(
         fingerprint=GOOD.boot_set.fingerprint, release="6.1", objections=("ice",), at=AT
     )
-    trial = Trial(known_good=GOOD.boot_set, pinned=True, refused=refused)
+    trial = flat_trial(known_good=GOOD.boot_set, pinned=True, refused=refused)
     found = samples(state(trial, outlook=replace(OUTLOOK, damage=("/lib/modules/6.1 is gone",))))
     assert of(found, "trialboot_known_good_whole") == {"": 0}
     assert of(found, "trialboot_candidate_refused") == {"": 1}

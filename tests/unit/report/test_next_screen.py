@@ -21,7 +21,7 @@ from tests.unit.report.states import (
 from trialboot.core.facts import Unknown
 from trialboot.core.nextboot.change import Change
 from trialboot.core.protection import Protection
-from trialboot.core.trial.values import Trial
+from trialboot.core.trial.state import Trial
 from trialboot.core.words import Area, Level, Phase, Risk
 
 KERNEL = "kernel 6.1-good → 6.1-new"

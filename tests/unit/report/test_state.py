@@ -27,11 +27,8 @@ from trialboot.core.errors import HostError
 from trialboot.core.facts import Unknown
 from trialboot.core.packages.transaction import Transaction
 from trialboot.core.protection import Protection
-from trialboot.core.trial.values import Trial
-from trialboot.core.words import (
-    Level,
-    Phase,
-)
+from trialboot.core.trial.state import Trial
+from trialboot.core.words import Level, Phase
 from trialboot.host.door import Host
 from trialboot.report import screens, state_file
 from trialboot.report.notice import build_login_notice_lines

@@ -6,7 +6,8 @@ import pytest
 
 from tests.unit.report.states import NEW, REFUSED, WORSE, condemned, outlook, state, trial
 from trialboot.core.packages.transaction import Condition, HalfDone
-from trialboot.core.trial.values import Hold, Trial
+from trialboot.core.trial.state import Trial
+from trialboot.core.trial.values import Hold
 from trialboot.core.verify.verdict import Verdict
 from trialboot.core.words import Outcome, Phase
 from trialboot.report.summary import BAD, FINE, LOOK, format_one_line_status, monitoring_exit_code

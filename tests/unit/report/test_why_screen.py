@@ -9,7 +9,7 @@ from hypothesis import strategies as st
 from tests.unit.report.shown import following, status, why
 from tests.unit.report.states import NEW, PROVEN, WISH, condemned, state, told, trial
 from trialboot.core.trial.outlook import Outlook
-from trialboot.core.trial.values import Trial
+from trialboot.core.trial.state import Trial
 from trialboot.core.words import Phase
 from trialboot.writers.store import Delivered
 

@@ -16,13 +16,15 @@ from typing import Any, Final
 
 from tests.fakes import module_files
 from tests.fakes.kernel_images import kernel_image
+from tests.unit.core.trial.flat import flat_trial
 from tests.unit.loaders.host_folder import INITRAMFS
 from tests.unit.workers.debian_host import BOOT, NEW, OLD, Debian
 from trialboot.core.formats.newc import build_archive
 from trialboot.core.trial.events import Seen
 from trialboot.core.trial.machine import step
 from trialboot.core.trial.outlook import Outlook
-from trialboot.core.trial.values import Choice, Decision, Policy, Trial
+from trialboot.core.trial.state import Decision, Trial
+from trialboot.core.trial.values import Choice, Policy
 from trialboot.workers import snapshot
 from trialboot.writers import store
 from trialboot.writers.vault import boot_sets
@@ -330,7 +332,7 @@ class Node(Debian):
             modules=f"/lib/modules/{release}",
         )
         boot_sets.store_boot_set_in_vault(self.host, running.boot_set, sources)
-        trial = Trial(known_good=running.boot_set, pinned=True, running=running)
+        trial = flat_trial(known_good=running.boot_set, pinned=True, running=running)
         self.remember(trial)
         return trial
 

@@ -1,6 +1,5 @@
 """Whole nodes that several tests share: two other boot loaders, and armed nodes with GRUB."""
 
-from dataclasses import replace
 from pathlib import Path
 from typing import Any, Final
 
@@ -9,19 +8,15 @@ import pytest
 from tests.fakes import module_files
 from tests.unit import boot_hosts
 from tests.unit.boot_hosts import FEDORA_NEW, FEDORA_OLD, MACHINE
+from tests.unit.core.trial.flat import flat_replace
 from tests.unit.loaders.host_folder import UUID
-from tests.unit.scenarios.node import (
-    NEW,
-    OLD,
-    Node,
-    furnish,
-    node,
-)
+from tests.unit.scenarios.node import NEW, OLD, Node, furnish, node
 from tests.unit.workers.debian_host import ARGUMENTS, NEXT_BOOT
 from trialboot.core.loaders.grub import format_environment
 from trialboot.core.loaders.menu import BOOT_WORD, KNOWN_GOOD
 from trialboot.core.loaders.systemd_boot import LOADER_VENDOR
-from trialboot.core.trial.values import Choice, Condemned, Trial
+from trialboot.core.trial.state import Trial
+from trialboot.core.trial.values import Choice, Condemned
 from trialboot.core.words import Phase
 from trialboot.readers.equipment.devlink import read_devlink_firmware_versions
 
@@ -112,7 +107,7 @@ def rolled_back_and_still_wanted(root: Path) -> Node:
         why="checks failed: attachments",
         at="2026-01-02T11:00:00Z",
     )
-    host.remember(replace(trial, phase=Phase.RECOVERED, condemned=(bad,)))
+    host.remember(flat_replace(trial, phase=Phase.RECOVERED, condemned=(bad,)))
     return host
 
 

@@ -23,7 +23,8 @@ from trialboot.core.trial.machine import step
 from trialboot.core.trial.node import DesiredState
 from trialboot.core.trial.observed import Observed, observe_boot, observe_verdict
 from trialboot.core.trial.reboot_cordon import AHEAD
-from trialboot.core.trial.values import Choice, Decision, Trial
+from trialboot.core.trial.state import Decision, Trial
+from trialboot.core.trial.values import Choice
 from trialboot.core.verify.facts import Observation
 from trialboot.core.verify.pings import Group, Ping
 from trialboot.core.verify.proof import Proof, Reach

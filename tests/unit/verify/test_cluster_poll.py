@@ -8,6 +8,7 @@ import pytest
 
 from tests.fakes import kubelet, pki
 from tests.fakes.apiserver import ApiServer
+from tests.unit.core.trial.flat import flat_trial
 from tests.unit.core.verify.nodes import FLANNEL
 from tests.unit.core.verify.stories import promise
 from tests.unit.workers.debian_host import BOOT, debian
@@ -15,7 +16,8 @@ from trialboot.config import Config, NodeConfig, ProveConfig
 from trialboot.core import facts
 from trialboot.core.trial.node import DesiredState
 from trialboot.core.trial.reboot_cordon import AHEAD
-from trialboot.core.trial.values import Comparison, Condemned, Decision, Trial
+from trialboot.core.trial.state import Decision, Trial
+from trialboot.core.trial.values import Comparison, Condemned
 from trialboot.core.verify.facts import Observation
 from trialboot.core.verify.verdict import Verdict
 from trialboot.core.words import Control, Outcome, Phase
@@ -94,7 +96,7 @@ def test_no_api_request_is_sent_if_node_integration_is_disabled(
 
 
 def test_trial_gets_worse_verdict_if_node_is_not_ready(host: Host, server: ApiServer) -> None:
-    reboot_into(host, server, Trial(phase=Phase.TRIAL), AHEAD)
+    reboot_into(host, server, flat_trial(phase=Phase.TRIAL), AHEAD)
     server.change("node-a", {"status": {"conditions": [NOT_READY]}}, "kubelet")
     verdict = verify(host)
     assert (verdict.outcome, verdict.elsewhere) == (Outcome.WORSE, False)
@@ -110,14 +112,14 @@ def test_no_contract_is_learned_while_node_is_not_ready(host: Host, server: ApiS
 def failed(*faults: str) -> Trial:
     comparison = Comparison(result=Control.PENDING, faults=faults)
     failure = Condemned(fingerprint="f", release="r", why="", at="", comparison=comparison)
-    return Trial(phase=Phase.CONDEMNED, condemned=(failure,))
+    return flat_trial(phase=Phase.CONDEMNED, condemned=(failure,))
 
 
 @pytest.mark.parametrize(
     ("trial", "last_delivery", "outcome"),
     [
-        (Trial(phase=Phase.TRIAL), AHEAD, Outcome.WORSE),
-        (Trial(phase=Phase.TRIAL), "BootProven", Outcome.UNSURE),
+        (flat_trial(phase=Phase.TRIAL), AHEAD, Outcome.WORSE),
+        (flat_trial(phase=Phase.TRIAL), "BootProven", Outcome.UNSURE),
         (failed("cluster"), AHEAD, Outcome.WORSE),
         (failed("link: eth0"), AHEAD, Outcome.UNSURE),
         (Trial(), AHEAD, Outcome.SOUND),
@@ -134,7 +136,7 @@ def test_api_outage_fails_trial_only_if_server_was_reachable_before_reboot(
 
 
 def test_trial_is_sound_if_api_server_poll_succeeds(host: Host, server: ApiServer) -> None:
-    reboot_into(host, server, Trial(phase=Phase.TRIAL), AHEAD)
+    reboot_into(host, server, flat_trial(phase=Phase.TRIAL), AHEAD)
     assert verify(host).outcome is Outcome.SOUND
 
 

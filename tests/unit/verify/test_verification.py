@@ -15,6 +15,7 @@ from hypothesis import given
 from hypothesis import strategies as st
 
 from tests.host.conftest import run_inside, sh
+from tests.unit.core.trial.flat import flat_trial
 from tests.unit.core.verify.samples import NETWORK, contract, observation
 from tests.unit.workers.debian_host import BOOT, OLD, Debian, debian
 from trialboot.cli import standalone
@@ -23,7 +24,7 @@ from trialboot.core.errors import ConfigError, HostError
 from trialboot.core.facts import ApiServer, BootId, Unknown
 from trialboot.core.trial.events import Judgement
 from trialboot.core.trial.node import DesiredState
-from trialboot.core.trial.values import Decision, Trial
+from trialboot.core.trial.state import Decision, Trial
 from trialboot.core.verify.check_name import CheckName
 from trialboot.core.verify.contract import Amendments, Contract
 from trialboot.core.verify.facts import Agent, Cni, Network, Observation, Sysctl
@@ -316,7 +317,7 @@ def test_no_contract_is_learned_if_node_readiness_record_is_corrupt(
 def test_trial_includes_cluster_check_if_record_of_last_api_update_is_corrupt(
     tmp_path: Path, host: Host
 ) -> None:
-    store.save_decision(host, Decision(trial=Trial(phase=Phase.TRIAL)))
+    store.save_decision(host, Decision(trial=flat_trial(phase=Phase.TRIAL)))
     assert not verification.read_verification_baseline(host, Config()).asks_cluster
     (tmp_path / "var/lib/trialboot/delivered.json").write_text("{")
     assert verification.read_verification_baseline(host, Config()).asks_cluster
@@ -564,7 +565,7 @@ def test_route_lost_by_cni_change_is_tolerated_unless_pinned_or_during_a_trial(
         if pinned:
             (tmp_path / "etc/trialboot").mkdir()
             (tmp_path / "etc/trialboot/contract.toml").write_text(f'pin = ["{pinned}"]')
-        store.save_decision(host, Decision(trial=Trial(phase=phase)))
+        store.save_decision(host, Decision(trial=flat_trial(phase=phase)))
         verdict, learned = worked(host), learning.load_newest_contract(host)
         assert isinstance(learned, Contract)
         return verdict.outcome, learned.cni.plugins
@@ -682,7 +683,7 @@ def test_candidate_is_sound_only_after_api_server_has_answered(
 ) -> None:
     def flow(watched: Watched) -> tuple[Judgement, float]:
         host = watched.host
-        store.save_decision(host, Decision(trial=Trial(phase=phase)))
+        store.save_decision(host, Decision(trial=flat_trial(phase=phase)))
         store.save_delivered_state(
             host, store.Delivered(desired=WISH, cordoned=False, foreign=False)
         )
@@ -738,7 +739,7 @@ def test_unreadable_contract_gives_unsure_verdict_in_any_phase(
     tmp_path: Path, phase: Phase
 ) -> None:
     def flow(watched: Watched) -> Judgement:
-        store.save_decision(watched.host, Decision(trial=Trial(phase=phase)))
+        store.save_decision(watched.host, Decision(trial=flat_trial(phase=phase)))
         newer = {"format": 1, "value": [{"format": 9, "new": 1}]}
         (tmp_path / CONTRACTS).write_text(json.dumps(newer))
         return watched.judge()

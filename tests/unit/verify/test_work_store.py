@@ -6,6 +6,7 @@ from pathlib import Path
 import pytest
 
 from tests.fakes.folder import folder_host
+from tests.unit.core.trial.flat import flat_replace, flat_trial
 from tests.unit.core.trial.samples import choice
 from tests.unit.core.verify.cluster_views import pod, unready, view
 from tests.unit.core.verify.nodes import FLANNEL
@@ -13,7 +14,7 @@ from tests.unit.core.verify.stories import promise
 from tests.unit.features.fleet.rules.samples import at
 from tests.unit.features.fleet.rules.test_soak_checks import FALL, apps, broken
 from trialboot.core.trial.events import Judgement
-from trialboot.core.trial.values import Decision, Trial
+from trialboot.core.trial.state import Decision
 from trialboot.core.verify.cluster_view import ClusterView
 from trialboot.core.verify.verdict import Verdict
 from trialboot.core.words import Outcome, Phase
@@ -31,8 +32,8 @@ def host(tmp_path: Path) -> Host:
 
 
 def verify(host: Host, kernel: str, seen: ClusterView, **changes: object) -> None:
-    trial = Trial(boot="b", running=choice(kernel), known_good=choice("old").boot_set)
-    store.save_decision(host, Decision(trial=replace(trial, **changes)))
+    trial = flat_trial(boot="b", running=choice(kernel), known_good=choice("old").boot_set)
+    store.save_decision(host, Decision(trial=flat_replace(trial, **changes)))
     verdict = Verdict(outcome=Outcome.SOUND, reasons=())
     remember_work(host, Judgement(boot="b", at=at(50), verdict=verdict), seen)
 

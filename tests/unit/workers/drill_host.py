@@ -4,12 +4,14 @@ from dataclasses import dataclass, replace
 from pathlib import Path
 from typing import Any
 
+from tests.unit.core.trial.flat import flat_trial
 from tests.unit.loaders.host_folder import OLD, Node, make_node
 from tests.unit.workers.standstill_systemd import line_of
 from trialboot.core.command_line import normalize_command_line
 from trialboot.core.facts import BootId, EntryId
 from trialboot.core.trial.actions import BootOnce, Keep, PinKnownGood
-from trialboot.core.trial.values import Decision, Drill, Failure, Trial
+from trialboot.core.trial.state import Decision, Trial
+from trialboot.core.trial.values import Drill, Failure
 from trialboot.host.door import Host
 from trialboot.loaders.grub import Grub
 from trialboot.nextboot import drill as order
@@ -48,7 +50,7 @@ def make(root: Path, failure: Failure) -> Drilled:
     node = make_node(root)
     good = replace(node.boot_set(), command_line=normalize_command_line(line_of(node, OLD)))
     once = EntryId(OLD)
-    trial = Trial(
+    trial = flat_trial(
         known_good=good,
         pinned=True,
         drill=Drill(failure=failure, at=AT, boot=BootId("before"), entry=once),

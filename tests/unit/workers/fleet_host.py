@@ -5,13 +5,15 @@ from dataclasses import dataclass, replace
 from pathlib import Path
 
 from tests.fakes.kernel_images import kernel_image
+from tests.unit.core.trial.flat import flat_trial
 from tests.unit.loaders.host_folder import OLD, SIMPLE, Node, make_node
 from trialboot.core.boot_set import BootSet
 from trialboot.core.facts import EntryId
 from trialboot.core.gate.board import Asked, Membership, Permission, Waiting
 from trialboot.core.loaders.menu import KNOWN_GOOD, ResolvedEntry, resolve_next_boot_entry
 from trialboot.core.trial.actions import Action, BootOnce, Keep, PinKnownGood
-from trialboot.core.trial.values import Choice, Decision, Trial
+from trialboot.core.trial.state import Decision, Trial
+from trialboot.core.trial.values import Choice
 from trialboot.core.words import Answer, Phase
 from trialboot.host.door import Host
 from trialboot.loaders.grub import Grub
@@ -70,7 +72,7 @@ class ArmedNode:
             Keep(candidate.boot_set, candidate.entry),
             BootOnce(candidate.entry),
         )
-        trial = Trial(
+        trial = flat_trial(
             phase=Phase.ARMED,
             known_good=good,
             pinned=True,

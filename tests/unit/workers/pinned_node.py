@@ -5,13 +5,15 @@ from dataclasses import replace
 from tests.fakes.folder import write
 from tests.fakes.kernel_images import kernel_image
 from tests.unit.boot_hosts import block
+from tests.unit.core.trial.flat import flat_trial
 from tests.unit.loaders import carriers, machines
 from tests.unit.workers.fleet_host import GO, RELEASES, WAIT
 from trialboot.core.errors import HostError
 from trialboot.core.gate.board import Asked, Membership
 from trialboot.core.loaders.menu import KNOWN_GOOD
 from trialboot.core.trial import actions as act
-from trialboot.core.trial.values import Choice, Decision, Trial
+from trialboot.core.trial.state import Decision
+from trialboot.core.trial.values import Choice
 from trialboot.core.words import Phase
 from trialboot.nextboot.detail import HashingContext, read_boot_set
 from trialboot.workers import pin, take_turn, uninstall
@@ -67,7 +69,7 @@ class Node:
             "take back": (Phase.ARMED, act.ForgetOnce()),
             "disarm": (Phase.STEADY, act.ForgetOnce(), act.Unpin()),
         }.get(job, (Phase.ARMED,))
-        trial = Trial(phase=phase, known_good=good, pinned=True, candidate=self.new, boot="b")
+        trial = flat_trial(phase=phase, known_good=good, pinned=True, candidate=self.new, boot="b")
         trial = replace(trial, running=Choice(entry=KNOWN_GOOD, boot_set=good))
         store.save_decision(self.host, Decision(trial=trial, todo=tuple(todo)))
         if job == "lose a file":

@@ -2,13 +2,15 @@
 
 from pathlib import Path
 
+from tests.unit.core.trial.flat import flat_trial
 from tests.unit.loaders.host_folder import OLD, SIMPLE, Node, make_node
 from trialboot.core.boot_set import BootSet
 from trialboot.core.facts import EntryId
 from trialboot.core.file_tree import hash_file_tree
 from trialboot.core.loaders.menu import Menu, ResolvedEntry, resolve_wanted_entry
 from trialboot.core.trial.actions import BootOnce, Keep, PinKnownGood
-from trialboot.core.trial.values import Choice, Decision, Trial
+from trialboot.core.trial.state import Decision
+from trialboot.core.trial.values import Choice
 from trialboot.core.words import Phase
 from trialboot.host.door import Host
 from trialboot.host.hashes import file_sha256, hash_tree
@@ -47,7 +49,7 @@ def stand(root: Path) -> Node:
     """Arm a trial as the worker does it, and take the one-shot as GRUB does."""
     node = make_node(root)
     good, new = node.boot_set(), node.boot_set("6.12.117-amd64")
-    trial = Trial(
+    trial = flat_trial(
         phase=Phase.ARMED,
         known_good=good,
         pinned=True,

@@ -7,6 +7,7 @@ from pathlib import Path
 
 import pytest
 
+from tests.unit.core.trial.flat import flat_replace
 from tests.unit.loaders.host_folder import SIMPLE, refused_below
 from tests.unit.workers.drill_host import AT, GROUPS, make
 from tests.unit.workers.standstill_systemd import line_of
@@ -140,13 +141,13 @@ def test_drill_request_file_exists_only_while_drill_is_pending(tmp_path: Path) -
     order.save_drill_order(made.host, made.trial)
     assert made.failed_at() == AT, "the same drill is not ordered again"
     assert made.trial.drill
-    another = replace(made.trial, drill=replace(made.trial.drill, at="later"))
+    another = flat_replace(made.trial, drill=replace(made.trial.drill, at="later"))
     assert order.read_drill_order(made.host, another) is None
     order.save_drill_order(made.host, another)
     new = order.read_drill_order(made.host, another)
     assert new is not None
     assert new.failed_at == ""
     for _ in range(2):
-        order.save_drill_order(made.host, replace(made.trial, drill=None))
+        order.save_drill_order(made.host, flat_replace(made.trial, drill=None))
         assert not path.exists()
-    assert order.read_drill_order(made.host, replace(made.trial, drill=None)) is None
+    assert order.read_drill_order(made.host, flat_replace(made.trial, drill=None)) is None

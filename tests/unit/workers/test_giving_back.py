@@ -6,13 +6,14 @@ from pathlib import Path
 import pytest
 
 from tests.unit.boot_hosts import controlled_fedora
+from tests.unit.core.trial.flat import flat_trial
 from tests.unit.loaders.host_folder import Node, PowerCutError, kept, make_node, power_for
 from trialboot.core.errors import LoaderError, NotGivenBackError
 from trialboot.core.facts import Unknown
 from trialboot.core.loaders.grub import format_environment, parse_environment
 from trialboot.core.loaders.menu import KNOWN_GOOD
 from trialboot.core.trial.actions import ForgetOnce, Unpin
-from trialboot.core.trial.values import Decision, Trial
+from trialboot.core.trial.state import Decision
 from trialboot.host.door import Host
 from trialboot.loaders.choice import find_loader_even_if_menu_unreadable
 from trialboot.loaders.grub import Grub
@@ -50,7 +51,7 @@ def held_node(root: Path, path: str, text: str) -> Node:
     grub.make_default(KNOWN_GOOD)
     node.write(path, text)
     assert isinstance(read_menu(node.host), Unknown)
-    trial = Trial(known_good=node.boot_set(), pinned=True)
+    trial = flat_trial(known_good=node.boot_set(), pinned=True)
     store.save_decision(node.host, Decision(trial=trial, todo=(ForgetOnce(), Unpin())))
     return node
 
@@ -78,7 +79,9 @@ def test_uninstall_preserves_one_shot_not_set_by_trialboot(
     tmp_path: Path, path: str, text: str
 ) -> None:
     node = held_node(tmp_path, path, text)
-    store.save_decision(node.host, Decision(trial=Trial(known_good=node.boot_set(), pinned=True)))
+    store.save_decision(
+        node.host, Decision(trial=flat_trial(known_good=node.boot_set(), pinned=True))
+    )
     block = tmp_path / "boot/grub/grubenv"
     values = parse_environment(block.read_bytes())
     assert not isinstance(values, Unknown)

@@ -7,6 +7,7 @@ import pytest
 
 from tests.fakes.folder import write
 from tests.unit.boot_hosts import EFIVARS
+from tests.unit.core.trial.flat import flat_replace
 from tests.unit.loaders import machines
 from tests.unit.loaders.efi_host import Firmware
 from tests.unit.workers.pinned_node import Node
@@ -15,7 +16,7 @@ from trialboot.core.errors import HostError, LoaderError, VaultError
 from trialboot.core.facts import BootId, Unknown
 from trialboot.core.loaders.efi import encode_boot_number
 from trialboot.core.trial.outlook import Outlook
-from trialboot.core.trial.values import Decision
+from trialboot.core.trial.state import Decision
 from trialboot.core.words import Phase
 from trialboot.loaders.one_shots.efi_variable import set_systemd_boot_variable
 from trialboot.nextboot.boot_marks import MARKS, read_predicted_boot_entry
@@ -96,7 +97,7 @@ def test_rollback_without_boot_partition_trusts_default_seen_at_last_shutdown(no
 def test_stalled_candidate_without_boot_partition_is_rebooted_only_once(node, capsys):
     systemd = Systemd(node.host.run)
     trial = store.read_trial(node.host)
-    store.save_decision(node.host, Decision(trial=replace(trial, phase=Phase.ARMED)))
+    store.save_decision(node.host, Decision(trial=flat_replace(trial, phase=Phase.ARMED)))
     standstill.work(replace(node.host, run=systemd))
     assert systemd.done == [REBOOT]
     restart(node, "d")

@@ -6,6 +6,7 @@ from pathlib import Path
 import pytest
 
 from tests.unit.boot_hosts import block, controlled_fedora, controlled_systemd_boot
+from tests.unit.core.trial.flat import flat_trial
 from tests.unit.loaders.efi_host import boot_next_node
 from tests.unit.loaders.host_folder import Node, every_cut, make_node
 from tests.unit.loaders.kexec_host import ALL_ON_RAID, ALLOWED
@@ -14,7 +15,7 @@ from tests.unit.workers.standing import menu_of, older_and_own
 from trialboot.config import PATH as CONFIG
 from trialboot.core.loaders.menu import KNOWN_GOOD, ResolvedEntry, resolve_next_boot_entry
 from trialboot.core.trial.actions import BootOnce, ForgetOnce, Keep, PinKnownGood, Unpin
-from trialboot.core.trial.values import Decision, Trial
+from trialboot.core.trial.state import Decision, Trial
 from trialboot.host.door import Host
 from trialboot.workers import pin
 from trialboot.writers import store
@@ -75,7 +76,7 @@ def arm(host: Host) -> None:
     older, own = older_and_own(host)
     good = older.boot_set
     todo = (Keep(good, older.entry), PinKnownGood(good), BootOnce(own))
-    store.save_decision(host, Decision(trial=Trial(known_good=good), todo=todo))
+    store.save_decision(host, Decision(trial=flat_trial(known_good=good), todo=todo))
     pin.work(host)
 
 

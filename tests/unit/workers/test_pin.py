@@ -18,6 +18,7 @@ from tests.unit.boot_hosts import (
     controlled_systemd_boot,
     image_parts,
 )
+from tests.unit.core.trial.flat import flat_replace, flat_trial
 from tests.unit.core.trial.outlooks import OUTLOOK
 from tests.unit.loaders.host_folder import (
     OLD,
@@ -54,7 +55,8 @@ from trialboot.core.trial.actions import (
     Unpin,
 )
 from trialboot.core.trial.node import DesiredState
-from trialboot.core.trial.values import Choice, Condemned, Decision, Drill, Failure, Trial
+from trialboot.core.trial.state import Decision, Trial
+from trialboot.core.trial.values import Choice, Condemned, Drill, Failure
 from trialboot.core.words import Level, Phase
 from trialboot.host.hashes import MODULE_ENDINGS, file_sha256, hash_tree
 from trialboot.loaders.grub import Grub
@@ -587,7 +589,7 @@ def test_unwritable_apt_config_does_not_block_pin_or_unpin(
 
 
 def decide(node: Node, *todo: Action) -> None:
-    trial = Trial(known_good=node.boot_set())
+    trial = flat_trial(known_good=node.boot_set())
     store.save_decision(node.host, Decision(trial=trial, todo=todo))
 
 
@@ -615,7 +617,7 @@ def test_arguments_inherited_from_known_good_are_removed_from_candidate_entry(
     entry = tmp_path / f"boot/efi/loader/entries/{name}"
     clean = entry.read_text()
     entry.write_text(clean.replace(" ro ", " ro trialboot.boot=c386 "))
-    trial = Trial(phase=Phase.ARMED)
+    trial = flat_trial(phase=Phase.ARMED)
     store.save_decision(host.host, Decision(trial=trial, todo=(BootOnce(EntryId(name)),)))
     pin.work(host.host)
     assert entry.read_text() == clean
@@ -643,7 +645,7 @@ def test_initrd_of_known_good_is_the_one_copied_if_there_is_room_for_only_one(
         return os.statvfs_result((4096, 1, free, free, free, 0, 0, 0, 0, 255))
 
     monkeypatch.setattr(os, "statvfs", room_for_one)
-    trial = Trial(known_good=second, previous=first)
+    trial = flat_trial(known_good=second, previous=first)
     store.save_decision(node.host, Decision(trial=trial, todo=(ForgetOnce(),)))
     pin.work(node.host)
     assert own_files.find_hard_linked_initrds(node.host, second.fingerprint) == ()
@@ -688,7 +690,7 @@ def test_host_default_is_restored_if_known_good_kernel_is_unrecoverable(node: No
     kernel = (node.root / f"boot/vmlinuz-{OLD_RELEASE}").read_text()
     lose_kernel(node, good)
     assert reached(node) == KNOWN_GOOD
-    trial = Trial(known_good=good, pinned=True)
+    trial = flat_trial(known_good=good, pinned=True)
     again = f"until then the boot loader is the host's own again, with «{SIMPLE}»"
     told = repair(node, trial)
     assert "has its kernel no more: «trialboot observe», and «trialboot arm»" in told
@@ -711,7 +713,9 @@ def test_restoring_host_default_clears_one_shot_only_if_set_by_a_drill(
     lose_kernel(node, good)
     own = f"gnulinux-advanced-{UUID}>gnulinux-{NEW}-advanced-{UUID}"
     EnvironmentBlock(node.host).set(EntryId(own))
-    assert "host's own again" in repair(node, Trial(known_good=good, pinned=True, drill=drill))
+    assert "host's own again" in repair(
+        node, flat_trial(known_good=good, pinned=True, drill=drill)
+    )
     assert reached(node) == (SIMPLE if drill else own)
 
 
@@ -722,7 +726,7 @@ def test_bls_and_systemd_boot_restore_host_default_if_known_good_is_lost(
     host = make(tmp_path).host
     older, own = older_and_own(host)
     good, todo = older.boot_set, (Keep(older.boot_set, older.entry), PinKnownGood(older.boot_set))
-    store.save_decision(host, Decision(trial=Trial(known_good=good), todo=todo))
+    store.save_decision(host, Decision(trial=flat_trial(known_good=good), todo=todo))
     # Not the kernel: an entry that lacks it is not even in the menu of systemd-boot.
     (entry,) = (each for each in menu_of(host).entries if each.id == older.entry)
     initrd = menu_path_to_host_path(host, entry.initrds[0])
@@ -730,7 +734,7 @@ def test_bls_and_systemd_boot_restore_host_default_if_known_good_is_lost(
     pin.work(host)
     host.path(initrd).unlink()
     host.path(parts.boot_files(host, good.fingerprint).initrds[0]).unlink()
-    store.save_decision(host, Decision(trial=Trial(known_good=good), todo=(Repair(good),)))
+    store.save_decision(host, Decision(trial=flat_trial(known_good=good), todo=(Repair(good),)))
     with pytest.raises(VaultError, match=f"the host's own again, with «{own}»"):
         pin.work(host)
     found = resolve_next_boot_entry(menu_of(host))
@@ -744,9 +748,11 @@ def test_host_default_is_restored_only_if_steady_and_known_good_has_not_failed(
 ) -> None:
     good = pinned(node)
     lose_kernel(node, good)
-    assert "host's own again" not in repair(node, Trial(known_good=good, pinned=True, phase=phase))
+    assert "host's own again" not in repair(
+        node, flat_trial(known_good=good, pinned=True, phase=phase)
+    )
     failed = Condemned(fingerprint=good.fingerprint, release="6", why="worse", at="t", reasons=())
-    repair(node, Trial(known_good=good, pinned=True, condemned=(failed,)))
+    repair(node, flat_trial(known_good=good, pinned=True, condemned=(failed,)))
     assert reached(node) == KNOWN_GOOD
 
 
@@ -754,7 +760,7 @@ def test_known_good_stays_default_if_its_kernel_is_damaged_but_present(node: Nod
     good = pinned(node)
     lose_kernel(node, good)
     node.write(f"/boot/trialboot/{good.fingerprint}/vmlinuz", "damaged")
-    assert "host's own again" not in repair(node, Trial(known_good=good, pinned=True))
+    assert "host's own again" not in repair(node, flat_trial(known_good=good, pinned=True))
     assert reached(node) == KNOWN_GOOD
 
 
@@ -762,7 +768,7 @@ def test_host_default_is_not_restored_if_it_is_also_unbootable(node: Node) -> No
     good = pinned(node)
     lose_kernel(node, good)
     (node.root / f"boot/initrd.img-{NEW}").unlink()
-    told = repair(node, Trial(known_good=good, pinned=True))
+    told = repair(node, flat_trial(known_good=good, pinned=True))
     assert f"names a file that is gone, and stays: «{SIMPLE}» cannot boot: /initrd.img" in told
     assert reached(node) == KNOWN_GOOD
     node.write(f"/boot/initrd.img-{NEW}", "initrd")
@@ -771,7 +777,7 @@ def test_host_default_is_not_restored_if_it_is_also_unbootable(node: Node) -> No
         "host_default='0'", "host_default='1st'"
     )
     node.write("/boot/grub/grub.cfg", menu)
-    assert "digit" in repair(node, Trial(known_good=good, pinned=True))
+    assert "digit" in repair(node, flat_trial(known_good=good, pinned=True))
     assert reached(node) == KNOWN_GOOD
 
 
@@ -808,7 +814,7 @@ def test_foreign_one_shot_set_after_snapshot_is_not_overwritten(
     once = Choice(entry=EntryId(OLD), boot_set=node.boot_set()) if seen else None
     store.save(node.host, store.OUTLOOK, replace(OUTLOOK, once=once))
     wanted = Choice(entry=EntryId(SIMPLE), boot_set=node.boot_set(NEW))
-    trial = Trial(phase=Phase.ARMED, known_good=pinned(node), candidate=wanted)
+    trial = flat_trial(phase=Phase.ARMED, known_good=pinned(node), candidate=wanted)
     EnvironmentBlock(node.host).set(EntryId(OLD))
     store.save_decision(node.host, Decision(trial=trial, todo=(BootOnce(wanted.entry),)))
     for _ in range(2):
@@ -854,7 +860,7 @@ def test_record_of_waiting_candidate_is_deleted_when_trial_is_cancelled_or_ends(
     tmp_path: Path, todo: list[Action], phase: Phase
 ) -> None:
     node = armed_node(tmp_path)
-    trial = replace(node.arm(seen=True), phase=phase)
+    trial = flat_replace(node.arm(seen=True), phase=phase)
     secure = [Secure(trial.known_good)] if phase is Phase.CONDEMNED and trial.known_good else []
     store.save_decision(node.host, Decision(trial=trial, todo=(*todo, *secure)))
     pin.work(node.host)
@@ -865,7 +871,7 @@ def test_undeletable_record_of_waiting_candidate_does_not_block_rollback(
     tmp_path: Path, capsys: pytest.CaptureFixture[str]
 ) -> None:
     node = armed_node(tmp_path)
-    trial = replace(node.arm(seen=True), phase=Phase.CONDEMNED)
+    trial = flat_replace(node.arm(seen=True), phase=Phase.CONDEMNED)
     assert trial.known_good is not None
     store.save_decision(node.host, Decision(trial=trial, todo=(Secure(trial.known_good),)))
     with refused_below(tmp_path / "var", 30):
@@ -876,7 +882,7 @@ def test_undeletable_record_of_waiting_candidate_does_not_block_rollback(
 
 @pytest.mark.parametrize("folder", ["/boot/trialboot", "/usr/lib/trialboot/kept"])
 def test_unlistable_vault_does_not_block_clearing_one_shot(node: Node, folder: str) -> None:
-    trial = Trial(known_good=pinned(node), pinned=True)
+    trial = flat_trial(known_good=pinned(node), pinned=True)
     Grub(node.host).boot_once(EntryId(SIMPLE))
     store.save_decision(node.host, Decision(trial=trial, todo=(ForgetOnce(),)))
     with failing_once(node.root, set(), at=folder) as failure:
@@ -908,7 +914,7 @@ def test_worker_deletes_unreferenced_boot_sets_from_vault(node: Node) -> None:
     )
     for boot_set in (good, candidate, stranger):
         boot_sets.store_boot_set_in_vault(node.host, boot_set, node.sources("6.12.117-amd64"))
-    trial = Trial(
+    trial = flat_trial(
         known_good=good,
         previous=old.boot_set,
         candidate=Choice(entry=EntryId(SIMPLE), boot_set=candidate),
@@ -1012,7 +1018,7 @@ def test_reinstall_pins_the_earlier_known_good_again(node: Node) -> None:
     wanted = keep(node)
     work(node, wanted, PinKnownGood(wanted.boot_set))
     node.write(f"/{TREE}/modules.dep", "")
-    trial = Trial(phase=Phase.RECOVERED, known_good=wanted.boot_set, pinned=True)
+    trial = flat_trial(phase=Phase.RECOVERED, known_good=wanted.boot_set, pinned=True)
     rest = Tell(WISH)
     store.save_decision(node.host, Decision(trial=trial, todo=(rest,)))
     for _ in range(2):
@@ -1026,7 +1032,7 @@ def test_reinstall_pins_the_earlier_known_good_again(node: Node) -> None:
 
 
 def test_uninstall_leaves_decision_record_unchanged_if_nothing_is_pinned(node: Node) -> None:
-    record = Decision(trial=Trial(known_good=keep(node).boot_set))
+    record = Decision(trial=flat_trial(known_good=keep(node).boot_set))
     store.save_decision(node.host, record)
     uninstall.work(node.host)
     assert store.read_decision(node.host) == record

@@ -7,6 +7,7 @@ import pytest
 
 from tests.fakes.folder import write
 from tests.unit.boot_hosts import controlled_systemd_boot
+from tests.unit.core.trial.flat import flat_trial
 from tests.unit.core.trial.outlooks import OUTLOOK
 from tests.unit.loaders.host_folder import OLD, SIMPLE, reached, refused_below
 from tests.unit.workers.fleet_host import armed_node
@@ -24,7 +25,7 @@ from trialboot.core.trial.actions import (
     Secure,
     Unpin,
 )
-from trialboot.core.trial.values import Decision, Trial
+from trialboot.core.trial.state import Decision, Trial
 from trialboot.loaders.grub import Grub
 from trialboot.nextboot.boot_marks import MARKS, list_marked_boot_ids
 from trialboot.workers import pin
@@ -74,11 +75,11 @@ def test_unpin_and_rollback_fail_if_boot_menu_is_empty(tmp_path, gives_back):
     host = controlled_systemd_boot(tmp_path).host
     older, _ = older_and_own(host)
     good = older.boot_set
-    run(host, Trial(known_good=good), Keep(good, older.entry), PinKnownGood(good))
+    run(host, flat_trial(known_good=good), Keep(good, older.entry), PinKnownGood(good))
     shutil.rmtree(tmp_path / "boot/efi")
     (tmp_path / "boot/efi").mkdir()
     with pytest.raises(LoaderError, match="the boot menu has no entry") as raised:
-        run(host, Trial(known_good=good), Unpin() if gives_back else Secure(good))
+        run(host, flat_trial(known_good=good), Unpin() if gives_back else Secure(good))
     assert raised.type is (NotGivenBackError if gives_back else LoaderError)
 
 
@@ -94,7 +95,7 @@ def test_one_shot_cleanup_without_boot_partition_succeeds_while_dpkg_runs(node, 
     good = node.boot_set()
     lose_boot_partition(node, good)
     start_dpkg(node)
-    run(node.host, Trial(known_good=good), ForgetOnce(spent=True))
+    run(node.host, flat_trial(known_good=good), ForgetOnce(spent=True))
     assert "a restart ends on the known-good" in capsys.readouterr().err
 
 
@@ -166,7 +167,7 @@ def test_repair_replaces_hard_linked_initrd_with_copy_on_dracut_host(armed):
 
 def test_failed_pin_leaves_known_good_as_default(node):
     good = node.boot_set()
-    trial = Trial(known_good=good, pinned=True)
+    trial = flat_trial(known_good=good, pinned=True)
     run(node.host, trial, Keep(good, EntryId(OLD)), PinKnownGood(good))
     node.host.path(parts.boot_files(node.host, good.fingerprint).kernel).unlink()
     with pytest.raises(VaultError):

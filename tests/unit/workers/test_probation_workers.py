@@ -5,11 +5,13 @@ from typing import Any
 
 import pytest
 
+from tests.unit.core.trial.flat import flat_trial
 from tests.unit.loaders.host_folder import SIMPLE
 from tests.unit.workers.fleet_host import armed_node
 from trialboot.core.loaders.menu import KNOWN_GOOD
 from trialboot.core.timestamp import NEVER
-from trialboot.core.trial.values import Decision, Probation, Trial
+from trialboot.core.trial.state import Decision
+from trialboot.core.trial.values import Probation
 from trialboot.loaders.menu_files import read_menu
 from trialboot.workers import take_turn, uninstall
 from trialboot.writers import store
@@ -21,7 +23,7 @@ def node(tmp_path: Path) -> Any:
     made = armed_node(tmp_path)
     armed = made.arm(seen=False)
     new = armed.candidate
-    trial = Trial(
+    trial = flat_trial(
         known_good=new.boot_set,
         previous=armed.known_good,
         pinned=True,

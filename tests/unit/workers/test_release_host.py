@@ -3,9 +3,10 @@
 import pytest
 
 from tests.fakes.folder import folder_host, write
+from tests.unit.core.trial.flat import flat_trial
 from tests.unit.loaders.host_folder import pinned
 from trialboot.core.errors import LoaderError
-from trialboot.core.trial.values import Decision, Trial
+from trialboot.core.trial.state import Decision
 from trialboot.loaders.menu_files import read_menu
 from trialboot.workers.release_host import restore_host_configuration
 from trialboot.writers import store
@@ -21,7 +22,7 @@ def test_uninstall_on_never_pinned_host_succeeds_without_boot_loader(tmp_path):
 @pytest.mark.parametrize("evidence", ["the record", "our menu script"])
 def test_uninstall_on_pinned_host_fails_if_boot_loader_is_missing(node, evidence):
     if evidence == "the record":
-        store.save_decision(node.host, Decision(trial=Trial(known_good=node.boot_set())))
+        store.save_decision(node.host, Decision(trial=flat_trial(known_good=node.boot_set())))
     else:
         pinned(node)
     (node.root / "boot/grub/grub.cfg").unlink()

@@ -7,6 +7,7 @@ from pathlib import Path
 
 import pytest
 
+from tests.unit.core.trial.flat import flat_trial
 from tests.unit.loaders.efi_host import Firmware
 from tests.unit.loaders.host_folder import SIMPLE, Node, PowerCutError, power_for, reached
 from tests.unit.loaders.kexec_host import BLOCK, raid_alone
@@ -14,7 +15,8 @@ from trialboot.core.errors import HostError, LoaderError
 from trialboot.core.facts import EntryId
 from trialboot.core.loaders.grub import parse_environment
 from trialboot.core.loaders.menu import KNOWN_GOOD
-from trialboot.core.trial.values import Choice, Decision, Trial
+from trialboot.core.trial.state import Decision
+from trialboot.core.trial.values import Choice
 from trialboot.core.words import Phase
 from trialboot.host.door import Host
 from trialboot.loaders.one_shots.kexec import KNOWN_BY, KexecCarrier
@@ -81,7 +83,7 @@ def down(tmp_path: Path) -> Down:
     node, grub = raid_alone(tmp_path)
     good, new = node.boot_set(), node.boot_set(KERNEL)
     candidate = Choice(entry=EntryId(SIMPLE), boot_set=new)
-    trial = Trial(phase=Phase.ARMED, known_good=good, pinned=True, candidate=candidate)
+    trial = flat_trial(phase=Phase.ARMED, known_good=good, pinned=True, candidate=candidate)
     store.save_decision(node.host, Decision(trial=trial))
     grub.boot_once(EntryId(SIMPLE))
     node.write("/proc/version", "Linux version 6.1.0-56-amd64 (x) (gcc) #1 SMP\n")

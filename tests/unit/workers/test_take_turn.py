@@ -4,6 +4,7 @@ from dataclasses import replace
 
 import pytest
 
+from tests.unit.core.trial.flat import flat_replace
 from tests.unit.loaders.host_folder import OLD, SIMPLE, PowerCutError, power_for, refused_below
 from tests.unit.workers.fleet_host import GO, WAIT, armed_node
 from tests.unit.workers.standing import stand
@@ -14,7 +15,8 @@ from trialboot.core.loaders.menu import KNOWN_GOOD
 from trialboot.core.timestamp import NEVER
 from trialboot.core.trial.actions import BootOnce
 from trialboot.core.trial.marks import Foretold
-from trialboot.core.trial.values import Decision, Hold
+from trialboot.core.trial.state import Decision
+from trialboot.core.trial.values import Hold
 from trialboot.core.words import Phase
 from trialboot.loaders.grub import Grub
 from trialboot.loaders.one_shots.environment_block import EnvironmentBlock
@@ -139,7 +141,7 @@ def test_candidate_is_not_booted_while_loader_actions_are_pending(node, capsys):
 def test_nothing_is_changed_or_printed_without_armed_candidate(node, capsys):
     node.is_told(GO)
     decision = store.load_or_recover_decision(node.host)
-    trial = replace(decision.trial, phase=Phase.TRIAL)
+    trial = flat_replace(decision.trial, phase=Phase.TRIAL)
     store.save_decision(node.host, Decision(trial=trial))
     take_turn.work(node.host)
     assert (node.boots(), capsys.readouterr().out) == (KNOWN_GOOD, "")
@@ -279,7 +281,7 @@ def test_booting_another_entry_than_predicted_is_counted_as_a_miss(tmp_path):
     Grub(node.host).clear_one_shot()
     before = Foretold(boot=BootId("before"), entry=KNOWN_GOOD, once=False)
     save_predicted_boot_entry(node.host, before)
-    steady = replace(trial, phase=Phase.STEADY, candidate=None, running=node.candidate)
+    steady = flat_replace(trial, phase=Phase.STEADY, candidate=None, running=node.candidate)
     store.save_decision(node.host, Decision(trial=steady))
     take_turn.work(node.host)
     expected = Foretold(boot=node.host.boot_id(), entry=KNOWN_GOOD, once=False, missed=1)
@@ -301,7 +303,7 @@ def test_shutdown_resets_changed_default_to_known_good(tmp_path, capsys):
 def test_unpinned_host_stores_no_boot_prediction(tmp_path):
     node = armed_node(tmp_path)
     trial = node.arm(seen=False)
-    store.save_decision(node.host, Decision(trial=replace(trial, pinned=False)))
+    store.save_decision(node.host, Decision(trial=flat_replace(trial, pinned=False)))
     take_turn.work(node.host)
     assert not node.host.exists(FORETOLD)
 
@@ -346,8 +348,8 @@ def test_restoring_default_entry_preserves_the_one_shot(misled):
 
 def test_default_is_not_rewritten_if_unpinned_or_in_observe_mode(misled):
     trial = store.read_trial(misled.host)
-    keep(misled, replace(trial, pinned=False))
-    keep(misled, replace(trial, known_good=None))
+    keep(misled, flat_replace(trial, pinned=False))
+    keep(misled, flat_replace(trial, known_good=None))
     misled.write("/etc/trialboot/trialboot.toml", 'mode = "observe"\n')
     keep(misled, trial)
     assert default(misled) == SIMPLE

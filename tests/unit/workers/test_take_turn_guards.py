@@ -4,6 +4,7 @@ from dataclasses import replace
 
 import pytest
 
+from tests.unit.core.trial.flat import flat_trial
 from tests.unit.loaders.host_folder import SIMPLE, refused_below
 from tests.unit.workers.firmware_option import set_boot_next
 from tests.unit.workers.fleet_host import GO, armed_node
@@ -13,7 +14,8 @@ from trialboot.core.gate.board import Membership
 from trialboot.core.loaders.menu import KNOWN_GOOD
 from trialboot.core.timestamp import NEVER
 from trialboot.core.trial.actions import Unpin
-from trialboot.core.trial.values import Decision, Probation, Trial
+from trialboot.core.trial.state import Decision
+from trialboot.core.trial.values import Probation
 from trialboot.loaders.grub import Grub
 from trialboot.loaders.one_shots.environment_block import EnvironmentBlock
 from trialboot.nextboot.boot_marks import FORETOLD, MARKS, read_predicted_boot_entry
@@ -34,7 +36,7 @@ def test_default_is_not_reset_while_unpin_is_pending(node):
     trial = node.arm(seen=False)
     Grub(node.host).clear_one_shot()
     Grub(node.host).make_default(EntryId(SIMPLE))
-    steady = Trial(known_good=trial.known_good, pinned=True)
+    steady = flat_trial(known_good=trial.known_good, pinned=True)
     store.save_decision(node.host, Decision(trial=steady, todo=(Unpin(),)))
     take_turn.work(node.host)
     assert node.boots() == SIMPLE
@@ -61,7 +63,7 @@ def test_shutdown_predicts_default_entry_if_probation_entry_has_changed(node, ca
     armed = node.arm(seen=False)
     new = armed.candidate
     probation = Probation(blessed=new, since=NEVER, guard=new.entry)
-    trial = Trial(
+    trial = flat_trial(
         known_good=new.boot_set, previous=armed.known_good, pinned=True, probation=probation
     )
     store.save_decision(node.host, Decision(trial=trial))

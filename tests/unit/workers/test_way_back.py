@@ -5,12 +5,13 @@ from dataclasses import replace
 
 import pytest
 
+from tests.unit.core.trial.flat import flat_trial
 from tests.unit.loaders.host_folder import SIMPLE
 from tests.unit.workers.firmware_option import set_boot_next
 from tests.unit.workers.fleet_host import armed_node
 from tests.unit.workers.lost_partition import lose_boot_partition
 from trialboot.core.facts import EntryId, Unknown
-from trialboot.core.trial.values import Trial
+from trialboot.core.trial.state import Trial
 from trialboot.loaders.grub import Grub
 from trialboot.nextboot import way_back
 from trialboot.writers.vault import boot_sets, parts
@@ -27,7 +28,7 @@ def test_known_good_is_not_reported_as_damaged_if_only_previous_boot_set_is(node
     for boot_set in kept.values():
         boot_sets.store_boot_set_in_vault(node.host, boot_set, node.sources(boot_set.release))
     node.write(parts.boot_files(node.host, kept[damaged].fingerprint).kernel, "damaged")
-    why = way_back.why_known_good_damaged(node.host, Trial(**kept))
+    why = way_back.why_known_good_damaged(node.host, flat_trial(**kept))
     assert bool(why) is (damaged == "known_good")
 
 

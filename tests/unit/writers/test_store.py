@@ -14,6 +14,7 @@ from hypothesis import HealthCheck, given, settings
 from hypothesis import strategies as st
 
 from tests.fakes.folder import folder_host
+from tests.unit.core.trial.flat import flat_trial
 from tests.unit.core.verify.samples import boot_set
 from tests.unit.loaders.host_folder import refused_below
 from trialboot.core.boot_set import Fingerprint
@@ -24,7 +25,8 @@ from trialboot.core.trial.actions import ForgetOnce, Keep, Reboot, Tell
 from trialboot.core.trial.events import Judgement
 from trialboot.core.trial.machine import step
 from trialboot.core.trial.node import DesiredState, Notice
-from trialboot.core.trial.values import Decision, Policy, Trial
+from trialboot.core.trial.state import Decision, Trial
+from trialboot.core.trial.values import Policy
 from trialboot.core.verify.verdict import Verdict
 from trialboot.core.words import Outcome, Phase
 from trialboot.host.door import Host
@@ -56,7 +58,7 @@ def delivered(desired: DesiredState, *keys: str) -> Delivered:
 
 
 FULL: Final = Decision(
-    trial=Trial(phase=Phase.CONDEMNED, known_good=boot_set("old"), pinned=True),
+    trial=flat_trial(phase=Phase.CONDEMNED, known_good=boot_set("old"), pinned=True),
     todo=(
         Keep(boot_set("old"), EntryId("a>b")),
         ForgetOnce(),
@@ -87,7 +89,8 @@ def test_volatile_decision_overrides_stored_decision_until_next_save(
     host: Host,
 ) -> None:
     first, held, last = (
-        Decision(trial=Trial(phase=phase)) for phase in (Phase.ARMED, Phase.TRIAL, Phase.STEADY)
+        Decision(trial=flat_trial(phase=phase))
+        for phase in (Phase.ARMED, Phase.TRIAL, Phase.STEADY)
     )
     store.save_decision(host, first)
     store.save_decision_until_reboot(host, held)
@@ -286,7 +289,7 @@ def test_decision_moved_aside_after_downgrade_is_restored_after_upgrade(host: Ho
 
 
 def test_pre_downgrade_decision_is_not_restored_if_a_newer_known_good_exists(host: Host) -> None:
-    since = Trial(known_good=boot_set("new"), pinned=True)  # after «trialboot retry»
+    since = flat_trial(known_good=boot_set("new"), pinned=True)  # after «trialboot retry»
     downgrade(host, since)
     assert store.load_or_recover_decision(host).trial == since
 

@@ -1,11 +1,12 @@
 """What the store's accessors return for a record that is present, missing or damaged."""
 
 from tests.fakes.folder import write
+from tests.unit.core.trial.flat import flat_trial
 from tests.unit.core.verify.samples import boot_set
 from tests.unit.loaders.disk import Disk
 from trialboot.core.trial.boot_end import Ends
 from trialboot.core.trial.downtime import Absence
-from trialboot.core.trial.values import Decision, Trial
+from trialboot.core.trial.state import Decision, Trial
 from trialboot.writers import store
 
 
@@ -62,7 +63,7 @@ def test_report_only_decision_loads_unchanged_if_no_file_was_moved_aside(host):
 
 
 def test_current_known_good_is_not_replaced_by_one_from_a_set_aside_decision(host):
-    store.save(host, "/older", Decision(trial=Trial(known_good=boot_set("old"))))
-    trial = Trial(known_good=boot_set("new"), report_only="it was set aside as /older")
+    store.save(host, "/older", Decision(trial=flat_trial(known_good=boot_set("old"))))
+    trial = flat_trial(known_good=boot_set("new"), report_only="it was set aside as /older")
     store.save_decision(host, Decision(trial=trial))
     assert store.load_or_recover_decision(host).trial == trial

@@ -6,7 +6,8 @@ from trialboot.core.facts import Unknown
 from trialboot.core.gate.board import Asked, Candidate, Membership, Waiting
 from trialboot.core.timestamp import NEVER, Timestamp
 from trialboot.core.trial.outlook import Outlook
-from trialboot.core.trial.values import Choice, Decision, Trial, is_exempt_from_permission
+from trialboot.core.trial.state import Decision, Trial, is_exempt_from_permission
+from trialboot.core.trial.values import Choice
 from trialboot.core.words import Phase, short_fingerprint
 
 IN_VAIN: Final = (

@@ -5,7 +5,8 @@ from trialboot.core.facts import EntryId, Unknown
 from trialboot.core.gate.board import Membership, Waiting
 from trialboot.core.loaders.menu import Menu, ResolvedEntry, resolve_next_boot_entry
 from trialboot.core.trial.outlook import Outlook
-from trialboot.core.trial.values import Choice, Trial, one_shot_for_probation
+from trialboot.core.trial.state import Trial, one_shot_for_probation
+from trialboot.core.trial.values import Choice
 from trialboot.core.words import Phase
 
 

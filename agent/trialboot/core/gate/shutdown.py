@@ -16,13 +16,8 @@ from trialboot.core.loaders.menu import (
 )
 from trialboot.core.trial.marks import Foretold, count_missed_default_boots
 from trialboot.core.trial.standstill import why_reset_may_not_boot_known_good
-from trialboot.core.trial.values import (
-    Choice,
-    Decision,
-    Trial,
-    one_shot_for_probation,
-    pinned_boot_set,
-)
+from trialboot.core.trial.state import Decision, Trial, desired_loader, one_shot_for_probation
+from trialboot.core.trial.values import Choice
 from trialboot.core.words import Phase
 
 
@@ -43,7 +38,9 @@ def must_restore_default(trial: Trial, menu: Menu, *, armed: bool | Unknown) -> 
     has not proven itself and would boot again after each panic.
     """
     is_ours = armed is True and trial.pinned and trial.known_good is not None
-    return is_ours and bool(why_default_may_boot_something_else(menu, pinned_boot_set(trial)))
+    return is_ours and bool(
+        why_default_may_boot_something_else(menu, desired_loader(trial).default)
+    )
 
 
 def find_guard_one_shot_entry(trial: Trial, menu: Menu) -> MenuEntry | None:

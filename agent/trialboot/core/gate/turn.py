@@ -12,7 +12,8 @@ from trialboot.core.gate.armed import armed_candidate_if_pinned
 from trialboot.core.gate.board import Asked
 from trialboot.core.language import Word
 from trialboot.core.trial.actions import PIN_ACTIONS
-from trialboot.core.trial.values import Choice, Decision, Trial
+from trialboot.core.trial.state import Decision, Trial
+from trialboot.core.trial.values import Choice
 from trialboot.core.words import Phase
 
 

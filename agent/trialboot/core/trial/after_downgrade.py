@@ -4,13 +4,8 @@ from dataclasses import replace
 
 from trialboot.core.facts import BootId
 from trialboot.core.timestamp import Timestamp
-from trialboot.core.trial.values import (
-    NO_BOOT,
-    Decision,
-    Trial,
-    with_timeline_entry,
-    without_candidate,
-)
+from trialboot.core.trial.state import Decision, Trial, with_timeline_entry, without_candidate
+from trialboot.core.trial.values import NO_BOOT
 
 
 def is_placeholder_record(trial: Trial) -> bool:
@@ -29,14 +24,7 @@ def restore_pre_downgrade_decision(older: Decision, at: Timestamp, boot: BootId)
     if older.trial.boot == boot:
         return older
     trial = replace(
-        without_candidate(older.trial),
-        boot=NO_BOOT,
-        running=None,
-        judged=None,
-        replaced=None,
-        refused=None,
-        alone=None,
-        drill=None,
+        without_candidate(older.trial), boot=NO_BOOT, running=None, judged=None, refused=None
     )
     words = "restored the record that an older release could not read"
     return Decision(trial=with_timeline_entry(trial, at, words))

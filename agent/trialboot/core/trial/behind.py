@@ -8,7 +8,8 @@ from trialboot.core.facts import Unknown
 from trialboot.core.language import Word
 from trialboot.core.timestamp import Timestamp
 from trialboot.core.trial.outlook import Outlook
-from trialboot.core.trial.values import Choice, Trial
+from trialboot.core.trial.state import Trial
+from trialboot.core.trial.values import Choice
 from trialboot.core.words import Phase
 
 

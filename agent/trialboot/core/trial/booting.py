@@ -4,22 +4,20 @@ from dataclasses import replace
 
 from trialboot.core.facts import Unknown
 from trialboot.core.trial import doubt, drill
-from trialboot.core.trial.actions import Action, ForgetOnce
 from trialboot.core.trial.ending import end_trial_as_failed, mark_stranded
 from trialboot.core.trial.events import FALLBACK, PICKED, Booted
-from trialboot.core.trial.values import (
-    Choice,
+from trialboot.core.trial.node_updates import make_node_update_action
+from trialboot.core.trial.state import (
     Decision,
-    Policy,
     Trial,
     is_failed_boot_set,
     is_known_good,
     is_own_one_shot,
     is_same_entry_or_boot_set,
-    make_node_update_action,
     with_timeline_entry,
     without_candidate,
 )
+from trialboot.core.trial.values import Armed, Choice, LostOneShots, Policy, Started
 from trialboot.core.words import Phase, short_fingerprint
 
 
@@ -49,18 +47,12 @@ def on_boot(trial: Trial, event: Booted, policy: Policy) -> Decision:
 
 def _on_boot_in_observe_mode(trial: Trial, event: Booted) -> Decision:
     """In observe mode, end a drill, and end a trial unless its one-shot is still pending."""
-    todo: tuple[Action, ...] = ()
     if trial.drill and event.boot != trial.drill.boot:
-        todo = (ForgetOnce(),) if drill.is_one_shot_pending(trial.drill, event) else ()
-        words = "observe mode: the drill was given up"
-        trial = with_timeline_entry(replace(trial, drill=None), event.at, words)
+        return _disarm_candidate(trial, event, "observe mode: the drill was given up")
     waits = trial.phase is Phase.ARMED and event.once_pending
     if waits or trial.phase not in {Phase.ARMED, Phase.TRIAL, Phase.CONDEMNED}:
-        return Decision(trial=trial, todo=todo)
-    words = "observe mode: the trial was given up"
-    return Decision(
-        trial=with_timeline_entry(without_candidate(trial), event.at, words), todo=todo
-    )
+        return Decision(trial=trial)
+    return _disarm_candidate(trial, event, "observe mode: the trial was given up")
 
 
 def _dispatch_boot_by_phase(trial: Trial, event: Booted, running: Choice) -> Decision:
@@ -82,30 +74,28 @@ def _on_boot_while_armed(trial: Trial, event: Booted, running: Choice) -> Decisi
         return _on_known_good_booted_instead(trial, event)
     if is_failed_boot_set(trial, running.boot_set):
         words = f"{running.boot_set.release} was booted, which has failed here: not on trial"
-        trial = with_timeline_entry(without_candidate(trial), event.at, words)
-        return Decision(trial=trial, todo=(ForgetOnce(),))
+        return _disarm_candidate(trial, event, words)
     if not _is_armed_candidate_running(trial, event, running):
         words = f"{running.boot_set.release} was booted from the menu: respected, and not on trial"
         return _disarm_candidate(trial, event, words)
-    # After a power cut between setting the one-shot and recording it, the one-shot may have been
-    # set again while the candidate was running already.
-    forget = (ForgetOnce(),) if _is_own_one_shot_pending(trial, event) else ()
     release, digits = running.boot_set.release, short_fingerprint(running.boot_set.fingerprint)
-    trial = replace(trial, phase=Phase.TRIAL, candidate=running, once_lost=False)
+    trial = replace(trial, stage=Started(Phase.TRIAL, running), lost=None)
     trial = with_timeline_entry(trial, event.at, f"trial: {release} has booted ({digits})")
     tell = make_node_update_action(trial, event.at, "TrialRunning", f"first boot of {release}")
-    return Decision(trial=trial, todo=(*forget, tell))
+    return Decision(trial=trial, todo=(tell,))
 
 
 def _on_known_good_booted_instead(trial: Trial, event: Booted) -> Decision:
     """Decide what happened to an armed candidate when the known-good runs instead."""
     if trial.candidate is None:  # it could not be kept, so it was not tried
-        return Decision(trial=replace(trial, phase=Phase.STEADY))
+        return Decision(trial=without_candidate(trial))
     # After a power cut before the one-shot was recorded, it has been set again and still waits.
     # FALLBACK then reports the failure of the replaced candidate, if there was one.
     untold = event.instead != FALLBACK or trial.replaced is not None
     if _is_own_one_shot_pending(trial, event) and untold:
-        return Decision(trial=replace(trial, replaced=None))
+        return Decision(
+            trial=replace(trial, stage=Armed(trial.candidate, alone=bool(trial.alone)))
+        )
     return _on_candidate_one_shot_gone(trial, event)
 
 
@@ -119,7 +109,7 @@ def _on_candidate_one_shot_gone(trial: Trial, event: Booted) -> Decision:
         return _disarm_candidate(trial, event, words)
     if event.instead == FALLBACK:
         why = f"{_candidate_release(trial)} could not be loaded by the boot loader"
-        return end_trial_as_failed(replace(trial, once_lost=False), event.at, why)
+        return end_trial_as_failed(replace(trial, lost=None), event.at, why)
     if event.needed_by:
         words = (
             f"{event.needed_by} used the boot of {_candidate_release(trial)}, which is tried "
@@ -137,20 +127,17 @@ def _fail_candidate(trial: Trial, event: Booted, how: str, guess: str = "") -> D
     release = _candidate_release(trial)
     cause = doubt.why_end_is_final(trial, event, release)
     why = ": ".join(filter(None, (f"{release} {how}", cause or guess)))
-    return end_trial_as_failed(replace(trial, once_lost=False), event.at, why, in_doubt=not cause)
+    return end_trial_as_failed(replace(trial, lost=None), event.at, why, in_doubt=not cause)
 
 
 def _on_possibly_lost_one_shot(trial: Trial, event: Booted) -> Decision:
     """Retry a candidate whose one-shot vanished; after a second loss, wait for a new one."""
     if not trial.once_lost:
         words = f"{_candidate_release(trial)} is tried once more, because {event.unproven}"
-        return _disarm_candidate(replace(trial, once_lost=True), event, words)
+        return _disarm_candidate(replace(trial, lost=LostOneShots()), event, words)
     why = f"this host loses one-shots: {event.unproven} («trialboot retry» tries it again)"
     words = f"{_candidate_release(trial)} has not failed, and is not tried: {why}"
-    trial = replace(without_candidate(trial), once_lost=False, loses_once=why)
-    return Decision(
-        trial=with_timeline_entry(trial, event.at, words), todo=(ForgetOnce(spent=True),)
-    )
+    return _disarm_candidate(replace(trial, lost=LostOneShots(why)), event, words)
 
 
 def _is_own_one_shot_pending(trial: Trial, event: Booted) -> bool:
@@ -181,10 +168,7 @@ def _is_armed_candidate_running(trial: Trial, event: Booted, running: Choice) ->
 
 def _disarm_candidate(trial: Trial, event: Booted, words: str) -> Decision:
     """Disarm the candidate without failing it: the next snapshot may arm it again."""
-    todo = (ForgetOnce(),) if _is_own_one_shot_pending(trial, event) else ()
-    return Decision(
-        trial=with_timeline_entry(without_candidate(trial), event.at, words), todo=todo
-    )
+    return Decision(trial=with_timeline_entry(without_candidate(trial), event.at, words))
 
 
 def _on_boot_during_trial(trial: Trial, event: Booted, running: Choice) -> Decision:
@@ -196,7 +180,7 @@ def _on_boot_during_trial(trial: Trial, event: Booted, running: Choice) -> Decis
             f"{event.needed_by} ended the trial of {_candidate_release(trial)}, which is tried "
             "after that"
         )
-        return Decision(trial=with_timeline_entry(without_candidate(trial), event.at, words))
+        return _disarm_candidate(trial, event, words)
     return _fail_candidate(trial, event, "went down before it was proven")
 
 

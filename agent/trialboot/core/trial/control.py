@@ -6,7 +6,8 @@ proven either, so the trial counts as a doubt (ADR 23).
 
 from dataclasses import replace
 
-from trialboot.core.trial.values import Comparison, Trial, summarize_verdict_reasons
+from trialboot.core.trial.state import Trial, summarize_verdict_reasons
+from trialboot.core.trial.values import Comparison
 from trialboot.core.verify.verdict import Verdict, broken_subjects
 from trialboot.core.words import SAME_FAULT, Control, Outcome
 
@@ -42,19 +43,11 @@ def with_shared_fault(trial: Trial, verdict: Verdict) -> Trial:
     return replace(trial, condemned=(*trial.condemned[:-1], shared))
 
 
-def blame_failure_on_candidate(trial: Trial) -> Trial:
-    """End a comparison that found no shared fault: the failure counts against the change."""
-    return _update_fault_comparisons(trial, {Control.PENDING, Control.DOUBTED}, None)
-
-
 def mark_external_faults_resolved(trial: Trial) -> Trial:
     """Record that the faults which lay elsewhere are over, because the node is sound again."""
-    return _update_fault_comparisons(trial, {Control.ELSEWHERE}, Comparison(result=Control.OVER))
-
-
-def _update_fault_comparisons(trial: Trial, old: set[Control], new: Comparison | None) -> Trial:
+    over = Comparison(result=Control.OVER)
     condemned = tuple(
-        replace(failed, comparison=new) if failed.control in old else failed
+        replace(failed, comparison=over) if failed.control is Control.ELSEWHERE else failed
         for failed in trial.condemned
     )
     return replace(trial, condemned=condemned)

@@ -6,7 +6,7 @@ from typing import Final
 
 from trialboot.core.boot_set import BootSet
 from trialboot.core.trial.actions import ForgetOnce, Keep
-from trialboot.core.trial.values import Decision
+from trialboot.core.trial.state import Decision
 from trialboot.core.words import Phase
 
 _COUNTERS: Final[Mapping[tuple[Phase, Phase], str]] = MappingProxyType(

@@ -14,31 +14,20 @@ from typing import Final
 
 from trialboot.core.boot_set import BootSet
 from trialboot.core.dataclass import dataclass
-from trialboot.core.facts import BootId
+from trialboot.core.facts import BootId, EntryId
 from trialboot.core.timestamp import NEVER, Timestamp
-from trialboot.core.trial.actions import (
-    BootOnce,
-    ForgetOnce,
-    PinKnownGood,
-    Reboot,
-    Repair,
-    Secure,
-)
-from trialboot.core.trial.events import Booted, DrillCalledOff, DrillWanted, Judgement, Seen
-from trialboot.core.trial.values import (
-    Choice,
+from trialboot.core.trial.actions import Reboot, Repair
+from trialboot.core.trial.events import Booted, DrillCalledOff, DrillWanted, Judgement
+from trialboot.core.trial.node_updates import make_node_update_action
+from trialboot.core.trial.state import (
     Decision,
-    Drill,
-    Drilled,
-    Failure,
-    Policy,
     Trial,
     is_known_good,
     is_network_drill_active,
-    make_node_update_action,
     summarize_verdict_reasons,
     with_timeline_entry,
 )
+from trialboot.core.trial.values import Choice, Drill, Drilled, Failure, Policy, Steady
 from trialboot.core.words import KNOWN_GOOD, Outcome, Phase
 
 CUT_OFF: Final = (
@@ -86,7 +75,7 @@ def on_drill_requested(trial: Trial, event: DrillWanted, policy: Policy) -> Deci
         return Decision(trial=trial)
     drill = Drill(failure=event.failure, at=event.at, boot=event.boot)
     words = f"drill: the next boot is to end in a {event.failure.display_name} on purpose"
-    trial = with_timeline_entry(replace(trial, drill=drill), event.at, words)
+    trial = with_timeline_entry(replace(trial, stage=Steady(drill)), event.at, words)
     return Decision(trial=trial)
 
 
@@ -105,14 +94,13 @@ def on_cancel_requested(trial: Trial, event: DrillCalledOff, policy: Policy) -> 
         return Decision(trial=trial)
     if is_network_drill_active(trial):
         return _reboot_to_known_good(trial, event.at, f"the drill is called off: {event.why}")
-    return cancel_drill(trial, event.at, event.why)
+    return Decision(trial=cancel_drill(trial, event.at, event.why))
 
 
-def cancel_drill(trial: Trial, at: Timestamp, why: str) -> Decision:
-    """Cancel a drill that has not booted, and delete its one-shot."""
-    has_one_shot = trial.drill is not None and trial.drill.entry is not None
-    trial = with_timeline_entry(replace(trial, drill=None), at, f"the drill is called off: {why}")
-    return Decision(trial=trial, todo=(ForgetOnce(),) if has_one_shot else ())
+def cancel_drill(trial: Trial, at: Timestamp, why: str) -> Trial:
+    """Cancel a drill that has not booted."""
+    words = f"the drill is called off: {why}"
+    return with_timeline_entry(replace(trial, stage=Steady()), at, words)
 
 
 def why_drill_must_be_cancelled(trial: Trial, wanted: Choice, good: BootSet) -> str:
@@ -126,20 +114,9 @@ def why_drill_must_be_cancelled(trial: Trial, wanted: Choice, good: BootSet) -> 
     return wanted.obstacles[0] if wanted.obstacles else ""
 
 
-def on_snapshot(trial: Trial, event: Seen, wanted: Choice, good: BootSet) -> Decision:
-    """Set the one-shot of a drill, unless the boot loader has it already."""
-    drill = trial.drill
-    if drill is None or (drill.entry == wanted.entry and event.once is not None):
-        return Decision(trial=trial)
-    trial = replace(trial, drill=replace(drill, entry=wanted.entry))
-    # Check the known-good by hash once more, because the host must come back to it.
-    return Decision(trial=trial, todo=(PinKnownGood(good), BootOnce(wanted.entry)))
-
-
-def is_one_shot_pending(drill: Drill, event: Booted) -> bool:
-    """Return whether the one-shot of a drill is still there, for example after a power cut."""
-    once = event.once
-    return event.once_pending and (not isinstance(once, Choice) or once.entry == drill.entry)
+def with_entry(trial: Trial, entry: EntryId) -> Trial:
+    """Name the menu entry that the drill boots once."""
+    return replace(trial, stage=Steady(trial.drill and replace(trial.drill, entry=entry)))
 
 
 def on_boot(trial: Trial, event: Booted, running: Choice) -> Decision:
@@ -153,11 +130,8 @@ def on_boot(trial: Trial, event: Booted, running: Choice) -> Decision:
     drilled = Drilled(
         failure=drill.failure, at=event.at, boot=event.boot, survived=survived, text=text
     )
-    trial = with_timeline_entry(replace(trial, drill=None, drilled=drilled), event.at, text)
-    # After a power cut the one-shot may have been set again.
-    return Decision(
-        trial=trial, todo=(ForgetOnce(), make_node_update_action(trial, event.at, "Drilled", text))
-    )
+    trial = with_timeline_entry(replace(trial, stage=Steady(), drilled=drilled), event.at, text)
+    return Decision(trial=trial, todo=(make_node_update_action(trial, event.at, "Drilled", text),))
 
 
 def is_network_drill_boot(drill: Drill, event: Booted) -> bool:
@@ -171,9 +145,9 @@ def on_network_drill_boot(trial: Trial, event: Booted, drill: Drill) -> Decision
     trial = replace(trial, boot=event.boot, running=running, judged=None)
     if drill.cut_off == event.boot:
         return Decision(trial=trial)
-    trial = replace(trial, drill=replace(drill, cut_off=event.boot))
+    trial = replace(trial, stage=Steady(replace(drill, cut_off=event.boot)))
     trial = with_timeline_entry(trial, event.at, "drill: this boot has no network on purpose")
-    return Decision(trial=trial, todo=(ForgetOnce(),))
+    return Decision(trial=trial)
 
 
 def on_verdict(trial: Trial, event: Judgement) -> Decision:
@@ -187,7 +161,7 @@ def on_verdict(trial: Trial, event: Judgement) -> Decision:
             trial, event.at, "the drill has failed: the lost network was not noticed"
         )
     words = f"verdict {outcome}: {summarize_verdict_reasons(event.verdict)}"
-    trial = replace(trial, drill=replace(drill, left=words))
+    trial = replace(trial, stage=Steady(replace(drill, left=words)))
     return _reboot_to_known_good(trial, event.at, f"drill: {words}")
 
 
@@ -201,9 +175,7 @@ def on_known_good_damaged(trial: Trial, at: Timestamp, why: str) -> Decision:
 
 
 def _reboot_to_known_good(trial: Trial, at: Timestamp, words: str) -> Decision:
-    good = trial.known_good  # a drill has one
-    todo = (Secure(good), Reboot(words, trial.boot)) if good else ()
-    return Decision(trial=with_timeline_entry(trial, at, words), todo=todo)
+    return Decision(trial=with_timeline_entry(trial, at, words), todo=(Reboot(words, trial.boot),))
 
 
 def _describe_drill_result(event: Booted, drill: Drill, *, is_back: bool) -> str:

@@ -14,7 +14,8 @@ from trialboot.core.safety import (
 )
 from trialboot.core.trial.drill import Order
 from trialboot.core.trial.standstill import why_reset_may_not_boot_known_good
-from trialboot.core.trial.values import Drill, Failure, Trial
+from trialboot.core.trial.state import Trial
+from trialboot.core.trial.values import Drill, Failure
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)

@@ -5,40 +5,40 @@ from dataclasses import replace
 from trialboot.core.boot_set import BootSet
 from trialboot.core.timestamp import Timestamp
 from trialboot.core.trial import control, doubt, drill, guard
-from trialboot.core.trial.actions import (
-    Action,
-    ForgetOnce,
-    GiveUp,
-    Keep,
-    PinKnownGood,
-    Reboot,
-    Secure,
-    Tell,
-)
+from trialboot.core.trial.actions import GiveUp, Reboot
 from trialboot.core.trial.events import BootPartitionFull, Judgement, KeepFailed
+from trialboot.core.trial.node_updates import make_node_update_action
 from trialboot.core.trial.retry_after_cni_change import add_failed_boot_set
-from trialboot.core.trial.values import (
-    AT_REST,
-    Choice,
-    Comparison,
-    Condemned,
+from trialboot.core.trial.state import (
     Decision,
-    Lack,
-    Policy,
-    Probation,
-    Refused,
     Trial,
+    desired_loader,
+    end_trial,
     is_failed_boot_set,
     is_known_good,
     is_last_failure_a_shared_fault,
     is_network_drill_active,
     last_failure_reason,
-    make_node_update_action,
     one_shot_for_probation,
-    pinned_boot_set,
     summarize_verdict_reasons,
+    with_previous_as_known_good,
     with_timeline_entry,
     without_candidate,
+    without_previous,
+)
+from trialboot.core.trial.values import (
+    AT_REST,
+    Armed,
+    Choice,
+    Comparison,
+    Condemned,
+    Lack,
+    Pinned,
+    Policy,
+    Probation,
+    Refused,
+    Started,
+    Steady,
 )
 from trialboot.core.words import SAME_FAULT, Outcome, Phase
 
@@ -84,12 +84,10 @@ def _on_verdict_at_rest(trial: Trial, event: Judgement, policy: Policy) -> Decis
 
 def _on_sound_verdict_at_rest(trial: Trial, event: Judgement) -> Decision:
     running = trial.running
-    pin: tuple[Action, ...] = ()
     # If a known-good is pinned, another boot set that the operator boots does not replace it. A
     # host whose wanted boot set is unknown is not pinned to the running one.
     if running and trial.phase is Phase.STEADY and not (trial.pinned or trial.next_unknown):
-        pin = make_keep_and_pin_actions(running)
-        trial = replace(trial, known_good=running.boot_set, pinned=True, previous=None)
+        trial = replace(trial, pin=Pinned(running.boot_set))
         story = f"{running.boot_set.release} has proven itself and is the known-good"
         trial = with_timeline_entry(trial, event.at, story)
     words = f"{running.boot_set.release if running else 'this boot'} has passed its checks"
@@ -100,12 +98,7 @@ def _on_sound_verdict_at_rest(trial: Trial, event: Judgement) -> Decision:
             f"; what this host itself boots next is not known, so {held}: {trial.next_unknown}"
         )
     tell = make_node_update_action(trial, event.at, reason, words)
-    return Decision(trial=trial, todo=(*pin, tell))
-
-
-def make_keep_and_pin_actions(good: Choice) -> tuple[Action, ...]:
-    """Return the actions that keep a boot set and make it the known-good of the boot loader."""
-    return (Keep(good.boot_set, good.entry), PinKnownGood(good.boot_set))
+    return Decision(trial=trial, todo=(tell,))
 
 
 def _on_verdict_during_trial(trial: Trial, event: Judgement, policy: Policy) -> Decision:
@@ -136,21 +129,13 @@ def bless_candidate(trial: Trial, at: Timestamp, why: str, policy: Policy) -> De
     proven = trial.candidate
     if proven is None:
         return Decision(trial=trial)
-    trial = replace(
-        without_candidate(doubt.without_doubts(trial)),
-        known_good=proven.boot_set,
-        pinned=True,
-        previous=trial.known_good,
-        probation=Probation(blessed=proven, since=at) if policy.probation_seconds else None,
-    )
+    probation = Probation(blessed=proven, since=at) if policy.probation_seconds else None
+    pin = Pinned(proven.boot_set, trial.known_good, probation)
+    trial = replace(without_candidate(doubt.without_doubts(trial)), pin=pin)
     words = f"{proven.boot_set.release} {why}"
     trial = with_timeline_entry(trial, at, f"blessed: {words}")
     tell = make_node_update_action(trial, at, "BootProven", words, notice="Normal")
-    # The spent one-shot is deleted last: after a power cut before that, its remains still lead to
-    # the default.
-    return Decision(
-        trial=trial, todo=(*make_keep_and_pin_actions(proven), ForgetOnce(spent=True), tell)
-    )
+    return Decision(trial=trial, todo=(tell,))
 
 
 def _roll_back(trial: Trial, event: Judgement) -> Decision:
@@ -169,21 +154,12 @@ def _roll_back(trial: Trial, event: Judgement) -> Decision:
         comparison=comparison,
         in_doubt=doubt.is_doubtful(event.verdict),
     )
-    if trial.known_good is None:
-        return decision  # nothing to go back to
-    return with_rollback_actions(trial, decision, trial.known_good, words)
+    return with_reboot(decision, words)
 
 
-def with_rollback_actions(before: Trial, decision: Decision, good: BootSet, why: str) -> Decision:
-    """Replace the actions by a rollback: update the Node, secure the known-good, then reboot.
-
-    If the default was another boot set `before`, it is moved first. `Secure` alone would not do:
-    it waits for other work, and is dropped with the reboot if this boot ends meanwhile.
-    """
-    pin = () if pinned_boot_set(before) == good else (PinKnownGood(good),)
-    desired_states = tuple(action for action in decision.todo if isinstance(action, Tell))
-    reboot = Reboot(why, decision.trial.boot)
-    return replace(decision, todo=(*pin, *desired_states, Secure(good), reboot))
+def with_reboot(decision: Decision, why: str) -> Decision:
+    """Add a reboot into the known-good to a decision."""
+    return replace(decision, todo=(*decision.todo, Reboot(why, decision.trial.boot)))
 
 
 def end_trial_as_failed(
@@ -210,11 +186,12 @@ def end_trial_as_failed(
             in_doubt=in_doubt,
         )
         trial = add_failed_boot_set(trial, failed)
-    trial = with_timeline_entry(replace(trial, phase=Phase.CONDEMNED), at, f"failed: {why}")
+    trial = replace(trial, stage=Started(Phase.CONDEMNED, candidate))
+    trial = with_timeline_entry(trial, at, f"failed: {why}")
     tell = make_node_update_action(
         trial, at, "TrialFailed", _prefix_with_kernel_release(trial, why)
     )
-    return Decision(trial=trial, todo=(ForgetOnce(), tell))
+    return Decision(trial=trial, todo=(tell,))
 
 
 def _prefix_with_kernel_release(trial: Trial, why: str) -> str:
@@ -263,14 +240,15 @@ def _on_worse_verdict_after_rollback(trial: Trial, event: Judgement) -> Decision
 
 
 def _end_rollback(trial: Trial, at: Timestamp, reason: str, why: str) -> Decision:
-    trial = with_timeline_entry(replace(trial, phase=Phase.RECOVERED), at, f"recovered: {why}")
+    trial = end_trial(trial, Started(Phase.RECOVERED, trial.candidate))
+    trial = with_timeline_entry(trial, at, f"recovered: {why}")
     tell = make_node_update_action(trial, at, reason, _prefix_with_kernel_release(trial, why))
     return Decision(trial=trial, todo=(tell,))
 
 
 def mark_recovered(trial: Trial, at: Timestamp, good: BootSet, why: str) -> Decision:
     """End a rollback on a known-good that has proven itself."""
-    trial = replace(trial, phase=Phase.RECOVERED)
+    trial = end_trial(trial, Started(Phase.RECOVERED, trial.candidate))
     trial = with_timeline_entry(trial, at, f"recovered: {good.release} {why}")
     unproven = "; the change is not proven" if is_last_failure_a_shared_fault(trial) else ""
     words = (
@@ -281,14 +259,11 @@ def mark_recovered(trial: Trial, at: Timestamp, good: BootSet, why: str) -> Deci
 
 
 def mark_stranded(trial: Trial, at: Timestamp, why: str) -> Decision:
-    """Keep the node cordoned, and stop rebooting.
-
-    Our own one-shot was deleted when the candidate failed. A pending one belongs to whoever is
-    repairing this node.
-    """
-    trial = with_timeline_entry(replace(trial, phase=Phase.STRANDED), at, f"stranded: {why}")
+    """Keep the node cordoned, and stop rebooting."""
+    trial = end_trial(trial, Started(Phase.STRANDED, trial.candidate))
+    trial = with_timeline_entry(trial, at, f"stranded: {why}")
     tell = make_node_update_action(trial, at, "Stranded", _prefix_with_kernel_release(trial, why))
-    return Decision(trial=trial, todo=(ForgetOnce(spent=True), tell))
+    return Decision(trial=trial, todo=(tell,))
 
 
 # --- the vault --------------------------------------------------------------------------------
@@ -299,7 +274,7 @@ def on_vault_failure(trial: Trial, event: KeepFailed, policy: Policy) -> Decisio
     if one_shot_for_probation(trial):
         return guard.on_guard_setup_failed(trial, event)
     if trial.probation and trial.drill and trial.drill.entry is None:  # the guard's end has failed
-        trial = replace(trial, drill=None)
+        trial = replace(trial, stage=Steady())
     return _on_vault_failure_without_guard(trial, event, policy)
 
 
@@ -307,15 +282,14 @@ def _on_vault_failure_without_guard(trial: Trial, event: KeepFailed, policy: Pol
     if is_network_drill_active(trial):
         return drill.on_known_good_damaged(trial, event.at, event.why)
     if trial.drill:
-        return drill.cancel_drill(trial, event.at, f"the known-good is damaged: {event.why}")
+        why = f"the known-good is damaged: {event.why}"
+        return Decision(trial=drill.cancel_drill(trial, event.at, why))
     match trial.phase:
         case Phase.ARMED:
             return _disarm_after_vault_failure(trial, event)
         case Phase.STEADY:
             words = f"could not be kept, so nothing was pinned: {event.why}"
-            before = trial.previous
-            rest = replace(trial, known_good=before, pinned=before is not None, previous=None)
-            rest = _without_recall(rest)
+            rest = _without_recall(with_previous_as_known_good(trial))
             # The boot itself was sound, so the node is not cordoned.
             tell = make_node_update_action(rest, event.at, "BootUnkept", words)
             return Decision(trial=with_timeline_entry(rest, event.at, words), todo=(tell,))
@@ -339,17 +313,17 @@ def _disarm_after_vault_failure(trial: Trial, event: KeepFailed) -> Decision:
     hash and write in vain.
     """
     words = f"the change could not be kept, so it is not tried: {event.why}"
-    rest = replace(trial, candidate=None)
+    rest = replace(trial, stage=Armed(None))
     # After a power cut an earlier one-shot may have booted it: `Booted` decides that.
     if event.boot == trial.boot:
         refused = _refusal_for_vault_failure(trial.candidate, event)
         rest = replace(
             rest,
-            phase=Phase.STEADY,
+            stage=Steady(),
             refused=refused,
             lack=_make_record_if_vault_full(refused, event),
         )
-    return Decision(trial=with_timeline_entry(rest, event.at, words), todo=(ForgetOnce(),))
+    return Decision(trial=with_timeline_entry(rest, event.at, words))
 
 
 def _refusal_for_vault_failure(candidate: Choice | None, event: KeepFailed) -> Refused | None:
@@ -388,11 +362,9 @@ def _fall_back_to_previous_known_good(trial: Trial, event: KeepFailed, policy: P
     if before is None or is_failed_boot_set(trial, before):
         return mark_stranded(trial, event.at, f"{words}; no further reboot will be made")
     words = f"{before.release} is the known-good again, because {words}"
-    back = with_timeline_entry(replace(trial, known_good=before, previous=None), event.at, words)
+    back = with_timeline_entry(with_previous_as_known_good(trial), event.at, words)
     tell = make_node_update_action(back, event.at, "KnownGoodDamaged", words)
-    return with_rollback_actions(
-        trial, Decision(trial=back, todo=(tell,)), before, last_failure_reason(trial)
-    )
+    return with_reboot(Decision(trial=back, todo=(tell,)), last_failure_reason(trial))
 
 
 def on_boot_partition_full(trial: Trial, event: BootPartitionFull, policy: Policy) -> Decision:
@@ -406,11 +378,11 @@ def on_boot_partition_full(trial: Trial, event: BootPartitionFull, policy: Polic
     choices = (trial.candidate, trial.running)
     needed = [
         trial.known_good,
-        pinned_boot_set(trial),
+        desired_loader(trial).default,
         *(choice.boot_set for choice in choices if choice),
     ]
     if before.fingerprint != event.fingerprint or before in needed:
         return Decision(trial=trial)
     words = f"{before.release}, from before the known-good, is no longer kept: {event.why}"
-    rest = with_timeline_entry(replace(trial, previous=None), event.at, words)
+    rest = with_timeline_entry(without_previous(trial), event.at, words)
     return Decision(trial=rest, todo=(GiveUp(before),))

@@ -9,21 +9,22 @@ from dataclasses import replace
 
 from trialboot.core.boot_set import BootSet
 from trialboot.core.timestamp import Timestamp, seconds_between
-from trialboot.core.trial.actions import Action, BootOnce, ForgetOnce, PinKnownGood
 from trialboot.core.trial.events import KeepFailed, Seen
-from trialboot.core.trial.values import (
-    Choice,
+from trialboot.core.trial.loader_plan import find_foreign_one_shot
+from trialboot.core.trial.state import (
     Decision,
-    Policy,
-    Probation,
     Trial,
     is_known_good,
     is_previous_known_good_running,
     one_shot_for_probation,
     trial_obstacles,
     usable_previous_known_good,
+    with_previous_as_known_good,
+    with_probation,
     with_timeline_entry,
+    without_previous,
 )
+from trialboot.core.trial.values import Choice, Policy, Probation
 from trialboot.core.words import KNOWN_GOOD, Phase
 
 
@@ -41,25 +42,22 @@ def why_guard_impossible(trial: Trial, event: Seen, good: BootSet) -> str:
     return next(iter(trial_obstacles(trial, wanted)), "")
 
 
-def end_guard_or_probation(trial: Trial, event: Seen, policy: Policy) -> Decision:
+def end_guard_or_probation(trial: Trial, event: Seen, policy: Policy) -> Trial:
     """End a guard that cannot stay, and a probation whose time is over."""
     probation, guard = trial.probation, one_shot_for_probation(trial)
     if probation is None or trial.running is None:
-        return Decision(trial=trial)
+        return trial
     good = probation.blessed.boot_set
     is_over = _is_probation_over(trial, probation, event, policy, trial.running)
     why = "its probation is over" if is_over else why_guard_impossible(trial, event, good)
-    todo: tuple[Action, ...] = ()
     if guard and why:
-        forget = () if _has_foreign_one_shot(event, guard) else (ForgetOnce(),)
         if is_previous_known_good_running(trial):  # the new boot set may no longer come up
-            return Decision(trial=revoke_blessing(trial, event.at, why), todo=forget)
-        todo = (*forget, PinKnownGood(good))  # no one-shot stays behind if the pin fails
-        trial = replace(trial, probation=replace(probation, guard=None))
+            return revoke_blessing(trial, event.at, why)
+        trial = with_probation(trial, replace(probation, guard=None))
     if is_over:
         words = f"the probation of {good.release} is over"
-        trial = with_timeline_entry(replace(trial, probation=None), event.at, words)
-    return Decision(trial=trial, todo=todo)
+        trial = with_timeline_entry(with_probation(trial, None), event.at, words)
+    return trial
 
 
 def updated_snapshot_if_guard_ended(before: Trial, after: Trial, event: Seen) -> Seen | None:
@@ -67,14 +65,9 @@ def updated_snapshot_if_guard_ended(before: Trial, after: Trial, event: Seen) ->
 
     A change is armed in a decision of its own, so that a failed pin has only one meaning.
     """
-    guard = one_shot_for_probation(before)
-    if guard is None or one_shot_for_probation(after):
+    if one_shot_for_probation(before) is None or one_shot_for_probation(after):
         return None
-    return event if _has_foreign_one_shot(event, guard) else replace(event, once=None)
-
-
-def _has_foreign_one_shot(event: Seen, guard: Choice) -> bool:
-    return isinstance(event.once, Choice) and event.once.entry != guard.entry
+    return event if find_foreign_one_shot(before, event) else replace(event, once=None)
 
 
 def _is_probation_over(
@@ -88,28 +81,23 @@ def _is_probation_over(
     return has_passed and event.clock_is_right and is_known_good(trial, runs)
 
 
-def set_guard(trial: Trial, event: Seen) -> Decision:
-    """Set the guard, or only its one-shot if a boot has consumed that."""
+def set_guard(trial: Trial, event: Seen) -> Trial:
+    """Guard a known-good on probation, if the one-shot is free and can boot it."""
     probation, earlier, wanted = trial.probation, usable_previous_known_good(trial), event.wanted
     if not (probation and earlier and trial.running and isinstance(wanted, Choice)):
-        return Decision(trial=trial)
+        return trial
     if event.once is not None or why_guard_impossible(trial, event, probation.blessed.boot_set):
-        return Decision(trial=trial)
-    # The one-shot first: after a power cut in between, the known-good still boots.
-    pin = () if probation.guard else (PinKnownGood(earlier),)
-    trial = replace(trial, probation=replace(probation, guard=wanted.entry))
-    return Decision(trial=trial, todo=(BootOnce(wanted.entry), *pin))
+        return trial
+    return with_probation(trial, replace(probation, guard=wanted.entry))
 
 
 def on_guard_setup_failed(trial: Trial, event: KeepFailed) -> Decision:
     """Give up a previous known-good that is too damaged to become the default."""
     words = f"the boot set from before the known-good is no longer kept: {event.why}"
-    trial = with_timeline_entry(replace(trial, previous=None), event.at, words)
-    return Decision(trial=trial, todo=(ForgetOnce(),))
+    return Decision(trial=with_timeline_entry(without_previous(trial), event.at, words))
 
 
 def revoke_blessing(trial: Trial, at: Timestamp, why: str) -> Trial:
     """Keep the previous known-good, which runs and is the default. Nothing has failed."""
     words = f"the boot set that runs is the known-good again; the change needs a new trial: {why}"
-    trial = replace(trial, known_good=trial.previous, previous=None, probation=None)
-    return with_timeline_entry(trial, at, words)
+    return with_timeline_entry(with_previous_as_known_good(trial), at, words)

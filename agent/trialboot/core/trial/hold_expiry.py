@@ -4,7 +4,8 @@ from dataclasses import replace
 from typing import Final
 
 from trialboot.core.timestamp import Timestamp, seconds_between
-from trialboot.core.trial.values import Hold, Trial, with_timeline_entry
+from trialboot.core.trial.state import Trial, with_timeline_entry
+from trialboot.core.trial.values import Hold
 
 LOOK_AGAIN: Final = 600.0
 """Seconds until an untrusted clock is checked again."""

@@ -5,7 +5,8 @@ from typing import Final
 from trialboot.core.facts import BootId, Unknown
 from trialboot.core.timestamp import Timestamp
 from trialboot.core.trial.events import Judgement
-from trialboot.core.trial.values import AT_REST, Trial, is_network_drill_active
+from trialboot.core.trial.state import Trial, is_network_drill_active
+from trialboot.core.trial.values import AT_REST
 from trialboot.core.verify.unlearned import Unlearned
 from trialboot.core.verify.verdict import Verdict
 from trialboot.core.words import Outcome

@@ -14,7 +14,7 @@ from trialboot.core.loaders.menu import (
     without_one_shot,
 )
 from trialboot.core.trial.standstill import why_reset_may_not_boot_known_good
-from trialboot.core.trial.values import Trial, one_shot_for_probation, pinned_boot_set
+from trialboot.core.trial.state import Trial, desired_loader, one_shot_for_probation
 from trialboot.core.words import Phase
 
 
@@ -54,7 +54,7 @@ def select_kexec_entry(now: KexecFacts) -> MenuEntry | Unknown:
     if ours is None or not trial.pinned:
         return Unknown("no candidate is armed")
     why = why_reset_may_not_boot_known_good(
-        without_one_shot(now.menu), now.boot_next, pinned_boot_set(trial)
+        without_one_shot(now.menu), now.boot_next, desired_loader(trial).default
     )
     return Unknown(why) if why else _next_entry_if_it_is_ours(now.menu, ours.entry)
 

@@ -4,7 +4,8 @@ from dataclasses import replace
 
 from trialboot.core.trial.actions import Action, Tell, Unpin
 from trialboot.core.trial.node import DesiredState
-from trialboot.core.trial.values import Decision, with_timeline_entry
+from trialboot.core.trial.state import Decision, unpinned, with_timeline_entry
+from trialboot.core.trial.values import Pinned
 
 
 def without_completed_actions(decision: Decision, done: int) -> Decision:
@@ -12,7 +13,7 @@ def without_completed_actions(decision: Decision, done: int) -> Decision:
     performed, rest = decision.todo[:done], decision.todo[done:]
     trial = decision.trial
     if trial.pinned and any(isinstance(action, Unpin) for action in performed):
-        trial = replace(trial, pinned=False, probation=None, wants_reboot="")
+        trial = unpinned(trial)
         for desired in _extract_desired_states(decision.todo):
             trial = with_timeline_entry(trial, desired.at, desired.message)
     return Decision(trial=trial, todo=rest)
@@ -30,7 +31,8 @@ def on_unpin_failed(decision: Decision, why: str) -> Decision:
     good = trial.known_good.release if trial.known_good else "the known-good"
     words = f"the boot loader could not be given back, and {good} is still its default: {why}"
     # An older version may have recorded the boot loader as unpinned before it was.
-    trial = replace(trial, pinned=trial.known_good is not None)
+    if trial.known_good and not trial.pinned:
+        trial = replace(trial, pin=Pinned(trial.known_good, trial.previous))
     for desired in _extract_desired_states(rest):
         if all(moment.text != words for moment in trial.story):
             trial = with_timeline_entry(trial, desired.at, words)

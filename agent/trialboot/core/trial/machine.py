@@ -45,13 +45,16 @@ A fault that the known-good shares is not blamed on the change: it is a doubt (s
 
 In observe mode nothing is pinned, cordoned or rebooted (see `observed`).
 
+Handlers change the state, and may ask for an update of the Node, a reboot, or work on the vault.
+None sets the boot loader: `state.desired_loader` derives that, and `loader_plan` the actions.
+
 `step` handles `Damaged` itself, and passes every other event to one of these modules:
 
 - `booting`: the machine has booted.
 - `arming`: a snapshot shows what the host would boot next.
 - `ending`: a verdict has arrived, or the vault has failed or needs too much space.
 - `probation`: what the end of the last boot means for a new known-good, and a recall.
-- `guard`: how the boot loader is set during a probation.
+- `guard`: whether the previous known-good is the default during a probation.
 - `retry_after_cni_change`: a failed boot set accepts the CNI's current programs.
 - `drill`: a drill is requested or called off.
 - `requests`: the operator's other commands.
@@ -62,7 +65,7 @@ from dataclasses import replace
 from types import MappingProxyType
 from typing import Final
 
-from trialboot.core.trial import control, doubt, drill, probation, requests
+from trialboot.core.trial import doubt, drill, probation, requests
 from trialboot.core.trial.actions import Repair, Tell
 from trialboot.core.trial.arming import on_next_boot_unknown_too_long, on_snapshot
 from trialboot.core.trial.booting import on_boot
@@ -88,17 +91,10 @@ from trialboot.core.trial.events import (
     Seen,
     UnknownForLong,
 )
+from trialboot.core.trial.loader_plan import with_loader_actions
 from trialboot.core.trial.retry_after_cni_change import on_cni_programs_accepted
-from trialboot.core.trial.values import (
-    AT_REST,
-    Decision,
-    Policy,
-    Trial,
-    is_exempt_from_permission,
-    is_known_good,
-    pinned_boot_set,
-    with_timeline_entry,
-)
+from trialboot.core.trial.state import Decision, Trial, desired_loader, with_timeline_entry
+from trialboot.core.trial.values import Policy
 from trialboot.core.words import Phase
 
 LEGAL: Final[Mapping[tuple[Phase, Phase], str]] = MappingProxyType(
@@ -133,8 +129,14 @@ class IllegalMoveError(AssertionError):
 def step(trial: Trial, event: Event, policy: Policy) -> Decision:
     """Return the new state of a trial after an event, and the actions that follow."""
     policy = replace(policy, armed=False) if trial.report_only else policy
-    decision = _validate_and_normalize(trial, _dispatch_event(trial, event, policy))
-    return replace(decision, trial=doubt.limit_trials(decision.trial, policy))
+    decision = _dispatch_event(trial, event, policy)
+    after = doubt.limit_trials(decision.trial, policy)
+    if trial.phase is not after.phase and (trial.phase, after.phase) not in LEGAL:
+        raise IllegalMoveError(f"{trial.phase} to {after.phase}")
+    for action in decision.todo:
+        if isinstance(action, Tell):
+            after = replace(after, cordon=action.desired.cordoned)
+    return with_loader_actions(trial, replace(decision, trial=after), event)
 
 
 def _dispatch_event(trial: Trial, event: Event, policy: Policy) -> Decision:  # noqa: C901, PLR0911, PLR0912  one case for each event
@@ -183,45 +185,10 @@ def _dispatch_event(trial: Trial, event: Event, policy: Policy) -> Decision:  # 
             return requests.on_bless_request(trial, event, policy)
 
 
-def _validate_and_normalize(before: Trial, decision: Decision) -> Decision:
-    """Return a decision with its derived fields set. Raises `IllegalMoveError`."""
-    after = decision.trial
-    if before.phase is not after.phase and (before.phase, after.phase) not in LEGAL:
-        raise IllegalMoveError(f"{before.phase} to {after.phase}")
-    if after.phase is not Phase.CONDEMNED:
-        after = control.blame_failure_on_candidate(after)
-    desired_states = [action.desired for action in decision.todo if isinstance(action, Tell)]
-    cordon = desired_states[-1].cordoned if desired_states else after.cordon
-    replaced = after.replaced if after.phase is Phase.ARMED and after.candidate else None
-    alone = after.alone if is_exempt_from_permission(after) else None
-    # A decision that changes the phase or unpins has also replaced or deleted a drill's one-shot.
-    keeps_drill = after.phase is Phase.STEADY and after.pinned
-    after = replace(
-        after,
-        cordon=cordon,
-        replaced=replaced,
-        alone=alone,
-        drill=after.drill if keeps_drill else None,
-    )
-    return replace(decision, trial=_drop_obsolete_probation_state(after))
-
-
-def _drop_obsolete_probation_state(trial: Trial) -> Trial:
-    """Drop a probation, a guard and a request for a reboot that have lost their subject."""
-    current = trial.probation
-    if current and not (trial.pinned and current.blessed.boot_set == trial.known_good):
-        current = None
-    if current and trial.previous is None:
-        current = replace(current, guard=None)
-    is_elsewhere = trial.running is not None and not is_known_good(trial, trial.running)
-    wants = is_elsewhere and trial.pinned and trial.phase in AT_REST
-    return replace(trial, probation=current, wants_reboot=trial.wants_reboot if wants else "")
-
-
 def _on_known_good_damaged(trial: Trial, event: Damaged, policy: Policy) -> Decision:
     """Repair the known-good in any phase, because every rollback depends on it."""
-    good = pinned_boot_set(trial)
-    if not policy.armed or good is None or not trial.pinned or not event.why:
+    good = desired_loader(trial).default
+    if not policy.armed or good is None or not event.why:
         return Decision(trial=trial)
     words = f"the known-good is damaged, and is being repaired: {event.why[0]}"
     if not trial.story or trial.story[-1].text != words:

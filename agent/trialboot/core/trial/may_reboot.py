@@ -14,9 +14,7 @@ from trialboot.core.packages.half_installed import HalfInstalled, list_half_inst
 from trialboot.core.trial.drill import CUT_OFF
 from trialboot.core.trial.outlook import Outlook
 from trialboot.core.trial.reboot import why_change_held_back
-from trialboot.core.trial.values import (
-    AT_REST,
-    Choice,
+from trialboot.core.trial.state import (
     Trial,
     is_exempt_from_permission,
     is_known_good,
@@ -24,6 +22,7 @@ from trialboot.core.trial.values import (
     obstacles_and_objections,
     summarize_verdict_reasons,
 )
+from trialboot.core.trial.values import AT_REST, Choice
 from trialboot.core.words import Area, Outcome, Phase, Risk
 
 NOT_LOOKED_AT: Final = "what changed last was not looked at yet: ask again in a moment"

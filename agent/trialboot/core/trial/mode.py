@@ -7,7 +7,7 @@ from trialboot.core.facts import Unknown
 from trialboot.core.language import Word
 from trialboot.core.trial.actions import Action, ForgetOnce, Unpin
 from trialboot.core.trial.outlook import Outlook
-from trialboot.core.trial.values import Decision, Trial
+from trialboot.core.trial.state import Decision, Trial
 
 
 class RebootGate(Word):

@@ -14,7 +14,8 @@ from trialboot.core.timestamp import Timestamp
 from trialboot.core.trial.doubt import find_crash
 from trialboot.core.trial.events import Booted, Judgement
 from trialboot.core.trial.machine import step
-from trialboot.core.trial.values import NO_BOOT, Choice, Policy, Trial
+from trialboot.core.trial.state import Trial
+from trialboot.core.trial.values import NO_BOOT, Choice, Pinned, Policy, Started
 from trialboot.core.words import Outcome, Phase
 
 MAX_BOOTS: Final = 32
@@ -103,7 +104,7 @@ def observe_verdict(
 def as_judged(observed: Observed, trial: Trial) -> Trial:
     """Return the trial as `judging` is to see it: on trial while an observed boot is undecided."""
     is_open = any(b.boot == trial.boot and b.result is Would.PENDING for b in observed.boots)
-    return replace(trial, phase=Phase.TRIAL) if is_open else trial
+    return replace(trial, stage=Started(Phase.TRIAL, trial.running)) if is_open else trial
 
 
 def _follow_known_good(observed: Observed, trial: Trial) -> Observed:
@@ -151,9 +152,8 @@ def _decide_pending_boot(
         return observed
     boot = observed.boots[-1]
     trial = Trial(
-        phase=Phase.TRIAL,
-        known_good=boot.good,
-        candidate=boot.choice,
+        stage=Started(Phase.TRIAL, boot.choice),
+        pin=Pinned(boot.good),
         running=boot.choice,
         boot=boot.boot,
     )

@@ -11,7 +11,8 @@ from trialboot.core.packages.transaction import WHOLE, Condition
 from trialboot.core.protection import Protection
 from trialboot.core.timestamp import Timestamp
 from trialboot.core.trial.events import NOT_LOOKED_AT, Booted, BootPartitionFull, Cured
-from trialboot.core.trial.values import Choice, Trial, is_failed_boot_set
+from trialboot.core.trial.state import Trial, is_failed_boot_set
+from trialboot.core.trial.values import Choice
 from trialboot.core.words import Level
 
 

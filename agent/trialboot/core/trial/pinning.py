@@ -20,7 +20,7 @@ from trialboot.core.trial.actions import (
     Secure,
     Unpin,
 )
-from trialboot.core.trial.values import Decision, Trial
+from trialboot.core.trial.state import Decision, Trial
 from trialboot.core.words import Phase
 
 

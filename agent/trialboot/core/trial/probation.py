@@ -13,26 +13,31 @@ from typing import Final
 
 from trialboot.core.boot_set import BootSet, Fingerprint
 from trialboot.core.timestamp import seconds_between
-from trialboot.core.trial.actions import ForgetOnce, PinKnownGood
 from trialboot.core.trial.boot_end import BootEnd, Ending
-from trialboot.core.trial.ending import end_trial_as_failed, with_rollback_actions
+from trialboot.core.trial.ending import end_trial_as_failed, with_reboot
 from trialboot.core.trial.events import PICKED, Booted, Recalled
 from trialboot.core.trial.guard import revoke_blessing
+from trialboot.core.trial.node_updates import make_node_update_action
+from trialboot.core.trial.state import (
+    Decision,
+    Trial,
+    is_known_good,
+    is_previous_known_good_running,
+    one_shot_for_probation,
+    usable_previous_known_good,
+    with_probation,
+    with_timeline_entry,
+    without_candidate,
+)
 from trialboot.core.trial.values import (
     AT_REST,
     Choice,
     Condemned,
-    Decision,
+    LostOneShots,
+    Pinned,
     Policy,
     Probation,
-    Trial,
-    is_known_good,
-    is_previous_known_good_running,
-    make_node_update_action,
-    one_shot_for_probation,
-    usable_previous_known_good,
-    with_timeline_entry,
-    without_candidate,
+    Started,
 )
 from trialboot.core.words import Phase
 
@@ -100,7 +105,7 @@ def update_probation_on_boot(
     """Add to the decision on a boot what the ends before it mean for the probation."""
     trial, is_new = decision.trial, event.boot != before.boot
     if is_new:
-        trial = replace(trial, wants_reboot="")
+        trial = _with_reboot_request(trial, "")
     probation = trial.probation
     if probation is None or not policy.armed or before.drill:
         return replace(decision, trial=trial)
@@ -117,6 +122,11 @@ def update_probation_on_boot(
     return Decision(trial=trial, todo=(*decision.todo, tell))
 
 
+def _with_reboot_request(trial: Trial, why: str) -> Trial:
+    pin = replace(trial.pin, wants_reboot=why) if isinstance(trial.pin, Pinned) else trial.pin
+    return replace(trial, pin=pin)
+
+
 def _count_abrupt_ends(
     before: Trial, trial: Trial, probation: Probation, event: Booted, policy: Policy
 ) -> Trial:
@@ -129,9 +139,9 @@ def _count_abrupt_ends(
     ]
     guard = one_shot_for_probation(trial)
     if guard and not is_previous_known_good_running(trial):
-        trial = replace(trial, once_lost=False)
+        trial = replace(trial, lost=None)
     elif guard and event.instead != PICKED:
-        trial = replace(trial, wants_reboot=f"{guard.boot_set.release} has not booted")
+        trial = _with_reboot_request(trial, f"{guard.boot_set.release} has not booted")
         is_explained = ends or event.needed_by or (event.once_pending and abrupt)
         if not is_explained and (event.once_pending or event.unproven):
             return _on_one_shot_lost(trial, event, guard)
@@ -149,7 +159,7 @@ def _count_abrupt_ends(
         cause=crashes[-1].cause if crashes else probation.cause,
     )
     return with_timeline_entry(
-        replace(trial, probation=probation), event.at, _describe_crashes(probation)
+        with_probation(trial, probation), event.at, _describe_crashes(probation)
     )
 
 
@@ -189,9 +199,9 @@ def _on_one_shot_lost(trial: Trial, event: Booted, guard: Choice) -> Trial:
     release, how = guard.boot_set.release, event.unproven or "its one-shot was not used"
     if not trial.once_lost:
         words = f"{release} has not booted, and has not failed: {how}"
-        return with_timeline_entry(replace(trial, once_lost=True), event.at, words)
+        return with_timeline_entry(replace(trial, lost=LostOneShots()), event.at, words)
     why = f"this host loses one-shots: {how} («trialboot retry» tries it again)"
-    return revoke_blessing(replace(trial, once_lost=False, loses_once=why), event.at, why)
+    return revoke_blessing(replace(trial, lost=LostOneShots(why)), event.at, why)
 
 
 def _roll_back_failed_probation(trial: Trial, event: Booted) -> Decision | None:
@@ -206,12 +216,9 @@ def _roll_back_failed_probation(trial: Trial, event: Booted) -> Decision | None:
     if trial.phase not in AT_REST or not (is_back or is_known_good(trial, running)):
         return None  # the next change is on trial, or a person has picked another entry
     why = _describe_crashes(probation)
-    back = replace(trial, candidate=probation.blessed, known_good=earlier, previous=None)
+    back = replace(trial, stage=Started(Phase.CONDEMNED, probation.blessed), pin=Pinned(earlier))
     decision = end_trial_as_failed(back, event.at, why)
-    if not is_back:
-        return with_rollback_actions(trial, decision, earlier, why)
-    pin = () if one_shot_for_probation(trial) else (PinKnownGood(earlier),)
-    return replace(decision, todo=(*pin, *decision.todo))
+    return decision if is_back else with_reboot(decision, why)
 
 
 # --- a recall -----------------------------------------------------------------------------------
@@ -240,17 +247,14 @@ def on_recall(trial: Trial, event: Recalled, policy: Policy) -> Decision:
     failed = Condemned(
         fingerprint=good.fingerprint, release=good.release, why=why, at=event.at, recalled=True
     )
-    # A candidate is armed again by the next snapshot.
-    forget = (ForgetOnce(),) if one_shot_for_probation(trial) or trial.phase is Phase.ARMED else ()
-    pin = () if one_shot_for_probation(trial) else (PinKnownGood(earlier),)
+    is_back = is_previous_known_good_running(trial)
     # It stays in the vault, because the running kernel may use its kept modules and firmware.
-    kept = (
-        None if one_shot_for_probation(trial) and is_previous_known_good_running(trial) else good
-    )
-    trial = replace(without_candidate(trial), known_good=earlier, previous=kept, wants_reboot=why)
+    kept = None if is_back and one_shot_for_probation(trial) else good
+    pin = Pinned(earlier, kept, wants_reboot="" if is_back else why)
+    trial = replace(without_candidate(trial), pin=pin)  # the next snapshot arms a candidate again
     trial = with_timeline_entry(
         replace(trial, condemned=(*trial.condemned, failed)), event.at, why
     )
     words = f"{why}; the next reboot starts {earlier.release}"
     tell = make_node_update_action(trial, event.at, "Recalled", words, cordon=trial.cordon)
-    return Decision(trial=trial, todo=(*forget, *pin, tell))
+    return Decision(trial=trial, todo=(tell,))

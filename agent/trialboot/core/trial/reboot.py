@@ -12,7 +12,8 @@ from trialboot.core.boot_set import BootSet
 from trialboot.core.facts import Unknown
 from trialboot.core.nextboot.change import Kind
 from trialboot.core.trial.outlook import Outlook
-from trialboot.core.trial.values import Choice, Trial
+from trialboot.core.trial.state import Trial
+from trialboot.core.trial.values import Choice
 from trialboot.core.words import KNOWN_GOOD, Control, Phase
 
 _NOT_ARMED: Final = "it is not armed yet"

@@ -9,7 +9,9 @@ from typing import Final
 
 from trialboot.core.timestamp import Timestamp
 from trialboot.core.trial.node import TRIAL_BEGINS, DesiredState
-from trialboot.core.trial.values import Choice, Trial, last_failure_reason, make_node_update_action
+from trialboot.core.trial.node_updates import make_node_update_action
+from trialboot.core.trial.state import Trial, last_failure_reason
+from trialboot.core.trial.values import Choice
 from trialboot.core.words import Phase
 
 AHEAD: Final = "TrialAhead"

@@ -6,7 +6,7 @@ from trialboot.core.facts import Unknown
 from trialboot.core.loaders.menu import KNOWN_GOOD, Menu, resolve_one_shot_entry_id
 from trialboot.core.trial.actions import BootOnce, ForgetOnce, Repair
 from trialboot.core.trial.pinning import decision_if_pinned
-from trialboot.core.trial.values import Decision, one_shot_for_probation, pinned_boot_set
+from trialboot.core.trial.state import Decision, desired_loader, one_shot_for_probation
 
 
 def is_foreign_one_shot(menu: Menu | Unknown, record: Decision | Unknown | None) -> bool:
@@ -31,7 +31,7 @@ def decision_for_reinstall(record: Decision | Unknown | None) -> Decision | None
     decision = decision_if_pinned(record)
     if decision is None:
         return None
-    good = pinned_boot_set(decision.trial)
+    good = desired_loader(decision.trial).default
     if good is None or Repair(good) in decision.todo:
         return None
     return replace(decision, todo=(Repair(good), *decision.todo))

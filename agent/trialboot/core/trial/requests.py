@@ -8,7 +8,6 @@ from dataclasses import replace
 
 from trialboot.core.boot_set import BootSet
 from trialboot.core.timestamp import Timestamp
-from trialboot.core.trial.actions import ForgetOnce
 from trialboot.core.trial.doubt import without_doubts
 from trialboot.core.trial.drill import (
     CUT_OFF,
@@ -18,9 +17,8 @@ from trialboot.core.trial.drill import (
 from trialboot.core.trial.ending import (
     bless_candidate,
     end_trial_as_failed,
-    make_keep_and_pin_actions,
     mark_recovered,
-    with_rollback_actions,
+    with_reboot,
 )
 from trialboot.core.trial.events import (
     Allowed,
@@ -34,23 +32,27 @@ from trialboot.core.trial.events import (
     Retried,
     RolledBack,
 )
+from trialboot.core.trial.node_updates import make_node_update_action
+from trialboot.core.trial.state import (
+    Decision,
+    Trial,
+    desired_loader,
+    is_known_good,
+    is_network_drill_active,
+    usable_previous_known_good,
+    with_probation,
+    with_timeline_entry,
+    without_candidate,
+)
 from trialboot.core.trial.values import (
     AT_REST,
     MAX_ALLOWED,
+    Armed,
     Choice,
-    Decision,
     Hold,
+    Pinned,
     Policy,
-    Trial,
-    is_known_good,
-    is_network_drill_active,
-    is_previous_known_good_running,
-    make_node_update_action,
-    one_shot_for_probation,
-    pinned_boot_set,
-    usable_previous_known_good,
-    with_timeline_entry,
-    without_candidate,
+    Started,
 )
 from trialboot.core.words import Phase
 
@@ -92,7 +94,7 @@ def on_retry_request(trial: Trial, event: Retried) -> Decision:
     """Forgive all failures, doubts and crashes, and withdraw what was reported to the fleet."""
     waits = trial.phase in {Phase.RECOVERED, Phase.STRANDED}
     probation = trial.probation and replace(trial.probation, crashes=0, abrupt_ends=0, cause="")
-    trial = replace(trial, forgiven_at=event.at, probation=probation)
+    trial = replace(with_probation(trial, probation), forgiven_at=event.at)
     if not (waits or trial.condemned or trial.report_only or trial.loses_once):
         return Decision(trial=without_doubts(trial))
     if waits:
@@ -102,7 +104,7 @@ def on_retry_request(trial: Trial, event: Retried) -> Decision:
     blamed = tuple(replace(c, comparison=None) for c in trial.condemned if not c.is_shared)
     forgiven = blamed if trial.condemned else trial.forgiven
     trial = replace(trial, condemned=(), cures=(), forgiven=forgiven)
-    trial = replace(trial, report_only="", once_lost=False, loses_once="")
+    trial = replace(trial, report_only="", lost=None)
     words = "retry: the operator lets what has failed be tried again"
     return Decision(trial=with_timeline_entry(trial, event.at, words))
 
@@ -155,7 +157,7 @@ def on_request_to_bypass_fleet(trial: Trial, event: GoesAlone, policy: Policy) -
     words = (
         f"go-alone: {boot_set.release} is tried here without the fleet's permission: {event.why}"
     )
-    trial = replace(trial, alone=boot_set.fingerprint)
+    trial = replace(trial, stage=Armed(trial.candidate, trial.replaced, alone=True))
     return Decision(trial=with_timeline_entry(trial, event.at, words))
 
 
@@ -168,10 +170,9 @@ def on_rollback_request(trial: Trial, event: RolledBack, policy: Policy) -> Deci
     if why_request_refused(trial, event, policy) or running is None or target is None:
         return Decision(trial=trial)
     words = f"rolled back by the operator: {event.why}"
-    back = trial
     if trial.phase is not Phase.TRIAL:
-        back = replace(trial, candidate=running, known_good=target, previous=None)
-    return with_rollback_actions(trial, end_trial_as_failed(back, event.at, words), target, words)
+        trial = replace(trial, stage=Started(Phase.CONDEMNED, running), pin=Pinned(target))
+    return with_reboot(end_trial_as_failed(trial, event.at, words), words)
 
 
 def _rollback_target(trial: Trial) -> BootSet | None:
@@ -225,19 +226,13 @@ def _bless_without_trial(trial: Trial, at: Timestamp, running: Choice, words: st
     """Bless the running boot set without a trial, after it was picked or booted by hand."""
     fingerprint, release = running.boot_set.fingerprint, running.boot_set.release
     # If the running one cannot be kept, `previous` counts as pinned again.
-    before = pinned_boot_set(trial) if trial.pinned else None
-    forget = (ForgetOnce(),) if one_shot_for_probation(trial) else ()
-    if forget and is_previous_known_good_running(
-        trial
-    ):  # the one on probation may no longer come up
-        before = None
+    default = desired_loader(trial).default
+    trial = without_candidate(trial)
     trial = replace(
-        without_candidate(trial),
-        known_good=running.boot_set,
-        pinned=True,
-        previous=before,
+        trial,
+        pin=Pinned(running.boot_set, None if default == running.boot_set else default),
         condemned=tuple(c for c in trial.condemned if c.fingerprint != fingerprint),
     )
     trial = with_timeline_entry(without_doubts(trial), at, f"blessed: {release} {words}")
     tell = make_node_update_action(trial, at, "BootProven", f"{release} {words}")
-    return Decision(trial=trial, todo=(*make_keep_and_pin_actions(running), *forget, tell))
+    return Decision(trial=trial, todo=(tell,))

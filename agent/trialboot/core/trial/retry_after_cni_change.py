@@ -7,16 +7,8 @@ from dataclasses import replace
 
 from trialboot.core.boot_set import Fingerprint
 from trialboot.core.trial.events import Cured
-from trialboot.core.trial.values import (
-    AT_REST,
-    MAX_CURES,
-    Condemned,
-    Cure,
-    Decision,
-    Policy,
-    Trial,
-    with_timeline_entry,
-)
+from trialboot.core.trial.state import Decision, Trial, with_timeline_entry
+from trialboot.core.trial.values import AT_REST, MAX_CURES, Condemned, Cure, Policy
 
 
 def on_cni_programs_accepted(trial: Trial, event: Cured, policy: Policy) -> Decision:

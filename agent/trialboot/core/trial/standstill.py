@@ -32,7 +32,7 @@ from trialboot.core.loaders.menu import (
     Menu,
     resolve_next_boot_entry,
 )
-from trialboot.core.trial.values import Trial
+from trialboot.core.trial.state import Trial
 from trialboot.core.words import Phase
 
 _SHELL_WORDS: Final = frozenset(

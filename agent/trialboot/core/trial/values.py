@@ -1,19 +1,12 @@
-"""Defines the stored state of a trial, the decision that changes it, and queries on both."""
+"""Defines the values of which the state of a trial is made."""
 
-from collections.abc import Mapping
-from dataclasses import replace
-from types import MappingProxyType
-from typing import ClassVar, Final
+from typing import ClassVar, Final, Literal, TypeAlias
 
 from trialboot.core.boot_set import BootSet, Fingerprint
-from trialboot.core.cause import sort_cause_first
 from trialboot.core.dataclass import dataclass
 from trialboot.core.facts import BootId, EntryId
 from trialboot.core.language import Word
 from trialboot.core.timestamp import NEVER, Timestamp
-from trialboot.core.trial.actions import Action, Tell
-from trialboot.core.trial.node import DesiredState, Notice
-from trialboot.core.verify.verdict import Verdict
 from trialboot.core.words import SHARED, Control, Phase
 
 MAX_MOMENTS: Final = 24
@@ -218,228 +211,66 @@ class Moment:
     text: str
 
 
-@dataclass(frozen=True, slots=True, kw_only=True)
-class Trial:
-    """The stored state of a trial, and of the boot sets before it."""
+@dataclass(frozen=True, slots=True)
+class LostOneShots:
+    """The last one-shot vanished, with no evidence that it was booted."""
 
-    LEFT_OUT: ClassVar[frozenset[str]] = frozenset({"probation", "wants_reboot"})
+    twice: str = ""
+    """After two in a row: why this update gets no further one."""
 
-    phase: Phase = Phase.STEADY
-    known_good: BootSet | None = None
-    pinned: bool = False
-    """The known-good is in the vault, and the boot loader boots it (see `pinned_boot_set`)."""
-    previous: BootSet | None = None
-    """The known-good before this one; it is still in the vault."""
-    cordon: bool = False
-    """The last desired state for the Node object was to cordon it."""
-    candidate: Choice | None = None
+
+# --- the stage: a phase, with what exists only in that phase -----------------------------------
+
+
+@dataclass(frozen=True, slots=True)
+class Steady:
+    """No change is under way."""
+
+    phase: ClassVar[Phase] = Phase.STEADY
+    drill: Drill | None = None
+    """The pending or running drill, which is not a trial."""
+
+
+@dataclass(frozen=True, slots=True)
+class Armed:
+    """The next boot is a trial."""
+
+    phase: ClassVar[Phase] = Phase.ARMED
+    candidate: Choice | None
+    """None if it could not be kept, but an earlier one-shot may have booted it."""
     replaced: Choice | None = None
     """The previously armed candidate. After a power cut it may still have been booted."""
-    boot: BootId = NO_BOOT
-    """The boot of the last `Booted` event."""
-    running: Choice | None = None
-    """What this boot loaded; None while that is not known."""
-    condemned: tuple[Condemned, ...] = ()
-    forgiven_at: Timestamp = NEVER
-    """When the operator last ran «retry». Failures reported to the fleet before are withdrawn."""
-    forgiven: tuple[Condemned, ...] = ()
-    """Boot sets that have failed here, and may be tried again."""
-    cures: tuple[Cure, ...] = ()
-    """The most recent boot sets that get one more trial, or had it and did not fail."""
-    refused: Refused | None = None
-    """The wanted boot set, if it is not tried."""
-    allowed: tuple[Fingerprint, ...] = ()
-    """Boot sets that the operator wants to try although a pre-check failed."""
-    judged: Verdict | None = None
-    """The verdict on `boot`; None until there is one."""
-    story: tuple[Moment, ...] = ()
-    report_only: str = ""
-    """Why trialboot may only report, for example because a record could not be read."""
-    hold: Hold | None = None
-    alone: Fingerprint | None = None
-    """The armed candidate that a reboot may try without the fleet's permission."""
-    next_unknown: str = ""
-    """Why the wanted boot set is unknown; empty if it is known, and in observe mode."""
-    drill: Drill | None = None
-    """The pending or running drill. The phase stays steady, because a drill is not a trial."""
-    drilled: Drilled | None = None
-    once_lost: bool = False
-    """The last one-shot vanished with no evidence that it was booted, and is set once more."""
-    loses_once: str = ""
-    """Why this host gets no more one-shots for this update: two in a row were lost."""
-    misled: str = ""
-    """Evidence from this boot that the boot loader reads another menu; empty without any."""
-    lack: Lack | None = None
-    """The last candidate that did not fit in the vault; None once a candidate is armed."""
+    alone: bool = False
+    """A reboot may try the candidate without the fleet's permission."""
+
+
+@dataclass(frozen=True, slots=True)
+class Started:
+    """A candidate is on trial, or has failed."""
+
+    phase: Literal[Phase.TRIAL, Phase.CONDEMNED, Phase.RECOVERED, Phase.STRANDED]
+    candidate: Choice | None
+
+
+Stage: TypeAlias = Steady | Armed | Started
+
+
+# --- the pin: the known-good, with what ends when another one replaces it ----------------------
+
+
+@dataclass(frozen=True, slots=True)
+class Unpinned:
+    """The boot loader is the host's own. The vault may have boot sets from an armed time."""
+
+    known_good: BootSet | None = None
+    previous: BootSet | None = None
+
+
+@dataclass(frozen=True, slots=True)
+class Pinned:
+    """The known-good is in the vault, and the boot loader boots it."""
+
+    known_good: BootSet
+    previous: BootSet | None = None
     probation: Probation | None = None
     wants_reboot: str = ""
-    """Why this boot asks for a reboot into the known-good, which it never causes; or empty."""
-
-
-@dataclass(frozen=True, slots=True, kw_only=True)
-class Decision:
-    """The new state of a trial and the actions to perform. It is stored before they run."""
-
-    trial: Trial
-    todo: tuple[Action, ...] = ()
-
-
-def is_network_drill_active(trial: Trial) -> bool:
-    """Return whether a drill has cut this boot off from the network."""
-    return trial.drill is not None and trial.drill.cut_off == trial.boot
-
-
-def is_known_good(trial: Trial, running: Choice) -> bool:
-    """Return whether the running boot set is the known-good."""
-    good = trial.known_good
-    return good is not None and running.boot_set.fingerprint == good.fingerprint
-
-
-def is_failed_boot_set(trial: Trial, boot_set: BootSet) -> bool:
-    """Return whether a boot set failed its trial, and may not be tried now."""
-    return any(c.fingerprint == boot_set.fingerprint for c in trial.condemned)
-
-
-def usable_previous_known_good(trial: Trial) -> BootSet | None:
-    """Return the previous known-good, unless it has failed."""
-    before = trial.previous
-    return None if before is None or is_failed_boot_set(trial, before) else before
-
-
-def is_previous_known_good_running(trial: Trial) -> bool:
-    """Return whether the running boot set is the previous known-good."""
-    return trial.running is not None and trial.running.boot_set == trial.previous
-
-
-def one_shot_for_probation(trial: Trial) -> Choice | None:
-    """Return the one-shot that boots a known-good on probation; None if the default boots it."""
-    probation = trial.probation
-    if probation is None or probation.guard is None or not trial.pinned:
-        return None
-    return Choice(entry=probation.guard, boot_set=probation.blessed.boot_set)
-
-
-def pinned_boot_set(trial: Trial) -> BootSet | None:
-    """Return the boot set in our menu entry: the known-good, or under a guard the previous one."""
-    return trial.previous if one_shot_for_probation(trial) else trial.known_good
-
-
-def is_same_entry_or_boot_set(one: Choice, other: Choice) -> bool:
-    """Return whether entry or boot set are the same: a package run may change an entry's files."""
-    return one.entry == other.entry or one.boot_set.fingerprint == other.boot_set.fingerprint
-
-
-def is_own_one_shot(trial: Trial, once: Choice) -> bool:
-    """Return whether a one-shot boots the candidate or the one it replaced, or is the guard."""
-    armed = (
-        (trial.candidate, trial.replaced)
-        if trial.phase is Phase.ARMED
-        else (one_shot_for_probation(trial),)
-    )
-    return any(choice is not None and is_same_entry_or_boot_set(once, choice) for choice in armed)
-
-
-def is_exempt_from_permission(trial: Trial) -> bool:
-    """Return whether the operator has exempted the armed candidate from the fleet's permission."""
-    candidate = trial.candidate if trial.phase is Phase.ARMED else None
-    return candidate is not None and trial.alone == candidate.boot_set.fingerprint
-
-
-def last_failure_reason(trial: Trial) -> str:
-    """Return why the last trial failed."""
-    return trial.condemned[-1].why if trial.condemned else "the trial ended"
-
-
-def is_last_failure_a_shared_fault(trial: Trial) -> bool:
-    """Return whether the known-good had the fault for which the last trial failed."""
-    return bool(trial.condemned) and trial.condemned[-1].is_shared
-
-
-def remaining_objections(trial: Trial, wanted: Choice) -> tuple[str, ...]:
-    """Return the objections to a boot set that the operator has not overruled."""
-    return () if wanted.boot_set.fingerprint in trial.allowed else wanted.objections
-
-
-def trial_obstacles(trial: Trial, wanted: Choice) -> tuple[str, ...]:
-    """Return why this host cannot try a boot set, with evidence from its own boots first."""
-    seen = (trial.misled, trial.loses_once) if trial.pinned else ()
-    return (*(why for why in seen if why), *wanted.obstacles)
-
-
-def obstacles_and_objections(trial: Trial, wanted: Choice) -> tuple[str, ...]:
-    """Return why a boot set is not tried: obstacles first. Empty if it can be tried."""
-    return (*trial_obstacles(trial, wanted), *remaining_objections(trial, wanted))
-
-
-def without_candidate(trial: Trial) -> Trial:
-    """Return the trial in phase steady, with nothing armed."""
-    return replace(trial, phase=Phase.STEADY, candidate=None)
-
-
-def with_timeline_entry(trial: Trial, at: Timestamp, text: str) -> Trial:
-    """Add one line to a trial's story, and drop the oldest lines beyond `MAX_MOMENTS`."""
-    story = (*trial.story, Moment(at=at, boot=trial.boot, text=text))
-    return replace(trial, story=story[-MAX_MOMENTS:])
-
-
-def summarize_verdict_reasons(verdict: Verdict) -> str:
-    """Return a verdict's cause, and how many more reasons there are."""
-    cause = sort_cause_first((*verdict.reasons, *verdict.evidence))[0]
-    more = len(verdict.reasons) - 1
-    return f"{cause}{f' (and {more} more)' if more > 0 else ''}"
-
-
-NODE_STATES: Final[Mapping[str, tuple[bool, str, str]]] = MappingProxyType(
-    {
-        "Observing": (False, "Unknown", ""),
-        "TrialAhead": (True, "Unknown", ""),
-        "Booted": (False, "Unknown", ""),
-        "TrialRunning": (True, "Unknown", "Normal"),
-        "Drilled": (True, "Unknown", "Normal"),
-        "Crashed": (False, "Unknown", "Warning"),
-        "Recalled": (False, "Unknown", "Warning"),
-        "TrialUnsure": (True, "Unknown", "Warning"),
-        "TrialFailed": (True, "False", "Warning"),
-        "KnownGoodDamaged": (True, "False", "Warning"),
-        "Stranded": (True, "False", "Warning"),
-        "Recovered": (False, "True", "Warning"),
-        "RecoveredUnsure": (False, "Unknown", "Warning"),
-        "FaultElsewhere": (False, "False", "Warning"),
-        "BootProven": (False, "True", ""),
-        "BootUnkept": (False, "True", ""),
-        "NextBootUnknown": (False, "True", "Warning"),
-        "NetworkWorse": (False, "False", "Warning"),
-    }
-)
-"""The Node object's state for each reason: (cordoned, status of `BootProven`, Event type).
-
-An empty type means that no Event is created.
-"""
-
-
-def make_node_update_action(
-    trial: Trial,
-    at: Timestamp,
-    reason: str,
-    message: str,
-    *,
-    cordon: bool = False,
-    notice: str = "",
-) -> Tell:
-    """Return the action that updates the Node object; `cordon` and `notice` add to its state."""
-    cordoned, condition, kind = NODE_STATES[reason]
-    kind = notice or kind
-    # One Event for each boot and reason: the key makes a repeated request idempotent.
-    key = f"{trial.boot[:8]}-{reason.lower()}"
-    notices = (Notice(key=key, kind=kind, reason=reason, message=message, at=at),) if kind else ()
-    return Tell(
-        DesiredState(
-            cordoned=cordoned or cordon,
-            reason=reason,
-            message=message,
-            condition=condition,
-            boot=trial.boot,
-            at=at,
-            notices=notices,
-        )
-    )

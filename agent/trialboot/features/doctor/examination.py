@@ -13,7 +13,7 @@ from trialboot.core.gate.board import Membership
 from trialboot.core.loaders.menu import GRUB, SYSTEMD_BOOT, Menu, MenuEntry, resolve_wanted_entry
 from trialboot.core.protection import Protection
 from trialboot.core.trial.outlook import Outlook
-from trialboot.core.trial.values import Decision, Trial, pinned_boot_set
+from trialboot.core.trial.state import Decision, Trial, desired_loader
 from trialboot.features.doctor import grubby, safeguards
 from trialboot.features.doctor.kernel_updates import read_kernel_packages
 from trialboot.features.doctor.rules.facts import (
@@ -177,7 +177,7 @@ def _find_wanted_entry_if_bootable(host: Host, menu: Menu | Unknown) -> MenuEntr
 
 
 def _build_known_good_facts(trial: Trial, outlook: Outlook | Unknown) -> KnownGoodFacts | None:
-    good = pinned_boot_set(trial)
+    good = desired_loader(trial).default or trial.known_good
     if good is None:
         return None
     return KnownGoodFacts(

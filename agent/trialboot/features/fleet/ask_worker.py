@@ -24,14 +24,13 @@ from trialboot.core.gate.armed import armed_candidate_if_pinned, time_when_candi
 from trialboot.core.gate.board import Asked, Board, Claim, Entry, Permission, Waiting
 from trialboot.core.trial.node import DesiredState, merge_with_previous_desired_state
 from trialboot.core.trial.reboot_cordon import desired_state_before_trial
-from trialboot.core.trial.values import Choice, Decision, Trial, is_exempt_from_permission
+from trialboot.core.trial.state import Decision, Trial, is_exempt_from_permission
+from trialboot.core.trial.values import Choice
 from trialboot.core.words import Answer
 from trialboot.features.fleet import fleetlock_client
 from trialboot.features.fleet.board_client import read_board, update_entry_with_retries
 from trialboot.features.fleet.node_facts import read_node_facts
-from trialboot.features.fleet.rules.decision import (
-    grant_by_operator_override,
-)
+from trialboot.features.fleet.rules.decision import grant_by_operator_override
 from trialboot.features.fleet.rules.evidence import reports_for_change_parts
 from trialboot.features.fleet.rules.own_entry import ThisNode, build_entry_for_permitted_trial
 from trialboot.features.fleet.rules.poll import decide_entry_and_permission

@@ -22,7 +22,7 @@ from trialboot.core.gate.armed import (
 from trialboot.core.gate.board import Asked, Board, Candidate, Entry, Membership, Permission
 from trialboot.core.timestamp import NEVER, Timestamp, seconds_between
 from trialboot.core.trial.outlook import Outlook
-from trialboot.core.trial.values import Trial
+from trialboot.core.trial.state import Trial
 from trialboot.core.words import Answer
 from trialboot.features.fleet import fleetlock_client
 from trialboot.features.fleet.board_client import (

@@ -18,7 +18,7 @@ from trialboot.core.gate.armed import (
 )
 from trialboot.core.gate.board import Asked
 from trialboot.core.trial.outlook import Outlook
-from trialboot.core.trial.values import Decision, is_exempt_from_permission
+from trialboot.core.trial.state import Decision, is_exempt_from_permission
 from trialboot.daemon.jobs import DaemonContext
 from trialboot.features.fleet.rules.poll_times import (
     RARELY,

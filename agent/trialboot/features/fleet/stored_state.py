@@ -8,7 +8,8 @@ from trialboot.core.facts import Unknown
 from trialboot.core.gate.armed import wanted_boot_set_as_fleet_candidate, why_no_permission
 from trialboot.core.gate.board import Asked
 from trialboot.core.trial.outlook import Outlook
-from trialboot.core.trial.values import Choice, Trial
+from trialboot.core.trial.state import Trial
+from trialboot.core.trial.values import Choice
 from trialboot.features.fleet.rules.own_entry import build_rehearsal_refusal_report
 from trialboot.features.fleet.rules.poll import Looked
 from trialboot.features.fleet.rules.poll_times import LocalFleetState, jitter_fraction

@@ -5,7 +5,7 @@ from typing import Final
 from trialboot.core.facts import Unknown
 from trialboot.core.packages.transaction import Journal
 from trialboot.core.timestamp import NEVER, Timestamp
-from trialboot.core.trial.values import Trial, is_last_failure_a_shared_fault
+from trialboot.core.trial.state import Trial, is_last_failure_a_shared_fault
 from trialboot.core.words import Phase
 from trialboot.daemon.package_runs import JOURNAL
 from trialboot.features.history.rules.boots import History, PastBoot, last_sound_boot_start_time

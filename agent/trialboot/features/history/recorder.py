@@ -6,7 +6,7 @@ from trialboot import __version__
 from trialboot.core.facts import BootId, Unknown
 from trialboot.core.timestamp import to_timestamp
 from trialboot.core.trial.outlook import Outlook
-from trialboot.core.trial.values import Trial
+from trialboot.core.trial.state import Trial
 from trialboot.daemon import journal
 from trialboot.features.history.history_file import HISTORY, read_history
 from trialboot.features.history.rules.boots import (

@@ -11,7 +11,7 @@ from typing import Final
 from trialboot.core.errors import StoreError, TrialbootError
 from trialboot.core.trial.after_downgrade import is_placeholder_record
 from trialboot.core.trial.observed import ObservedBoot, Would
-from trialboot.core.trial.values import Decision
+from trialboot.core.trial.state import Decision
 from trialboot.daemon.jobs import DaemonContext
 from trialboot.features.history.history_file import read_package_runs
 from trialboot.features.notify import queue

@@ -4,6 +4,7 @@ from dataclasses import replace
 
 import pytest
 
+from tests.unit.core.trial.flat import flat_replace
 from tests.unit.core.trial.outlooks import OUTLOOK
 from tests.unit.core.trial.pinned_trials import (
     DRILLING,
@@ -48,7 +49,7 @@ def test_reboot_needs_permission_if_lock_or_rollout_board_is_in_use(seen, settin
         (OTHER_DEFAULT, NONE_SEEN, STEADY, None),
         (ONCE_UNKNOWN, NONE_SEEN, TRIAL, None),
         (ONCE_NEW, NONE_SEEN, TRIAL, None),
-        (ONCE_OLD, NONE_SEEN, replace(TRIAL, replaced=OLDER), None),
+        (ONCE_OLD, NONE_SEEN, flat_replace(TRIAL, replaced=OLDER), None),
         (ONCE_OLD, NONE_SEEN, DRILLING, None),
         (ONCE_NEW, NONE_SEEN, GUARDED, None),
         (ONCE_OLD, replace(OUTLOOK, once=OLDER), TRIAL, None),
@@ -78,7 +79,7 @@ def test_record_of_waiting_for_permission_is_kept_only_in_armed_phase():
     kept = [
         phase
         for phase in Phase
-        if one_shot.should_keep_waiting_record(replace(TRIAL, phase=phase))
+        if one_shot.should_keep_waiting_record(flat_replace(TRIAL, phase=phase))
     ]
     assert kept == [Phase.ARMED]
 

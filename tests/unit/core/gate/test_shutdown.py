@@ -4,6 +4,7 @@ from dataclasses import replace
 
 import pytest
 
+from tests.unit.core.trial.flat import flat_replace
 from tests.unit.core.trial.pinned_trials import (
     CANDIDATE,
     GUARDED,
@@ -20,7 +21,7 @@ from trialboot.core.facts import BootId, Unknown
 from trialboot.core.gate import shutdown
 from trialboot.core.loaders.menu import KNOWN_GOOD
 from trialboot.core.trial.marks import Foretold
-from trialboot.core.trial.values import Decision
+from trialboot.core.trial.state import Decision
 
 NOW = BootId("now")
 BEFORE = Foretold(boot=BootId("before"), entry=KNOWN_GOOD, once=False)
@@ -59,8 +60,8 @@ def test_one_shot_is_ignored_when_checking_that_default_is_known_good(menu, why)
         (STEADY, OTHER_DEFAULT, True, True),
         (STEADY, OTHER_DEFAULT, False, False),
         (STEADY, OTHER_DEFAULT, Unknown("a syntax error"), False),
-        (replace(STEADY, pinned=False), OTHER_DEFAULT, True, False),
-        (replace(STEADY, known_good=None), OTHER_DEFAULT, True, False),
+        (flat_replace(STEADY, pinned=False), OTHER_DEFAULT, True, False),
+        (flat_replace(STEADY, known_good=None), OTHER_DEFAULT, True, False),
         (TRIAL, ONCE_NEW, True, False),
         (GUARDED, ONCE_NEW, True, False),
         (GUARDED, OTHER_DEFAULT, True, True),

@@ -5,6 +5,7 @@ from dataclasses import replace
 import pytest
 
 from tests.unit.core.trial import samples as trials
+from tests.unit.core.trial.flat import flat_replace
 from tests.unit.core.trial.stalled_trial import GOOD, NEW, OTHER, TRIAL
 from tests.unit.features.fleet.rules.answers import GO, NO
 from trialboot.core.boot_set import Fingerprint
@@ -21,7 +22,8 @@ from trialboot.core.timestamp import NEVER
 from trialboot.core.trial.actions import BootOnce, Tell
 from trialboot.core.trial.machine import step
 from trialboot.core.trial.node import DesiredState
-from trialboot.core.trial.values import Decision, Hold
+from trialboot.core.trial.state import Decision
+from trialboot.core.trial.values import Hold
 from trialboot.core.words import Phase
 
 NOW = ShutdownFacts(
@@ -151,9 +153,9 @@ def test_foreign_or_unreadable_one_shot_is_left_unchanged():
     [
         {"asks": False, "waits": False, "once": OTHER.id},  # no fleet
         {"waits": False},  # it was booted, and did not come up
-        {"decision": Decision(trial=replace(TRIAL, phase=Phase.TRIAL))},
-        {"decision": Decision(trial=replace(TRIAL, pinned=False))},
-        {"decision": Decision(trial=replace(TRIAL, candidate=None))},
+        {"decision": Decision(trial=flat_replace(TRIAL, phase=Phase.TRIAL))},
+        {"decision": Decision(trial=flat_replace(TRIAL, pinned=False))},
+        {"decision": Decision(trial=flat_replace(TRIAL, candidate=None))},
     ],
 )
 def test_shutdown_leaves_one_shot_alone_if_no_candidate_is_waiting(change):
@@ -189,7 +191,7 @@ def claimed(fingerprint):
 )
 def test_candidate_awaits_permission_until_node_has_claimed_the_trial(waiting, membership, waits):
     assert is_awaiting_permission(TRIAL, waiting, membership, asks=membership.seen) is waits
-    on_trial = replace(TRIAL, phase=Phase.TRIAL)
+    on_trial = flat_replace(TRIAL, phase=Phase.TRIAL)
     assert not is_awaiting_permission(on_trial, waiting, membership, asks=membership.seen)
 
 

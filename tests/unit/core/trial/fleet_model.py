@@ -25,7 +25,8 @@ from trialboot.core.gate.turn import (
 )
 from trialboot.core.trial.actions import Action, BootOnce, ForgetOnce
 from trialboot.core.trial.events import FALLBACK, Booted, Event, RolledBack
-from trialboot.core.trial.values import Choice, Decision, Trial
+from trialboot.core.trial.state import Decision, Trial
+from trialboot.core.trial.values import Choice
 from trialboot.core.words import Answer, Phase
 
 FAMILIES = (

@@ -60,15 +60,14 @@ from trialboot.core.trial.events import (
     RolledBack,
     Seen,
 )
-from trialboot.core.trial.values import (
-    AT_REST,
-    Choice,
+from trialboot.core.trial.state import (
     Decision,
     Trial,
+    desired_loader,
     is_exempt_from_permission,
     one_shot_for_probation,
-    pinned_boot_set,
 )
+from trialboot.core.trial.values import AT_REST, Choice
 from trialboot.core.words import Outcome, Phase
 
 LATE: Final = tuple(Judgement(at=AT, boot=BEFORE, verdict=v) for v in VERDICTS.values())
@@ -108,7 +107,7 @@ class Laws:
     def default(self, world: World) -> str | None:
         """Return the boot set that the record names as the loader's default."""
         trial = self.trial(world)
-        default = pinned_boot_set(trial)
+        default = desired_loader(trial).default
         return default.kernel if default and trial.pinned else None
 
     @staticmethod
@@ -408,7 +407,8 @@ class Laws:
                 case PinKnownGood(boot_set=boot_set):
                     self.demand(boot_set.kernel in kept, "a pin on what was never kept")
                     self.demand(
-                        boot_set == pinned_boot_set(after), "a pin on what is not the known-good"
+                        boot_set == desired_loader(after).default,
+                        "a pin on what is not the known-good",
                     )
                     touched |= world.default != boot_set.kernel
                 case Secure(boot_set=boot_set):
@@ -429,7 +429,7 @@ class Laws:
         repaired = [action.boot_set for action in decision.todo if isinstance(action, Repair)]
         other = world.default is None or world.family is Family.VAULT  # until the next look
         there = set(SETS) if other or world.lags else {world.default}
-        good = all(b == pinned_boot_set(before) and b.kernel in there for b in repaired)
+        good = all(b == desired_loader(before).default and b.kernel in there for b in repaired)
         self.demand(good, "what is repaired is not the pinned known-good")
 
     def _check_given_up(self, decision: Decision) -> None:

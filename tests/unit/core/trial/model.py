@@ -111,7 +111,8 @@ from trialboot.core.trial.pinning import (
 )
 from trialboot.core.trial.probation import INCIDENTS
 from trialboot.core.trial.rollback_check import why_reboot_may_not_load_known_good
-from trialboot.core.trial.values import Decision, Failure, Trial
+from trialboot.core.trial.state import Decision, Trial
+from trialboot.core.trial.values import Failure
 from trialboot.core.verify.verdict import Verdict
 from trialboot.core.words import Outcome, Phase
 

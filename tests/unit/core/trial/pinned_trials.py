@@ -2,22 +2,23 @@
 
 from dataclasses import replace
 
+from tests.unit.core.trial.flat import flat_replace, flat_trial
 from tests.unit.core.trial.stalled_trial import GOOD, MENU, NEW, OLD, OTHER
 from trialboot.core.facts import BootId
 from trialboot.core.timestamp import NEVER
 from trialboot.core.trial.actions import Reboot
-from trialboot.core.trial.values import Choice, Drill, Failure, Probation, Trial
+from trialboot.core.trial.values import Choice, Drill, Failure, Probation
 
 CANDIDATE = Choice(entry=OTHER.id, boot_set=NEW)
 OLDER = Choice(entry=OLD.id, boot_set=GOOD)
-STEADY = Trial(known_good=GOOD, pinned=True)
-GUARDED = Trial(
+STEADY = flat_trial(known_good=GOOD, pinned=True)
+GUARDED = flat_trial(
     known_good=NEW,
     previous=GOOD,
     pinned=True,
     probation=Probation(blessed=CANDIDATE, since=NEVER, guard=OTHER.id),
 )
-DRILLING = replace(
+DRILLING = flat_replace(
     STEADY, drill=Drill(failure=Failure.PANIC, at=NEVER, boot=BootId("b"), entry=OLD.id)
 )
 REBOOT = Reboot("worse", BootId("b"))

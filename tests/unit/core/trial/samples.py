@@ -3,6 +3,7 @@
 from dataclasses import replace
 from typing import NamedTuple
 
+from tests.unit.core.trial.flat import flat_replace, flat_trial
 from tests.unit.core.verify.samples import boot_set
 from trialboot.config import Config, Mode
 from trialboot.core.facts import BootId, EntryId, Unknown
@@ -31,14 +32,8 @@ from trialboot.core.trial.events import (
     UnknownForLong,
 )
 from trialboot.core.trial.machine import step
-from trialboot.core.trial.values import (
-    Choice,
-    Condemned,
-    Decision,
-    Policy,
-    Refused,
-    Trial,
-)
+from trialboot.core.trial.state import Decision, Trial
+from trialboot.core.trial.values import Choice, Condemned, Policy, Refused
 from trialboot.core.verify.verdict import Verdict
 from trialboot.core.words import Outcome, Phase
 
@@ -72,14 +67,14 @@ def condemned(what: Choice) -> Condemned:
 
 
 FRESH = Trial(boot=HERE, running=GOOD)
-STEADY = Trial(boot=HERE, running=GOOD, known_good=GOOD.boot_set, pinned=True)
-WAITING = replace(STEADY, phase=Phase.ARMED, candidate=NEW)
-TRYING = replace(WAITING, phase=Phase.TRIAL, running=NEW)
-BACK = replace(WAITING, phase=Phase.CONDEMNED, condemned=(condemned(NEW),))
+STEADY = flat_trial(boot=HERE, running=GOOD, known_good=GOOD.boot_set, pinned=True)
+WAITING = flat_replace(STEADY, phase=Phase.ARMED, candidate=NEW)
+TRYING = flat_replace(WAITING, phase=Phase.TRIAL, running=NEW)
+BACK = flat_replace(WAITING, phase=Phase.CONDEMNED, condemned=(condemned(NEW),))
 LEAVING = replace(BACK, running=NEW)
-RECOVERED = replace(BACK, phase=Phase.RECOVERED)
-BLESSED = replace(STEADY, running=NEW, known_good=NEW.boot_set, previous=GOOD.boot_set)
-STRANDED = replace(BACK, phase=Phase.STRANDED)
+RECOVERED = flat_replace(BACK, phase=Phase.RECOVERED)
+BLESSED = flat_replace(STEADY, running=NEW, known_good=NEW.boot_set, previous=GOOD.boot_set)
+STRANDED = flat_replace(BACK, phase=Phase.STRANDED)
 IN_DOUBT = replace(WORSE, in_doubt=True)
 DOUBT = replace(condemned(NEW), in_doubt=True)
 PAUSED = replace(RECOVERED, condemned=(DOUBT,), judged=SOUND)

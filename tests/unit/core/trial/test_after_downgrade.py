@@ -5,6 +5,7 @@ from dataclasses import replace
 import pytest
 
 from tests.unit.core.trial import samples as trials
+from tests.unit.core.trial.flat import flat_replace
 from tests.unit.core.trial.samples import AT, GOOD, LATER, NEW
 from trialboot.core.trial.actions import BootOnce, Reboot
 from trialboot.core.trial.after_downgrade import (
@@ -13,7 +14,8 @@ from trialboot.core.trial.after_downgrade import (
 )
 from trialboot.core.trial.arming import on_snapshot
 from trialboot.core.trial.machine import step
-from trialboot.core.trial.values import Decision, Hold, Trial
+from trialboot.core.trial.state import Decision, Trial
+from trialboot.core.trial.values import Hold
 from trialboot.core.words import Phase
 
 FAILED = trials.condemned(trials.OTHER)
@@ -28,7 +30,7 @@ def test_decision_is_restored_unchanged_within_same_boot() -> None:
 
 @pytest.mark.parametrize("phase", [Phase.ARMED, Phase.TRIAL, Phase.CONDEMNED, Phase.STRANDED])
 def test_restoring_decision_after_reboot_ends_trial_but_keeps_other_state(phase: Phase) -> None:
-    before = replace(ARMED, phase=phase, hold=HOLD, cordon=True)
+    before = flat_replace(ARMED, phase=phase, hold=HOLD, cordon=True)
     found = restore_pre_downgrade_decision(
         Decision(trial=before, todo=(Reboot("worse", before.boot),)), AT, LATER
     )

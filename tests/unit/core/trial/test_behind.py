@@ -25,7 +25,7 @@ from tests.unit.core.trial.samples import (
     condemned,
 )
 from trialboot.core.trial.behind import Behind, Wait, update_behind
-from trialboot.core.trial.values import Trial
+from trialboot.core.trial.state import Trial
 
 OUTLOOK = replace(outlooks.OUTLOOK, taken_at=AT)
 FIRST = Behind(since=AT, release="6.1-new", reason=Wait.REBOOT, why="it waits for a reboot")

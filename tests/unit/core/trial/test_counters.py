@@ -4,6 +4,7 @@ from dataclasses import replace
 
 import pytest
 
+from tests.unit.core.trial.flat import flat_replace
 from tests.unit.core.trial.samples import (
     ARMED,
     BLESSING,
@@ -20,7 +21,7 @@ from tests.unit.core.trial.samples import (
 )
 from trialboot.core.trial.counters import counter_to_increment
 from trialboot.core.trial.machine import step
-from trialboot.core.trial.values import Decision
+from trialboot.core.trial.state import Decision
 
 
 def performed(decision: Decision) -> Decision:
@@ -62,5 +63,5 @@ def test_failed_trial_and_recovery_or_stranding_are_counted() -> None:
 
 
 def test_decision_without_candidate_increments_no_counter() -> None:
-    before = Decision(trial=replace(TRYING, candidate=None))
+    before = Decision(trial=flat_replace(TRYING, candidate=None))
     assert counter_to_increment(before, before) == ""

@@ -7,6 +7,7 @@ from typing import Any
 import pytest
 
 from tests.unit.core.trial.faults import CUT_OFF, NO_CARD
+from tests.unit.core.trial.flat import flat_replace
 from tests.unit.core.trial.outlooks import OUTLOOK
 from tests.unit.core.trial.samples import (
     AT,
@@ -49,7 +50,8 @@ from trialboot.core.trial.events import FALLBACK, Blessed, Booted, Cured, Event,
 from trialboot.core.trial.machine import step
 from trialboot.core.trial.outlook import make_booted_event
 from trialboot.core.trial.reboot import why_change_held_back
-from trialboot.core.trial.values import Decision, Hold, Trial
+from trialboot.core.trial.state import Decision, Trial
+from trialboot.core.trial.values import Hold
 from trialboot.core.words import Level, Phase
 
 HOUR, DAY = 3600, 86400
@@ -157,7 +159,7 @@ def test_second_trial_keeps_other_failures_and_doubts() -> None:
 
 
 def test_second_trial_replaces_another_armed_candidate() -> None:
-    armed = after(replace(PAUSED, phase=Phase.ARMED, candidate=OTHER), seen_after(HOUR))
+    armed = after(flat_replace(PAUSED, phase=Phase.ARMED, candidate=OTHER), seen_after(HOUR))
     assert (armed.candidate, armed.replaced) == (NEW, OTHER)
 
 
@@ -170,7 +172,7 @@ def test_pause_ends_if_the_clock_was_ahead_in_the_trial() -> None:
     [({"phase": Phase.STRANDED}, NEW), ({"running": None}, NEW), ({}, BLIND), ({}, OTHER)],
 )
 def test_pause_ends_only_at_rest_for_the_wanted_boot_set(change: Any, wanted: Any) -> None:
-    assert after(replace(PAUSED, **change), seen_after(DAY, wanted)).condemned == (DOUBT,)
+    assert after(flat_replace(PAUSED, **change), seen_after(DAY, wanted)).condemned == (DOUBT,)
 
 
 def test_hold_delays_the_second_trial() -> None:
@@ -188,7 +190,7 @@ def test_without_second_trial_each_failure_is_final_and_unsure_stays() -> None:
     ("trial", "event"),
     [
         (SECOND, judged(SOUND)),
-        (replace(TRYING, candidate=OTHER, running=OTHER, condemned=(DOUBT,)), judged(SOUND)),
+        (flat_replace(TRYING, candidate=OTHER, running=OTHER, condemned=(DOUBT,)), judged(SOUND)),
         (replace(PAUSED, running=OTHER), Blessed(at=AT, boot=HERE, why="fine")),
         (PAUSED, RETRY),
         (replace(WAITING, forgiven=(DOUBT,)), RETRY),
@@ -222,7 +224,7 @@ def test_stranded_node_is_uncordoned_once_its_own_fault_is_over() -> None:
 
 
 def test_host_that_lost_one_shots_tries_the_next_update() -> None:
-    trial = replace(STEADY, loses_once="it loses one-shots", refused=REFUSED)
+    trial = flat_replace(STEADY, loses_once="it loses one-shots", refused=REFUSED)
     assert after(trial, seen(BLIND), seen(NEW)).loses_once == trial.loses_once
     assert outcome(trial, seen(OTHER)) == "armed: PinKnownGood good, Keep other, BootOnce other"
 

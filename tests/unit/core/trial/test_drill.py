@@ -5,6 +5,7 @@ from dataclasses import replace
 import pytest
 
 from tests.unit.core.trial import stalled_trial as standstill
+from tests.unit.core.trial.flat import flat_replace
 from tests.unit.core.trial.samples import (
     ARMED,
     AT,
@@ -43,7 +44,8 @@ from trialboot.core.trial.loader_release import without_completed_actions
 from trialboot.core.trial.machine import step
 from trialboot.core.trial.may_reboot import reboot_obstacles
 from trialboot.core.trial.requests import why_request_refused
-from trialboot.core.trial.values import Choice, Decision, Drill, Failure, Hold, Policy, Trial
+from trialboot.core.trial.state import Decision, Trial
+from trialboot.core.trial.values import Choice, Drill, Failure, Hold, Policy
 from trialboot.core.words import Phase
 
 OWN = replace(GOOD, entry=EntryId("own"))
@@ -96,7 +98,7 @@ def test_next_boot_ends_drill_and_records_outcome(
     running: Choice, failed_at: str, text: str, *, survived: bool
 ) -> None:
     decision, todo = decided(READY, back(running, failed_at))
-    assert todo == "ForgetOnce, cordon"
+    assert todo == "ForgetOnce spent, cordon"
     assert last_line(decision).startswith(text)
     drilled = decision.trial.drilled
     assert drilled is not None
@@ -114,7 +116,9 @@ def test_drill_stays_pending_until_next_boot() -> None:
 
 # --- a boot without a network -------------------------------------------------------------------
 
-LOST = replace(READY, drill=Drill(failure=Failure.NETWORK, at=AT, boot=HERE, entry=EntryId("own")))
+LOST = flat_replace(
+    READY, drill=Drill(failure=Failure.NETWORK, at=AT, boot=HERE, entry=EntryId("own"))
+)
 CUT = replace(booted(OWN), failed_at=AT, failed=booted(OWN).boot)
 CUT_OFF = step(LOST, CUT, ARMED).trial
 LEAVES = f"Secure good, Reboot {CUT.boot}"
@@ -125,7 +129,7 @@ def test_network_drill_reboots_after_worse_or_unsure_verdict() -> None:
     decision, todo = decided(LOST, CUT)
     assert (last_line(decision), todo) == (
         "drill: this boot has no network on purpose",
-        "ForgetOnce",
+        "",
     )
     assert decided(CUT_OFF, CUT) == (Decision(trial=CUT_OFF), "")
     unknown = replace(CUT, running=Unknown("unread"))
@@ -141,7 +145,7 @@ def test_network_drill_reboots_after_worse_or_unsure_verdict() -> None:
         assert decided(left.trial, judged(verdict, CUT.boot))[1] == "", "once"
         after, todo = decided(left.trial, BACK)
         assert last_line(after) == "this host survives a lost network: back after 143 s"
-        assert todo == "ForgetOnce, cordon"
+        assert todo == "ForgetOnce spent, cordon"
 
 
 def test_network_drill_fails_if_outage_is_not_detected() -> None:
@@ -206,7 +210,7 @@ def test_hold_or_obstacle_prevents_drill_one_shot() -> None:
 
 
 def test_rollback_cancels_pending_drill() -> None:
-    two = replace(READY, previous=OTHER.boot_set)
+    two = flat_replace(READY, previous=OTHER.boot_set)
     after = step(two, RolledBack(at=AT, boot=HERE, why="slow"), ARMED).trial
     assert (after.phase, after.drill) == (Phase.CONDEMNED, None)
 
@@ -218,7 +222,7 @@ def test_rollback_cancels_pending_drill() -> None:
         (RESTING, OBSERVE, "this host is not armed"),
         (replace(RESTING, running=None), ARMED, "what runs is not known yet"),
         (replace(RESTING, boot=LATER), ARMED, "what runs is not known yet"),
-        (replace(RESTING, pinned=False), ARMED, "there is no known-good yet"),
+        (flat_replace(RESTING, pinned=False), ARMED, "there is no known-good yet"),
         (WAITING, ARMED, "this host is in phase armed, not steady"),
         (replace(RESTING, running=OTHER), ARMED, "what runs is not the known-good"),
         (replace(RESTING, hold=Hold(at=AT, why="")), ARMED, "the operator holds all changes"),
@@ -332,5 +336,5 @@ def test_second_drill_is_refused_while_first_is_pending() -> None:
 
 def test_drill_is_abandoned_at_boot_in_observe_mode() -> None:
     decision, todo = decided(READY, back(KEPT, AT), OBSERVE)
-    assert (decision.trial.drill, todo) == (None, "")
+    assert (decision.trial.drill, todo) == (None, "ForgetOnce spent")
     assert last_line(decision) == "observe mode: the drill was given up"

@@ -4,6 +4,7 @@ from dataclasses import replace
 
 import pytest
 
+from tests.unit.core.trial.flat import flat_replace
 from tests.unit.core.trial.samples import (
     ARMED,
     AT,
@@ -48,7 +49,9 @@ from trialboot.core.trial.execution import (
     next_action_batch,
     skip_failed_action_if_allowed,
 )
-from trialboot.core.trial.values import Decision, Drill, Failure, make_node_update_action
+from trialboot.core.trial.node_updates import make_node_update_action
+from trialboot.core.trial.state import Decision
+from trialboot.core.trial.values import Drill, Failure
 
 KEEP, ONCE, FORGET = Keep(NEW.boot_set, NEW.entry), BootOnce(NEW.entry), ForgetOnce()
 PIN, REPAIR, SECURE, GIVE_UP = (
@@ -103,7 +106,11 @@ def test_unfinished_decision_is_saved_again_before_it_sets_a_one_shot(todo, expe
     [
         (WAITING, booted(NEW), booted(NEW, pending=True)),
         # A power cut came before the one-shot of the candidate that replaced it.
-        (replace(WAITING, candidate=OTHER, replaced=NEW), booted(NEW), booted(NEW, pending=True)),
+        (
+            flat_replace(WAITING, candidate=OTHER, replaced=NEW),
+            booted(NEW),
+            booted(NEW, pending=True),
+        ),
         (WAITING, booted(GOOD), None),
         (WAITING, RETRY, None),
         (STEADY, booted(NEW), None),
@@ -120,7 +127,7 @@ def test_unfinished_arming_is_preempted_only_when_candidate_boots(trial, event, 
 def test_unfinished_drill_setup_is_preempted_only_by_cancellation() -> None:
     off = DrillCalledOff(at=AT, why="the loader takes no write")
     drill = Drill(failure=Failure.PANIC, at=AT, boot=HERE, entry=GOOD.entry)
-    unfinished = Decision(trial=replace(STEADY, drill=drill), todo=(BootOnce(GOOD.entry),))
+    unfinished = Decision(trial=flat_replace(STEADY, drill=drill), todo=(BootOnce(GOOD.entry),))
     assert event_if_it_preempts_decision(unfinished, off, ARMED) == off
     assert event_if_it_preempts_decision(unfinished, RETRY, ARMED) is None
     assert event_if_it_preempts_decision(replace(unfinished, trial=STEADY), off, ARMED) is None

@@ -26,13 +26,14 @@ from trialboot.core.trial import (
     drill,
     ending,
     guard,
+    loader_plan,
     machine,
     marks,
     probation,
     retry_after_cni_change,
 )
 from trialboot.core.trial.actions import Secure
-from trialboot.core.trial.values import Decision
+from trialboot.core.trial.state import Decision
 
 pytestmark = pytest.mark.deep
 
@@ -81,6 +82,7 @@ LAW: Final = (
     turn,
     cordon,
     guard,
+    loader_plan,
     probation,
 )
 MUTANTS: Final = {mutant.name: mutant for module in LAW for mutant in mutants_of(module)}
@@ -107,7 +109,8 @@ WRONG: Final = {
             "untold -> False"
         ),
         "a one-shot is set anew under what may have consumed it": (
-            "arming._reconcile_one_shot: candidate and trial.running is None -> False"
+            "loader_plan.why_one_shot_is_wrong: not isinstance(event, Seen) or (desired and "
+            "trial.running is None) -> not isinstance(event, Seen)"
         ),
         "a condemned boot set is tried again": (
             "arming._on_snapshot_at_rest: trial.hold or is_failed_boot_set(trial, "
@@ -132,26 +135,26 @@ WRONG: Final = {
     },
     Family.OTHERS: {
         "a stray one-shot to a condemned boot set is left alone": (
-            f"arming._reconcile_one_shot: {CONDEMNED_ONCE} -> False"
+            f"loader_plan.why_one_shot_is_wrong: {CONDEMNED_ONCE} -> False"
         ),
         "a default that somebody else set is left alone": (
             "machine._on_known_good_damaged: not policy.armed or good is None or (not "
             "trial.pinned) or (not event.why) -> True"
         ),
         "a change is armed over somebody's one-shot": (
-            "arming._on_snapshot_at_rest: (once := _find_foreign_one_shot(trial, event)) -> False"
+            "arming._on_snapshot_at_rest: (once := find_foreign_one_shot(trial, event)) -> False"
         ),
         "a candidate stays armed beside somebody's one-shot": (
-            "arming._on_snapshot_while_armed: (once := _find_foreign_one_shot(trial, event)) ->"
+            "arming._on_snapshot_while_armed: (once := find_foreign_one_shot(trial, event)) ->"
             " False"
         ),
         "our own one-shot is taken for somebody's": (
-            "arming._find_foreign_one_shot: as_wanted or is_own_one_shot(trial, once) or "
+            "loader_plan.find_foreign_one_shot: as_wanted or is_own_one_shot(trial, once) or "
             "is_failed_boot_set(trial, once.boot_set) -> as_wanted or is_failed_boot_set(trial,"
             " once.boot_set)"
         ),
         "observe mode takes somebody's one-shot back": (
-            "arming._unpin_and_uncordon: () if _find_foreign_one_shot(trial, event) else "
+            "loader_plan.with_loader_actions: () if find_foreign_one_shot(before, event) else "
             "(ForgetOnce(),) -> (ForgetOnce(),)"
         ),
         "somebody's one-shot is taken for ours": (
@@ -161,12 +164,12 @@ WRONG: Final = {
     },
     Family.WISHES: {
         "the word go-alone is for each candidate from then on": (
-            "machine._validate_and_normalize: after.alone if is_exempt_from_permission(after) "
-            "else None -> after.alone"
+            "arming._arm_candidate: trial.alone == wanted.boot_set.fingerprint -> trial.alone != "
+            "wanted.boot_set.fingerprint"
         ),
         "a power cut during a roll-back leaves the default on what was rolled back": (
-            "ending.with_rollback_actions: () if pinned_boot_set(before) == good else "
-            "(PinKnownGood(good),) -> ()"
+            "loader_plan.with_loader_actions: () if default == desired_loader(before).default "
+            "else (PinKnownGood(default),) -> ()"
         ),
     },
     Family.CNI: {
@@ -194,7 +197,7 @@ WRONG: Final = {
             "booting._dispatch_boot_by_phase: trial.drill -> False"
         ),
         "a drill that is called off still boots": (
-            "drill.cancel_drill: (ForgetOnce(),) if has_one_shot else () -> ()"
+            "loader_plan._plan: (ForgetOnce(),) if is_unwanted else () -> ()"
         ),
     },
     Family.CUT_OFF: {
@@ -296,7 +299,7 @@ ON_PROBATION: Final = {
         "guard.end_guard_or_probation: is_previous_known_good_running(trial) -> False"
     ),
     "lost: the record does not name what is pinned": (
-        "guard.set_guard: () if probation.guard else (PinKnownGood(earlier),) -> ()"
+        "loader_plan._plan: (BootOnce(once.entry), *move) -> (BootOnce(once.entry),)"
     ),
     "loop: a node stays on a kernel that crashes in each boot": (
         "probation.update_probation_on_boot: is_identified and (failure := "
@@ -393,7 +396,7 @@ def _unsecured(right: Callable[..., Decision]) -> Callable[..., Decision]:
 def test_explorer_catches_rollback_that_does_not_verify_the_known_good(
     monkeypatch: pytest.MonkeyPatch,
 ) -> None:
-    monkeypatch.setattr(ending, "with_rollback_actions", _unsecured(ending.with_rollback_actions))
+    monkeypatch.setattr(machine, "with_loader_actions", _unsecured(machine.with_loader_actions))
     assert any(law.startswith("unbootable:") for law in _broken())
 
 

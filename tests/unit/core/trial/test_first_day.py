@@ -3,11 +3,13 @@
 from dataclasses import replace
 from typing import Final
 
+from tests.unit.core.trial.flat import flat_replace
 from tests.unit.core.verify.samples import boot_set
 from trialboot.core.facts import BootId, EntryId, Unknown
 from trialboot.core.trial.events import Booted
 from trialboot.core.trial.machine import step
-from trialboot.core.trial.values import Choice, Policy, Trial
+from trialboot.core.trial.state import Trial
+from trialboot.core.trial.values import Choice, Policy
 
 BOOT: Final = BootId("b")
 RAN: Final = Choice(entry=EntryId("old"), boot_set=boot_set())
@@ -25,7 +27,7 @@ def test_running_boot_set_is_updated_while_no_known_good_is_pinned() -> None:
 
 
 def test_running_boot_set_is_not_updated_once_a_known_good_is_pinned() -> None:
-    assert running_after(replace(FIRST, known_good=RAN.boot_set, pinned=True), PRESENT) == RAN
+    assert running_after(flat_replace(FIRST, known_good=RAN.boot_set, pinned=True), PRESENT) == RAN
 
 
 def test_running_boot_set_is_kept_if_later_read_fails() -> None:

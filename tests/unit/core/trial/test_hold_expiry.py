@@ -10,7 +10,8 @@ from trialboot.core.trial.hold_expiry import (
     is_hold_expired,
     seconds_until_expiry_check,
 )
-from trialboot.core.trial.values import Hold, Trial
+from trialboot.core.trial.state import Trial
+from trialboot.core.trial.values import Hold
 
 BEFORE, END, AFTER = (f"2026-03-01T1{hour}:00:00Z" for hour in (1, 2, 3))
 YEARS_AHEAD: Final = "2036-03-01T11:00:00Z"

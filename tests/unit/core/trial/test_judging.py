@@ -4,6 +4,7 @@ from dataclasses import replace
 
 import pytest
 
+from tests.unit.core.trial.flat import flat_replace
 from tests.unit.core.trial.samples import (
     AT,
     BACK,
@@ -34,7 +35,9 @@ from trialboot.core.trial.values import Drill, Failure
 from trialboot.core.verify.unlearned import Unlearned
 from trialboot.core.words import Outcome
 
-CUT_OFF = replace(STEADY, drill=Drill(failure=Failure.NETWORK, at=AT, boot=LATER, cut_off=HERE))
+CUT_OFF = flat_replace(
+    STEADY, drill=Drill(failure=Failure.NETWORK, at=AT, boot=LATER, cut_off=HERE)
+)
 
 
 @pytest.mark.parametrize(

@@ -5,12 +5,13 @@ from typing import Any
 
 import pytest
 
+from tests.unit.core.trial.flat import flat_replace, flat_trial
 from tests.unit.core.trial.stalled_trial import GOOD, MENU, NEW, OTHER, TRIAL
 from trialboot.core.facts import EntryId, Unknown
 from trialboot.core.loaders.menu import KEXEC, OWN_BLOCK, Carrier
 from trialboot.core.timestamp import NEVER
 from trialboot.core.trial.kexec_staging import KexecFacts, select_kexec_entry
-from trialboot.core.trial.values import Choice, Probation, Trial
+from trialboot.core.trial.values import Choice, Probation
 from trialboot.core.words import Phase
 
 ASKING = replace(MENU, once="new", carrier=Carrier(KEXEC, "/boot/grub"))
@@ -32,7 +33,7 @@ def test_armed_candidate_is_selected_for_kexec() -> None:
 def test_guarded_known_good_on_probation_is_selected_for_kexec() -> None:
     assert TRIAL.candidate
     probation = Probation(blessed=TRIAL.candidate, since=NEVER, guard=TRIAL.candidate.entry)
-    trial = Trial(known_good=NEW, previous=GOOD, pinned=True, probation=probation)
+    trial = flat_trial(known_good=NEW, previous=GOOD, pinned=True, probation=probation)
     assert select_kexec_entry(replace(NOW, trial=trial)) == OTHER
 
 
@@ -53,21 +54,21 @@ def test_guarded_known_good_on_probation_is_selected_for_kexec() -> None:
             {"menu": replace(ASKING, carrier=Carrier(OWN_BLOCK, "/boot/plain"))},
             "one-shots are not taken from kexec here",
         ),
-        ({"trial": replace(TRIAL, phase=Phase.TRIAL)}, "no candidate is armed"),
-        ({"trial": replace(TRIAL, candidate=None)}, "no candidate is armed"),
-        ({"trial": replace(TRIAL, pinned=False)}, "no candidate is armed"),
+        ({"trial": flat_replace(TRIAL, phase=Phase.TRIAL)}, "no candidate is armed"),
+        ({"trial": flat_replace(TRIAL, candidate=None)}, "no candidate is armed"),
+        ({"trial": flat_replace(TRIAL, pinned=False)}, "no candidate is armed"),
         (
             {"menu": replace(ASKING, saved="new")},
             "the boot loader's default, «new», is not the known-good",
         ),
         (
-            {"trial": replace(TRIAL, known_good=NEW)},
+            {"trial": flat_replace(TRIAL, known_good=NEW)},
             "the boot loader's default, «trialboot-known-good», is not the known-good",
         ),
         ({"boot_next": "Boot0003 «x»"}, "«Boot0003 «x»» is to be booted once more"),
         ({"boot_next": Unknown("EFI variables: EIO")}, "EFI variables: EIO"),
         (
-            {"trial": replace(TRIAL, candidate=Choice(entry=EntryId("x"), boot_set=GOOD))},
+            {"trial": flat_replace(TRIAL, candidate=Choice(entry=EntryId("x"), boot_set=GOOD))},
             "«new» is to be booted once, and «x» is armed",
         ),
         (

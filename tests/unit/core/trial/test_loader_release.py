@@ -4,11 +4,13 @@ from dataclasses import replace
 
 import pytest
 
+from tests.unit.core.trial.flat import flat_replace
 from tests.unit.core.trial.samples import ARMED, AT, GOOD, HELD, OBSERVE, STEADY, TOO_LONG, seen
 from trialboot.core.trial.actions import GiveUp, Tell, Unpin
 from trialboot.core.trial.loader_release import on_unpin_failed, without_completed_actions
 from trialboot.core.trial.machine import step
-from trialboot.core.trial.values import Decision, Drill, Failure, Trial
+from trialboot.core.trial.state import Decision, Trial
+from trialboot.core.trial.values import Drill, Failure
 
 WHY = "update-grub fails"
 WORDS = f"the boot loader could not be given back, and 6.1-good is still its default: {WHY}"
@@ -56,7 +58,7 @@ def test_failed_unpin_is_reported_once_and_can_be_retried(decision: Decision, wo
 
 def test_failed_unpin_restores_pinned_flag_in_record_of_older_version() -> None:
     todo = step(HELD, TOO_LONG, ARMED).todo
-    older = Decision(trial=replace(HELD, pinned=False), todo=todo)
+    older = Decision(trial=flat_replace(HELD, pinned=False), todo=todo)
     assert on_unpin_failed(older, WHY).trial.pinned
     assert without_completed_actions(older, 2) == replace(older, todo=todo[2:])
     lost = on_unpin_failed(Decision(trial=Trial(), todo=(Unpin(), *todo[2:])), WHY).trial
@@ -71,5 +73,5 @@ def test_failed_unpin_keeps_other_pending_actions() -> None:
 
 def test_unpinning_cancels_pending_drill() -> None:
     drill = Drill(failure=Failure.PANIC, at=AT, boot=HELD.boot)
-    assert step(replace(HELD, drill=drill), TOO_LONG, ARMED).trial.drill is None
-    assert step(replace(STEADY, drill=drill), seen(GOOD), OBSERVE).trial.drill is None
+    assert step(flat_replace(HELD, drill=drill), TOO_LONG, ARMED).trial.drill is None
+    assert step(flat_replace(STEADY, drill=drill), seen(GOOD), OBSERVE).trial.drill is None

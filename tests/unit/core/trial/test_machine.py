@@ -7,6 +7,7 @@ import pytest
 from hypothesis import HealthCheck, given, settings
 from hypothesis import strategies as st
 
+from tests.unit.core.trial.flat import flat_replace
 from tests.unit.core.trial.samples import (
     ARMED,
     AT,
@@ -55,14 +56,7 @@ from trialboot.core.facts import BootId, Unknown
 from trialboot.core.language import assert_never
 from trialboot.core.loaders.menu import KNOWN_GOOD
 from trialboot.core.timestamp import NEVER, Timestamp
-from trialboot.core.trial.actions import (
-    BootOnce,
-    ForgetOnce,
-    GiveUp,
-    Reboot,
-    Secure,
-    Tell,
-)
+from trialboot.core.trial.actions import BootOnce, ForgetOnce, GiveUp, Reboot, Secure, Tell
 from trialboot.core.trial.events import (
     FALLBACK,
     PICKED,
@@ -76,16 +70,8 @@ from trialboot.core.trial.events import (
 )
 from trialboot.core.trial.machine import LEGAL, IllegalMoveError, step
 from trialboot.core.trial.node import DesiredState
-from trialboot.core.trial.values import (
-    AT_REST,
-    MAX_ALLOWED,
-    MAX_MOMENTS,
-    Choice,
-    Decision,
-    Lack,
-    Policy,
-    Trial,
-)
+from trialboot.core.trial.state import Decision, Trial
+from trialboot.core.trial.values import AT_REST, MAX_ALLOWED, MAX_MOMENTS, Choice, Lack, Policy
 from trialboot.core.verify.verdict import Verdict
 from trialboot.core.words import Outcome, Phase
 
@@ -96,7 +82,7 @@ LENIENT = Policy(armed=True)
 HINDERED = replace(NEW, obstacles=("no one-shot reaches it",))
 
 
-REPLACING = replace(WAITING, candidate=OTHER, replaced=NEW)
+REPLACING = flat_replace(WAITING, candidate=OTHER, replaced=NEW)
 
 
 def beside(once: Choice | Unknown, running: Choice, instead: str = "") -> Booted:
@@ -119,6 +105,13 @@ def wish_of(decision: Decision) -> DesiredState:
 
 TABLE = {
     # booted
+    "trial, it went down, and its one-shot is still set": Case(
+        TRYING, beside(NEW, GOOD), "condemned: ForgetOnce, cordon"
+    ),
+    "trial, it went down, and somebody's one-shot waits": Case(
+        TRYING, beside(OTHER, GOOD), "condemned: ForgetOnce spent, cordon"
+    ),
+    "trial, booted again, and a one-shot waits": Case(TRYING, beside(BLIND, NEW), "trial"),
     "steady, another boot": Case(STEADY, booted(GOOD), "steady"),
     "recovered, another boot": Case(RECOVERED, booted(NEW), "recovered"),
     "stranded, another boot": Case(STRANDED, booted(GOOD), "stranded"),
@@ -126,20 +119,24 @@ TABLE = {
     "armed, the same set from another entry": Case(
         WAITING, booted(choice("new", entry="twin")), "trial: cordon"
     ),
-    "armed, a third one was picked": Case(WAITING, booted(OTHER), "steady"),
+    "armed, a third one was picked": Case(WAITING, booted(OTHER), "steady: ForgetOnce spent"),
     "armed, a third one was picked, and the one-shot is set": Case(
         WAITING, booted(OTHER, pending=True), "steady: ForgetOnce"
     ),
     "armed, a power cut had what was replaced booted once": Case(
         REPLACING, booted(NEW, pending=True), "trial: ForgetOnce, cordon"
     ),
-    "armed, what was replaced was picked": Case(REPLACING, booted(NEW), "steady"),
-    "armed, the known-good was picked": Case(WAITING, booted(GOOD, instead=PICKED), "steady"),
+    "armed, what was replaced was picked": Case(
+        REPLACING, booted(NEW), "steady: ForgetOnce spent"
+    ),
+    "armed, the known-good was picked": Case(
+        WAITING, booted(GOOD, instead=PICKED), "steady: ForgetOnce spent"
+    ),
     "armed, the known-good was picked, and the one-shot is set": Case(
         WAITING, booted(GOOD, pending=True, instead=PICKED), "armed"
     ),
     "armed, the loader could not load it": Case(
-        WAITING, booted(GOOD, instead=FALLBACK), "condemned: ForgetOnce, cordon"
+        WAITING, booted(GOOD, instead=FALLBACK), "condemned: ForgetOnce spent, cordon"
     ),
     "armed, the loader could not load it, and the one-shot is set": Case(
         WAITING, booted(GOOD, pending=True, instead=FALLBACK), "condemned: ForgetOnce, cordon"
@@ -147,34 +144,36 @@ TABLE = {
     "armed, the loader could not load what was replaced": Case(
         REPLACING, booted(GOOD, pending=True, instead=FALLBACK), "armed"
     ),
-    "armed, the known-good again": Case(WAITING, booted(GOOD), "condemned: ForgetOnce, cordon"),
+    "armed, the known-good again": Case(
+        WAITING, booted(GOOD), "condemned: ForgetOnce spent, cordon"
+    ),
     "armed, nothing shows that it was started": Case(
-        WAITING, replace(booted(GOOD), unproven="the variable is gone"), "steady"
+        WAITING, replace(booted(GOOD), unproven="the variable is gone"), "steady: ForgetOnce spent"
     ),
     "armed, nothing shows that it was started, again": Case(
-        replace(WAITING, once_lost=True),
+        flat_replace(WAITING, once_lost=True),
         replace(booted(GOOD), unproven="the variable is gone"),
         "steady: ForgetOnce spent",
     ),
     "armed, its boot was an offline update": Case(
-        WAITING, replace(booted(GOOD), needed_by="an offline update"), "steady"
+        WAITING, replace(booted(GOOD), needed_by="an offline update"), "steady: ForgetOnce spent"
     ),
     "on trial, and an offline update ended it": Case(
-        TRYING, replace(booted(GOOD), needed_by="an offline update"), "steady"
+        TRYING, replace(booted(GOOD), needed_by="an offline update"), "steady: ForgetOnce spent"
     ),
     "on trial, and another one runs after an offline update": Case(
         TRYING,
         replace(booted(OTHER), needed_by="an offline update"),
-        "condemned: ForgetOnce, cordon",
+        "condemned: ForgetOnce spent, cordon",
     ),
     "armed, the one-shot still waits": Case(WAITING, booted(GOOD, pending=True), "armed"),
     "armed, told the same boot again": Case(WAITING, booted(GOOD, HERE), "armed"),
     "armed, what runs is not known": Case(WAITING, booted(BLIND), "armed"),
     "armed, a condemned one was booted instead": Case(
-        replace(WAITING, condemned=(condemned(OTHER),)), booted(OTHER), "steady: ForgetOnce"
+        replace(WAITING, condemned=(condemned(OTHER),)), booted(OTHER), "steady: ForgetOnce spent"
     ),
     "trial, the candidate again": Case(TRYING, booted(NEW), "trial"),
-    "trial, it went down": Case(TRYING, booted(GOOD), "condemned: ForgetOnce, cordon"),
+    "trial, it went down": Case(TRYING, booted(GOOD), "condemned: ForgetOnce spent, cordon"),
     "condemned, back": Case(LEAVING, booted(GOOD), "condemned"),
     "condemned, it did not stick": Case(
         LEAVING, booted(NEW), "stranded: ForgetOnce spent, cordon"
@@ -201,7 +200,7 @@ TABLE = {
     ),
     "steady, the change is not known": Case(STEADY, seen(BLIND), "steady"),
     "steady, nothing earned yet": Case(FRESH, seen(NEW), "steady"),
-    "steady, known but not pinned": Case(replace(STEADY, pinned=False), seen(NEW), "steady"),
+    "steady, known but not pinned": Case(flat_replace(STEADY, pinned=False), seen(NEW), "steady"),
     "armed, the same change": Case(WAITING, seen(NEW), "armed"),
     "armed, the same set at another entry": Case(
         WAITING,
@@ -271,10 +270,10 @@ TABLE = {
     "armed, its one-shot waits, and is known": Case(WAITING, beside(NEW, GOOD), "armed"),
     "armed, what waits is not known": Case(WAITING, beside(BLIND, GOOD), "armed"),
     "armed, the known-good again, and a one-shot to itself waits": Case(
-        WAITING, beside(GOOD, GOOD), "condemned: ForgetOnce, cordon"
+        WAITING, beside(GOOD, GOOD), "condemned: ForgetOnce spent, cordon"
     ),
     "armed, the known-good was picked, and somebody's one-shot waits": Case(
-        WAITING, beside(OTHER, GOOD, PICKED), "steady"
+        WAITING, beside(OTHER, GOOD, PICKED), "steady: ForgetOnce spent"
     ),
     "armed, the candidate runs, and somebody's one-shot waits": Case(
         WAITING, beside(OTHER, NEW), "trial: cordon"
@@ -289,7 +288,7 @@ TABLE = {
         replace(TRYING, condemned=(condemned(OTHER),)), seen(NEW, OTHER), "trial: ForgetOnce"
     ),
     "a one-shot while nothing is pinned": Case(
-        replace(STEADY, pinned=False, condemned=(condemned(NEW),)), seen(GOOD, NEW), "steady"
+        flat_replace(STEADY, pinned=False, condemned=(condemned(NEW),)), seen(GOOD, NEW), "steady"
     ),
     # a boot by kexec: nobody knows what it loaded
     "kexec, steady": Case(STEADY, booted(BLIND), "steady"),
@@ -302,7 +301,7 @@ TABLE = {
     "trial, the known-good is damaged": Case(TRYING, DAMAGED, "trial: Repair good"),
     "no damage": Case(STEADY, replace(DAMAGED, why=()), "steady"),
     "damaged, nothing earned yet": Case(FRESH, DAMAGED, "steady"),
-    "damaged, not pinned": Case(replace(STEADY, pinned=False), DAMAGED, "steady"),
+    "damaged, not pinned": Case(flat_replace(STEADY, pinned=False), DAMAGED, "steady"),
     # judged
     "the first sound boot": Case(
         FRESH, judged(SOUND), "steady: Keep good, PinKnownGood good, uncordon"
@@ -324,7 +323,7 @@ TABLE = {
         TRYING, judged(SOUND), "steady: Keep new, PinKnownGood new, ForgetOnce spent, uncordon"
     ),
     "trial without a candidate, sound": Case(
-        replace(TRYING, candidate=None), judged(SOUND), "trial"
+        flat_replace(TRYING, candidate=None), judged(SOUND), "trial"
     ),
     "trial, worse": Case(
         TRYING, judged(WORSE), "condemned: cordon, Secure good, Reboot boot-here-now"
@@ -352,14 +351,12 @@ TABLE = {
     "unkept, the candidate": Case(WAITING, UNKEPT, "steady: ForgetOnce"),
     "unkept, the candidate, and it may run": Case(WAITING, UNKEPT_LATER, "armed: ForgetOnce"),
     "unkept, the candidate, and it does not run": Case(
-        replace(WAITING, candidate=None), booted(GOOD), "steady"
+        flat_replace(WAITING, candidate=None), booted(GOOD), "steady"
     ),
     "unkept, on trial": Case(TRYING, UNKEPT, "trial"),
-    "unkept, condemned, and the known-good runs": Case(
-        BACK, UNKEPT, "condemned: ForgetOnce, cordon"
-    ),
+    "unkept, condemned, and the known-good runs": Case(BACK, UNKEPT, "condemned: cordon"),
     "not secured, and there was one before": Case(
-        replace(LEAVING, previous=OTHER.boot_set),
+        flat_replace(LEAVING, previous=OTHER.boot_set),
         UNKEPT,
         "condemned: PinKnownGood other, cordon, Secure other, Reboot boot-here-now",
     ),
@@ -367,10 +364,10 @@ TABLE = {
         LEAVING, UNKEPT, "stranded: ForgetOnce spent, cordon"
     ),
     "not secured, and the one before is condemned": Case(
-        replace(LEAVING, previous=NEW.boot_set), UNKEPT, "stranded: ForgetOnce spent, cordon"
+        flat_replace(LEAVING, previous=NEW.boot_set), UNKEPT, "stranded: ForgetOnce spent, cordon"
     ),
     "not secured, and the reboot was made": Case(
-        replace(LEAVING, previous=OTHER.boot_set), UNKEPT_LATER, "condemned"
+        flat_replace(LEAVING, previous=OTHER.boot_set), UNKEPT_LATER, "condemned"
     ),
     "unkept, recovered": Case(RECOVERED, UNKEPT, "recovered"),
     "unkept, stranded": Case(STRANDED, UNKEPT, "stranded"),
@@ -393,11 +390,11 @@ def test_each_phase_and_event_gives_expected_phase_and_actions(
 
 OBSERVED = {
     "the one-shot still waits": Case(WAITING, booted(GOOD, pending=True), "armed"),
-    "the candidate runs": Case(WAITING, booted(NEW), "steady"),
-    "the candidate went down": Case(TRYING, booted(GOOD), "steady"),
+    "the candidate runs": Case(WAITING, booted(NEW), "steady: ForgetOnce spent"),
+    "the candidate went down": Case(TRYING, booted(GOOD), "steady: ForgetOnce spent"),
     "the rollback did not stick": Case(LEAVING, booted(NEW), "steady"),
     "steady, another boot": Case(STEADY, booted(NEW), "steady"),
-    "a change": Case(replace(STEADY, pinned=False), seen(NEW), "steady"),
+    "a change": Case(flat_replace(STEADY, pinned=False), seen(NEW), "steady"),
     "pinned, at rest": Case(STEADY, seen(NEW), "steady: ForgetOnce, Unpin, uncordon"),
     "pinned, armed": Case(WAITING, seen(NEW), "steady: ForgetOnce, Unpin, uncordon"),
     "pinned, the operator boots another once": Case(
@@ -518,7 +515,7 @@ def test_deleting_or_restoring_one_shot_is_logged() -> None:
 
 
 def test_damaged_known_good_is_replaced_by_previous_known_good_and_reported() -> None:
-    decision = step(replace(LEAVING, previous=OTHER.boot_set), UNKEPT, ARMED)
+    decision = step(flat_replace(LEAVING, previous=OTHER.boot_set), UNKEPT, ARMED)
     after = decision.trial
     assert (after.known_good, after.previous) == (OTHER.boot_set, None)
     assert last_line(decision) == (
@@ -534,15 +531,13 @@ def test_damaged_known_good_is_replaced_by_previous_known_good_and_reported() ->
 
 
 def test_damaged_known_good_causes_no_reboot_in_observe_mode() -> None:
-    decision = step(replace(LEAVING, previous=OTHER.boot_set), UNKEPT, OBSERVE)
+    decision = step(flat_replace(LEAVING, previous=OTHER.boot_set), UNKEPT, OBSERVE)
     assert (decision.trial.phase, decision.todo) == (Phase.CONDEMNED, ())
     assert decision.trial.known_good == GOOD.boot_set
 
 
 def test_failed_trial_without_known_good_does_not_reboot() -> None:
-    assert (
-        outcome(replace(TRYING, known_good=None), judged(WORSE)) == "condemned: ForgetOnce, cordon"
-    )
+    assert outcome(flat_replace(TRYING, known_good=None), judged(WORSE)) == "condemned: cordon"
 
 
 def test_arming_waits_until_foreign_one_shot_is_consumed() -> None:
@@ -639,7 +634,7 @@ def test_sound_verdict_makes_candidate_the_known_good() -> None:
 def test_previous_known_good_is_set_only_by_blessing() -> None:
     assert step(TRYING, judged(SOUND), ARMED).trial.previous == GOOD.boot_set
     # Earned where nothing is pinned: what the record named before is not in the loader.
-    unpinned = replace(BLESSED, pinned=False, running=OTHER)
+    unpinned = flat_replace(BLESSED, pinned=False, running=OTHER)
     assert step(unpinned, judged(SOUND), ARMED).trial.previous is None
     for event in (judged(SOUND), judged(WORSE), seen(OTHER), booted(GOOD), RETRY):
         assert step(BLESSED, event, ARMED).trial.previous == GOOD.boot_set
@@ -647,7 +642,7 @@ def test_previous_known_good_is_set_only_by_blessing() -> None:
 
 @pytest.mark.parametrize("phase", [Phase.STEADY, Phase.ARMED, Phase.RECOVERED])
 def test_previous_known_good_is_deleted_when_boot_partition_is_full(phase: Phase) -> None:
-    decision = step(replace(BLESSED, phase=phase), CROWDED, ARMED)
+    decision = step(flat_replace(BLESSED, phase=phase), CROWDED, ARMED)
     assert decision.todo == (GiveUp(GOOD.boot_set),)
     assert decision.trial.previous is None
     assert last_line(decision) == (
@@ -659,13 +654,13 @@ def test_previous_known_good_is_deleted_when_boot_partition_is_full(phase: Phase
 
 NEEDED = {
     "there is none": STEADY,
-    "a trial is on": replace(BLESSED, phase=Phase.TRIAL),
-    "a trial has failed": replace(BLESSED, phase=Phase.CONDEMNED),
-    "the node is stranded": replace(BLESSED, phase=Phase.STRANDED),
-    "it is the candidate": replace(BLESSED, phase=Phase.ARMED, candidate=GOOD),
-    "it is the known-good": replace(BLESSED, known_good=GOOD.boot_set),
+    "a trial is on": flat_replace(BLESSED, phase=Phase.TRIAL),
+    "a trial has failed": flat_replace(BLESSED, phase=Phase.CONDEMNED),
+    "the node is stranded": flat_replace(BLESSED, phase=Phase.STRANDED),
+    "it is the candidate": flat_replace(BLESSED, phase=Phase.ARMED, candidate=GOOD),
+    "it is the known-good": flat_replace(BLESSED, known_good=GOOD.boot_set),
     "it runs": replace(BLESSED, running=GOOD),
-    "it is another one by now": replace(BLESSED, previous=OTHER.boot_set),
+    "it is another one by now": flat_replace(BLESSED, previous=OTHER.boot_set),
 }
 
 
@@ -705,7 +700,7 @@ def test_candidate_is_refused_if_copying_to_vault_fails_and_is_rearmed_later() -
     )
     again = step(after, seen(NEW), ARMED).trial
     assert (again.phase, again.refused) == (Phase.ARMED, None)
-    unnamed = step(replace(WAITING, candidate=None), UNKEPT, ARMED).trial
+    unnamed = step(flat_replace(WAITING, candidate=None), UNKEPT, ARMED).trial
     assert (unnamed.phase, unnamed.refused) == (Phase.STEADY, None)
 
 
@@ -727,7 +722,7 @@ def test_lack_of_vault_space_is_recorded_until_candidate_is_armed() -> None:
 
 
 def test_unpinned_recovered_node_does_not_bless_running_boot_set() -> None:
-    free = replace(RECOVERED, pinned=False, running=NEW)
+    free = flat_replace(RECOVERED, pinned=False, running=NEW)
     assert step(free, judged(SOUND), ARMED).trial.known_good == GOOD.boot_set
 
 
@@ -789,7 +784,7 @@ def test_earlier_failed_boot_set_is_kept_when_another_fails() -> None:
         ),
         (WAITING, FALLBACK, "6.1-new could not be loaded by the boot loader"),
         (TRYING, "", "6.1-new went down before it was proven"),
-        (replace(TRYING, candidate=None), "", "the candidate went down before it was proven"),
+        (flat_replace(TRYING, candidate=None), "", "the candidate went down before it was proven"),
     ],
 )
 def test_crashed_or_unloadable_candidate_fails_with_specific_reason(
@@ -938,12 +933,14 @@ POLICIES = st.builds(
 )
 # What is asked of all trials happens to few of them by chance: these are close to it.
 PINNED = TRIALS.map(
-    lambda trial: replace(
+    lambda trial: flat_replace(
         trial, known_good=GOOD.boot_set, pinned=True, boot=HERE, condemned=(), report_only=""
     )
 )
-ON_TRIAL = PINNED.map(lambda trial: replace(trial, phase=Phase.TRIAL, candidate=NEW, running=NEW))
-RESTING = PINNED.map(lambda trial: replace(trial, phase=Phase.STEADY, running=GOOD))
+ON_TRIAL = PINNED.map(
+    lambda trial: flat_replace(trial, phase=Phase.TRIAL, candidate=NEW, running=NEW)
+)
+RESTING = PINNED.map(lambda trial: flat_replace(trial, phase=Phase.STEADY, running=GOOD))
 GONE_WRONG = EVENTS | st.sampled_from([judged(WORSE), judged(UNSURE)])
 DEEP = settings(max_examples=500, suppress_health_check=[HealthCheck.too_slow])
 
@@ -1100,7 +1097,7 @@ def test_losing_one_shot_twice_is_an_obstacle_until_retry() -> None:
 
 
 def test_lost_one_shot_flag_is_cleared_once_a_one_shot_is_consumed() -> None:
-    lost = replace(WAITING, once_lost=True)
+    lost = flat_replace(WAITING, once_lost=True)
     assert not step(lost, booted(NEW), ARMED).trial.once_lost
     assert not step(lost, booted(GOOD), ARMED).trial.once_lost
 
@@ -1118,5 +1115,5 @@ def test_no_change_is_armed_while_loader_reads_another_menu() -> None:
 
 
 def test_wrong_menu_and_lost_one_shots_are_not_obstacles_in_observe_mode() -> None:
-    free = replace(STEADY, pinned=False, misled="another menu", loses_once="lost")
+    free = flat_replace(STEADY, pinned=False, misled="another menu", loses_once="lost")
     assert step(free, seen(NEW, None), OBSERVE).trial.refused is None

@@ -6,13 +6,15 @@ from typing import Any
 import pytest
 
 from tests.unit.core.trial import outlooks
+from tests.unit.core.trial.flat import flat_replace, flat_trial
 from tests.unit.core.trial.samples import GOOD, LACKING, NEW, REFUSED, SOUND, STEADY, condemned
 from trialboot.core.facts import Unknown
 from trialboot.core.nextboot.change import Change
 from trialboot.core.packages.transaction import Condition, HalfDone
 from trialboot.core.trial.may_reboot import NOT_LOOKED_AT, reboot_obstacles
 from trialboot.core.trial.outlook import Outlook
-from trialboot.core.trial.values import Hold, Trial
+from trialboot.core.trial.state import Trial
+from trialboot.core.trial.values import Hold
 from trialboot.core.words import KNOWN_GOOD, Area, Outcome, Phase, Risk
 
 OUTLOOK = replace(outlooks.OUTLOOK, running=NEW, changes=())
@@ -25,7 +27,7 @@ ELSEWHERE = Change(
     why="it may start",
 )
 NOTED = replace(ELSEWHERE, risk=Risk.NOTICE)
-PINNED = Trial(pinned=True, known_good=GOOD.boot_set)
+PINNED = flat_trial(pinned=True, known_good=GOOD.boot_set)
 
 
 def reasons(
@@ -37,7 +39,7 @@ def reasons(
 
 @pytest.mark.parametrize("phase", [Phase.STEADY, Phase.ARMED, Phase.RECOVERED])
 def test_reboot_is_allowed_when_steady_armed_or_recovered(phase: Phase) -> None:
-    assert reasons(Trial(phase=phase)) == ()
+    assert reasons(flat_trial(phase=phase)) == ()
 
 
 @pytest.mark.parametrize(
@@ -45,7 +47,7 @@ def test_reboot_is_allowed_when_steady_armed_or_recovered(phase: Phase) -> None:
     [(Phase.TRIAL, "on trial"), (Phase.CONDEMNED, "failed"), (Phase.STRANDED, "human")],
 )
 def test_reboot_is_refused_when_on_trial_failed_or_stranded(phase: Phase, word: str) -> None:
-    (why,) = reasons(Trial(phase=phase))
+    (why,) = reasons(flat_trial(phase=phase))
     assert word in why
 
 
@@ -61,11 +63,13 @@ def test_reboot_is_refused_when_on_trial_failed_or_stranded(phase: Phase, word: 
 def test_stranded_node_refuses_reboot_and_says_whether_known_good_has_booted(
     trial: Trial, meaning: str
 ) -> None:
-    assert f"{meaning}: this node needs a human" in reasons(replace(trial, phase=Phase.STRANDED))
+    assert f"{meaning}: this node needs a human" in reasons(
+        flat_replace(trial, phase=Phase.STRANDED)
+    )
 
 
 def test_rollback_in_progress_hides_other_reboot_obstacles() -> None:
-    trial = replace(PINNED, phase=Phase.CONDEMNED, hold=Hold(at="", why="no"))
+    trial = flat_replace(PINNED, phase=Phase.CONDEMNED, hold=Hold(at="", why="no"))
     (why,) = reasons(trial, replace(OUTLOOK, changes=(NOTED,)))
     assert "failed" in why
 
@@ -78,8 +82,8 @@ def test_rollback_in_progress_hides_other_reboot_obstacles() -> None:
         (Trial(running=NEW), (), True, False),
         (Trial(running=NEW, judged=SOUND), (NOTED,), True, True),  # it could not be kept
         (Trial(), Unknown("what runs is not known"), True, True),
-        (Trial(running=NEW, known_good=GOOD.boot_set), (NOTED,), True, True),
-        (replace(PINNED, phase=Phase.ARMED, candidate=NEW), (NOTED,), True, False),
+        (flat_trial(running=NEW, known_good=GOOD.boot_set), (NOTED,), True, True),
+        (flat_replace(PINNED, phase=Phase.ARMED, candidate=NEW), (NOTED,), True, False),
         (Trial(running=NEW, report_only="lost"), (NOTED,), True, False),  # it may be pinned
     ],
 )
@@ -95,7 +99,9 @@ def test_provisional_known_good_allows_a_reboot_only_for_a_trial() -> None:
     outlook = replace(OUTLOOK, provisional="it has never booted")
     no_way_back = "a reboot would be no trial, and has no way back: it has never booted"
     assert reasons(PINNED, outlook, armed=True) == (no_way_back,)
-    assert reasons(replace(PINNED, phase=Phase.ARMED, candidate=NEW), outlook, armed=True) == ()
+    assert (
+        reasons(flat_replace(PINNED, phase=Phase.ARMED, candidate=NEW), outlook, armed=True) == ()
+    )
 
 
 def test_unpinned_host_with_unknown_next_boot_has_same_obstacles_in_both_modes() -> None:
@@ -110,7 +116,7 @@ FIRST = "worker-1 tries it first"
 @pytest.mark.parametrize(
     ("made", "no_permission", "why"),
     [
-        (Trial(phase=Phase.ARMED, candidate=NEW), FIRST, FIRST),
+        (flat_trial(phase=Phase.ARMED, candidate=NEW), FIRST, FIRST),
         (Trial(hold=Hold(at="", why="holidays")), "", "the operator holds it (holidays)"),
         (Trial(refused=REFUSED), "", "a pre-check speaks against 6.1-new"),
         (FAILED, "", "6.1-new has failed here and is not booted again"),
@@ -119,7 +125,7 @@ FIRST = "worker-1 tries it first"
 def test_held_back_change_gives_exactly_one_reboot_obstacle(
     made: Trial, no_permission: str, why: str
 ) -> None:
-    pinned = replace(made, pinned=True, known_good=GOOD.boot_set)
+    pinned = flat_replace(made, pinned=True, known_good=GOOD.boot_set)
     lacking = replace(OUTLOOK, wanted=LACKING, changes=(ELSEWHERE,))
     calm = replace(lacking, changes=(replace(ELSEWHERE, area=Area.KERNEL),))
     assert reasons(pinned, calm, no_permission=no_permission) == (why,)
@@ -145,11 +151,11 @@ CHANGED = replace(OUTLOOK, changes=(NOTED,))
     ("trial", "outlook", "is_waived"),
     [
         (HELD, CHANGED, True),
-        (replace(PINNED, phase=Phase.RECOVERED, condemned=FAILED.condemned), CHANGED, True),
-        (replace(PINNED, phase=Phase.ARMED, candidate=NEW), CHANGED, False),  # it waits
+        (flat_replace(PINNED, phase=Phase.RECOVERED, condemned=FAILED.condemned), CHANGED, True),
+        (flat_replace(PINNED, phase=Phase.ARMED, candidate=NEW), CHANGED, False),  # it waits
         (replace(PINNED, refused=REFUSED), replace(CHANGED, wanted=LACKING), False),
         (HELD, BLIND, False),
-        (replace(HELD, phase=Phase.STRANDED), CHANGED, False),
+        (flat_replace(HELD, phase=Phase.STRANDED), CHANGED, False),
     ],
 )
 def test_option_without_change_allows_reboot_only_for_held_or_failed_change(
@@ -207,16 +213,22 @@ def test_stale_snapshot_blocks_reboot() -> None:
 
 def test_failed_pre_check_blocks_reboot_until_allowed() -> None:
     lacking = replace(OUTLOOK, wanted=LACKING)
-    for trial in (Trial(), Trial(pinned=True), Trial(refused=REFUSED)):
+    for trial in (
+        Trial(),
+        flat_trial(pinned=True, known_good=GOOD.boot_set),
+        Trial(refused=REFUSED),
+    ):
         assert reasons(trial, lacking) == ("ice is missing",)
     assert reasons(Trial(allowed=(NEW.boot_set.fingerprint,)), lacking) == ()
 
 
 def test_obstacle_blocks_reboot_even_after_allow() -> None:
     hindered = replace(OUTLOOK, wanted=replace(LACKING, obstacles=("no one-shot reaches it",)))
-    pinned = Trial(pinned=True)
+    pinned = flat_trial(pinned=True, known_good=GOOD.boot_set)
     assert reasons(pinned, hindered) == ("no one-shot reaches it", "ice is missing")
-    allowed = Trial(pinned=True, allowed=(NEW.boot_set.fingerprint,))
+    allowed = flat_trial(
+        pinned=True, known_good=GOOD.boot_set, allowed=(NEW.boot_set.fingerprint,)
+    )
     assert reasons(allowed, hindered) == ("no one-shot reaches it",)
 
 
@@ -228,7 +240,7 @@ def test_obstacle_does_not_block_reboot_of_unpinned_host() -> None:
 def test_failed_boot_set_blocks_reboot_unless_known_good_is_pinned() -> None:
     trial = Trial(condemned=(condemned(GOOD), condemned(NEW)))
     assert reasons(trial) == ("the next boot loads 6.1-new, which failed its trial: bad",)
-    assert reasons(replace(trial, pinned=True)) == ()
+    assert reasons(flat_replace(trial, pinned=True, known_good=GOOD.boot_set)) == ()
 
 
 def test_reboot_is_refused_while_a_change_could_not_be_armed() -> None:
@@ -239,7 +251,7 @@ def test_reboot_is_refused_while_a_change_could_not_be_armed() -> None:
 
 def test_no_trial_begins_while_no_verdict_can_be_reached() -> None:
     unsure = replace(SOUND, outcome=Outcome.UNSURE, reasons=("too many pods",))
-    armed = Trial(phase=Phase.ARMED, candidate=NEW, judged=unsure)
+    armed = flat_trial(phase=Phase.ARMED, candidate=NEW, judged=unsure)
     assert reasons(armed) == ("a trial could reach no verdict: too many pods",)
-    assert reasons(replace(armed, alone=NEW.boot_set.fingerprint)) == ()
+    assert reasons(flat_replace(armed, alone=NEW.boot_set.fingerprint)) == ()
     assert reasons(replace(armed, judged=SOUND)) == reasons(Trial(judged=unsure)) == ()

@@ -24,7 +24,7 @@ from trialboot.core.trial.mode import (
     keep_one_shot_deletion_if_skipped,
     may_run_pin_worker,
 )
-from trialboot.core.trial.values import Decision
+from trialboot.core.trial.state import Decision
 
 READ_ONLY = replace(OUTLOOK, controlled=False)
 

@@ -10,7 +10,7 @@ from trialboot.core.trial.node import (
     cordon_start_time,
     merge_with_previous_desired_state,
 )
-from trialboot.core.trial.values import NODE_STATES
+from trialboot.core.trial.node_updates import NODE_STATES
 
 CORDON = DesiredState(
     cordoned=True, reason="TrialFailed", message="m", condition="False", boot="a", at="10:00"

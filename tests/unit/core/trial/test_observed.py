@@ -6,6 +6,7 @@ from typing import Any
 import pytest
 
 from tests.unit.core.trial.faults import CUT_OFF
+from tests.unit.core.trial.flat import flat_replace
 from tests.unit.core.trial.samples import (
     AT,
     BLESSED,
@@ -40,7 +41,7 @@ from trialboot.core.trial.observed import (
     observe_boot,
     observe_verdict,
 )
-from trialboot.core.trial.values import Trial
+from trialboot.core.trial.state import Trial
 from trialboot.core.words import Phase
 
 POLICY = replace(DEFAULTS, armed=False)
@@ -71,7 +72,9 @@ def test_first_sound_boot_is_the_baseline() -> None:
 
 def test_changed_boot_is_on_trial_until_its_own_verdict() -> None:
     assert observe(CHANGED, CHANGED, judged(SOUND, LATER)) == PENDING
-    assert as_judged(PENDING, FRESH) == replace(FRESH, phase=Phase.TRIAL)
+    assert as_judged(PENDING, FRESH) == flat_replace(
+        FRESH, phase=Phase.TRIAL, candidate=FRESH.running
+    )
     assert as_judged(PENDING, Trial()) == Trial()
     assert as_judged(Observed(boots=(KEPT,)), FRESH) == FRESH
 

@@ -4,6 +4,7 @@ from dataclasses import replace
 
 import pytest
 
+from tests.unit.core.trial.flat import flat_replace
 from tests.unit.core.trial.pinned_trials import (
     DRILLING,
     GUARDED,
@@ -28,7 +29,8 @@ from trialboot.core.trial.actions import (
     Secure,
     Unpin,
 )
-from trialboot.core.trial.values import Condemned, Decision, Trial
+from trialboot.core.trial.state import Decision, Trial
+from trialboot.core.trial.values import Condemned
 from trialboot.core.words import Phase
 
 THIRD = boot_set("third")
@@ -82,7 +84,7 @@ def test_known_good_is_reported_to_boot_next_only_if_that_is_certain(menu, entry
         (Trial(), []),
         (STEADY, [GOOD]),
         (GUARDED, [GOOD, NEW]),
-        (replace(TRIAL, previous=THIRD), [GOOD, NEW, THIRD]),
+        (flat_replace(TRIAL, previous=THIRD), [GOOD, NEW, THIRD]),
     ],
 )
 def test_vault_keeps_candidate_and_both_current_and_previous_known_good(trial, needed):
@@ -131,7 +133,11 @@ def test_unmounted_boot_partition_allows_only_rollback_actions(action, refusal):
         (STEADY, PinKnownGood(GOOD), False),
         (STEADY, Secure(GOOD), False),
         (replace(STEADY, condemned=(FAILED,)), Repair(GOOD), False),
-        *((replace(STEADY, phase=p), Repair(GOOD), False) for p in Phase if p is not Phase.STEADY),
+        *(
+            (flat_replace(STEADY, phase=p), Repair(GOOD), False)
+            for p in Phase
+            if p is not Phase.STEADY
+        ),
     ],
 )
 def test_host_default_is_restored_only_after_failed_repair_in_steady_phase(trial, failed, may):

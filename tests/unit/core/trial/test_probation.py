@@ -5,6 +5,7 @@ from typing import Any
 
 import pytest
 
+from tests.unit.core.trial.flat import flat_replace, flat_trial
 from tests.unit.core.trial.outlooks import OUTLOOK
 from tests.unit.core.trial.samples import todo_of
 from tests.unit.core.verify.samples import boot_set
@@ -18,17 +19,8 @@ from trialboot.core.trial.machine import step
 from trialboot.core.trial.outlook import Outlook
 from trialboot.core.trial.probation import why_cannot_recall_now, why_crashes_block_fleet
 from trialboot.core.trial.reboot import why_change_held_back, will_next_boot_set_differ
-from trialboot.core.trial.values import (
-    Choice,
-    Decision,
-    Drill,
-    Failure,
-    Policy,
-    Probation,
-    Trial,
-    one_shot_for_probation,
-    pinned_boot_set,
-)
+from trialboot.core.trial.state import Decision, Trial, desired_loader, one_shot_for_probation
+from trialboot.core.trial.values import Choice, Drill, Failure, Policy, Probation
 from trialboot.core.verify.verdict import Verdict
 from trialboot.core.words import Outcome, Phase
 
@@ -37,7 +29,7 @@ POLICY = Policy(armed=True, probation_seconds=7 * 86400.0)
 OLD, NEW, NEXT = (Choice(entry=EntryId(n), boot_set=boot_set(n)) for n in ("old", "new", "next"))
 BOOT = BootId("b")
 PANIC = "Kernel panic - not syncing: Fatal exception"
-BLESSED = Trial(
+BLESSED = flat_trial(
     boot=BOOT,
     running=NEW,
     known_good=NEW.boot_set,
@@ -45,7 +37,7 @@ BLESSED = Trial(
     pinned=True,
     probation=Probation(blessed=NEW, since=AT),
 )
-GUARDED = replace(BLESSED, probation=Probation(blessed=NEW, since=AT, guard=NEW.entry))
+GUARDED = flat_replace(BLESSED, probation=Probation(blessed=NEW, since=AT, guard=NEW.entry))
 DISPLACED = replace(GUARDED, running=OLD)
 RECALL = events.Recalled(at=AT, fingerprint=NEW.boot_set.fingerprint, why="it loses data")
 UNKEPT = events.KeepFailed(at=AT, boot=BOOT, why="damaged")
@@ -96,7 +88,7 @@ def old_panic(at: Timestamp = EARLIER, release: str = OLD.boot_set.release) -> B
 
 
 def test_blessing_starts_probation_unless_probation_is_disabled() -> None:
-    trial = Trial(phase=Phase.TRIAL, boot=BOOT, running=NEW, candidate=NEW, pinned=True)
+    trial = flat_trial(phase=Phase.TRIAL, boot=BOOT, running=NEW, candidate=NEW, pinned=True)
     sound = events.Judgement(
         boot=BOOT, at=AT, verdict=Verdict(outcome=Outcome.SOUND, reasons=("fine",))
     )
@@ -107,7 +99,10 @@ def test_blessing_starts_probation_unless_probation_is_disabled() -> None:
 def test_guard_sets_one_shot_before_changing_default() -> None:
     todo = (BootOnce(NEW.entry), PinKnownGood(OLD.boot_set))
     assert step(BLESSED, seen(once=None), POLICY) == Decision(trial=GUARDED, todo=todo)
-    assert (pinned_boot_set(BLESSED), pinned_boot_set(GUARDED)) == (NEW.boot_set, OLD.boot_set)
+    assert (desired_loader(BLESSED).default, desired_loader(GUARDED).default) == (
+        NEW.boot_set,
+        OLD.boot_set,
+    )
 
 
 def test_guard_one_shot_is_set_again_only_after_it_was_consumed() -> None:
@@ -140,7 +135,7 @@ def test_foreign_one_shot_is_kept_and_ends_guard() -> None:
 
 
 def test_drill_ends_the_guard_and_its_panic_is_not_counted() -> None:
-    trial = step(replace(GUARDED, drill=DRILL), seen(), POLICY).trial
+    trial = step(flat_replace(GUARDED, drill=DRILL), seen(), POLICY).trial
     assert one_shot_for_probation(trial) is None
     assert after(trial, Ending.PANIC).probation == BLESSED.probation
     assert step(trial, UNKEPT, POLICY).trial.known_good == OLD.boot_set
@@ -171,7 +166,10 @@ def test_previous_known_good_is_repaired_and_never_deleted_while_guard_is_active
 
 def test_damaged_previous_known_good_is_dropped_not_made_default() -> None:
     decision = step(GUARDED, UNKEPT, POLICY)
-    assert (pinned_boot_set(decision.trial), decision.trial.previous) == (NEW.boot_set, None)
+    assert (desired_loader(decision.trial).default, decision.trial.previous) == (
+        NEW.boot_set,
+        None,
+    )
     assert decision.todo == (ForgetOnce(),)
 
 
@@ -292,13 +290,13 @@ def test_change_is_marked_failed_without_reboot_after_three_failed_boot_attempts
     trial = after(GUARDED, Ending.ORDERLY, Ending.ORDERLY, runs=OLD)
     assert trial.wants_reboot == f"{NEW.boot_set.release} has not booted"
     decision = ended(trial, Ending.ORDERLY, OLD)
-    assert (todo_of(decision), decision.trial.wants_reboot) == ("ForgetOnce, cordon", "")
+    assert (todo_of(decision), decision.trial.wants_reboot) == ("ForgetOnce spent, cordon", "")
     assert (decision.trial.phase, decision.trial.known_good) == (Phase.CONDEMNED, OLD.boot_set)
 
 
 def test_probation_failure_causes_no_reboot_if_previous_known_good_is_running() -> None:
     decision = ended(after(BLESSED, Ending.PANIC), Ending.PANIC, OLD)
-    assert todo_of(decision) == "PinKnownGood old, ForgetOnce, cordon"
+    assert todo_of(decision) == "PinKnownGood old, cordon"
 
 
 @pytest.mark.parametrize(
@@ -328,8 +326,8 @@ def test_two_lost_one_shots_restore_previous_known_good_without_failing_change()
 
 def test_no_rollback_if_previous_known_good_is_missing_or_another_boot_set_runs() -> None:
     once = after(BLESSED, Ending.PANIC)
-    armed = replace(once, phase=Phase.ARMED, candidate=NEXT)
-    for trial, runs in ((replace(once, previous=None), NEW), (once, NEXT), (armed, NEXT)):
+    armed = flat_replace(once, phase=Phase.ARMED, candidate=NEXT)
+    for trial, runs in ((flat_replace(once, previous=None), NEW), (once, NEXT), (armed, NEXT)):
         decision = ended(trial, Ending.PANIC, runs)
         assert "Reboot" not in todo_of(decision)
         assert "twice" in why_crashes_block_fleet(decision.trial)
@@ -342,7 +340,7 @@ def test_failed_probation_without_guard_changes_default_before_rebooting() -> No
 
 def test_failed_probation_is_reported_even_if_running_previous_known_good_is_damaged() -> None:
     failed = ended(after(BLESSED, Ending.PANIC), Ending.PANIC, OLD)
-    assert todo_of(failed) == "PinKnownGood old, ForgetOnce, cordon"
+    assert todo_of(failed) == "PinKnownGood old, cordon"
     refused = step(failed.trial, replace(UNKEPT, boot=failed.trial.boot), POLICY)
     assert refused.todo == failed.todo[1:]
 
@@ -361,9 +359,9 @@ def test_rollback_waits_until_running_boot_set_is_known() -> None:
     ("trial", "todo"),
     [
         (GUARDED, "ForgetOnce, uncordon"),
-        (replace(BLESSED, probation=None), "PinKnownGood old, uncordon"),
+        (flat_replace(BLESSED, probation=None), "PinKnownGood old, uncordon"),
         (
-            replace(BLESSED, phase=Phase.ARMED, candidate=NEXT),
+            flat_replace(BLESSED, phase=Phase.ARMED, candidate=NEXT),
             "ForgetOnce, PinKnownGood old, uncordon",
         ),
     ],
@@ -371,7 +369,11 @@ def test_rollback_waits_until_running_boot_set_is_known() -> None:
 def test_recall_restores_previous_default_and_requests_one_reboot(trial: Trial, todo: str) -> None:
     decision = step(trial, RECALL, POLICY)
     trial = decision.trial
-    assert (todo_of(decision), pinned_boot_set(trial), trial.cordon) == (todo, OLD.boot_set, False)
+    assert (todo_of(decision), desired_loader(trial).default, trial.cordon) == (
+        todo,
+        OLD.boot_set,
+        False,
+    )
     assert trial.condemned[0].recalled
     assert "it loses data" in trial.wants_reboot
     assert step(trial, RECALL, POLICY) == Decision(trial=trial)
@@ -403,7 +405,7 @@ def test_reboot_after_a_recall_is_not_held_back() -> None:
 def test_recall_is_ignored_if_host_is_on_trial_unpinned_or_lacks_previous_known_good(
     change: dict[str, Any],
 ) -> None:
-    trial = replace(BLESSED, probation=None, **change)
+    trial = flat_replace(BLESSED, probation=None, **change)
     assert why_cannot_recall_now(trial, RECALL.fingerprint)
     assert step(trial, RECALL, POLICY) == Decision(trial=trial)
 

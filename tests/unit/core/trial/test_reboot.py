@@ -4,6 +4,7 @@ from dataclasses import replace
 
 import pytest
 
+from tests.unit.core.trial.flat import flat_replace
 from tests.unit.core.trial.outlooks import HELD, OUTLOOK, ROW
 from tests.unit.core.trial.samples import (
     BACK,
@@ -22,7 +23,8 @@ from tests.unit.core.trial.samples import (
 from trialboot.core.facts import Unknown
 from trialboot.core.nextboot.change import Kind
 from trialboot.core.trial.reboot import why_change_held_back, will_next_boot_set_differ
-from trialboot.core.trial.values import Choice, Hold, Trial
+from trialboot.core.trial.state import Trial
+from trialboot.core.trial.values import Choice, Hold
 from trialboot.core.words import KNOWN_GOOD, Area
 
 HELD_UNTIL = replace(STEADY, hold=Hold(at="", why="freeze", until="2026-01-05T06:00:00Z"))
@@ -41,7 +43,7 @@ CALM = replace(OUTLOOK, wanted=GOOD, changes=())
         (HELD, "the operator holds it (freeze)", False),
         (HELD_UNTIL, "the operator holds it until 2026-01-05T06:00:00Z (freeze)", False),
         (FAILED, "6.1-new has failed here and is not booted again", False),
-        (replace(FAILED, pinned=False), "", True),
+        (flat_replace(FAILED, pinned=False), "", True),
         (replace(FAILED, running=None), "6.1-new has failed here and is not booted again", None),
         (RECOVERED, "6.1-new has failed here and is not booted again", False),
         (BACK, "6.1-new has failed here and is not booted again", False),

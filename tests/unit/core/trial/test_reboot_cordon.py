@@ -5,6 +5,7 @@ from dataclasses import replace
 import pytest
 
 from tests.unit.core.trial import samples as trials
+from tests.unit.core.trial.flat import flat_replace
 from tests.unit.features.notify.rules.verdicts import SOUND, WORSE
 from trialboot.core.facts import BootId
 from trialboot.core.trial.machine import step
@@ -46,7 +47,7 @@ def test_reboot_into_trial_cordons_and_sets_condition_unknown():
     ],
 )  # fmt: skip
 def test_new_boot_sets_node_state_from_current_phase(phase, reason, cordoned, condition, message):
-    trial = replace(HERE_AT_REST, phase=phase, condemned=(FAILED,))
+    trial = flat_replace(HERE_AT_REST, phase=phase, condemned=(FAILED,))
     desired = desired_state_after_boot(trial, PROVEN, AT)
     assert desired == DesiredState(
         cordoned=cordoned, reason=reason, message=message, condition=condition, boot=HERE, at=AT

@@ -4,6 +4,7 @@ from dataclasses import replace
 
 import pytest
 
+from tests.unit.core.trial.flat import flat_replace, flat_trial
 from tests.unit.core.trial.pinned_trials import (
     DRILLING,
     GUARDED,
@@ -23,7 +24,7 @@ from trialboot.core.trial.removal import (
     is_foreign_one_shot,
     may_have_pinned_known_good,
 )
-from trialboot.core.trial.values import Decision, Trial
+from trialboot.core.trial.state import Decision, Trial
 
 UNREAD = Unknown("not understood")
 
@@ -35,7 +36,7 @@ UNREAD = Unknown("not understood")
         (ONCE_OLD, STEADY, (REBOOT,), True),
         (ONCE_OLD, TRIAL, (), True),
         (ONCE_NEW, TRIAL, (), False),
-        (ONCE_OLD, replace(TRIAL, replaced=OLDER), (), False),
+        (ONCE_OLD, flat_replace(TRIAL, replaced=OLDER), (), False),
         (ONCE_OLD, DRILLING, (), False),
         (ONCE_NEW, GUARDED, (), False),
         (ONCE_OLD, STEADY, (BootOnce(OLD.id),), False),
@@ -66,8 +67,8 @@ def test_reinstall_repairs_the_default_before_other_actions(trial):
     [
         None,
         UNREAD,
-        Decision(trial=Trial(known_good=GOOD)),
-        Decision(trial=Trial(pinned=True)),
+        Decision(trial=flat_trial(known_good=GOOD)),
+        Decision(trial=flat_trial(pinned=True)),
         Decision(trial=STEADY, todo=(Repair(GOOD),)),
     ],
 )
@@ -80,7 +81,7 @@ def test_reinstall_adds_no_repair_if_unpinned_or_already_pending(record):
     [
         (None, False),
         (Decision(trial=Trial()), False),
-        (Decision(trial=Trial(known_good=GOOD)), True),
+        (Decision(trial=flat_trial(known_good=GOOD)), True),
         (UNREAD, True),
     ],
 )

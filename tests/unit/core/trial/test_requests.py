@@ -4,6 +4,7 @@ from dataclasses import replace
 
 import pytest
 
+from tests.unit.core.trial.flat import flat_replace
 from tests.unit.core.trial.samples import (
     ARMED,
     AT,
@@ -38,7 +39,8 @@ from trialboot.core.trial.events import (
 )
 from trialboot.core.trial.machine import step
 from trialboot.core.trial.requests import why_request_refused
-from trialboot.core.trial.values import Choice, Hold, Trial, is_exempt_from_permission
+from trialboot.core.trial.state import Trial, is_exempt_from_permission
+from trialboot.core.trial.values import Choice, Hold
 from trialboot.core.words import Phase
 
 HOLD = Held(at=AT, why="freeze until Monday")
@@ -127,7 +129,7 @@ def test_roll_back_command_marks_running_trial_failed_and_reboots() -> None:
 
 @pytest.mark.parametrize("phase", [Phase.STEADY, Phase.ARMED, Phase.RECOVERED])
 def test_roll_back_after_blessing_returns_to_previous_known_good(phase: Phase) -> None:
-    decision = step(replace(BLESSED, phase=phase), BACK_NOW, ARMED)
+    decision = step(flat_replace(BLESSED, phase=phase), BACK_NOW, ARMED)
     after = decision.trial
     assert todo_of(decision) == f"PinKnownGood good, cordon, Secure good, Reboot {HERE}"
     assert (after.phase, after.known_good, after.previous) == (
@@ -172,7 +174,7 @@ def test_bless_can_create_first_known_good() -> None:
 
 @pytest.mark.parametrize("running", [GOOD, NEW])
 def test_failed_bless_after_observe_mode_leaves_nothing_pinned(running: Choice) -> None:
-    unpinned = replace(STEADY, pinned=False, previous=OTHER.boot_set, running=running)
+    unpinned = flat_replace(STEADY, pinned=False, previous=OTHER.boot_set, running=running)
     blessed = step(unpinned, BLESS, ARMED).trial
     after = step(blessed, KeepFailed(at=AT, boot=HERE, why="no room"), ARMED).trial
     assert (blessed.pinned, after.pinned, after.known_good) == (True, False, None)
@@ -196,7 +198,7 @@ REFUSALS = {
     "roll-back: another boot": (TRYING, replace(BACK_NOW, boot=LATER), NOT_KNOWN),
     "bless: not known what runs": (replace(STEADY, running=None), BLESS, NOT_KNOWN),
     "bless: another one is armed": (
-        replace(PICKED_OTHER, phase=Phase.ARMED, candidate=NEW),
+        flat_replace(PICKED_OTHER, phase=Phase.ARMED, candidate=NEW),
         BLESS,
         "another change is armed: «trialboot hold» withdraws it, then bless",
     ),

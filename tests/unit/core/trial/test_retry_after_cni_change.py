@@ -2,6 +2,7 @@
 
 from dataclasses import replace
 
+from tests.unit.core.trial.flat import flat_replace
 from tests.unit.core.trial.samples import (
     ARMED,
     AT,
@@ -25,7 +26,8 @@ from tests.unit.core.trial.samples import (
 )
 from trialboot.core.trial.events import Cured
 from trialboot.core.trial.machine import step
-from trialboot.core.trial.values import MAX_CURES, Choice, Policy, Trial
+from trialboot.core.trial.state import Trial
+from trialboot.core.trial.values import MAX_CURES, Choice, Policy
 from trialboot.core.words import Phase
 
 
@@ -97,11 +99,11 @@ def test_failure_unrelated_to_cni_programs_is_not_retried() -> None:
 
 def test_automatic_retry_needs_armed_host_at_rest_with_known_boot_set() -> None:
     failed = back(refused("old"))
-    assert is_changed_by(replace(failed, phase=Phase.STEADY), cure("new"))
+    assert is_changed_by(flat_replace(failed, phase=Phase.STEADY), cure("new"))
     assert not is_changed_by(failed, cure("new"), OBSERVE)
     assert not is_changed_by(replace(failed, running=None), cure("new"))
     for phase in (Phase.TRIAL, Phase.CONDEMNED, Phase.STRANDED):
-        assert not is_changed_by(replace(failed, phase=phase), cure("new"))
+        assert not is_changed_by(flat_replace(failed, phase=phase), cure("new"))
     for trial in (STEADY, WAITING, RECOVERED, failed):
         assert not is_changed_by(trial, cure("new", OTHER))
 

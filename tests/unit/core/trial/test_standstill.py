@@ -5,6 +5,7 @@ from typing import Any
 
 import pytest
 
+from tests.unit.core.trial.flat import flat_replace
 from tests.unit.core.trial.stalled_trial import GOOD, MENU, OLD, OTHER, OWN, TRIAL
 from tests.unit.core.verify.samples import boot_set
 from trialboot.core.facts import BootId, EntryId, Unknown
@@ -38,7 +39,7 @@ def with_line(words: str) -> Kernel:
 
 @pytest.mark.parametrize("phase", [Phase.ARMED, Phase.TRIAL])
 def test_stalled_trial_is_rolled_back(phase: Phase) -> None:
-    assert why_no_reboot_after_stall(replace(NOW, trial=replace(TRIAL, phase=phase))) == ""
+    assert why_no_reboot_after_stall(replace(NOW, trial=flat_replace(TRIAL, phase=phase))) == ""
 
 
 def test_systemd_unit_argument_does_not_block_rollback_if_known_good_has_it_too() -> None:
@@ -46,7 +47,7 @@ def test_systemd_unit_argument_does_not_block_rollback_if_known_good_has_it_too(
     own = replace(OWN, arguments=f"ro trialboot.boot={good.fingerprint}")
     now = replace(
         NOW,
-        trial=replace(TRIAL, known_good=good),
+        trial=flat_replace(TRIAL, known_good=good),
         kernel=with_line("ro systemd.unit=node.target"),
         menu=replace(MENU, entries=(own, replace(OTHER, arguments="ro systemd.unit=node.target"))),
     )
@@ -62,8 +63,8 @@ def test_systemd_unit_argument_does_not_block_rollback_if_known_good_has_it_too(
         ({"trial": None}, "there is no record: is /var a file system that is not mounted?"),
         ({"trial": Unknown("not JSON")}, "the record cannot be read: not JSON"),
         ({"trial": replace(TRIAL, report_only="set aside")}, "set aside"),
-        ({"trial": replace(TRIAL, candidate=None)}, "no trial is on"),
-        ({"trial": replace(TRIAL, pinned=False)}, "no trial is on"),
+        ({"trial": flat_replace(TRIAL, candidate=None)}, "no trial is on"),
+        ({"trial": flat_replace(TRIAL, pinned=False)}, "no trial is on"),
         ({"kernel": Unknown("/proc/version: gone")}, "/proc/version: gone"),
         (
             {"kernel": replace(KERNEL, command_line=f"{KEPT} ro trialboot.boot=0123")},
@@ -100,8 +101,8 @@ def test_systemd_unit_argument_does_not_block_rollback_if_known_good_has_it_too(
             "the boot loader's default, «new», is not the known-good",
         ),
         (
-            {"trial": replace(TRIAL, known_good=None)},
-            "the boot loader's default, «trialboot-known-good», is not the known-good",
+            {"trial": flat_replace(TRIAL, known_good=None)},
+            "no trial is on",
         ),
         (
             {"menu": replace(MENU, entries=(replace(OWN, doubt="no kernel"),))},
@@ -152,7 +153,7 @@ def test_candidate_with_inherited_trialboot_argument_is_rolled_back() -> None:
 @pytest.mark.parametrize("phase", sorted(set(Phase) - {Phase.ARMED, Phase.TRIAL}))
 def test_no_rollback_outside_armed_and_trial_phases(phase: Phase) -> None:
     assert (
-        why_no_reboot_after_stall(replace(NOW, trial=replace(TRIAL, phase=phase)))
+        why_no_reboot_after_stall(replace(NOW, trial=flat_replace(TRIAL, phase=phase)))
         == "no trial is on"
     )
 
@@ -183,7 +184,9 @@ def test_stalled_boot_of_replaced_candidate_is_rolled_back() -> None:
     before = Choice(entry=EntryId("old"), boot_set=boot_set("before"))
     ran = replace(KERNEL, command_line="BOOT_IMAGE=/old ro")
     assert (
-        why_no_reboot_after_stall(replace(NOW, trial=replace(TRIAL, replaced=before), kernel=ran))
+        why_no_reboot_after_stall(
+            replace(NOW, trial=flat_replace(TRIAL, replaced=before), kernel=ran)
+        )
         == ""
     )
 

@@ -16,27 +16,18 @@ from functools import cache
 from itertools import product
 from typing import Final, NamedTuple
 
+from tests.unit.core.trial.flat import flat_replace
 from tests.unit.core.verify.samples import boot_set
 from trialboot.core.facts import BootId, EntryId
 from trialboot.core.language import Word
-from trialboot.core.trial.actions import (
-    Action,
-    ForgetOnce,
-    Reboot,
-    Tell,
-    Unpin,
-)
+from trialboot.core.trial.actions import Action, ForgetOnce, Reboot, Tell, Unpin
 from trialboot.core.trial.boot_end import BootEnd
-from trialboot.core.trial.events import (
-    BootPartitionFull,
-    Damaged,
-    Event,
-    GoesAlone,
-)
+from trialboot.core.trial.events import BootPartitionFull, Damaged, Event, GoesAlone
 from trialboot.core.trial.loader_release import without_completed_actions
 from trialboot.core.trial.machine import step
 from trialboot.core.trial.node import DesiredState
-from trialboot.core.trial.values import Decision, Policy
+from trialboot.core.trial.state import Decision
+from trialboot.core.trial.values import Policy
 from trialboot.core.verify.verdict import Verdict
 from trialboot.core.words import Outcome
 
@@ -312,7 +303,7 @@ class Shelf:
         trial, todo = self.decisions[stored].trial, self.decisions[stored].todo
         if trial.drill:
             cut_off = trial.drill.cut_off and BEFORE
-            trial = replace(trial, drill=replace(trial.drill, boot=BEFORE, cut_off=cut_off))
+            trial = flat_replace(trial, drill=replace(trial.drill, boot=BEFORE, cut_off=cut_off))
         if trial.boot == NOW:
             trial = replace(trial, boot=BEFORE)
         todo = tuple(Reboot("", BEFORE) if isinstance(a, Reboot) else a for a in todo)

@@ -7,6 +7,7 @@ from dataclasses import replace
 
 import pytest
 
+from tests.unit.core.trial.flat import flat_trial
 from tests.unit.core.verify.node_changes import NO_CILIUM, REMOTE_FLANNEL
 from tests.unit.core.verify.nodes import (
     AWS,
@@ -29,7 +30,8 @@ from trialboot.core.facts import BootId, EntryId
 from trialboot.core.trial.actions import Reboot, Tell
 from trialboot.core.trial.events import Booted
 from trialboot.core.trial.machine import step
-from trialboot.core.trial.values import Choice, Decision, Policy, Trial
+from trialboot.core.trial.state import Decision
+from trialboot.core.trial.values import Choice, Policy
 from trialboot.core.verify.proof import Proof, Reach, check_active_proof
 from trialboot.core.words import Phase
 
@@ -297,7 +299,7 @@ def choice(name: str) -> Choice:
 
 def back_after_a_panic() -> Decision:
     good, new = choice("good"), choice("new")
-    waiting = Trial(
+    waiting = flat_trial(
         phase=Phase.ARMED,
         boot=BootId("before"),
         running=good,

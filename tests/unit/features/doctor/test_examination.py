@@ -14,13 +14,14 @@ from tests.fakes.folder import folder_host
 from tests.system.packages import STARTED_BY_BOOT
 from tests.unit.boot_hosts import protected
 from tests.unit.cli.shell import Shell
+from tests.unit.core.trial.flat import flat_trial
 from tests.unit.screens.verdicts import with_an_old_library, with_cilium
 from tests.unit.workers.debian_host import OLD, Debian, debian
 from trialboot.core.errors import HostError
 from trialboot.core.facts import Unknown
 from trialboot.core.gate.board import Membership
 from trialboot.core.trial.outlook import Outlook
-from trialboot.core.trial.values import Decision, Trial
+from trialboot.core.trial.state import Decision
 from trialboot.core.words import Level
 from trialboot.features.doctor.examination import read_host_facts
 from trialboot.features.doctor.rules.diagnosis import diagnose
@@ -53,7 +54,7 @@ def keep_what_runs(host: Debian, *, pinned: bool) -> None:
             firmware="/lib/firmware",
         ),
     )
-    trial = Trial(known_good=good, pinned=pinned)
+    trial = flat_trial(known_good=good, pinned=pinned)
     store.save_decision(host.host, Decision(trial=trial))
 
 

@@ -15,10 +15,11 @@ from tests.unit.boot_hosts import (
     systemd_boot,
 )
 from tests.unit.cli.shell import Shell
+from tests.unit.core.trial.flat import flat_trial
 from tests.unit.loaders.host_folder import PLAIN
 from tests.unit.loaders.machines import of_fedora
 from trialboot.core.errors import HostError
-from trialboot.core.trial.values import Decision, Trial
+from trialboot.core.trial.state import Decision
 from trialboot.loaders.safety_facts import WATCHDOG_IN_INITRD
 from trialboot.writers import store
 from trialboot.writers.dropins import DROP_INS, DoctorSetting
@@ -151,7 +152,7 @@ class Fedora(Shell):
         super().__init__(root)
         machine = of_fedora(controlled_fedora(root, "xfs", saved_entry=f"{MACHINE}-{FEDORA_OLD}"))
         machine.pin()
-        trial = Trial(known_good=machine.boot_set, pinned=True)
+        trial = flat_trial(known_good=machine.boot_set, pinned=True)
         store.save_decision(self.host, Decision(trial=trial))
         self.write("/usr/lib/sysimage/rpm/rpmdb.sqlite", "")
         self.write("/usr/sbin/grubby", "")

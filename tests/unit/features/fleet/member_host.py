@@ -10,7 +10,8 @@ from tests.fakes.pki import PKI
 from tests.unit.core.trial import samples as trials
 from tests.unit.core.trial.outlooks import OUTLOOK
 from tests.unit.features.fleet.rules.samples import NEW
-from trialboot.core.trial.values import Decision, Moment, Trial
+from trialboot.core.trial.state import Decision, Trial
+from trialboot.core.trial.values import Moment
 from trialboot.host.door import Host
 from trialboot.writers import store
 

@@ -8,6 +8,7 @@ from tests.fakes.folder import folder_host, write
 from tests.fakes.lockserver import LockServer
 from tests.unit.cluster.desired_states import condition_of
 from tests.unit.core.trial import samples as trials
+from tests.unit.core.trial.flat import flat_replace
 from tests.unit.core.trial.outlooks import OUTLOOK
 from tests.unit.features.fleet.member_host import MINE, armed_host, configure
 from tests.unit.features.fleet.member_host import WAITING as ARMED
@@ -17,7 +18,8 @@ from trialboot.core.facts import Unknown
 from trialboot.core.gate.board import Asked, Membership, Waiting
 from trialboot.core.timestamp import NEVER
 from trialboot.core.trial.downtime import Absence
-from trialboot.core.trial.values import Decision, Hold
+from trialboot.core.trial.state import Decision
+from trialboot.core.trial.values import Hold
 from trialboot.core.words import Answer, Phase, Said
 from trialboot.features.fleet import ask_worker
 from trialboot.features.fleet.rules.messages import parse_board, serialize_entry
@@ -112,7 +114,7 @@ def test_second_node_waits_and_writes_no_board_entry(down, server):
 def alone(down):
     """The same node, whose operator has said go-alone."""
     fingerprint = ARMED.candidate.boot_set.fingerprint
-    store.save_decision(down.host, Decision(trial=replace(ARMED, alone=fingerprint)))
+    store.save_decision(down.host, Decision(trial=flat_replace(ARMED, alone=fingerprint)))
     return down
 
 
@@ -201,9 +203,9 @@ NO_TRIAL: dict[str, object] = {
     "observe mode": 'mode = "observe"',
     "no cluster": 'mode = "armed"\nnode.enabled = false',
     "it rests": trials.STEADY,
-    "the trial is on": replace(ARMED, phase=Phase.TRIAL),
-    "nothing is pinned": replace(ARMED, pinned=False),
-    "there is no candidate": replace(ARMED, candidate=None),
+    "the trial is on": flat_replace(ARMED, phase=Phase.TRIAL),
+    "nothing is pinned": flat_replace(ARMED, pinned=False),
+    "there is no candidate": flat_replace(ARMED, candidate=None),
     "it was held a moment ago": replace(ARMED, hold=Hold(at=NEVER, why="freeze")),
 }
 
@@ -303,7 +305,7 @@ def test_configured_fleetlock_server_is_used_instead_of_board(down, server):
         store.save(down.host, store.MEMBERSHIP, Membership())
         lock.holders["default"] = {"somebody"}
         assert not down.asks().permission.is_granted
-        alone = replace(ARMED, alone=ARMED.candidate.boot_set.fingerprint)
+        alone = flat_replace(ARMED, alone=ARMED.candidate.boot_set.fingerprint)
         store.save_decision(down.host, Decision(trial=alone))
         assert down.asks().permission.is_granted
     assert sent(server) == []

@@ -7,9 +7,11 @@ import pytest
 
 from tests.fakes.apiserver import ApiServer
 from tests.fakes.folder import folder_host, write
+from tests.unit.core.trial.flat import flat_replace
 from tests.unit.features.fleet.rules.nodes import BLESSED, RECOVERED, WAITING
 from trialboot.core.errors import ClusterAwayError
-from trialboot.core.trial.values import Decision, Trial, make_node_update_action
+from trialboot.core.trial.node_updates import make_node_update_action
+from trialboot.core.trial.state import Decision, Trial
 from trialboot.features.fleet.rules.summary import RETRY, SUMMARY, parse_summary
 from trialboot.host.door import Host
 from trialboot.workers import node, uninstall
@@ -62,7 +64,7 @@ def test_blessing_moves_kernel_release_from_waiting_label_to_known_good_label(
 def test_api_server_accepts_label_for_any_kernel_release(
     host: Host, server: ApiServer, release: str
 ) -> None:
-    deliver(host, replace(BLESSED, known_good=replace(BLESSED.known_good, release=release)))
+    deliver(host, flat_replace(BLESSED, known_good=replace(BLESSED.known_good, release=release)))
     assert metadata(server)["labels"]["trialboot.io/known-good"].startswith(release[:3])
     assert parse_summary(metadata(server)["annotations"][SUMMARY]).known_good == release
 
@@ -78,7 +80,7 @@ def test_disarming_removes_labels_and_condition(host: Host, server: ApiServer) -
     deliver(host, WAITING)
     deliver(host, BLESSED, "Observing")  # the boot loader could not be given back
     assert conditions(server) == {"Ready", "BootProven"}
-    deliver(host, replace(BLESSED, pinned=False), "Observing")
+    deliver(host, flat_replace(BLESSED, pinned=False), "Observing")
     assert metadata(server).keys().isdisjoint({"labels", "annotations"})
     assert conditions(server) == {"Ready"}
     server.log.clear()

@@ -25,7 +25,7 @@ from tests.unit.features.fleet.rules.own_entries import BLESSED
 from tests.unit.features.fleet.rules.samples import NEW, says
 from trialboot.core.errors import ClusterAwayError, HostError, RefusedError
 from trialboot.core.gate.board import Asked, Claim, Membership
-from trialboot.core.trial.values import Trial
+from trialboot.core.trial.state import Trial
 from trialboot.core.words import Answer, Said
 from trialboot.features.fleet import ask_worker, poll_worker
 from trialboot.features.fleet.rules.messages import parse_board, serialize_entry

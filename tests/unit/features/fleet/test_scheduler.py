@@ -8,6 +8,7 @@ from typing import Any
 import pytest
 
 from tests.unit.core.trial import samples as trials
+from tests.unit.core.trial.flat import flat_replace
 from tests.unit.core.trial.outlooks import OUTLOOK
 from tests.unit.daemon.desk import Desk
 from tests.unit.features.fleet.rules.answers import GO, NO
@@ -17,7 +18,8 @@ from tests.unit.features.fleet.rules.samples import NEW, at
 from trialboot.config import Config, FleetConfig, NodeConfig
 from trialboot.core.errors import ClusterAwayError, RefusedError
 from trialboot.core.gate.board import Asked, Membership, Permission, Recall
-from trialboot.core.trial.values import Decision, Moment
+from trialboot.core.trial.state import Decision
+from trialboot.core.trial.values import Moment
 from trialboot.core.words import Answer
 from trialboot.features.fleet.rules.poll import Looked
 from trialboot.features.fleet.rules.poll_times import RARELY, SOON
@@ -303,7 +305,7 @@ def test_invalid_board_setting_is_reported_until_corrected(desk: FleetDesk) -> N
 
 def test_recall_is_applied_or_reported_as_impossible(desk: FleetDesk) -> None:
     desk.more = {"recall": Recall(fingerprint=CLAIM.fingerprint, part="kernel 2")}
-    desk.decision = Decision(trial=replace(BLESSED, previous=None))
+    desk.decision = Decision(trial=flat_replace(BLESSED, previous=None))
     desk.later(20)
     (trouble,) = desk.publisher.trouble_lines
     assert trouble.startswith("recall: kernel 2 is recalled, but this node cannot go back")
@@ -329,7 +331,7 @@ def test_node_needs_no_reservation_if_operator_lets_it_bypass_the_fleet(desk: Fl
     desk.more = {"must_reserve": True}
     desk.later(20)
     before = desk.fleet.last_answer
-    desk.decision = Decision(trial=replace(trials.WAITING, alone=CLAIM.fingerprint))
+    desk.decision = Decision(trial=flat_replace(trials.WAITING, alone=CLAIM.fingerprint))
     assert before is not None
     assert before.must_reserve
     assert desk.fleet.last_answer == replace(before, must_reserve=False)

@@ -15,7 +15,8 @@ from tests.unit.features.fleet.rules.samples import NEW, at
 from trialboot.core.facts import BootId
 from trialboot.core.gate.armed import IN_VAIN
 from trialboot.core.gate.board import Asked
-from trialboot.core.trial.values import Decision, Moment
+from trialboot.core.trial.state import Decision
+from trialboot.core.trial.values import Moment
 from trialboot.core.words import Answer
 from trialboot.features.fleet import ask_worker, poll_worker
 from trialboot.features.fleet.stored_state import read_last_fleet_answer

@@ -17,7 +17,7 @@ from tests.unit.features.fleet.rules.samples import NEW, says
 from trialboot.cluster.view import parse_pods_that_should_run
 from trialboot.core.errors import ClusterAwayError
 from trialboot.core.gate.board import Asked, Entry, Membership
-from trialboot.core.trial.values import Decision, Trial
+from trialboot.core.trial.state import Decision, Trial
 from trialboot.core.verify.cluster_promises import Resource
 from trialboot.core.verify.contract import Contract
 from trialboot.core.words import Answer, Said

@@ -11,7 +11,7 @@ from tests.unit.core.trial.incident import BACK_BOOT, GOOD_BOOT, OUTLOOK, TRIAL,
 from tests.unit.core.trial.samples import ARMED, BLESSING, ON_TRIAL, UNKEPT
 from trialboot.core.trial.downtime import Absence
 from trialboot.core.trial.machine import step
-from trialboot.core.trial.values import Decision
+from trialboot.core.trial.state import Decision
 from trialboot.features.history.history_file import HISTORY, read_history
 from trialboot.features.history.recorder import HistoryRecorder
 from trialboot.features.history.rules.boots import End

@@ -5,6 +5,7 @@ from pathlib import Path
 
 import pytest
 
+from tests.unit.core.trial.flat import flat_replace, flat_trial
 from tests.unit.core.trial.samples import GOOD, NEW
 from tests.unit.daemon.desk import Desk
 from tests.unit.features.notify.queued import waiting
@@ -12,7 +13,7 @@ from tests.unit.report.states import observed
 from trialboot.core.errors import HostError
 from trialboot.core.trial.actions import Action, PinKnownGood
 from trialboot.core.trial.observed import Observed, Would
-from trialboot.core.trial.values import Decision, Trial
+from trialboot.core.trial.state import Decision, Trial
 from trialboot.core.words import Phase
 from trialboot.features.notify.queue import BESIDE, FOLDER
 from trialboot.features.notify.scheduler import (
@@ -23,9 +24,9 @@ from trialboot.features.notify.scheduler import (
 )
 from trialboot.writers import store
 
-STEADY = Trial(known_good=GOOD.boot_set, pinned=True)
-TRIAL = replace(STEADY, phase=Phase.TRIAL, candidate=NEW)
-BLESSED = replace(STEADY, known_good=NEW.boot_set)
+STEADY = flat_trial(known_good=GOOD.boot_set, pinned=True)
+TRIAL = flat_replace(STEADY, phase=Phase.TRIAL, candidate=NEW)
+BLESSED = flat_replace(STEADY, known_good=NEW.boot_set)
 
 
 class NoticeDesk(Desk):
@@ -34,7 +35,7 @@ class NoticeDesk(Desk):
     worker, longest_run = "notify", BEFORE_REBOOT
 
     def __init__(self, root: Path) -> None:
-        self.trial = replace(STEADY, phase=Phase.ARMED, candidate=NEW)
+        self.trial = flat_replace(STEADY, phase=Phase.ARMED, candidate=NEW)
         super().__init__(root)
         self.program = self.write("/etc/trialboot/notify.d/10-a", "#!/bin/sh\n")
         self.program.chmod(0o755)
@@ -88,7 +89,7 @@ def test_delivery_is_retried_even_if_worker_exit_was_missed(desk: NoticeDesk) ->
 def test_events_undelivered_before_rollback_are_retried_after_reboot(desk: NoticeDesk) -> None:
     desk.error = HostError("it ran into its time limit")
     desk.learns(TRIAL)
-    desk.learns(replace(TRIAL, phase=Phase.CONDEMNED))
+    desk.learns(flat_replace(TRIAL, phase=Phase.CONDEMNED))
     desk.notices.deliver_before_reboot()
     assert len(desk.starts) == 1
     assert waiting(desk.host) == ["trial-began", "trial-failed"]

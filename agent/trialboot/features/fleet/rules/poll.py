@@ -13,12 +13,9 @@ from trialboot.core.facts import BootId, Unknown
 from trialboot.core.gate.armed import candidate_if_armed
 from trialboot.core.gate.board import Board, Candidate, Claim, Entry, Permission, Rules
 from trialboot.core.timestamp import Timestamp, seconds_between
-from trialboot.core.trial.values import Trial
+from trialboot.core.trial.state import Trial
 from trialboot.core.words import Answer, Said
-from trialboot.features.fleet.rules.decision import (
-    decide_permission,
-    find_waiting_worker_node,
-)
+from trialboot.features.fleet.rules.decision import decide_permission, find_waiting_worker_node
 from trialboot.features.fleet.rules.evidence import (
     find_kernel_part,
     gather_evidence,

@@ -15,7 +15,7 @@ from trialboot.core.gate.board import Asked, Candidate, Claim, Entry, Membership
 from trialboot.core.sha256 import sha256
 from trialboot.core.timestamp import Timestamp, seconds_between
 from trialboot.core.trial.doubt import first_doubt, open_doubts
-from trialboot.core.trial.values import Trial, is_known_good
+from trialboot.core.trial.state import Trial, is_known_good
 from trialboot.core.words import Answer, Control, Outcome, Phase
 from trialboot.features.fleet.rules.own_entry import LEAVE_LASTS, ThisNode
 from trialboot.features.fleet.rules.poll import CONTROL_PLANE, Looked, has_own_entry_changed

@@ -9,7 +9,8 @@ from typing import Final
 from trialboot.core.facts import Unknown
 from trialboot.core.gate.board import Board, Candidate, Entry
 from trialboot.core.timestamp import Timestamp, seconds_between
-from trialboot.core.trial.values import AT_REST, Trial
+from trialboot.core.trial.state import Trial
+from trialboot.core.trial.values import AT_REST
 from trialboot.core.words import Outcome, Said
 from trialboot.features.fleet.rules.soak import boot_digest
 from trialboot.features.fleet.rules.waits import FleetWait

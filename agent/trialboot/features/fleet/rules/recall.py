@@ -20,7 +20,7 @@ from trialboot.core.gate.board import (
 )
 from trialboot.core.timestamp import Timestamp, seconds_between
 from trialboot.core.trial.probation import why_cannot_recall_now
-from trialboot.core.trial.values import Trial
+from trialboot.core.trial.state import Trial
 from trialboot.core.words import Answer, Outcome, Said
 from trialboot.features.fleet.rules.decision import find_recalled_change_part
 from trialboot.features.fleet.rules.evidence import count_distinct_nodes

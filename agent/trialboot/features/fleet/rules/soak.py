@@ -11,7 +11,7 @@ from trialboot.core.dataclass import dataclass
 from trialboot.core.gate.board import Board, Entry, Rules
 from trialboot.core.sha256 import sha256
 from trialboot.core.timestamp import Timestamp, add_seconds, seconds_between
-from trialboot.core.trial.values import Trial, is_known_good
+from trialboot.core.trial.state import Trial, is_known_good
 from trialboot.core.words import Outcome, short_fingerprint
 from trialboot.features.fleet.rules.evidence import find_soak_to_recheck
 

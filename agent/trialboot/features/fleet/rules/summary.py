@@ -21,13 +21,8 @@ from trialboot.core.trial.behind import Behind
 from trialboot.core.trial.outlook import Outlook
 from trialboot.core.trial.probation import why_crashes_block_fleet
 from trialboot.core.trial.reboot import why_change_held_back
-from trialboot.core.trial.values import (
-    AT_REST,
-    Choice,
-    Trial,
-    is_exempt_from_permission,
-    is_failed_boot_set,
-)
+from trialboot.core.trial.state import Trial, is_exempt_from_permission, is_failed_boot_set
+from trialboot.core.trial.values import AT_REST, Choice
 from trialboot.core.words import Phase, phase_display_name, short_fingerprint
 
 PHASE: Final = "trialboot.io/phase"

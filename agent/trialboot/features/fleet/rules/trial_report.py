@@ -9,7 +9,8 @@ from trialboot.core.gate.board import Board, Claim, Entry
 from trialboot.core.timestamp import Timestamp, seconds_between
 from trialboot.core.trial.doubt import first_doubt
 from trialboot.core.trial.probation import why_crashes_block_fleet
-from trialboot.core.trial.values import Condemned, Trial, summarize_verdict_reasons
+from trialboot.core.trial.state import Trial, summarize_verdict_reasons
+from trialboot.core.trial.values import Condemned
 from trialboot.core.verify.verdict import Verdict
 from trialboot.core.words import Control, Outcome, Phase, Said, short_fingerprint
 from trialboot.features.fleet.rules.evidence import is_confirmed_success

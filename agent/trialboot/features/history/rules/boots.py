@@ -15,7 +15,8 @@ from trialboot.core.nextboot.change import Change
 from trialboot.core.timestamp import NEVER, Timestamp
 from trialboot.core.trial.events import Judgement
 from trialboot.core.trial.outlook import Outlook
-from trialboot.core.trial.values import NO_BOOT, Condemned, Moment, Trial
+from trialboot.core.trial.state import Trial
+from trialboot.core.trial.values import NO_BOOT, Condemned, Moment
 from trialboot.core.verify.verdict import CheckAnswer, Verdict, is_check_idle
 from trialboot.core.words import Outcome, Phase
 

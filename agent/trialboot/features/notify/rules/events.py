@@ -8,8 +8,7 @@ from trialboot.core.packages.origin import find_boot_set_origin
 from trialboot.core.packages.transaction import Journal
 from trialboot.core.timestamp import Timestamp
 from trialboot.core.trial.observed import ObservedBoot, Would
-from trialboot.core.trial.values import (
-    AT_REST,
+from trialboot.core.trial.state import (
     Trial,
     is_known_good,
     is_last_failure_a_shared_fault,
@@ -17,6 +16,7 @@ from trialboot.core.trial.values import (
     last_failure_reason,
     summarize_verdict_reasons,
 )
+from trialboot.core.trial.values import AT_REST
 from trialboot.core.words import Control, Outcome, Phase
 from trialboot.features.notify.rules.notification import Known, Notification, NotifiedEvent
 

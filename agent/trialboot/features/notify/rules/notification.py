@@ -8,7 +8,7 @@ from trialboot.core.plain_text import escape_to_single_line
 from trialboot.core.timestamp import Timestamp
 from trialboot.core.trial.actions import Keep, PinKnownGood
 from trialboot.core.trial.observed import ObservedBoot
-from trialboot.core.trial.values import Decision, Trial
+from trialboot.core.trial.state import Decision, Trial
 
 FORMAT: Final = 1
 """Number of the document's format. Keys may be added to a format, and never renamed."""

@@ -3,6 +3,7 @@
 from dataclasses import replace
 from typing import Any, NamedTuple
 
+from tests.unit.core.trial.flat import flat_replace
 from tests.unit.features.fleet.rules.samples import at, says
 from trialboot.core.gate.board import Entry
 from trialboot.core.words import Phase, Said
@@ -20,10 +21,10 @@ NOW = at(60)
 REFUSED = "verdict worse: cilium-agent: the kernel refused its programs"
 
 STEADY = NodeSummary(known_good=OLD, token="1")  # noqa: S106  it is no secret
-ARMED = replace(STEADY, phase=Phase.ARMED, release=NEW, parts=(PART,), like="ice", waits=True)
-ON_TRIAL = replace(ARMED, phase=Phase.TRIAL, waits=False)
-BLESSED = replace(STEADY, known_good=NEW)
-RECOVERED = replace(ON_TRIAL, phase=Phase.RECOVERED, failure=REFUSED)
+ARMED = flat_replace(STEADY, phase=Phase.ARMED, release=NEW, parts=(PART,), like="ice", waits=True)
+ON_TRIAL = flat_replace(ARMED, phase=Phase.TRIAL, waits=False)
+BLESSED = flat_replace(STEADY, known_good=NEW)
+RECOVERED = flat_replace(ON_TRIAL, phase=Phase.RECOVERED, failure=REFUSED)
 
 
 class Sample(NamedTuple):
@@ -100,7 +101,10 @@ SAMPLES = {
         [
             node("cp1", ARMED, role="control-plane"),
             node("w1", ARMED),
-            node("w2", replace(ARMED, phase=Phase.STEADY, held="the operator holds it (freeze)")),
+            node(
+                "w2",
+                flat_replace(ARMED, phase=Phase.STEADY, held="the operator holds it (freeze)"),
+            ),
         ],
         data(report("w1", Said.NEXT, 40, volunteers=True)),
     ),
@@ -126,7 +130,10 @@ SAMPLES = {
         [node("w1", RECOVERED), *WAITERS], data(FAILURE, gate="open")
     ),
     "stranded": Sample(
-        [node("w1", replace(RECOVERED, phase=Phase.STRANDED), "Stranded", "no route"), *WAITERS],
+        [
+            node("w1", flat_replace(RECOVERED, phase=Phase.STRANDED), "Stranded", "no route"),
+            *WAITERS,
+        ],
         data(FAILURE),
     ),
     "worse": Sample([node("w1", STEADY, "NetworkWorse", "no change to blame: no route")], {}),

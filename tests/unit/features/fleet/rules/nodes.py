@@ -4,11 +4,13 @@ from dataclasses import replace
 from typing import Any
 
 from tests.unit.core.trial import samples as trials
+from tests.unit.core.trial.flat import flat_replace
 from tests.unit.features.fleet.rules.samples import NEW, at
 from trialboot.core.gate.board import Claim
 from trialboot.core.trial.events import Recalled
 from trialboot.core.trial.machine import step
-from trialboot.core.trial.values import Policy, Probation, Trial
+from trialboot.core.trial.state import Trial
+from trialboot.core.trial.values import Policy, Probation
 from trialboot.core.verify.verdict import Verdict
 from trialboot.core.words import Outcome
 from trialboot.features.fleet.rules.own_entry import ThisNode
@@ -18,7 +20,7 @@ WAITING = trials.WAITING
 RECOVERED = trials.RECOVERED
 BLESSED = replace(trials.BLESSED, judged=trials.SOUND)
 NOT_SURE = replace(BLESSED, judged=Verdict(outcome=Outcome.UNSURE, reasons=("no answer",)))
-CRASHED = replace(
+CRASHED = flat_replace(
     BLESSED, probation=Probation(blessed=trials.NEW, since=at(20), crashes=1, abrupt_ends=1)
 )
 RECALLED = step(

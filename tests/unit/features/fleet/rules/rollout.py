@@ -14,9 +14,10 @@ from functools import cache
 from typing import Final, NamedTuple, TypeAlias
 
 from tests.unit.core.trial import samples as trials
+from tests.unit.core.trial.flat import flat_replace
 from tests.unit.features.fleet.rules.samples import FIRMWARE, NEW, at
 from trialboot.core.gate.board import Board, Candidate, Claim, Entry, Permission, Rules
-from trialboot.core.trial.values import Trial
+from trialboot.core.trial.state import Trial
 from trialboot.core.words import Said
 from trialboot.features.fleet.rules.decision import decide_permission
 from trialboot.features.fleet.rules.own_entry import (
@@ -102,7 +103,7 @@ class Node(NamedTuple):
         """Its record."""
         trial, has = TRIALS[self.stage], CHOICES[self.has]
         is_sound = self.stage is Stage.SOUND
-        return replace(
+        return flat_replace(
             trial,
             candidate=trial.candidate and has,
             running=has if trial.running == trials.NEW else trial.running,

@@ -5,11 +5,13 @@ from dataclasses import replace
 import pytest
 
 from tests.unit.core.trial import samples as trials
+from tests.unit.core.trial.flat import flat_replace
 from tests.unit.features.fleet.rules.nodes import CLAIM, this_node, waiting_node
 from tests.unit.features.fleet.rules.own_entries import TRYING, mine, others
 from tests.unit.features.fleet.rules.samples import FIRMWARE, KERNEL, NEW, at, board, says
 from trialboot.core.gate.board import Candidate, Entry, NodeFacts
-from trialboot.core.trial.values import Comparison, Hold, Trial
+from trialboot.core.trial.state import Trial
+from trialboot.core.trial.values import Comparison, Hold
 from trialboot.core.words import Answer, Control, Phase, Said
 from trialboot.features.fleet.rules.decision import decide_permission
 from trialboot.features.fleet.rules.messages import parse_board, serialize_entry
@@ -123,9 +125,9 @@ def test_only_overdue_nodes_that_hold_this_one_are_looked_up() -> None:
     [
         (PAUSED, True),
         (AGAIN, True),
-        (replace(PAUSED, phase=Phase.STRANDED), False),
+        (flat_replace(PAUSED, phase=Phase.STRANDED), False),
         (replace(PAUSED, hold=Hold(at=at(16), why="")), False),
-        (replace(AGAIN, candidate=trials.OTHER), False),
+        (flat_replace(AGAIN, candidate=trials.OTHER), False),
     ],
 )
 def test_node_reports_whether_it_will_try_again(trial: Trial, *, retries: bool) -> None:

@@ -5,6 +5,7 @@ from typing import Any
 
 import pytest
 
+from tests.unit.core.trial.flat import flat_replace
 from tests.unit.features.fleet.rules.clusters import (
     ARMED,
     BLESSED,
@@ -116,9 +117,9 @@ def test_earlier_failure_is_not_attributed_to_running_trial() -> None:
 
 
 def test_stage_ignores_board_if_node_goes_alone_or_change_is_unknown_or_unarmed() -> None:
-    assert standing(node("w2", replace(ARMED, alone=True)), FAILURE).stage == "cleared"
+    assert standing(node("w2", flat_replace(ARMED, alone=True)), FAILURE).stage == "cleared"
     assert standing(node("w2", replace(ARMED, parts=()))).stage == "waiting"
-    assert standing(node("w2", replace(ARMED, phase=Phase.STEADY))).stage == "held"
+    assert standing(node("w2", flat_replace(ARMED, phase=Phase.STEADY))).stage == "held"
 
 
 def test_stage_of_node_with_older_trialboot_is_taken_from_its_newest_report() -> None:

@@ -8,6 +8,7 @@ from dataclasses import replace
 import pytest
 
 from tests.unit.core.trial import samples as trials
+from tests.unit.core.trial.flat import flat_replace
 from tests.unit.core.trial.outlooks import OUTLOOK
 from tests.unit.features.fleet.rules.own_entries import (
     BLESSED,
@@ -25,7 +26,7 @@ from trialboot.core.gate.board import ANY, Board, Candidate, Claim, Entry, Gate,
 from trialboot.core.trial.events import Retried, RolledBack
 from trialboot.core.trial.machine import step
 from trialboot.core.trial.outlook import Outlook
-from trialboot.core.trial.values import Trial
+from trialboot.core.trial.state import Trial
 from trialboot.core.words import Answer, Phase, Said, short_fingerprint
 from trialboot.features.fleet.rules.decision import decide_permission
 from trialboot.features.fleet.rules.messages import MAX_BYTES, parse_board, serialize_entry
@@ -75,7 +76,7 @@ def test_entry_that_says_trying_is_kept_while_running_boot_set_is_unknown() -> N
 
 def test_node_on_trial_reports_trying_even_if_candidate_files_changed() -> None:
     assert say(trials.TRYING, minute=600) == TRYING
-    assert say(replace(trials.TRYING, candidate=trials.OTHER), TRYING) == TRYING
+    assert say(flat_replace(trials.TRYING, candidate=trials.OTHER), TRYING) == TRYING
 
 
 def test_trial_is_not_posted_to_board_if_gate_is_open_or_change_is_proven() -> None:
@@ -93,7 +94,7 @@ def test_entry_that_says_trying_is_removed_if_node_lacks_permission_or_candidate
 
 
 def test_entry_that_says_trying_is_removed_when_another_candidate_is_armed() -> None:
-    assert say(replace(trials.WAITING, candidate=trials.OTHER), TRYING, minute=11) is None
+    assert say(flat_replace(trials.WAITING, candidate=trials.OTHER), TRYING, minute=11) is None
 
 
 # --- sound --------------------------------------------------------------------------------------
@@ -160,10 +161,10 @@ def test_failure_is_not_written_if_cohort_has_enough_failures() -> None:
 
 def test_failure_of_permitted_trial_is_reported_even_if_candidate_files_changed() -> None:
     failed = replace(trials.condemned(trials.OTHER), at=at(10))
-    trial = replace(trials.BACK, candidate=trials.OTHER, condemned=(failed,))
+    trial = flat_replace(trials.BACK, candidate=trials.OTHER, condemned=(failed,))
     booted = short_fingerprint(trials.OTHER.boot_set.fingerprint)
     assert say(trial, TRYING) == replace(BAD, at=at(10), boot_set=booted)
-    earlier = replace(trial, condemned=(replace(failed, at=at(9)),), phase=Phase.STEADY)
+    earlier = flat_replace(trial, condemned=(replace(failed, at=at(9)),), phase=Phase.STEADY)
     assert say(earlier, TRYING) is None
     proven = replace(BLESSED, condemned=(failed,))
     assert say(proven, SOUND) == SOUND
@@ -171,7 +172,7 @@ def test_failure_of_permitted_trial_is_reported_even_if_candidate_files_changed(
 
 # --- another candidate after a failure ----------------------------------------------------------
 
-REARMED = replace(trials.RECOVERED, phase=Phase.ARMED, candidate=trials.OTHER)
+REARMED = flat_replace(trials.RECOVERED, phase=Phase.ARMED, candidate=trials.OTHER)
 BOTH = replace(CLAIM, candidate=Candidate(parts=(FIRMWARE, KERNEL), like="ice"))
 
 
@@ -179,7 +180,7 @@ def test_failure_entry_omits_parts_shared_with_next_candidate() -> None:
     fixed = Candidate(parts=(FIRMWARE, "kernel 3"), like="ice")
     assert say(REARMED, claim=BOTH, wanted=fixed) == BAD
     assert say(REARMED, claim=BOTH) == replace(BAD, candidate=BOTH.candidate)
-    held = replace(REARMED, phase=Phase.RECOVERED)
+    held = flat_replace(REARMED, phase=Phase.RECOVERED)
     assert say(held, claim=BOTH, wanted=fixed) == replace(BAD, candidate=BOTH.candidate)
 
 
@@ -258,7 +259,7 @@ SECOND = Claim(fingerprint=trials.OTHER.boot_set.fingerprint, candidate=NEWER, a
 TRYING_NEWER = replace(
     says("me", Said.TRYING, 60, "kernel 3"), boot_set=short_fingerprint(SECOND.fingerprint)
 )
-FAILED = replace(trials.RECOVERED, phase=trials.WAITING.phase, candidate=trials.OTHER)
+FAILED = flat_replace(trials.RECOVERED, phase=trials.WAITING.phase, candidate=trials.OTHER)
 """The first candidate has failed, and another one is armed."""
 
 
@@ -304,7 +305,7 @@ def test_retry_removes_all_earlier_entries_of_the_node(said: Said) -> None:
 
 def test_soak_failure_is_kept_until_failed_boot_set_is_sound_again() -> None:
     broke = replace(mine(Said.WORSE, 30), why="because worse")
-    trial = replace(BROKEN, phase=trials.WAITING.phase, candidate=trials.OTHER)
+    trial = flat_replace(BROKEN, phase=trials.WAITING.phase, candidate=trials.OTHER)
     entry = goes(trial, broke)
     assert entry.all_reports == (TRYING_NEWER, broke)
     back = replace(FAILED, condemned=(trials.condemned(trials.OTHER),), running=trials.NEW)
@@ -328,7 +329,7 @@ def test_new_result_replaces_earlier_entry_for_same_change() -> None:
     )
     assert entry is not None
     assert [each.said for each in entry.all_reports] == [Said.TRYING, Said.WORSE]
-    good = replace(BLESSED, known_good=trials.OTHER.boot_set, running=trials.OTHER)
+    good = flat_replace(BLESSED, known_good=trials.OTHER.boot_set, running=trials.OTHER)
     said = build_own_entry(board(entry), me(good, again), now=at(90))
     assert said is not None
     assert [each.said for each in said.all_reports] == [Said.SOUND]
@@ -352,7 +353,7 @@ def test_second_failure_is_reported_with_its_own_reason() -> None:
 
 
 def test_confirmed_success_stays_in_entry_during_next_trial_unless_board_is_large() -> None:
-    trial = replace(BLESSED, phase=trials.WAITING.phase, candidate=trials.OTHER)
+    trial = flat_replace(BLESSED, phase=trials.WAITING.phase, candidate=trials.OTHER)
     assert goes(trial, SOUND).all_reports == (TRYING_NEWER, SOUND)
     fresh = mine(Said.SOUND, 31)
     assert goes(trial, fresh).all_reports == (TRYING_NEWER,)

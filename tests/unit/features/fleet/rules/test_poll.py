@@ -5,6 +5,7 @@ from dataclasses import replace
 import pytest
 
 from tests.unit.core.trial import samples as trials
+from tests.unit.core.trial.flat import flat_replace
 from tests.unit.features.fleet.rules.answers import GO, NO
 from tests.unit.features.fleet.rules.own_entries import (
     BLESSED,
@@ -19,7 +20,7 @@ from tests.unit.features.fleet.rules.samples import FIRMWARE, KERNEL, NEW, at, b
 from trialboot.core.facts import Unknown
 from trialboot.core.gate.armed import why_no_permission
 from trialboot.core.gate.board import Asked, Board, Entry, Permission, Rules
-from trialboot.core.trial.values import Trial
+from trialboot.core.trial.state import Trial
 from trialboot.core.words import Answer, Said
 from trialboot.features.fleet.rules.decision import NEXT_LASTS
 from trialboot.features.fleet.rules.own_entry import ThisNode
@@ -35,7 +36,7 @@ from trialboot.features.fleet.rules.poll import (
 WAITING = ThisNode(node="me", trial=trials.WAITING, claim=None, wanted=NEW, since=at(0))
 TOLD = ThisNode(node="me", trial=BLESSED, claim=CLAIM)
 CALLING = replace(WAITING, must_call=True)
-ALONE = replace(trials.WAITING, alone=trials.NEW.boot_set.fingerprint)
+ALONE = flat_replace(trials.WAITING, alone=trials.NEW.boot_set.fingerprint)
 NEXT = says("me", Said.NEXT, 60)
 LAPSED = int(NEXT_LASTS / 60)
 
@@ -134,7 +135,7 @@ def test_reboot_request_entry_is_updated_to_match_armed_candidate() -> None:
 
 
 def test_failure_is_listed_before_reboot_request_in_entry() -> None:
-    failed = replace(trials.WAITING, candidate=trials.OTHER, condemned=trials.BACK.condemned)
+    failed = flat_replace(trials.WAITING, candidate=trials.OTHER, condemned=trials.BACK.condemned)
     claim = replace(CLAIM, candidate=replace(NEW, parts=(FIRMWARE,)))
     finding = look(replace(CALLING, trial=failed, claim=claim))
     assert finding.entry is not None
@@ -209,13 +210,13 @@ NOT_YET = "the fleet has not been asked yet whether it may be tried"
         (trials.WAITING, GO, True, ""),
         (trials.WAITING, NO, True, "worker-1 tries it first"),
         (trials.WAITING, None, True, NOT_YET),
-        (replace(trials.WAITING, candidate=trials.OTHER), GO, True, NOT_YET),
+        (flat_replace(trials.WAITING, candidate=trials.OTHER), GO, True, NOT_YET),
         (trials.WAITING, NO, False, ""),
         (trials.WAITING, None, False, ""),
         (ALONE, NO, True, ""),
         (ALONE, None, True, ""),
         (trials.STEADY, NO, True, ""),
-        (replace(trials.WAITING, candidate=None), NO, True, ""),
+        (flat_replace(trials.WAITING, candidate=None), NO, True, ""),
     ],
 )
 def test_armed_candidate_needs_explicit_permission_once_board_was_seen(

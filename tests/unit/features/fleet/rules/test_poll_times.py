@@ -6,11 +6,13 @@ from datetime import datetime, timedelta, timezone
 import pytest
 
 from tests.unit.core.trial import samples as trials
+from tests.unit.core.trial.flat import flat_replace
 from tests.unit.features.fleet.rules.answers import GO, NO
 from tests.unit.features.fleet.rules.own_entries import BLESSED, CLAIM
 from tests.unit.features.fleet.rules.samples import NEW, at
 from trialboot.core.gate.board import Claim, Membership, Permission
-from trialboot.core.trial.values import Choice, Trial
+from trialboot.core.trial.state import Trial
+from trialboot.core.trial.values import Choice
 from trialboot.core.verify.verdict import Verdict
 from trialboot.core.words import Answer, Phase
 from trialboot.features.fleet.rules.poll import Looked
@@ -66,7 +68,9 @@ def test_newly_armed_candidate_triggers_poll_even_without_known_board() -> None:
     for membership in (SEEN, Membership()):
         known = replace(WAITING, asked=None, membership=membership)
         assert seconds_until_next_poll(known, now=at(60)) == 0
-        other = replace(known, asked=GO, trial=replace(trials.WAITING, candidate=trials.OTHER))
+        other = replace(
+            known, asked=GO, trial=flat_replace(trials.WAITING, candidate=trials.OTHER)
+        )
         assert seconds_until_next_poll(other, now=at(60)) == 0
 
 
@@ -161,8 +165,8 @@ def test_slot_of_untried_candidate_is_released_after_ten_minutes() -> None:
 def test_slot_of_failed_candidate_is_kept_until_retry() -> None:
     kept = "6.1-new failed here: bad"
     assert why(FAILED_HERE) == kept
-    assert why(replace(FAILED_HERE, phase=Phase.ARMED, candidate=trials.OTHER)) == kept
-    assert why(replace(FAILED_HERE, phase=Phase.STEADY, condemned=())) == ""
+    assert why(flat_replace(FAILED_HERE, phase=Phase.ARMED, candidate=trials.OTHER)) == kept
+    assert why(flat_replace(FAILED_HERE, phase=Phase.STEADY, condemned=())) == ""
     before = replace(BLESSED, condemned=(trials.condemned(trials.OTHER),))
     assert why(before) == why(before, None) == "", "another one failed"
 
@@ -170,7 +174,7 @@ def test_slot_of_failed_candidate_is_kept_until_retry() -> None:
 @pytest.mark.parametrize("phase", [Phase.TRIAL, Phase.CONDEMNED, Phase.RECOVERED, Phase.STRANDED])
 def test_slot_is_kept_during_trial_and_after_failure(phase: Phase) -> None:
     told = f"the node is not well: its trial is in phase {phase}"
-    assert why(replace(BLESSED, phase=phase), None) == told
+    assert why(flat_replace(BLESSED, phase=phase), None) == told
 
 
 @pytest.mark.parametrize("verdict", [None, trials.UNSURE, trials.WORSE])

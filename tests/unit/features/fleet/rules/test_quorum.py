@@ -5,12 +5,13 @@ from dataclasses import replace
 import pytest
 
 from tests.unit.core.trial import samples as trials
+from tests.unit.core.trial.flat import flat_replace
 from tests.unit.features.fleet.rules.nodes import BLESSED, CLAIM, RECALLED, this_node, waiting_node
 from tests.unit.features.fleet.rules.own_entries import others
 from tests.unit.features.fleet.rules.samples import at, board, says
 from trialboot.core.facts import BootId, Unknown
 from trialboot.core.gate.board import Board, Entry, Gate, NodeFacts, Rules
-from trialboot.core.trial.values import Trial
+from trialboot.core.trial.state import Trial
 from trialboot.core.words import Phase, Said
 from trialboot.features.fleet.rules.messages import parse_board, serialize_entry
 from trialboot.features.fleet.rules.own_entry import ThisNode, build_entry_for_permitted_trial
@@ -55,7 +56,7 @@ def test_second_server_gets_no_yes_and_no_flag(first: ThisNode, start: Board) ->
         (replace(BLESSED, running=None, judged=None), 999, HELD),
         (replace(REBOOTED, judged=None), 999, HELD),
         (replace(REBOOTED, judged=trials.WORSE), 999, HELD),
-        (replace(REBOOTED, phase=Phase.CONDEMNED), 999, HELD),
+        (flat_replace(REBOOTED, phase=Phase.CONDEMNED), 999, HELD),
         (replace(REBOOTED, judged=trials.WORSE, forgiven_at=at(200)), 999, None),
         (REBOOTED, 101, None),
     ],
@@ -70,7 +71,7 @@ def test_turn_is_given_back_if_unused_or_once_sound(
 def test_shutdown_reservation_and_rollback_hold_the_turn() -> None:
     nodes = (
         replace(WAITING, reserved=at(0)),
-        replace(IDLE, trial=replace(BLESSED, phase=Phase.CONDEMNED)),
+        replace(IDLE, trial=flat_replace(BLESSED, phase=Phase.CONDEMNED)),
     )
     entries = [decide_entry_and_permission(board(), each, now=at(50)).entry for each in nodes]
     entries.append(build_entry_for_permitted_trial(board(), WAITING, CLAIM))

@@ -3,13 +3,14 @@
 from dataclasses import replace
 
 from tests.unit.core.trial import samples as trials
+from tests.unit.core.trial.flat import flat_replace
 from tests.unit.core.trial.outlooks import OUTLOOK
 from tests.unit.features.fleet.rules.nodes import BLESSED, CLAIM, RECALLED, this_node
 from tests.unit.features.fleet.rules.samples import KERNEL, NEW, at, board
 from trialboot.core.gate.armed import why_no_permission
 from trialboot.core.gate.board import ENOUGH, Asked, Entry, Gate, Membership, Recall, Rules
 from trialboot.core.trial.may_reboot import reboot_obstacles
-from trialboot.core.trial.values import Trial
+from trialboot.core.trial.state import Trial
 from trialboot.core.words import Answer, Said
 from trialboot.features.fleet.rules.decision import decide_permission
 from trialboot.features.fleet.rules.poll import PollDecision, decide_entry_and_permission
@@ -21,7 +22,7 @@ from trialboot.features.fleet.rules.poll_times import (
 from trialboot.features.fleet.rules.recall import find_recall_of_known_good, why_recall_impossible
 
 RUNNING = f"kernel {trials.NEW.boot_set.release}"
-BACK = replace(RECALLED, wants_reboot="", running=trials.GOOD)
+BACK = flat_replace(RECALLED, wants_reboot="", running=trials.GOOD)
 
 
 def poll(node: str, *entries: Entry, trial: Trial = RECALLED, now: str = at(60)) -> PollDecision:
@@ -74,7 +75,7 @@ def test_recall_is_refused_if_previous_known_good_has_same_kernel() -> None:
     recall = Recall(fingerprint=CLAIM.fingerprint, part=RUNNING)
     assert not why_recall_impossible(BLESSED, recall)
     same = replace(trials.GOOD.boot_set, release=trials.NEW.boot_set.release)
-    assert "same kernel" in why_recall_impossible(replace(BLESSED, previous=same), recall)
+    assert "same kernel" in why_recall_impossible(flat_replace(BLESSED, previous=same), recall)
 
 
 def test_second_recalled_node_waits_until_first_is_rolled_back_and_sound() -> None:
@@ -90,7 +91,7 @@ def test_second_recalled_node_waits_until_first_is_rolled_back_and_sound() -> No
 
 
 def test_recalled_nodes_take_turns_even_with_different_previous_kernels() -> None:
-    other = replace(RECALLED, known_good=trials.OTHER.boot_set)
+    other = flat_replace(RECALLED, known_good=trials.OTHER.boot_set)
     assert not may_go(poll("b", going("a"), trial=other))
     assert not may_go(poll("b", going("a"), *returned(2), trial=other))
 

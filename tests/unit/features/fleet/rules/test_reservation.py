@@ -3,6 +3,7 @@
 from dataclasses import replace
 
 from tests.unit.core.trial import samples as trials
+from tests.unit.core.trial.flat import flat_replace
 from tests.unit.features.fleet.rules.nodes import BLESSED, CLAIM, WAITING, waiting_node
 from tests.unit.features.fleet.rules.samples import NEW, at, board, says
 from trialboot.core.facts import BootId
@@ -39,7 +40,7 @@ def test_reservation_expires_after_an_hour_or_a_reboot() -> None:
 
 
 def test_reservation_ends_on_blessing_or_new_candidate_or_retry() -> None:
-    others = (replace(WAITING, candidate=trials.OTHER), replace(WAITING, forgiven_at=at(11)))
+    others = (flat_replace(WAITING, candidate=trials.OTHER), replace(WAITING, forgiven_at=at(11)))
     assert [reservation_for_this_boot(HELD, trial) for trial in (BLESSED, *others)] == [
         None,
         None,
@@ -99,4 +100,4 @@ def test_candidate_still_armed_from_earlier_boot_counts_as_skipped_by_reboot() -
         True,
         False,
     ]
-    assert not has_reboot_skipped_candidate(replace(armed, phase=Phase.TRIAL), at(10), 5)
+    assert not has_reboot_skipped_candidate(flat_replace(armed, phase=Phase.TRIAL), at(10), 5)

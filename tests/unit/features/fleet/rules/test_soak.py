@@ -17,7 +17,7 @@ from tests.unit.features.fleet.rules.nodes import (
 from tests.unit.features.fleet.rules.samples import NEW, at, board, says
 from trialboot.core.facts import BootId
 from trialboot.core.gate.board import Entry, Membership, Permission, Rules
-from trialboot.core.trial.values import Trial
+from trialboot.core.trial.state import Trial
 from trialboot.core.words import Answer, Said
 from trialboot.features.fleet.rules.decision import decide_permission
 from trialboot.features.fleet.rules.messages import parse_board, serialize_entry

@@ -9,12 +9,14 @@ from hypothesis import given
 from hypothesis import strategies as st
 
 from tests.unit.core.trial import samples as trials
+from tests.unit.core.trial.flat import flat_replace
 from tests.unit.core.trial.outlooks import HELD, OUTLOOK
 from tests.unit.features.fleet.rules.nodes import BLESSED, CRASHED, RECALLED, RECOVERED, WAITING
 from tests.unit.features.fleet.rules.samples import NEW, at
 from trialboot.core.facts import Unknown
 from trialboot.core.trial.outlook import Outlook
-from trialboot.core.trial.values import Moment, Trial
+from trialboot.core.trial.state import Trial
+from trialboot.core.trial.values import Moment
 from trialboot.core.words import Phase
 from trialboot.features.fleet.rules.summary import (
     NodeSummary,
@@ -41,7 +43,7 @@ LABEL_VALUE = re.compile(r"(([A-Za-z0-9][-A-Za-z0-9_.]{0,61})?[A-Za-z0-9])?")
         (BLESSED, CHANGED, ["steady", "6.1-new", ""]),
         (trials.STEADY, replace(CHANGED, wanted=Unknown("no menu")), ["steady", "6.1-good", ""]),
         (trials.STEADY, replace(CHANGED, changes=()), ["steady", "6.1-good", ""]),
-        (replace(trials.STEADY, pinned=False), CHANGED, ["steady", "", ""]),
+        (flat_replace(trials.STEADY, pinned=False), CHANGED, ["steady", "", ""]),
     ],
 )
 def test_node_labels_show_phase_known_good_and_pending_release(
@@ -70,7 +72,7 @@ def test_summary_includes_local_holds_exemptions_and_failures() -> None:
     assert build_node_summary(HELD, CHANGED).held == "the operator holds it (freeze)"
     assert build_node_summary(WAITING, CHANGED, in_vain="in vain").held == "in vain"
     assert build_node_summary(WAITING, CHANGED, has_lock=True).alone
-    exempt = replace(WAITING, alone=trials.NEW.boot_set.fingerprint)
+    exempt = flat_replace(WAITING, alone=trials.NEW.boot_set.fingerprint)
     summary = build_node_summary(exempt, CHANGED, in_vain="in vain")
     assert (summary.held, summary.alone) == ("", True)
     assert build_node_summary(RECOVERED, CHANGED).failure == "bad"

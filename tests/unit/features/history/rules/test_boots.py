@@ -4,6 +4,7 @@ from dataclasses import replace
 
 import pytest
 
+from tests.unit.core.trial.flat import flat_replace, flat_trial
 from tests.unit.core.trial.incident import (
     BACK_BOOT,
     BAD_BOOT,
@@ -29,14 +30,8 @@ from tests.unit.features.history.rules.stories import (
 from trialboot.core.facts import BootId, Unknown
 from trialboot.core.trial.events import Booted, Event
 from trialboot.core.trial.outlook import Outlook
-from trialboot.core.trial.values import (
-    NO_BOOT,
-    Condemned,
-    Drilled,
-    Failure,
-    Moment,
-    Trial,
-)
+from trialboot.core.trial.state import Trial
+from trialboot.core.trial.values import NO_BOOT, Condemned, Drilled, Failure, Moment
 from trialboot.core.verify.verdict import Check, CheckAnswer, Verdict
 from trialboot.core.words import Outcome, Phase
 from trialboot.features.history.rules.boots import (
@@ -118,7 +113,9 @@ def test_manual_rollback_is_recorded_as_a_failure_but_not_as_a_trial() -> None:
     failed = Condemned(
         fingerprint=GOOD.boot_set.fingerprint, release="6.1-good", why="by hand", at=at(5)
     )
-    node.trial = replace(node.trial, phase=Phase.CONDEMNED, condemned=(failed,), known_good=None)
+    node.trial = flat_replace(
+        node.trial, phase=Phase.CONDEMNED, condemned=(failed,), known_good=None
+    )
     node.remember(at(5))
     (past,) = node.history
     assert (past.end, past.why, past.trial) == (End.CONDEMNED, "by hand", False)
@@ -229,5 +226,5 @@ def test_blessing_that_a_downgrade_cut_short_is_restored(has_story: bool, end: E
     blessed = played(*ON_TRIAL, SOUND).history[-1]
     lost = replace(blessed, end=End.CUT_SHORT, story=blessed.story if has_story else ())
     now = RunningBoot(at=lost.at, started=lost.at, release="", seconds=0, version="", outlook=None)
-    later = Trial(known_good=NEW.boot_set, boot=C)
+    later = flat_trial(known_good=NEW.boot_set, boot=C)
     assert update_history((lost,), later, now) == (replace(lost, end=end),)

@@ -4,6 +4,7 @@ from dataclasses import replace
 
 import pytest
 
+from tests.unit.core.trial.flat import flat_replace, flat_trial
 from tests.unit.core.trial.samples import (
     ARMED,
     AT,
@@ -34,7 +35,8 @@ from trialboot.core.facts import BootId
 from trialboot.core.trial.actions import Keep, PinKnownGood, Reboot
 from trialboot.core.trial.events import FALLBACK, Blessed, RolledBack
 from trialboot.core.trial.machine import step
-from trialboot.core.trial.values import Decision, Drill, Failure, Trial
+from trialboot.core.trial.state import Decision
+from trialboot.core.trial.values import Drill, Failure
 from trialboot.core.words import Phase
 from trialboot.features.notify.rules.events import derive_notifications, has_unresolved_problem
 from trialboot.features.notify.rules.notification import (
@@ -47,7 +49,7 @@ from trialboot.features.notify.rules.notification import (
 
 FAILED = replace(condemned(NEW), why="no eBPF", reasons=("no eBPF on eth0", "no eBPF on lxc*"))
 FORGOTTEN = replace(BACK, condemned=(FAILED,), boot=LATER)
-PROVEN = replace(FORGOTTEN, phase=Phase.RECOVERED)
+PROVEN = flat_replace(FORGOTTEN, phase=Phase.RECOVERED)
 THIRD_BOOT = booted(GOOD, BootId("third"))
 HAS_FAILED = "6.1-new has failed, and"
 BY_HAND = "rolled back by the operator: slow"
@@ -69,7 +71,7 @@ TOLD = {
         TRYING, judged(WORSE), "trial-failed"
     ),
     f"{HAS_FAILED} there is no known-good to go back to: verdict worse: {WHY}": Case(
-        replace(TRYING, known_good=None), judged(WORSE), "trial-failed"
+        flat_replace(TRYING, known_good=None), judged(WORSE), "trial-failed"
     ),
     "the node has recovered on 6.1-good, after 6.1-new failed: no eBPF": Case(
         FORGOTTEN, judged(SOUND, LATER), "recovered"
@@ -79,7 +81,7 @@ TOLD = {
         LEAVING, booted(NEW), "stranded"
     ),
     f"6.1-other is the known-good again, because {DAMAGED}": Case(
-        replace(LEAVING, previous=OTHER.boot_set), UNKEPT, "known-good-damaged"
+        flat_replace(LEAVING, previous=OTHER.boot_set), UNKEPT, "known-good-damaged"
     ),
     f"the node is worse than it was: {WHY}": Case(STEADY, judged(WORSE), "network-worse"),
     "6.1-good is the known-good now": Case(FRESH, judged(SOUND), "blessed"),
@@ -87,7 +89,7 @@ TOLD = {
         replace(STEADY, running=OTHER), Blessed(at=AT, boot=HERE, why="seen"), "blessed"
     ),
     f"6.1-good has failed, and the node goes back to 6.1-other: {BY_HAND}": Case(
-        replace(STEADY, previous=OTHER.boot_set),
+        flat_replace(STEADY, previous=OTHER.boot_set),
         RolledBack(at=AT, boot=HERE, why="slow"),
         "trial-failed",
     ),
@@ -183,7 +185,7 @@ def test_resolved_event_is_sent_once_all_problems_are_gone():
     assert tell_all(well, worse, rebooted, well) == [*bad, "resolved"]
     (told,) = derive_notifications(replace(well, alarmed=True), well, AT)
     assert told.text == "all is well again: the node is sound, and 6.1-good is intact"
-    unpinned = replace(well, trial=replace(well.trial, pinned=False))
+    unpinned = replace(well, trial=flat_replace(well.trial, pinned=False))
     (told,) = derive_notifications(replace(well, alarmed=True), unpinned, AT)
     assert told.text == "all is well again: the node is sound"
 
@@ -196,19 +198,21 @@ def test_recovered_event_is_not_followed_by_resolved_event():
 
 def test_worse_verdict_during_network_drill_produces_no_notification():
     drill = Drill(failure=Failure.NETWORK, at=AT, boot=BootId("before"), cut_off=HERE)
-    cut_off = Known(trial=replace(STEADY, drill=drill))
+    cut_off = Known(trial=flat_replace(STEADY, drill=drill))
     worse = replace(cut_off, trial=replace(cut_off.trial, judged=WORSE))
     assert derive_notifications(cut_off, worse, AT) == ()
 
 
 def test_unknown_boot_sets_get_generic_text_and_null_fields():
-    bare = Trial(phase=Phase.CONDEMNED)
-    (failed,) = derive_notifications(Known(trial=Trial(phase=Phase.ARMED)), Known(trial=bare), AT)
+    bare = flat_trial(phase=Phase.CONDEMNED)
+    (failed,) = derive_notifications(
+        Known(trial=flat_trial(phase=Phase.ARMED)), Known(trial=bare), AT
+    )
     assert failed.text == (
         "a boot set has failed, and there is no known-good to go back to: the trial ended"
     )
     assert failed.reasons == ()
-    after = Known(trial=replace(bare, phase=Phase.RECOVERED))
+    after = Known(trial=flat_replace(bare, phase=Phase.RECOVERED))
     (recovered,) = derive_notifications(Known(trial=bare), after, AT)
     assert recovered.text.startswith("the node has recovered on the known-good, after")
     assert notification_to_json(recovered, "node7")["kernel"] is None

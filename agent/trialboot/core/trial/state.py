@@ -1,0 +1,292 @@
+"""Defines the state of a trial, the decision that changes it, and queries on both."""
+
+from dataclasses import field, replace
+from typing import ClassVar
+
+from trialboot.core.boot_set import BootSet, Fingerprint
+from trialboot.core.cause import sort_cause_first
+from trialboot.core.dataclass import dataclass
+from trialboot.core.facts import BootId
+from trialboot.core.timestamp import NEVER, Timestamp
+from trialboot.core.trial.actions import Action
+from trialboot.core.trial.stored_trial import StoredTrial
+from trialboot.core.trial.values import (
+    MAX_MOMENTS,
+    NO_BOOT,
+    Armed,
+    Choice,
+    Condemned,
+    Cure,
+    Drill,
+    Drilled,
+    Hold,
+    Lack,
+    LostOneShots,
+    Moment,
+    Pinned,
+    Probation,
+    Refused,
+    Stage,
+    Steady,
+    Unpinned,
+)
+from trialboot.core.verify.verdict import Verdict
+from trialboot.core.words import Control, Phase
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class Trial:
+    """The state of a trial, and of the boot sets before it."""
+
+    STORED_FORM: ClassVar[type] = StoredTrial
+
+    stage: Stage = field(default_factory=Steady)
+    pin: Pinned | Unpinned = field(default_factory=Unpinned)
+    lost: LostOneShots | None = None
+    cordon: bool = False
+    """The last desired state for the Node object was to cordon it."""
+    boot: BootId = NO_BOOT
+    """The boot of the last `Booted` event."""
+    running: Choice | None = None
+    """What this boot loaded; None while that is not known."""
+    condemned: tuple[Condemned, ...] = ()
+    forgiven_at: Timestamp = NEVER
+    """When the operator last ran «retry». Failures reported to the fleet before are withdrawn."""
+    forgiven: tuple[Condemned, ...] = ()
+    """Boot sets that have failed here, and may be tried again."""
+    cures: tuple[Cure, ...] = ()
+    """The most recent boot sets that get one more trial, or had it and did not fail."""
+    refused: Refused | None = None
+    """The wanted boot set, if it is not tried."""
+    allowed: tuple[Fingerprint, ...] = ()
+    """Boot sets that the operator wants to try although a pre-check failed."""
+    judged: Verdict | None = None
+    """The verdict on `boot`; None until there is one."""
+    story: tuple[Moment, ...] = ()
+    report_only: str = ""
+    """Why trialboot may only report, for example because a record could not be read."""
+    hold: Hold | None = None
+    next_unknown: str = ""
+    """Why the wanted boot set is unknown; empty if it is known, and in observe mode."""
+    drilled: Drilled | None = None
+    misled: str = ""
+    """Evidence from this boot that the boot loader reads another menu; empty without any."""
+    lack: Lack | None = None
+    """The last candidate that did not fit in the vault; None once a candidate is armed."""
+
+    @property
+    def phase(self) -> Phase:
+        """The phase of the stage."""
+        return self.stage.phase
+
+    @property
+    def candidate(self) -> Choice | None:
+        """The boot set that is armed, on trial, or has just failed."""
+        return None if isinstance(self.stage, Steady) else self.stage.candidate
+
+    @property
+    def replaced(self) -> Choice | None:
+        """As in `Armed`."""
+        return self.stage.replaced if isinstance(self.stage, Armed) else None
+
+    @property
+    def alone(self) -> Fingerprint | None:
+        """The armed candidate, if a reboot may try it without the fleet's permission."""
+        is_exempt = is_exempt_from_permission(self)
+        return self.candidate.boot_set.fingerprint if self.candidate and is_exempt else None
+
+    @property
+    def drill(self) -> Drill | None:
+        """As in `Steady`."""
+        return self.stage.drill if isinstance(self.stage, Steady) else None
+
+    @property
+    def pinned(self) -> bool:
+        """Whether the boot loader's default is ours."""
+        return isinstance(self.pin, Pinned)
+
+    @property
+    def known_good(self) -> BootSet | None:
+        """The boot set that last proved itself."""
+        return self.pin.known_good
+
+    @property
+    def previous(self) -> BootSet | None:
+        """The known-good before this one; it is still in the vault."""
+        return self.pin.previous
+
+    @property
+    def probation(self) -> Probation | None:
+        """The known-good's probation, while it lasts."""
+        return self.pin.probation if isinstance(self.pin, Pinned) else None
+
+    @property
+    def wants_reboot(self) -> str:
+        """Why this boot asks for a reboot into the known-good, which it never causes; or empty."""
+        return self.pin.wants_reboot if isinstance(self.pin, Pinned) else ""
+
+    @property
+    def once_lost(self) -> bool:
+        """Whether one one-shot was lost, and is set once more."""
+        return self.lost == LostOneShots()
+
+    @property
+    def loses_once(self) -> str:
+        """Why this update gets no further one-shot; or empty."""
+        return self.lost.twice if self.lost else ""
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class Decision:
+    """The new state of a trial and the actions to perform. It is stored before they run."""
+
+    trial: Trial
+    todo: tuple[Action, ...] = ()
+
+
+@dataclass(frozen=True, slots=True)
+class LoaderState:
+    """What trialboot sets in the boot loader."""
+
+    default: BootSet | None = None
+    """The kept boot set in our menu entry; None if the default is the host's own."""
+    one_shot: Choice | None = None
+
+
+def desired_loader(trial: Trial) -> LoaderState:
+    """Return the default and the one-shot that a state wants. `loader_plan` sets them."""
+    match trial.pin, trial.stage:
+        case Pinned(good), Armed(candidate):
+            return LoaderState(good, candidate)
+        case Pinned(good, BootSet() as previous, Probation(guard=entry)), _ if entry:
+            return LoaderState(previous, Choice(entry=entry, boot_set=good))
+        case Pinned(good), Steady(Drill(entry=entry, cut_off=None)) if entry:
+            return LoaderState(good, Choice(entry=entry, boot_set=good))
+        case Pinned(good), _:
+            return LoaderState(good)
+        case _:
+            return LoaderState()
+
+
+def is_network_drill_active(trial: Trial) -> bool:
+    """Return whether a drill has cut this boot off from the network."""
+    return trial.drill is not None and trial.drill.cut_off == trial.boot
+
+
+def is_known_good(trial: Trial, running: Choice) -> bool:
+    """Return whether the running boot set is the known-good."""
+    good = trial.known_good
+    return good is not None and running.boot_set.fingerprint == good.fingerprint
+
+
+def is_failed_boot_set(trial: Trial, boot_set: BootSet) -> bool:
+    """Return whether a boot set failed its trial, and may not be tried now."""
+    return any(c.fingerprint == boot_set.fingerprint for c in trial.condemned)
+
+
+def usable_previous_known_good(trial: Trial) -> BootSet | None:
+    """Return the previous known-good, unless it has failed."""
+    before = trial.previous
+    return None if before is None or is_failed_boot_set(trial, before) else before
+
+
+def is_previous_known_good_running(trial: Trial) -> bool:
+    """Return whether the running boot set is the previous known-good."""
+    return trial.running is not None and trial.running.boot_set == trial.previous
+
+
+def one_shot_for_probation(trial: Trial) -> Choice | None:
+    """Return the one-shot that boots a known-good on probation; None if the default boots it."""
+    desired = desired_loader(trial)
+    return desired.one_shot if desired.default != trial.known_good else None
+
+
+def is_same_entry_or_boot_set(one: Choice, other: Choice) -> bool:
+    """Return whether entry or boot set are the same: a package run may change an entry's files."""
+    return one.entry == other.entry or one.boot_set.fingerprint == other.boot_set.fingerprint
+
+
+def is_own_one_shot(trial: Trial, once: Choice) -> bool:
+    """Return whether a one-shot is the desired one, or boots the candidate that was replaced."""
+    ours = filter(None, (desired_loader(trial).one_shot, trial.replaced))
+    if trial.phase is Phase.ARMED:
+        return any(is_same_entry_or_boot_set(once, choice) for choice in ours)
+    return any(once.entry == choice.entry for choice in ours)
+
+
+def is_exempt_from_permission(trial: Trial) -> bool:
+    """Return whether the operator has exempted the armed candidate from the fleet's permission."""
+    return isinstance(trial.stage, Armed) and trial.stage.alone
+
+
+def last_failure_reason(trial: Trial) -> str:
+    """Return why the last trial failed."""
+    return trial.condemned[-1].why if trial.condemned else "the trial ended"
+
+
+def is_last_failure_a_shared_fault(trial: Trial) -> bool:
+    """Return whether the known-good had the fault for which the last trial failed."""
+    return bool(trial.condemned) and trial.condemned[-1].is_shared
+
+
+def remaining_objections(trial: Trial, wanted: Choice) -> tuple[str, ...]:
+    """Return the objections to a boot set that the operator has not overruled."""
+    return () if wanted.boot_set.fingerprint in trial.allowed else wanted.objections
+
+
+def trial_obstacles(trial: Trial, wanted: Choice) -> tuple[str, ...]:
+    """Return why this host cannot try a boot set, with evidence from its own boots first."""
+    seen = (trial.misled, trial.loses_once) if trial.pinned else ()
+    return (*(why for why in seen if why), *wanted.obstacles)
+
+
+def obstacles_and_objections(trial: Trial, wanted: Choice) -> tuple[str, ...]:
+    """Return why a boot set is not tried: obstacles first. Empty if it can be tried."""
+    return (*trial_obstacles(trial, wanted), *remaining_objections(trial, wanted))
+
+
+def end_trial(trial: Trial, stage: Stage) -> Trial:
+    """Move to a stage after the trial. A fault not found on the known-good is the candidate's."""
+    pending = {Control.PENDING, Control.DOUBTED}
+    failed = (replace(c, comparison=None) if c.control in pending else c for c in trial.condemned)
+    return replace(trial, stage=stage, condemned=tuple(failed))
+
+
+def without_candidate(trial: Trial) -> Trial:
+    """Return the trial in phase steady, with nothing armed and no drill."""
+    return end_trial(trial, Steady())
+
+
+def with_probation(trial: Trial, probation: Probation | None) -> Trial:
+    """Return the trial with another state of its pinned known-good's probation."""
+    pin = replace(trial.pin, probation=probation) if isinstance(trial.pin, Pinned) else trial.pin
+    return replace(trial, pin=pin)
+
+
+def with_previous_as_known_good(trial: Trial) -> Trial:
+    """Return the trial with the previous known-good pinned; unpinned if there is none."""
+    return replace(trial, pin=Pinned(trial.previous) if trial.previous else Unpinned())
+
+
+def without_previous(trial: Trial) -> Trial:
+    """Return the trial without the previous known-good, and so without a guard."""
+    trial = with_probation(trial, trial.probation and replace(trial.probation, guard=None))
+    return replace(trial, pin=replace(trial.pin, previous=None))
+
+
+def unpinned(trial: Trial) -> Trial:
+    """Return the trial of a host that has its boot loader back."""
+    return replace(trial, pin=Unpinned(trial.known_good, trial.previous))
+
+
+def with_timeline_entry(trial: Trial, at: Timestamp, text: str) -> Trial:
+    """Add one line to a trial's story, and drop the oldest lines beyond `MAX_MOMENTS`."""
+    story = (*trial.story, Moment(at=at, boot=trial.boot, text=text))
+    return replace(trial, story=story[-MAX_MOMENTS:])
+
+
+def summarize_verdict_reasons(verdict: Verdict) -> str:
+    """Return a verdict's cause, and how many more reasons there are."""
+    cause = sort_cause_first((*verdict.reasons, *verdict.evidence))[0]
+    more = len(verdict.reasons) - 1
+    return f"{cause}{f' (and {more} more)' if more > 0 else ''}"
