@@ -29,7 +29,7 @@ from tests.bus.conftest import (
     wait_for,
 )
 from tests.unit.core.trial.flat import flat_trial
-from trialboot.core.trial.actions import Secure
+from trialboot.core.trial.actions import SecureRollback
 from trialboot.core.trial.state import Decision
 from trialboot.core.words import Outcome, Phase
 from trialboot.writers import store
@@ -51,7 +51,7 @@ def figures() -> list[dict[str, Any]]:
         root = Path(folder)
         host, wanted = make_host_to_pin(root)
         pin_all(host, wanted)
-        todo = (Secure(wanted.boot_set),)
+        todo = (SecureRollback(wanted.boot_set),)
         trial = flat_trial(known_good=wanted.boot_set, pinned=True, phase=Phase.CONDEMNED)
         store.save_decision(host, Decision(trial=trial, todo=todo))
         secured = least(_ROUNDS, lambda: _seconds([sys.executable, "-c", _WORKER, str(root)]))

@@ -45,8 +45,8 @@ from trialboot.core.trial.actions import (
     Keep,
     PinKnownGood,
     Reboot,
-    Secure,
-    Tell,
+    SecureRollback,
+    UpdateNode,
 )
 from trialboot.core.trial.events import BootPartitionFull, Judgement
 from trialboot.core.trial.may_reboot import NOT_LOOKED_AT
@@ -907,7 +907,7 @@ def test_failed_pin_is_reported_and_retried(machine: Machine) -> None:
     assert machine.state()["trouble"] == [
         "decision: needs 90 MiB, /boot has 3 MiB free; tried again every 300 s"
     ]
-    assert [type(action) for action in machine.decision().todo] == [Keep, PinKnownGood, Tell]
+    assert [type(action) for action in machine.decision().todo] == [Keep, PinKnownGood, UpdateNode]
     tries = len(machine.starts(PIN))
     machine.script(pin=[{}])
     machine.later(301)
@@ -935,7 +935,7 @@ def test_reboot_refused_by_logind_is_retried(machine: Machine) -> None:
     machine.script(Reboot=[refused])
     machine.runs()
     assert "already a shutdown" in machine.state()["trouble"][0]
-    assert [type(action) for action in machine.decision().todo] == [Secure, Reboot]
+    assert [type(action) for action in machine.decision().todo] == [SecureRollback, Reboot]
     machine.script(Reboot=[{}])
     before = len(machine.reboots())
     machine.later(301)
@@ -995,7 +995,7 @@ def test_canceled_reboot_is_requested_again(machine: Machine) -> None:
 def test_no_reboot_is_requested_during_shutdown(machine: Machine) -> None:
     """It may be powered off; the record has the rest for a next time, and drops it."""
     condemned = flat_replace(EARNED, phase=Phase.CONDEMNED, candidate=NEW, condemned=(MARK,))
-    rest = (Secure(GOOD.boot_set), Reboot("worse", BOOT))
+    rest = (SecureRollback(GOOD.boot_set), Reboot("worse", BOOT))
     machine.remembers(Decision(trial=condemned, todo=rest))
     machine.write("/units.json", json.dumps({"starting": ["shutdown.target"]}))
     machine.start()
@@ -1010,7 +1010,7 @@ def test_pending_rollback_of_earlier_boot_is_dropped(machine: Machine) -> None:
     condemned = flat_replace(
         EARNED, phase=Phase.CONDEMNED, candidate=NEW, condemned=(MARK,), boot=gone
     )
-    rest = (Secure(GOOD.boot_set), Reboot("worse", gone))
+    rest = (SecureRollback(GOOD.boot_set), Reboot("worse", gone))
     machine.remembers(Decision(trial=condemned, todo=rest))
     machine.script(snapshot=[outlook(GOOD, NEW)], pin=[failing("pin", "a restart would end on X")])
     machine.runs()
@@ -1040,7 +1040,7 @@ def test_disarm_or_sigterm_during_rollback_preparation_prevents_reboot(
     if ask == "SIGTERM":
         daemon.send_signal(signal.SIGTERM)
         assert machine.ends(daemon)[0] == 0
-        assert [type(action) for action in machine.decision().todo] == [Secure, Reboot]
+        assert [type(action) for action in machine.decision().todo] == [SecureRollback, Reboot]
     else:  # what «trialboot observe» does
         machine.configure(OBSERVE)
         machine.ask("Reload")
@@ -1054,7 +1054,7 @@ def test_rollback_does_not_reboot_unless_next_entry_is_known_good(machine: Machi
     machine.script(pin=[failing("pin", "a restart would end on «entry-new»")])
     machine.runs()
     assert machine.reboots() == []
-    assert [type(action) for action in machine.decision().todo] == [Secure, Reboot]
+    assert [type(action) for action in machine.decision().todo] == [SecureRollback, Reboot]
     assert machine.state()["trouble"][0].startswith("decision: a restart would end on «entry-new»")
     machine.script(pin=[{}])
     machine.later(301)

@@ -28,7 +28,7 @@ from trialboot.core.gate.board import Asked, Board, Candidate, Waiting
 from trialboot.core.gate.turn import OneShotAction, ShutdownFacts, decide_candidate_at_shutdown
 from trialboot.core.trial.actions import Action, BootOnce, ForgetOnce
 from trialboot.core.trial.boot_end import BootEnd, Ending
-from trialboot.core.trial.events import Booted, Event, Judgement, Recalled, Seen
+from trialboot.core.trial.events import Booted, Event, Judgement, Recalled, SnapshotTaken
 from trialboot.core.trial.may_reboot import reboot_obstacles
 from trialboot.core.trial.node import DesiredState
 from trialboot.core.trial.outlook import Outlook
@@ -278,7 +278,7 @@ class Machine:
         )
         self._advance(booted)
         if not self.is_going_back:
-            self._advance(Seen(at=at, wanted=self._wanted, once=waits))
+            self._advance(SnapshotTaken(at=at, wanted=self._wanted, once=waits))
 
     def _recall(self, fingerprint: Fingerprint, why: str) -> None:
         self._advance(Recalled(at=self.host.timestamp(), fingerprint=fingerprint, why=why))

@@ -5,7 +5,7 @@ from typing import Protocol
 
 from trialboot.core.errors import StoreError, TrialbootError
 from trialboot.core.facts import BootId
-from trialboot.core.trial.actions import Action, Reboot, Tell
+from trialboot.core.trial.actions import Action, Reboot, UpdateNode
 from trialboot.core.trial.events import Event
 from trialboot.core.trial.execution import (
     may_execute_unsaved_decision,
@@ -99,7 +99,7 @@ def _perform_next_action_batch(decision: Decision, effects: Effects) -> int:
     batch = next_action_batch(decision.todo, effects.boot)
     if batch.pins:
         effects.perform_pin_actions(batch.pins)
-    if isinstance(batch.then, Tell):
+    if isinstance(batch.then, UpdateNode):
         effects.set_desired_state(batch.then.desired)
     if isinstance(batch.then, Reboot):
         effects.reboot(batch.then.why)

@@ -242,7 +242,7 @@ class TrialRunner:
                 self.process_event(outlook.crowded)
         if cured := make_event_if_cni_programs_accepted(outlook, self.decision.trial):
             self.process_event(cured)
-        seen = events.Seen(at=outlook.taken_at, wanted=outlook.wanted, once=outlook.once)
+        seen = events.SnapshotTaken(at=outlook.taken_at, wanted=outlook.wanted, once=outlook.once)
         seen = replace(
             seen, clock_is_right=self._clock.is_trustworthy(), crowded=bool(outlook.crowded)
         )

@@ -26,12 +26,12 @@ from trialboot.core.trial import pinning, rollback_check
 from trialboot.core.trial.actions import (
     Action,
     BootOnce,
+    Discard,
     ForgetOnce,
-    GiveUp,
     Keep,
     PinKnownGood,
     Repair,
-    Secure,
+    SecureRollback,
     Unpin,
 )
 from trialboot.core.trial.state import Decision, Trial
@@ -106,7 +106,7 @@ def _handle_actions_if_boot_not_mounted(
     for action in actions:
         if refusal := pinning.unmounted_partition_error(action, lost):
             raise refusal
-        if isinstance(action, Secure):
+        if isinstance(action, SecureRollback):
             _raise_if_critical_work_running(host)
         if why := way_back.why_rollback_unsafe_without_menu(host, trial.known_good):
             raise LoaderError(
@@ -189,9 +189,9 @@ def perform_action(host: Host, loader: Loader, action: Action, cache: Cache) -> 
             _pin_kept_boot_set(host, loader, boot_set)
         case Repair(boot_set):
             _repair_known_good(host, loader, boot_set, cache)
-        case Secure(boot_set):
+        case SecureRollback(boot_set):
             _ensure_known_good_boots_next(host, loader, boot_set)
-        case GiveUp(boot_set):
+        case Discard(boot_set):
             with suppress(VaultError):  # the next run deletes what the record does not name
                 boot_sets.delete_boot_set(host, boot_set.fingerprint, cache)
         case _:

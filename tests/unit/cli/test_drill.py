@@ -12,14 +12,16 @@ from tests.unit.report.states import GOOD, PROVEN, outlook, state, trial
 from trialboot.core.errors import HostError
 from trialboot.core.facts import BootId, EntryId
 from trialboot.core.trial.state import Trial
-from trialboot.core.trial.values import Drill, Failure, Moment
+from trialboot.core.trial.values import Drill, Failure, TimelineEntry
 from trialboot.core.words import Phase
 
 AT = "2026-01-01T00:00:00Z"
 STEADY = trial(Phase.STEADY, judged=PROVEN)
 READY = Drill(failure=Failure.PANIC, at=AT, boot=BootId("boot-1"), entry=EntryId("own"))
 WAITS = Drill(failure=Failure.PANIC, at=AT, boot=BootId("boot-1"))
-OFF = Moment(at=AT, boot=BootId("boot-1"), text="the drill is called off: the next boot changes")
+OFF = TimelineEntry(
+    at=AT, boot=BootId("boot-1"), text="the drill is called off: the next boot changes"
+)
 
 
 class Node(Shell):
@@ -54,7 +56,7 @@ def node(tmp_path: Path) -> Node:
     return made
 
 
-def with_drill(drill: Drill | None, *story: Moment) -> dict[str, Any]:
+def with_drill(drill: Drill | None, *story: TimelineEntry) -> dict[str, Any]:
     return armed(trial(Phase.STEADY, judged=PROVEN, drill=drill, story=story))
 
 

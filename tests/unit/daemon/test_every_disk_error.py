@@ -20,7 +20,7 @@ import pytest
 from tests.bus.conftest import ARMED, BOOT, GOOD, NEW, VERIFY, judgement, outlook
 from tests.fakes.folder import Clock, folder_host, write
 from tests.unit.core.trial.flat import flat_replace, flat_trial
-from trialboot.core.trial.actions import Reboot, Secure
+from trialboot.core.trial.actions import Reboot, SecureRollback
 from trialboot.core.trial.state import Decision
 from trialboot.core.trial.values import Choice
 from trialboot.core.words import Outcome, Phase
@@ -34,7 +34,7 @@ _ERRORS = {True: (errno.ENOSPC, errno.EROFS), False: (errno.EIO, errno.ENODEV, e
 _EARNED = flat_trial(known_good=GOOD.boot_set, pinned=True)
 _ARMED = flat_replace(_EARNED, phase=Phase.ARMED, candidate=NEW)
 _TRIED = flat_replace(_ARMED, phase=Phase.TRIAL, boot=BOOT, running=NEW)
-_LEAVE = (Secure(GOOD.boot_set), Reboot("worse", BOOT))
+_LEAVE = (SecureRollback(GOOD.boot_set), Reboot("worse", BOOT))
 _ASKED, _WELL_AGAIN, _ASKED_AGAIN, _END = 4, 9, 12, 24
 """Turns of the loop, of 100 seconds each."""
 FILES = {

@@ -18,15 +18,15 @@ from trialboot.core.trial.actions import (
     PIN_ACTIONS,
     Action,
     BootOnce,
+    Discard,
     ForgetOnce,
-    GiveUp,
     Keep,
     PinKnownGood,
     Reboot,
     Repair,
-    Secure,
-    Tell,
+    SecureRollback,
     Unpin,
+    UpdateNode,
 )
 from trialboot.core.trial.events import (
     Booted,
@@ -37,7 +37,7 @@ from trialboot.core.trial.events import (
     KeepFailed,
     Retried,
     RolledBack,
-    Seen,
+    SnapshotTaken,
 )
 from trialboot.core.trial.loader_release import without_completed_actions
 from trialboot.core.trial.machine import step
@@ -102,7 +102,7 @@ class World:
             case PinKnownGood(kept) | Repair(kept):
                 assert kept.release in self.vault, "only what is kept can be pinned"
                 self.default = kept.release
-            case Secure(kept):
+            case SecureRollback(kept):
                 assert kept.release in self.vault, "only what is kept can be booted"
                 self.default, self.once = kept.release, ""
             case BootOnce(entry):
@@ -111,7 +111,7 @@ class World:
                 self.once = ""
             case Unpin():
                 self.default = ""
-            case GiveUp(kept):
+            case Discard(kept):
                 self.vault.discard(kept.release)
             case _:
                 raise AssertionError(f"{action} is not the pin worker's")
@@ -196,7 +196,7 @@ def trials() -> Iterator[Trial]:
 
 def events() -> Iterator[Event]:
     for choice in (GOOD, NEW, OTHER):
-        yield Seen(at=AT, wanted=choice)
+        yield SnapshotTaken(at=AT, wanted=choice)
         for pending in (False, True):
             yield Booted(at=AT, boot=LATER, running=choice, once_pending=pending)
     for outcome in Outcome:
@@ -239,7 +239,7 @@ def test_generated_cases_cover_every_action() -> None:
 
 def test_generated_cases_cover_all_phases_and_action_triggering_events() -> None:
     assert {type(case.event) for case in CASES} == {
-        *(Booted, BootPartitionFull, Damaged, Judgement, Seen, KeepFailed)
+        *(Booted, BootPartitionFull, Damaged, Judgement, SnapshotTaken, KeepFailed)
     }
     assert {case.trial.phase for case in CASES} == set(Phase)
 
@@ -298,7 +298,10 @@ def test_rollback_resumed_after_power_cut_sets_default_without_rebooting(power: 
 def ends_as(cut: World, whole: World, case: Case) -> bool:
     """Compare what is left in a later boot: there, no reboot out of an earlier one is secured."""
     before = case.world()
-    if any(isinstance(action, Secure) for action in case.todo) and cut.default == before.default:
+    if (
+        any(isinstance(action, SecureRollback) for action in case.todo)
+        and cut.default == before.default
+    ):
         whole = replace(whole, default=before.default, once=before.once)
     return cut.end() == whole.end()
 
@@ -317,7 +320,7 @@ def test_daemon_crash_at_any_step_gives_same_final_state_and_reboot(case: Case) 
         assert set(world.reboots) == set(whole.reboots)
 
 
-HANDS: Final = {"pin": PIN_ACTIONS, "set_desired_state": (Tell,), "reboot": (Reboot,)}
+HANDS: Final = {"pin": PIN_ACTIONS, "set_desired_state": (UpdateNode,), "reboot": (Reboot,)}
 
 
 @pytest.mark.parametrize("hand", HANDS)
@@ -336,7 +339,7 @@ def test_failed_action_stays_stored_and_is_completed_on_resume(case: Case, hand:
         assert case.told(world) == whole.stored()
         assert world.reboots == whole.reboots
         return
-    if any(isinstance(action, Repair | GiveUp) for action in case.todo):
+    if any(isinstance(action, Repair | Discard) for action in case.todo):
         # The next snapshot, or run of the pin worker, sees to it again: it holds up no verdict.
         assert case.told(world) == whole.stored()
         return
@@ -371,7 +374,7 @@ def runs_or_ends_a_trial(case: Case) -> bool:
     """Tell what a full disk must not hold up: the record before it leads to the same end."""
     kinds = {type(action) for action in case.todo}
     on_trial = step(*parts(case)).trial.phase is Phase.TRIAL
-    return Reboot in kinds or (on_trial and kinds <= {ForgetOnce, Tell, Repair})
+    return Reboot in kinds or (on_trial and kinds <= {ForgetOnce, UpdateNode, Repair})
 
 
 @cases_where(lambda case: not runs_or_ends_a_trial(case))
@@ -435,7 +438,7 @@ def test_consumed_one_shot_is_not_set_again_even_if_disk_is_full() -> None:
 def test_no_op_event_causes_no_disk_write() -> None:
     trial = flat_trial(boot=NOW, running=GOOD, known_good=GOOD.boot_set, pinned=True)
     world = World(power=0)
-    assert decide_and_perform(trial, Seen(at=AT, wanted=GOOD), ARMED, world) == Decision(
+    assert decide_and_perform(trial, SnapshotTaken(at=AT, wanted=GOOD), ARMED, world) == Decision(
         trial=trial
     )
     assert world.disk == ""
@@ -459,7 +462,10 @@ def test_reboot_decision_is_stored_before_rebooting() -> None:
         decide_and_perform(trial, worse, ARMED, world)
     assert world.stored().trial.phase is Phase.CONDEMNED
     # Who takes it up again checks again that it ends on the known-good.
-    assert world.stored().todo == (Secure(GOOD.boot_set), Reboot("verdict worse: gone", NOW))
+    assert world.stored().todo == (
+        SecureRollback(GOOD.boot_set),
+        Reboot("verdict worse: gone", NOW),
+    )
     assert world.once == ""
     assert world.desired is not None
     assert world.desired.cordoned

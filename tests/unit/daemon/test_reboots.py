@@ -6,12 +6,12 @@ from tests.unit.core.trial.samples import AT, GOOD, HERE, LEAVING, TRYING, WORSE
 from tests.unit.daemon.rig import BACKUP
 from trialboot.config import Mode
 from trialboot.core.errors import HostError, RebootDelayedError
-from trialboot.core.trial.actions import Reboot, Secure
+from trialboot.core.trial.actions import Reboot, SecureRollback
 from trialboot.core.trial.inhibitors import PATIENCE
 from trialboot.core.trial.node_updates import make_node_update_action
 from trialboot.daemon.trial import DELAYED, TRY_AGAIN
 
-ROLLBACK = (Secure(GOOD.boot_set), Reboot("verdict worse", HERE))
+ROLLBACK = (SecureRollback(GOOD.boot_set), Reboot("verdict worse", HERE))
 CHECK_LOCKS, SKIP_LOCKS = 1, 16
 """The flags of logind's RebootWithFlags."""
 
@@ -141,5 +141,5 @@ def test_broken_disk_does_not_stop_a_rollback(start) -> None:
     rig.break_disk()
     rig.runner.process_event(judged(WORSE))
     assert rig.bus.reboots == [CHECK_LOCKS]
-    assert rig.pinned == [f"Secure good, Reboot {HERE}"]
+    assert rig.pinned == [f"SecureRollback good, Reboot {HERE}"]
     assert rig.troubles["record"] == "the disk accepts no record: this trial is kept in memory"

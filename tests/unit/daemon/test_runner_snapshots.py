@@ -165,7 +165,7 @@ def test_no_follow_up_snapshot_if_repair_decision_cannot_be_stored(start) -> Non
 
 
 @pytest.mark.parametrize(
-    ("outlook", "done"), [(UNCHANGED, "GiveUp other"), (DAMAGED, "Repair good")]
+    ("outlook", "done"), [(UNCHANGED, "Discard other"), (DAMAGED, "Repair good")]
 )
 def test_boot_partition_space_is_freed_only_if_known_good_is_intact(start, outlook, done) -> None:
     rig = start(flat_replace(STEADY, previous=OTHER.boot_set))

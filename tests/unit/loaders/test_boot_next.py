@@ -29,7 +29,7 @@ from trialboot.core.loaders.efi import (
     encode_load_option,
 )
 from trialboot.core.loaders.menu import KNOWN_GOOD
-from trialboot.core.trial.actions import PIN_ACTIONS, ForgetOnce, Secure
+from trialboot.core.trial.actions import PIN_ACTIONS, ForgetOnce, SecureRollback
 from trialboot.core.trial.events import Judgement
 from trialboot.core.trial.machine import step
 from trialboot.core.trial.values import Choice, Policy
@@ -343,6 +343,6 @@ def test_unwritable_disk_does_not_block_rollback(tmp_path, code, *, esp):
     node.write("/proc/self/mountinfo", mounts.replace("/dev/sda2 rw", f"/dev/sda2 {state}"))
     before = (tmp_path / "boot/trialboot/known-good.sh").read_bytes()
     with refused_below(tmp_path / "boot", code, elsewhere="efi"):
-        pin.perform_action(node.host, grub, Secure(node.boot_set()), {})
+        pin.perform_action(node.host, grub, SecureRollback(node.boot_set()), {})
     assert reached(node) == KNOWN_GOOD
     assert (tmp_path / "boot/trialboot/known-good.sh").read_bytes() == before

@@ -12,7 +12,7 @@ from trialboot.core.errors import LoaderError
 from trialboot.core.facts import Unknown
 from trialboot.core.loaders.grub import format_environment, parse_environment
 from trialboot.core.loaders.menu import KNOWN_GOOD, OWN_BLOCK, Carrier, resolve_next_boot_entry
-from trialboot.core.trial.actions import Secure
+from trialboot.core.trial.actions import SecureRollback
 from trialboot.core.words import Level
 from trialboot.loaders.grub import Grub
 from trialboot.loaders.menu_files import read_menu
@@ -216,5 +216,5 @@ def test_unwritable_disk_does_not_block_rollback(tmp_path, code):
     if code == errno.EROFS:
         node.write("/proc/self/mountinfo", MOUNTS.replace("/dev/md0 rw", "/dev/md0 ro"))
     with refused_below(tmp_path / "boot", code, elsewhere="plain"):
-        pin.perform_action(node.host, grub, Secure(node.boot_set()), {})
+        pin.perform_action(node.host, grub, SecureRollback(node.boot_set()), {})
     assert reached(node) == KNOWN_GOOD

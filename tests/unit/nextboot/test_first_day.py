@@ -10,7 +10,7 @@ from tests.unit.workers.debian_host import NEW, OLD
 from trialboot.cli import commands
 from trialboot.core.facts import Unknown
 from trialboot.core.trial.actions import BootOnce, Keep, PinKnownGood
-from trialboot.core.trial.events import Judgement, Seen
+from trialboot.core.trial.events import Judgement, SnapshotTaken
 from trialboot.core.trial.machine import step
 from trialboot.core.trial.outlook import make_booted_event
 from trialboot.core.trial.state import Trial
@@ -59,7 +59,7 @@ def assert_first_reboot_is_a_trial(host: Node, trial: Trial) -> None:
     assert isinstance(outlook.wanted, Choice)
     assert outlook.wanted.boot_set.release == NEW
     wanted = Choice(entry=outlook.wanted.entry, boot_set=outlook.wanted.boot_set)
-    armed = step(pinned.trial, Seen(at=outlook.taken_at, wanted=wanted), ARMED)
+    armed = step(pinned.trial, SnapshotTaken(at=outlook.taken_at, wanted=wanted), ARMED)
     assert armed.trial.phase is Phase.ARMED
     assert (armed.todo[0], armed.todo[-1]) == (PinKnownGood(keep.boot_set), BootOnce(wanted.entry))
 

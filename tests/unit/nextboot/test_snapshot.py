@@ -48,11 +48,11 @@ from trialboot.core.loaders.grub import format_environment
 from trialboot.core.loaders.grub_lexer import quote_command_line
 from trialboot.core.loaders.menu import BOOT_WORD, INSTEAD_WORD, KEXEC_WORD, KNOWN_GOOD
 from trialboot.core.protection import Protection
-from trialboot.core.trial.events import Seen
+from trialboot.core.trial.events import SnapshotTaken
 from trialboot.core.trial.machine import step
 from trialboot.core.trial.marks import Foretold
 from trialboot.core.trial.state import Trial
-from trialboot.core.trial.values import Choice, Lack, Policy
+from trialboot.core.trial.values import Choice, Policy, VaultShortage
 from trialboot.core.verify.contract import CniPromise
 from trialboot.core.verify.unlearned import Unlearned
 from trialboot.core.words import Area, Phase
@@ -191,7 +191,7 @@ def test_foreign_one_shot_is_not_replaced_even_if_its_entry_is_unreadable(
     found = look(host, trial)
     assert found.once == Choice(entry=EntryId(once), boot_set=UNREAD)
     learned = replace(trial, running=Choice(entry=KNOWN_GOOD, boot_set=set_of(found.wanted)))
-    seen = Seen(at=found.taken_at, wanted=found.wanted, once=found.once)
+    seen = SnapshotTaken(at=found.taken_at, wanted=found.wanted, once=found.once)
     decision = step(learned, seen, Policy(armed=True))
     assert (decision.trial.phase, decision.todo) == (Phase.STEADY, ())
     assert f"somebody has set «{once}» to boot once" in decision.trial.story[-1].text
@@ -425,11 +425,11 @@ def test_lack_of_vault_space_is_an_obstacle_until_space_is_freed(
     monkeypatch.setattr(
         os, "statvfs", lambda _: os.statvfs_result((1, 1, 99, 99, free[0], 0, 0, 0, 0, 255))
     )
-    lack = Lack(
+    lack = VaultShortage(
         fingerprint=wanted.boot_set.fingerprint, why="full", place="/boot/trialboot", enough=10
     )
 
-    def against(lack: Lack) -> tuple[str, ...]:
+    def against(lack: VaultShortage) -> tuple[str, ...]:
         return wanted_by(upgraded, Trial(lack=lack)).obstacles
 
     assert against(lack) == ("full",)

@@ -18,7 +18,7 @@ from trialboot.core.gate.board import Asked, Membership, Waiting
 from trialboot.core.nextboot.snapshot import BootedSet, StartedPrograms
 from trialboot.core.packages.transaction import Transaction
 from trialboot.core.record import to_json_value as plain
-from trialboot.core.trial.actions import Keep, PinKnownGood, Tell
+from trialboot.core.trial.actions import Keep, PinKnownGood, UpdateNode
 from trialboot.core.trial.boot_end import Ends
 from trialboot.core.trial.downtime import Absence
 from trialboot.core.trial.drill import Order
@@ -144,4 +144,4 @@ def test_the_decision_says_in_which_phase_the_node_was(path: Path) -> None:
 def test_a_decision_that_was_cut_short_still_has_its_actions() -> None:
     decision = store.read_decision(folder_host(FOLDER / "0.3.0/first-verdict"))
     assert isinstance(decision, Decision)
-    assert [type(action) for action in decision.todo] == [Keep, PinKnownGood, Tell]
+    assert [type(action) for action in decision.todo] == [Keep, PinKnownGood, UpdateNode]

@@ -14,7 +14,7 @@ from trialboot.core.trial.node import DesiredState
 from trialboot.core.trial.observed import ObservedBoot, Would
 from trialboot.core.trial.outlook import Outlook
 from trialboot.core.trial.state import Trial
-from trialboot.core.trial.values import Choice, Condemned, Moment, Refused
+from trialboot.core.trial.values import Choice, Condemned, Refused, TimelineEntry
 from trialboot.core.verify.verdict import Check, CheckAnswer, Verdict
 from trialboot.core.words import (
     WAITS_FOR_CONTRACT,
@@ -90,8 +90,8 @@ def trial(phase: Phase, **other: Any) -> Trial:
     return flat_trial(**{**parts, **other})
 
 
-def told(*texts: str) -> tuple[Moment, ...]:
-    return tuple(Moment(at=AT, boot=BootId("boot-1"), text=text) for text in texts)
+def told(*texts: str) -> tuple[TimelineEntry, ...]:
+    return tuple(TimelineEntry(at=AT, boot=BootId("boot-1"), text=text) for text in texts)
 
 
 def condemned(*reasons: str) -> tuple[Condemned, ...]:

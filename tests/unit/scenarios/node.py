@@ -20,7 +20,7 @@ from tests.unit.core.trial.flat import flat_trial
 from tests.unit.loaders.host_folder import INITRAMFS
 from tests.unit.workers.debian_host import BOOT, NEW, OLD, Debian
 from trialboot.core.formats.newc import build_archive
-from trialboot.core.trial.events import Seen
+from trialboot.core.trial.events import SnapshotTaken
 from trialboot.core.trial.machine import step
 from trialboot.core.trial.outlook import Outlook
 from trialboot.core.trial.state import Decision, Trial
@@ -341,7 +341,7 @@ class Node(Debian):
 
     def decide(self, trial: Trial) -> Trial:
         """Let the daemon take what the worker sees now, and decide."""
-        seen = Seen(at="2026-01-02T12:30:15Z", wanted=self.look().wanted)
+        seen = SnapshotTaken(at="2026-01-02T12:30:15Z", wanted=self.look().wanted)
         after = step(trial, seen, Policy(armed=True)).trial
         self.remember(after)
         return after

@@ -31,7 +31,14 @@ from trialboot.core.timestamp import NEVER
 from trialboot.core.trial.actions import Action, Keep, Repair
 from trialboot.core.trial.behind import Behind, update_behind
 from trialboot.core.trial.doubt import second_trial_at
-from trialboot.core.trial.events import Booted, Damaged, Event, Judgement, KeepFailed, Seen
+from trialboot.core.trial.events import (
+    Booted,
+    Damaged,
+    Event,
+    Judgement,
+    KeepFailed,
+    SnapshotTaken,
+)
 from trialboot.core.trial.may_reboot import reboot_obstacles
 from trialboot.core.trial.node import DesiredState
 from trialboot.core.trial.observed import observe_boot, observe_verdict
@@ -354,7 +361,7 @@ class Life(Node):
         if seen.damage:
             self.trouble = (f"known-good: it is not whole: {'; '.join(seen.damage)}",)
             self.happens(Damaged(at=at, why=seen.damage))
-        self.happens(Seen(at=at, wanted=seen.wanted, once=seen.once))
+        self.happens(SnapshotTaken(at=at, wanted=seen.wanted, once=seen.once))
         runs = PackageRuns(self.host, self.boot)
         runs.reconcile_with_snapshot(seen, at)
         self.journal = runs.journal

@@ -45,7 +45,7 @@ from trialboot.cli import commands as cli
 from trialboot.cli.terminal import print_screen
 from trialboot.cli.verdict_report import render_verdict_screen
 from trialboot.core.trial.events import Held, Recalled, Retried
-from trialboot.core.trial.values import MAX_MOMENTS
+from trialboot.core.trial.values import MAX_TIMELINE
 from trialboot.core.verify.verdict import Verdict
 from trialboot.core.words import SAME_FAULT, Outcome, Phase, Said
 from trialboot.features.fleet import command as fleet  # noqa: F401  nobody may not load them
@@ -876,7 +876,7 @@ def test_why_screen_hides_old_failure_reason_after_a_later_trial(root: Path) -> 
 
 def test_why_screen_still_shows_failure_cause_after_many_later_events(root: Path) -> None:
     node = recovered(root)
-    for _ in range(MAX_MOMENTS):
+    for _ in range(MAX_TIMELINE):
         node.happens(Held(at=node.host.timestamp(), why="until Monday"))
     said = run(node, "why", io.StringIO())
     assert re.search(

@@ -63,7 +63,7 @@ class Node:
         phase, *todo = {
             "pin": (Phase.STEADY, act.Keep(good, self.good.entry), act.PinKnownGood(good)),
             "tidy": (Phase.TRIAL, act.ForgetOnce(spent=True)),
-            "secure": (Phase.CONDEMNED, act.Secure(good)),
+            "secure": (Phase.CONDEMNED, act.SecureRollback(good)),
             "repair": (Phase.STEADY, act.Repair(good)),
             "arm": (Phase.ARMED, act.Keep(new, self.new.entry), act.BootOnce(self.new.entry)),
             "take back": (Phase.ARMED, act.ForgetOnce()),

@@ -44,15 +44,15 @@ from trialboot.core.protection import Protection
 from trialboot.core.trial.actions import (
     Action,
     BootOnce,
+    Discard,
     ForgetOnce,
-    GiveUp,
     Keep,
     PinKnownGood,
     Reboot,
     Repair,
-    Secure,
-    Tell,
+    SecureRollback,
     Unpin,
+    UpdateNode,
 )
 from trialboot.core.trial.node import DesiredState
 from trialboot.core.trial.state import Decision, Trial
@@ -169,9 +169,9 @@ def test_pin_fails_if_boot_set_is_not_in_vault(node: Node) -> None:
         perform(node, PinKnownGood(node.boot_set()))
 
 
-@pytest.mark.parametrize("action", [PinKnownGood, Secure])
+@pytest.mark.parametrize("action", [PinKnownGood, SecureRollback])
 def test_pin_and_rollback_reject_damaged_boot_set(
-    node: Node, action: type[PinKnownGood | Secure]
+    node: Node, action: type[PinKnownGood | SecureRollback]
 ) -> None:
     good = pinned(node)
     cut_short(node.root / "boot/trialboot" / good.fingerprint / "initrd.img")
@@ -199,7 +199,7 @@ def test_one_shot_and_unpin_actions_are_passed_to_loader(
 WISH = DesiredState(cordoned=True, reason="R", message="m", condition="False", boot="b", at="t")
 
 
-@pytest.mark.parametrize("action", [Tell(WISH), Reboot("worse", BootId("b"))])
+@pytest.mark.parametrize("action", [UpdateNode(WISH), Reboot("worse", BootId("b"))])
 def test_pin_worker_rejects_actions_meant_for_other_workers(
     tmp_path: Path, action: Action
 ) -> None:
@@ -299,7 +299,7 @@ def test_rollback_restores_known_good_as_default_and_clears_one_shot(node: Node)
     Grub(node.host).make_default(EntryId(OLD))
     Grub(node.host).boot_once(EntryId(SIMPLE))
     for _ in range(2):
-        pin.perform_action(node.host, Grub(node.host), Secure(good), {})
+        pin.perform_action(node.host, Grub(node.host), SecureRollback(good), {})
         assert (reached(node), Grub(node.host).state().once) == (KNOWN_GOOD, "")
 
 
@@ -316,7 +316,7 @@ def test_read_only_grubenv_does_not_block_rollback_if_known_good_boots_next(
     else:
         Grub(node.host).boot_once(EntryId(OLD))
         Grub(node.host).clear_one_shot()
-    pin.perform_action(node.host, ReadOnly(node.host), Secure(good), {})
+    pin.perform_action(node.host, ReadOnly(node.host), SecureRollback(good), {})
     assert capsys.readouterr().err in {"", "before the rollback: grubenv: Read-only file system\n"}
     assert reached(node) == KNOWN_GOOD
 
@@ -327,10 +327,10 @@ def test_rollback_is_refused_if_read_only_grubenv_selects_another_entry(
     good = pinned(node)
     Grub(node.host).boot_once(EntryId(OLD))
     with pytest.raises(LoaderError, match=f"a restart would end on «{OLD}»"):
-        pin.perform_action(node.host, ReadOnly(node.host), Secure(good), {})
+        pin.perform_action(node.host, ReadOnly(node.host), SecureRollback(good), {})
     node.write("/boot/grub/grubenv", format_environment({"saved_entry": "1st"}).decode())
     with pytest.raises(LoaderError, match=r"may not end on the known-good: .*digit"):
-        pin.perform_action(node.host, ReadOnly(node.host), Secure(good), {})
+        pin.perform_action(node.host, ReadOnly(node.host), SecureRollback(good), {})
 
 
 def test_rollback_is_refused_if_known_good_entry_has_missing_files(node: Node) -> None:
@@ -338,7 +338,7 @@ def test_rollback_is_refused_if_known_good_entry_has_missing_files(node: Node) -
     menu = node.root / "boot/grub/grub.cfg"
     menu.write_text(menu.read_text().replace(f"{good.fingerprint}/vmlinuz", "gone/vmlinuz"))
     with pytest.raises(LoaderError, match="gone/vmlinuz is neither below /boot nor below /"):
-        pin.perform_action(node.host, Recorder(node), Secure(good), {})
+        pin.perform_action(node.host, Recorder(node), SecureRollback(good), {})
 
 
 def test_rollback_proceeds_only_if_edited_known_good_entry_can_be_rewritten(node: Node) -> None:
@@ -349,9 +349,9 @@ def test_rollback_proceeds_only_if_edited_known_good_entry_can_be_rewritten(node
     menu.write_text(whole.replace(" panic=10 trialboot", " panic=10 mem=64M trialboot"))
     node.mkconfig.refuse = "grub-mkconfig"
     with pytest.raises(LoaderError, match=r"may not end on the known-good: .* adds «mem=64M»"):
-        pin.perform_action(node.host, Grub(node.host), Secure(good), {})
+        pin.perform_action(node.host, Grub(node.host), SecureRollback(good), {})
     node.mkconfig.refuse = ""
-    pin.perform_action(node.host, ReadOnly(node.host), Secure(good), {})
+    pin.perform_action(node.host, ReadOnly(node.host), SecureRollback(good), {})
     assert menu.read_text() == whole
 
 
@@ -362,7 +362,7 @@ def test_edit_to_script_that_generates_known_good_entry_does_not_block_rollback(
     script = node.root / "boot/trialboot/known-good.sh"
     script.write_text(script.read_text().replace("panic=10", "panic=10 mem=64M"))
     node.mkconfig.refuse = "grub-mkconfig"
-    pin.perform_action(node.host, Grub(node.host), Secure(good), {})
+    pin.perform_action(node.host, Grub(node.host), SecureRollback(good), {})
 
 
 # --- modules, and what apt is told --------------------------------------------------------------
@@ -655,7 +655,7 @@ def test_initrd_of_known_good_is_the_one_copied_if_there_is_room_for_only_one(
 def test_giving_up_a_boot_set_deletes_it_unless_menu_still_uses_it(node: Node) -> None:
     good, other = pinned(node), Keep(node.boot_set(NEW), EntryId(SIMPLE))
     perform(node, other)
-    perform(node, GiveUp(good), GiveUp(other.boot_set), GiveUp(other.boot_set))
+    perform(node, Discard(good), Discard(other.boot_set), Discard(other.boot_set))
     assert boot_sets.list_kept_fingerprints(node.host) == (good.fingerprint,)
     assert reached(node) == KNOWN_GOOD
 
@@ -861,7 +861,9 @@ def test_record_of_waiting_candidate_is_deleted_when_trial_is_cancelled_or_ends(
 ) -> None:
     node = armed_node(tmp_path)
     trial = flat_replace(node.arm(seen=True), phase=phase)
-    secure = [Secure(trial.known_good)] if phase is Phase.CONDEMNED and trial.known_good else []
+    secure = (
+        [SecureRollback(trial.known_good)] if phase is Phase.CONDEMNED and trial.known_good else []
+    )
     store.save_decision(node.host, Decision(trial=trial, todo=(*todo, *secure)))
     pin.work(node.host)
     assert node.waiting() is None
@@ -873,7 +875,7 @@ def test_undeletable_record_of_waiting_candidate_does_not_block_rollback(
     node = armed_node(tmp_path)
     trial = flat_replace(node.arm(seen=True), phase=Phase.CONDEMNED)
     assert trial.known_good is not None
-    store.save_decision(node.host, Decision(trial=trial, todo=(Secure(trial.known_good),)))
+    store.save_decision(node.host, Decision(trial=trial, todo=(SecureRollback(trial.known_good),)))
     with refused_below(tmp_path / "var", 30):
         pin.work(node.host)
     assert "waiting.json cannot be deleted: Read-only file system" in capsys.readouterr().err
@@ -902,7 +904,7 @@ def test_failure_to_clear_used_one_shot_is_only_logged(
 
 
 def test_pin_worker_stops_at_first_action_meant_for_another_worker(node: Node) -> None:
-    work(node, ForgetOnce(), Tell(WISH), BootOnce(EntryId(OLD)))
+    work(node, ForgetOnce(), UpdateNode(WISH), BootOnce(EntryId(OLD)))
     assert reached(node) == SIMPLE
 
 
@@ -1019,7 +1021,7 @@ def test_reinstall_pins_the_earlier_known_good_again(node: Node) -> None:
     work(node, wanted, PinKnownGood(wanted.boot_set))
     node.write(f"/{TREE}/modules.dep", "")
     trial = flat_trial(phase=Phase.RECOVERED, known_good=wanted.boot_set, pinned=True)
-    rest = Tell(WISH)
+    rest = UpdateNode(WISH)
     store.save_decision(node.host, Decision(trial=trial, todo=(rest,)))
     for _ in range(2):
         uninstall.work(node.host)

@@ -22,7 +22,7 @@ from trialboot.core.trial.actions import (
     Keep,
     PinKnownGood,
     Repair,
-    Secure,
+    SecureRollback,
     Unpin,
 )
 from trialboot.core.trial.state import Decision, Trial
@@ -79,7 +79,7 @@ def test_unpin_and_rollback_fail_if_boot_menu_is_empty(tmp_path, gives_back):
     shutil.rmtree(tmp_path / "boot/efi")
     (tmp_path / "boot/efi").mkdir()
     with pytest.raises(LoaderError, match="the boot menu has no entry") as raised:
-        run(host, flat_trial(known_good=good), Unpin() if gives_back else Secure(good))
+        run(host, flat_trial(known_good=good), Unpin() if gives_back else SecureRollback(good))
     assert raised.type is (NotGivenBackError if gives_back else LoaderError)
 
 
@@ -87,7 +87,7 @@ def test_rollback_is_refused_while_package_manager_is_running(armed):
     node, trial = armed
     start_dpkg(node.node)
     with pytest.raises(HostError, match=r"\(dpkg\) must not be cut off"):
-        run(node.host, trial, Secure(trial.known_good))
+        run(node.host, trial, SecureRollback(trial.known_good))
     assert node.boots() == SIMPLE
 
 
@@ -102,7 +102,7 @@ def test_one_shot_cleanup_without_boot_partition_succeeds_while_dpkg_runs(node, 
 def test_failed_write_before_a_rollback_is_reported(armed, capsys):
     node, trial = armed
     with refused_below(node.node.root / "boot", 30), pytest.raises(LoaderError, match=SIMPLE):
-        pin.perform_action(node.host, Grub(node.host), Secure(trial.known_good), {})
+        pin.perform_action(node.host, Grub(node.host), SecureRollback(trial.known_good), {})
     assert "before the rollback: " in capsys.readouterr().err
 
 

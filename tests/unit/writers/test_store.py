@@ -21,7 +21,7 @@ from trialboot.core.boot_set import Fingerprint
 from trialboot.core.errors import StoreError
 from trialboot.core.facts import BootId, EntryId, Unknown
 from trialboot.core.gate.board import Candidate, Claim, Membership, Waiting
-from trialboot.core.trial.actions import ForgetOnce, Keep, Reboot, Tell
+from trialboot.core.trial.actions import ForgetOnce, Keep, Reboot, UpdateNode
 from trialboot.core.trial.events import Judgement
 from trialboot.core.trial.machine import step
 from trialboot.core.trial.node import DesiredState, Notice
@@ -62,7 +62,7 @@ FULL: Final = Decision(
     todo=(
         Keep(boot_set("old"), EntryId("a>b")),
         ForgetOnce(),
-        Tell(wish_of("k")),
+        UpdateNode(wish_of("k")),
         Reboot("worse", BootId("boot-1")),
     ),
 )

@@ -56,27 +56,30 @@ class Repair:
 
 
 @dataclass(frozen=True, slots=True)
-class Secure:
+class SecureRollback:
     """Make sure that a restart boots this kept boot set and nothing else.
 
     Check it by hash, correct its entry and the default, and delete the one-shot. Then read the
     files on disk as the boot loader reads them.
     """
 
+    STORED_AS: ClassVar[str] = "Secure"
     boot_set: BootSet
 
 
 @dataclass(frozen=True, slots=True)
-class GiveUp:
+class Discard:
     """Delete a boot set that is no longer needed from the vault, to free its space."""
 
+    STORED_AS: ClassVar[str] = "GiveUp"
     boot_set: BootSet
 
 
 @dataclass(frozen=True, slots=True)
-class Tell:
+class UpdateNode:
     """Store the desired state of the Node object until the API server can be reached."""
 
+    STORED_AS: ClassVar[str] = "Tell"
     STORED_KEYS: ClassVar[dict[str, str]] = {"desired": "wish"}
 
     desired: DesiredState
@@ -91,8 +94,17 @@ class Reboot:
 
 
 Action: TypeAlias = (
-    Keep | PinKnownGood | BootOnce | ForgetOnce | Unpin | Repair | Secure | GiveUp | Tell | Reboot
+    Keep
+    | PinKnownGood
+    | BootOnce
+    | ForgetOnce
+    | Unpin
+    | Repair
+    | SecureRollback
+    | Discard
+    | UpdateNode
+    | Reboot
 )
 
-PIN_ACTIONS = (Keep, PinKnownGood, BootOnce, ForgetOnce, Unpin, Repair, Secure, GiveUp)
+PIN_ACTIONS = (Keep, PinKnownGood, BootOnce, ForgetOnce, Unpin, Repair, SecureRollback, Discard)
 """Actions that change the boot loader or the vault: only the pin worker performs them."""

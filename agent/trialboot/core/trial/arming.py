@@ -1,4 +1,4 @@
-"""Decides whether the wanted boot set is armed, refused or disarmed: the event `Seen`."""
+"""Decides whether the wanted boot set is armed, refused or disarmed: the event `SnapshotTaken`."""
 
 from dataclasses import replace
 
@@ -6,7 +6,7 @@ from trialboot.core.boot_set import BootSet
 from trialboot.core.facts import Unknown
 from trialboot.core.timestamp import Timestamp
 from trialboot.core.trial import doubt, drill, guard
-from trialboot.core.trial.events import Seen, UnknownForLong
+from trialboot.core.trial.events import SnapshotTaken, UnknownForLong
 from trialboot.core.trial.hold_expiry import end_hold_if_expired
 from trialboot.core.trial.loader_plan import find_foreign_one_shot, why_one_shot_is_wrong
 from trialboot.core.trial.node_updates import make_node_update_action
@@ -28,7 +28,7 @@ from trialboot.core.trial.values import Armed, Choice, Pinned, Policy, Refused
 from trialboot.core.words import Phase, short_fingerprint
 
 
-def on_snapshot(trial: Trial, event: Seen, policy: Policy) -> Decision:
+def on_snapshot(trial: Trial, event: SnapshotTaken, policy: Policy) -> Decision:
     """Decide what follows from what the host would boot next."""
     unknown = event.wanted.why if isinstance(event.wanted, Unknown) and policy.armed else ""
     trial = replace(trial, next_unknown=unknown)
@@ -49,7 +49,7 @@ def on_snapshot(trial: Trial, event: Seen, policy: Policy) -> Decision:
     return Decision(trial=guard.set_guard(trial, event))
 
 
-def _forget_lost_one_shots(trial: Trial, event: Seen) -> Trial:
+def _forget_lost_one_shots(trial: Trial, event: SnapshotTaken) -> Trial:
     """Give a host that has lost its one-shots a new chance with each new update."""
     refused, wanted = trial.refused, event.wanted
     if (
@@ -74,11 +74,11 @@ def on_next_boot_unknown_too_long(trial: Trial, event: UnknownForLong) -> Decisi
         f"for a day it was not known what this host itself boots next ({trial.next_unknown}): the "
         f"boot loader is its own again, and {good.release} is not the default any more"
     )
-    tell = make_node_update_action(trial, event.at, "NextBootUnknown", words)
-    return Decision(trial=unpinned(without_candidate(trial)), todo=(tell,))
+    update = make_node_update_action(trial, event.at, "NextBootUnknown", words)
+    return Decision(trial=unpinned(without_candidate(trial)), todo=(update,))
 
 
-def _on_snapshot_while_pinned(trial: Trial, event: Seen, good: BootSet) -> Trial:
+def _on_snapshot_while_pinned(trial: Trial, event: SnapshotTaken, good: BootSet) -> Trial:
     if (
         isinstance(event.wanted, Unknown)
         or trial.running is None
@@ -97,7 +97,9 @@ def _on_snapshot_while_pinned(trial: Trial, event: Seen, good: BootSet) -> Trial
             return trial
 
 
-def _on_snapshot_before_drill(trial: Trial, event: Seen, wanted: Choice, good: BootSet) -> Trial:
+def _on_snapshot_before_drill(
+    trial: Trial, event: SnapshotTaken, wanted: Choice, good: BootSet
+) -> Trial:
     """Prepare a drill, or call it off and decide as if there were none."""
     if once := find_foreign_one_shot(trial, event):
         why = _describe_foreign_one_shot(once)
@@ -108,18 +110,18 @@ def _on_snapshot_before_drill(trial: Trial, event: Seen, wanted: Choice, good: B
     return _on_snapshot_at_rest(drill.cancel_drill(trial, event.at, why), event, wanted, good)
 
 
-def _unpin_and_uncordon(trial: Trial, event: Seen) -> Decision:
+def _unpin_and_uncordon(trial: Trial, event: SnapshotTaken) -> Decision:
     """Undo the pin and the cordon in observe mode, in any phase."""
     if not trial.pinned and not trial.cordon:
         return Decision(trial=trial)
     words = "observe mode: boot loader and cordon are the host's own again"
-    tell = make_node_update_action(trial, event.at, "Observing", words)
+    update = make_node_update_action(trial, event.at, "Observing", words)
     if not trial.pinned:  # otherwise `loader_release` adds it, once it is true
         trial = with_timeline_entry(trial, event.at, words)
-    return Decision(trial=replace(unpinned(without_candidate(trial)), hold=None), todo=(tell,))
+    return Decision(trial=replace(unpinned(without_candidate(trial)), hold=None), todo=(update,))
 
 
-def _record_objections(trial: Trial, event: Seen) -> Trial:
+def _record_objections(trial: Trial, event: SnapshotTaken) -> Trial:
     """Record the objections to the wanted boot set in observe mode, where it boots anyway."""
     if isinstance(event.wanted, Unknown):
         return trial
@@ -130,7 +132,9 @@ def _record_objections(trial: Trial, event: Seen) -> Trial:
     return replace(trial, refused=None)
 
 
-def _on_snapshot_at_rest(trial: Trial, event: Seen, wanted: Choice, good: BootSet) -> Trial:
+def _on_snapshot_at_rest(
+    trial: Trial, event: SnapshotTaken, wanted: Choice, good: BootSet
+) -> Trial:
     if wanted.boot_set.fingerprint == good.fingerprint:
         trial = replace(trial, refused=None)
         if trial.phase is Phase.RECOVERED:
@@ -150,7 +154,9 @@ def _on_snapshot_at_rest(trial: Trial, event: Seen, wanted: Choice, good: BootSe
     return _arm_candidate(replace(trial, story=()), event.at, wanted)
 
 
-def _on_snapshot_while_armed(trial: Trial, event: Seen, wanted: Choice, good: BootSet) -> Trial:
+def _on_snapshot_while_armed(
+    trial: Trial, event: SnapshotTaken, wanted: Choice, good: BootSet
+) -> Trial:
     at, armed, disarmed = event.at, trial.candidate, without_candidate(trial)
     fingerprint = wanted.boot_set.fingerprint
     if once := find_foreign_one_shot(trial, event):

@@ -81,8 +81,8 @@ def _on_boot_while_armed(trial: Trial, event: Booted, running: Choice) -> Decisi
     release, digits = running.boot_set.release, short_fingerprint(running.boot_set.fingerprint)
     trial = replace(trial, stage=Started(Phase.TRIAL, running), lost=None)
     trial = with_timeline_entry(trial, event.at, f"trial: {release} has booted ({digits})")
-    tell = make_node_update_action(trial, event.at, "TrialRunning", f"first boot of {release}")
-    return Decision(trial=trial, todo=(tell,))
+    update = make_node_update_action(trial, event.at, "TrialRunning", f"first boot of {release}")
+    return Decision(trial=trial, todo=(update,))
 
 
 def _on_known_good_booted_instead(trial: Trial, event: Booted) -> Decision:

@@ -11,7 +11,7 @@ from typing import Final
 from trialboot.core.boot_set import Fingerprint
 from trialboot.core.timestamp import NEVER, Timestamp, add_seconds, seconds_between
 from trialboot.core.trial.boot_end import BootEnd
-from trialboot.core.trial.events import Booted, Seen
+from trialboot.core.trial.events import Booted, SnapshotTaken
 from trialboot.core.trial.state import Trial, without_candidate
 from trialboot.core.trial.values import AT_REST, Choice, Condemned, Policy
 from trialboot.core.verify.verdict import Verdict
@@ -86,7 +86,7 @@ def second_trial_at(trial: Trial, failed: Condemned, policy: Policy) -> Timestam
     return add_seconds(failed.at, _pause(trial, policy)) if failed.in_doubt else NEVER
 
 
-def end_pause_if_due(trial: Trial, event: Seen, policy: Policy) -> Trial:
+def end_pause_if_due(trial: Trial, event: SnapshotTaken, policy: Policy) -> Trial:
     """Allow the second trial of the wanted boot set, if its pause is over."""
     wanted = event.wanted
     is_at_rest = trial.phase in AT_REST and trial.running is not None

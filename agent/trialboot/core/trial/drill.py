@@ -70,7 +70,7 @@ def _why_host_not_ready_for_drill(trial: Trial, running: Choice) -> str:
 
 
 def on_drill_requested(trial: Trial, event: DrillWanted, policy: Policy) -> Decision:
-    """Record that a drill is wanted. The next `Seen` names the entry for it."""
+    """Record that a drill is wanted. The next `SnapshotTaken` names the entry for it."""
     if why_drill_cannot_start(trial, event, policy):
         return Decision(trial=trial)
     drill = Drill(failure=event.failure, at=event.at, boot=event.boot)

@@ -5,7 +5,7 @@ from dataclasses import replace
 from trialboot.core.boot_set import BootSet
 from trialboot.core.timestamp import Timestamp
 from trialboot.core.trial import control, doubt, drill, guard
-from trialboot.core.trial.actions import GiveUp, Reboot
+from trialboot.core.trial.actions import Discard, Reboot
 from trialboot.core.trial.events import BootPartitionFull, Judgement, KeepFailed
 from trialboot.core.trial.node_updates import make_node_update_action
 from trialboot.core.trial.retry_after_cni_change import add_failed_boot_set
@@ -32,13 +32,13 @@ from trialboot.core.trial.values import (
     Choice,
     Comparison,
     Condemned,
-    Lack,
     Pinned,
     Policy,
     Probation,
     Refused,
     Started,
     Steady,
+    VaultShortage,
 )
 from trialboot.core.words import SAME_FAULT, Outcome, Phase
 
@@ -74,8 +74,10 @@ def _on_verdict_at_rest(trial: Trial, event: Judgement, policy: Policy) -> Decis
             if event.verdict.elsewhere:
                 no = "no reboot, and no cordon for a fault that may lie elsewhere"
             words = f"no change to blame, so {no}: {summarize_verdict_reasons(event.verdict)}"
-            tell = make_node_update_action(trial, event.at, "NetworkWorse", words, cordon=cordons)
-            return Decision(trial=trial, todo=(tell,))
+            update = make_node_update_action(
+                trial, event.at, "NetworkWorse", words, cordon=cordons
+            )
+            return Decision(trial=trial, todo=(update,))
         case Outcome.SOUND:
             return _on_sound_verdict_at_rest(trial, event)
         case Outcome.UNSURE:
@@ -97,8 +99,8 @@ def _on_sound_verdict_at_rest(trial: Trial, event: Judgement) -> Decision:
         words += (
             f"; what this host itself boots next is not known, so {held}: {trial.next_unknown}"
         )
-    tell = make_node_update_action(trial, event.at, reason, words)
-    return Decision(trial=trial, todo=(tell,))
+    update = make_node_update_action(trial, event.at, reason, words)
+    return Decision(trial=trial, todo=(update,))
 
 
 def _on_verdict_during_trial(trial: Trial, event: Judgement, policy: Policy) -> Decision:
@@ -117,11 +119,11 @@ def _on_verdict_during_trial(trial: Trial, event: Judgement, policy: Policy) -> 
         case Outcome.UNSURE:
             reason = summarize_verdict_reasons(event.verdict)
             words = f"not proven and not refuted: {reason}"
-            tell = make_node_update_action(
+            update = make_node_update_action(
                 trial, event.at, "TrialUnsure", _prefix_with_kernel_release(trial, words)
             )
             trial = with_timeline_entry(trial, event.at, f"unsure: {reason}")
-            return Decision(trial=trial, todo=(tell,))
+            return Decision(trial=trial, todo=(update,))
 
 
 def bless_candidate(trial: Trial, at: Timestamp, why: str, policy: Policy) -> Decision:
@@ -134,8 +136,8 @@ def bless_candidate(trial: Trial, at: Timestamp, why: str, policy: Policy) -> De
     trial = replace(without_candidate(doubt.without_doubts(trial)), pin=pin)
     words = f"{proven.boot_set.release} {why}"
     trial = with_timeline_entry(trial, at, f"blessed: {words}")
-    tell = make_node_update_action(trial, at, "BootProven", words, notice="Normal")
-    return Decision(trial=trial, todo=(tell,))
+    update = make_node_update_action(trial, at, "BootProven", words, notice="Normal")
+    return Decision(trial=trial, todo=(update,))
 
 
 def _roll_back(trial: Trial, event: Judgement) -> Decision:
@@ -188,10 +190,10 @@ def end_trial_as_failed(
         trial = add_failed_boot_set(trial, failed)
     trial = replace(trial, stage=Started(Phase.CONDEMNED, candidate))
     trial = with_timeline_entry(trial, at, f"failed: {why}")
-    tell = make_node_update_action(
+    update = make_node_update_action(
         trial, at, "TrialFailed", _prefix_with_kernel_release(trial, why)
     )
-    return Decision(trial=trial, todo=(tell,))
+    return Decision(trial=trial, todo=(update,))
 
 
 def _prefix_with_kernel_release(trial: Trial, why: str) -> str:
@@ -242,8 +244,8 @@ def _on_worse_verdict_after_rollback(trial: Trial, event: Judgement) -> Decision
 def _end_rollback(trial: Trial, at: Timestamp, reason: str, why: str) -> Decision:
     trial = end_trial(trial, Started(Phase.RECOVERED, trial.candidate))
     trial = with_timeline_entry(trial, at, f"recovered: {why}")
-    tell = make_node_update_action(trial, at, reason, _prefix_with_kernel_release(trial, why))
-    return Decision(trial=trial, todo=(tell,))
+    update = make_node_update_action(trial, at, reason, _prefix_with_kernel_release(trial, why))
+    return Decision(trial=trial, todo=(update,))
 
 
 def mark_recovered(trial: Trial, at: Timestamp, good: BootSet, why: str) -> Decision:
@@ -262,8 +264,10 @@ def mark_stranded(trial: Trial, at: Timestamp, why: str) -> Decision:
     """Keep the node cordoned, and stop rebooting."""
     trial = end_trial(trial, Started(Phase.STRANDED, trial.candidate))
     trial = with_timeline_entry(trial, at, f"stranded: {why}")
-    tell = make_node_update_action(trial, at, "Stranded", _prefix_with_kernel_release(trial, why))
-    return Decision(trial=trial, todo=(tell,))
+    update = make_node_update_action(
+        trial, at, "Stranded", _prefix_with_kernel_release(trial, why)
+    )
+    return Decision(trial=trial, todo=(update,))
 
 
 # --- the vault --------------------------------------------------------------------------------
@@ -291,8 +295,8 @@ def _on_vault_failure_without_guard(trial: Trial, event: KeepFailed, policy: Pol
             words = f"could not be kept, so nothing was pinned: {event.why}"
             rest = _without_recall(with_previous_as_known_good(trial))
             # The boot itself was sound, so the node is not cordoned.
-            tell = make_node_update_action(rest, event.at, "BootUnkept", words)
-            return Decision(trial=with_timeline_entry(rest, event.at, words), todo=(tell,))
+            update = make_node_update_action(rest, event.at, "BootUnkept", words)
+            return Decision(trial=with_timeline_entry(rest, event.at, words), todo=(update,))
         case Phase.CONDEMNED:
             return _fall_back_to_previous_known_good(trial, event, policy)
         case Phase.TRIAL | Phase.RECOVERED | Phase.STRANDED:
@@ -339,10 +343,10 @@ def _refusal_for_vault_failure(candidate: Choice | None, event: KeepFailed) -> R
     )
 
 
-def _make_record_if_vault_full(refused: Refused | None, event: KeepFailed) -> Lack | None:
+def _make_record_if_vault_full(refused: Refused | None, event: KeepFailed) -> VaultShortage | None:
     if refused is None or not event.place:
         return None
-    return Lack(
+    return VaultShortage(
         fingerprint=refused.fingerprint, why=event.why, place=event.place, enough=event.enough
     )
 
@@ -363,8 +367,8 @@ def _fall_back_to_previous_known_good(trial: Trial, event: KeepFailed, policy: P
         return mark_stranded(trial, event.at, f"{words}; no further reboot will be made")
     words = f"{before.release} is the known-good again, because {words}"
     back = with_timeline_entry(with_previous_as_known_good(trial), event.at, words)
-    tell = make_node_update_action(back, event.at, "KnownGoodDamaged", words)
-    return with_reboot(Decision(trial=back, todo=(tell,)), last_failure_reason(trial))
+    update = make_node_update_action(back, event.at, "KnownGoodDamaged", words)
+    return with_reboot(Decision(trial=back, todo=(update,)), last_failure_reason(trial))
 
 
 def on_boot_partition_full(trial: Trial, event: BootPartitionFull, policy: Policy) -> Decision:
@@ -385,4 +389,4 @@ def on_boot_partition_full(trial: Trial, event: BootPartitionFull, policy: Polic
         return Decision(trial=trial)
     words = f"{before.release}, from before the known-good, is no longer kept: {event.why}"
     rest = with_timeline_entry(without_previous(trial), event.at, words)
-    return Decision(trial=rest, todo=(GiveUp(before),))
+    return Decision(trial=rest, todo=(Discard(before),))

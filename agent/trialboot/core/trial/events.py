@@ -54,7 +54,7 @@ class Booted:
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
-class Seen:
+class SnapshotTaken:
     """A snapshot has read what the host's own configuration would boot next."""
 
     at: Timestamp
@@ -92,7 +92,7 @@ class KeepFailed:
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
-class Cured:
+class CniProgramsAccepted:
     """In a rehearsal, a failed boot set's kernel accepted the CNI's current programs."""
 
     at: Timestamp
@@ -189,7 +189,7 @@ class UnknownForLong:
 
     at: Timestamp
     once: Choice | Unknown | None = NOT_LOOKED_AT
-    """As in `Seen`."""
+    """As in `SnapshotTaken`."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -214,11 +214,11 @@ class BootPartitionFull:
 
 Event: TypeAlias = (
     Booted
-    | Seen
+    | SnapshotTaken
     | UnknownForLong
     | Judgement
     | KeepFailed
-    | Cured
+    | CniProgramsAccepted
     | Recalled
     | Retried
     | Allowed

@@ -10,15 +10,15 @@ from trialboot.core.trial.actions import (
     PIN_ACTIONS,
     Action,
     BootOnce,
+    Discard,
     ForgetOnce,
-    GiveUp,
     Keep,
     PinKnownGood,
     Reboot,
     Repair,
-    Secure,
-    Tell,
+    SecureRollback,
     Unpin,
+    UpdateNode,
 )
 from trialboot.core.trial.events import Booted, DrillCalledOff, Event
 from trialboot.core.trial.loader_release import on_unpin_failed
@@ -36,23 +36,23 @@ class Batch:
     """How many actions are done afterwards, including those that are skipped."""
     pins: tuple[Action, ...] = ()
     """The actions for one run of the pin worker."""
-    then: Tell | Reboot | None = None
+    then: UpdateNode | Reboot | None = None
     """The action that the daemon performs after them."""
 
 
 def next_action_batch(todo: Sequence[Action], boot: BootId) -> Batch:
     """Return the next action, or all consecutive pin actions. `boot` is the running boot.
 
-    `Secure` and the reboot after it are one batch: if the reboot fails, both are performed again.
-    Both are skipped if the boot to leave has ended already.
+    `SecureRollback` and the reboot after it are one batch: if the reboot fails, both are performed
+    again. Both are skipped if the boot to leave has ended already.
     """
     pins: tuple[Action, ...] = ()
     for action in todo:
         if isinstance(action, PIN_ACTIONS):
             pins = (*pins, action)
-        elif pins and not isinstance(pins[-1], Secure):
+        elif pins and not isinstance(pins[-1], SecureRollback):
             break
-        elif isinstance(action, Tell) or action.leaving == boot:
+        elif isinstance(action, UpdateNode) or action.leaving == boot:
             return Batch(size=len(pins) + 1, pins=pins, then=action)
         else:
             return Batch(size=1) if len(pins) <= 1 else Batch(size=len(pins) + 1, pins=pins)
@@ -68,7 +68,9 @@ def may_execute_unsaved_decision(decision: Decision) -> bool:
     """
     if _has_action(decision.todo, Reboot):
         return True
-    harmless = all(isinstance(action, ForgetOnce | Tell | Repair) for action in decision.todo)
+    harmless = all(
+        isinstance(action, ForgetOnce | UpdateNode | Repair) for action in decision.todo
+    )
     return decision.trial.phase is Phase.TRIAL and harmless
 
 
@@ -116,7 +118,9 @@ def may_retry_failed_unpin_later(
 
 def is_vault_failure(decision: Decision, error: TrialbootError) -> bool:
     """Return whether an error becomes the event `KeepFailed`, which replaces the decision."""
-    return isinstance(error, VaultError) and _has_action(decision.todo, Keep, PinKnownGood, Secure)
+    return isinstance(error, VaultError) and _has_action(
+        decision.todo, Keep, PinKnownGood, SecureRollback
+    )
 
 
 def skip_failed_action_if_allowed(decision: Decision, error: TrialbootError) -> Decision | None:
@@ -124,12 +128,13 @@ def skip_failed_action_if_allowed(decision: Decision, error: TrialbootError) -> 
 
     - `Unpin`: a later snapshot requests it again; until then the loader is reported as pinned.
     - `Repair`: the next snapshot requests it again, and it must not delay a verdict.
-    - `GiveUp`: the next run of the pin worker deletes what is still there.
-    - `PinKnownGood` before `Secure`: that writes the same, and decides what a failure means.
-    - `Tell` before a reboot: the desired state is sent again afterwards. Also during a trial, if a
-      full disk cannot store the desired state.
+    - `Discard`: the next run of the pin worker deletes what is still there.
+    - `PinKnownGood` before `SecureRollback`: that writes the same, and decides what a failure
+      means.
+    - `UpdateNode` before a reboot: the desired state is sent again afterwards. Also during a
+      trial, if a full disk cannot store the desired state.
 
-    `Secure` is not among them: a reboot must end on the known-good.
+    `SecureRollback` is not among them: a reboot must end on the known-good.
     """
     if isinstance(error, NotGivenBackError):
         return on_unpin_failed(decision, str(error))
@@ -142,12 +147,12 @@ def skip_failed_action_if_allowed(decision: Decision, error: TrialbootError) -> 
 
 def _may_skip_first_action(decision: Decision, error: TrialbootError) -> bool:
     first, *rest = decision.todo
-    if isinstance(first, Tell):
+    if isinstance(first, UpdateNode):
         is_full = isinstance(error, StoreError) and decision.trial.phase is Phase.TRIAL
         return _has_action(rest, Reboot) or is_full
     if isinstance(first, PinKnownGood):
-        return _has_action(rest, Secure)
-    return isinstance(first, Repair | GiveUp)
+        return _has_action(rest, SecureRollback)
+    return isinstance(first, Repair | Discard)
 
 
 def _has_action(actions: Sequence[Action], *kinds: type) -> bool:

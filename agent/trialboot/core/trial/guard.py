@@ -9,7 +9,7 @@ from dataclasses import replace
 
 from trialboot.core.boot_set import BootSet
 from trialboot.core.timestamp import Timestamp, seconds_between
-from trialboot.core.trial.events import KeepFailed, Seen
+from trialboot.core.trial.events import KeepFailed, SnapshotTaken
 from trialboot.core.trial.loader_plan import find_foreign_one_shot
 from trialboot.core.trial.state import (
     Decision,
@@ -28,7 +28,7 @@ from trialboot.core.trial.values import Choice, Policy, Probation
 from trialboot.core.words import KNOWN_GOOD, Phase
 
 
-def why_guard_impossible(trial: Trial, event: Seen, good: BootSet) -> str:
+def why_guard_impossible(trial: Trial, event: SnapshotTaken, good: BootSet) -> str:
     """Return why no one-shot can boot the known-good now; empty if one can."""
     wanted, once = event.wanted, event.once
     if not isinstance(wanted, Choice) or wanted.boot_set != good or wanted.entry == KNOWN_GOOD:
@@ -42,7 +42,7 @@ def why_guard_impossible(trial: Trial, event: Seen, good: BootSet) -> str:
     return next(iter(trial_obstacles(trial, wanted)), "")
 
 
-def end_guard_or_probation(trial: Trial, event: Seen, policy: Policy) -> Trial:
+def end_guard_or_probation(trial: Trial, event: SnapshotTaken, policy: Policy) -> Trial:
     """End a guard that cannot stay, and a probation whose time is over."""
     probation, guard = trial.probation, one_shot_for_probation(trial)
     if probation is None or trial.running is None:
@@ -60,7 +60,9 @@ def end_guard_or_probation(trial: Trial, event: Seen, policy: Policy) -> Trial:
     return trial
 
 
-def updated_snapshot_if_guard_ended(before: Trial, after: Trial, event: Seen) -> Seen | None:
+def updated_snapshot_if_guard_ended(
+    before: Trial, after: Trial, event: SnapshotTaken
+) -> SnapshotTaken | None:
     """Return the snapshot as it is once it has ended a guard; None if it has ended none.
 
     A change is armed in a decision of its own, so that a failed pin has only one meaning.
@@ -71,7 +73,7 @@ def updated_snapshot_if_guard_ended(before: Trial, after: Trial, event: Seen) ->
 
 
 def _is_probation_over(
-    trial: Trial, probation: Probation, event: Seen, policy: Policy, runs: Choice
+    trial: Trial, probation: Probation, event: SnapshotTaken, policy: Policy, runs: Choice
 ) -> bool:
     if trial.drill:  # it ends the guard, and a failure of that needs the probation
         return False
@@ -81,7 +83,7 @@ def _is_probation_over(
     return has_passed and event.clock_is_right and is_known_good(trial, runs)
 
 
-def set_guard(trial: Trial, event: Seen) -> Trial:
+def set_guard(trial: Trial, event: SnapshotTaken) -> Trial:
     """Guard a known-good on probation, if the one-shot is free and can boot it."""
     probation, earlier, wanted = trial.probation, usable_previous_known_good(trial), event.wanted
     if not (probation and earlier and trial.running and isinstance(wanted, Choice)):

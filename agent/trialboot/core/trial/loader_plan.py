@@ -17,7 +17,7 @@ from trialboot.core.trial.actions import (
     Keep,
     PinKnownGood,
     Reboot,
-    Secure,
+    SecureRollback,
     Unpin,
 )
 from trialboot.core.trial.events import (
@@ -26,7 +26,7 @@ from trialboot.core.trial.events import (
     Event,
     Judgement,
     KeepFailed,
-    Seen,
+    SnapshotTaken,
     UnknownForLong,
 )
 from trialboot.core.trial.state import (
@@ -55,10 +55,10 @@ def with_loader_actions(before: Trial, decision: Decision, event: Event) -> Deci
         # The record says pinned until `Unpin` has been performed (see `loader_release`).
         return Decision(trial=replace(after, pin=before.pin), todo=(*forget, Unpin(), *rest))
     if reboots := tuple(action for action in decision.todo if isinstance(action, Reboot)):
-        # `Secure` pins too, and deletes any one-shot. But it waits for other work, and is dropped
-        # with the reboot if this boot ends meanwhile.
+        # `SecureRollback` pins too, and deletes any one-shot. But it waits for other work, and is
+        # dropped with the reboot if this boot ends meanwhile.
         pin = () if default == desired_loader(before).default else (PinKnownGood(default),)
-        return Decision(trial=after, todo=(*pin, *rest, Secure(default), *reboots))
+        return Decision(trial=after, todo=(*pin, *rest, SecureRollback(default), *reboots))
     return Decision(trial=after, todo=(*_plan(before, after, event, default), *rest))
 
 
@@ -67,10 +67,10 @@ def find_foreign_one_shot(trial: Trial, event: Event) -> Choice | None:
 
     One that boots what has failed counts as ours, and so does one for what we would arm anyway.
     """
-    once = event.once if isinstance(event, Booted | Seen | UnknownForLong) else None
+    once = event.once if isinstance(event, Booted | SnapshotTaken | UnknownForLong) else None
     if not isinstance(once, Choice):
         return None
-    wanted = event.wanted if isinstance(event, Seen) else None
+    wanted = event.wanted if isinstance(event, SnapshotTaken) else None
     as_wanted = isinstance(wanted, Choice) and is_same_entry_or_boot_set(once, wanted)
     as_wanted &= one_shot_for_probation(trial) is None
     ours = as_wanted or is_own_one_shot(trial, once) or is_failed_boot_set(trial, once.boot_set)
@@ -81,7 +81,7 @@ def why_one_shot_is_wrong(trial: Trial, event: Event) -> str:
     """Return how the one-shot that a snapshot shows is corrected; empty if it stays."""
     desired = desired_loader(trial).one_shot
     # While it is not known what runs, this boot may be the one that has used the one-shot.
-    if not isinstance(event, Seen) or (desired and trial.running is None):
+    if not isinstance(event, SnapshotTaken) or (desired and trial.running is None):
         return ""
     once = event.once
     if isinstance(once, Choice) and is_failed_boot_set(trial, once.boot_set):

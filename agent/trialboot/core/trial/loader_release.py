@@ -2,7 +2,7 @@
 
 from dataclasses import replace
 
-from trialboot.core.trial.actions import Action, Tell, Unpin
+from trialboot.core.trial.actions import Action, Unpin, UpdateNode
 from trialboot.core.trial.node import DesiredState
 from trialboot.core.trial.state import Decision, unpinned, with_timeline_entry
 from trialboot.core.trial.values import Pinned
@@ -42,15 +42,15 @@ def on_unpin_failed(decision: Decision, why: str) -> Decision:
 
 
 def _extract_desired_states(todo: tuple[Action, ...]) -> tuple[DesiredState, ...]:
-    return tuple(action.desired for action in todo if isinstance(action, Tell))
+    return tuple(action.desired for action in todo if isinstance(action, UpdateNode))
 
 
 def _replace_node_update_message(action: Action, words: str) -> Action:
     """Return a Node update with another message and new Event keys; other actions unchanged."""
-    if not isinstance(action, Tell):
+    if not isinstance(action, UpdateNode):
         return action
     notices = tuple(
         replace(notice, key=f"{notice.key}-held", message=words)
         for notice in action.desired.notices
     )
-    return Tell(replace(action.desired, message=words, notices=notices))
+    return UpdateNode(replace(action.desired, message=words, notices=notices))

@@ -66,7 +66,7 @@ from types import MappingProxyType
 from typing import Final
 
 from trialboot.core.trial import doubt, drill, probation, requests
-from trialboot.core.trial.actions import Repair, Tell
+from trialboot.core.trial.actions import Repair, UpdateNode
 from trialboot.core.trial.arming import on_next_boot_unknown_too_long, on_snapshot
 from trialboot.core.trial.booting import on_boot
 from trialboot.core.trial.ending import on_boot_partition_full, on_vault_failure, on_verdict
@@ -75,7 +75,7 @@ from trialboot.core.trial.events import (
     Blessed,
     Booted,
     BootPartitionFull,
-    Cured,
+    CniProgramsAccepted,
     Damaged,
     DrillCalledOff,
     DrillWanted,
@@ -88,7 +88,7 @@ from trialboot.core.trial.events import (
     Released,
     Retried,
     RolledBack,
-    Seen,
+    SnapshotTaken,
     UnknownForLong,
 )
 from trialboot.core.trial.loader_plan import with_loader_actions
@@ -134,7 +134,7 @@ def step(trial: Trial, event: Event, policy: Policy) -> Decision:
     if trial.phase is not after.phase and (trial.phase, after.phase) not in LEGAL:
         raise IllegalMoveError(f"{trial.phase} to {after.phase}")
     for action in decision.todo:
-        if isinstance(action, Tell):
+        if isinstance(action, UpdateNode):
             after = replace(after, cordon=action.desired.cordoned)
     return with_loader_actions(trial, replace(decision, trial=after), event)
 
@@ -145,7 +145,7 @@ def _dispatch_event(trial: Trial, event: Event, policy: Policy) -> Decision:  # 
             return probation.update_probation_on_boot(
                 trial, on_boot(trial, event, policy), event, policy
             )
-        case Seen():
+        case SnapshotTaken():
             return on_snapshot(trial, event, policy)
         case UnknownForLong():
             return (
@@ -161,7 +161,7 @@ def _dispatch_event(trial: Trial, event: Event, policy: Policy) -> Decision:  # 
             return _on_known_good_damaged(trial, event, policy)
         case BootPartitionFull():
             return on_boot_partition_full(trial, event, policy)
-        case Cured():
+        case CniProgramsAccepted():
             return on_cni_programs_accepted(trial, event, policy)
         case Recalled():
             return probation.on_recall(trial, event, policy)

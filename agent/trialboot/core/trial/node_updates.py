@@ -5,7 +5,7 @@ from types import MappingProxyType
 from typing import Final
 
 from trialboot.core.timestamp import Timestamp
-from trialboot.core.trial.actions import Tell
+from trialboot.core.trial.actions import UpdateNode
 from trialboot.core.trial.node import DesiredState, Notice
 from trialboot.core.trial.state import Trial
 
@@ -45,14 +45,14 @@ def make_node_update_action(
     *,
     cordon: bool = False,
     notice: str = "",
-) -> Tell:
+) -> UpdateNode:
     """Return the action that updates the Node object; `cordon` and `notice` add to its state."""
     cordoned, condition, kind = NODE_STATES[reason]
     kind = notice or kind
     # One Event for each boot and reason: the key makes a repeated request idempotent.
     key = f"{trial.boot[:8]}-{reason.lower()}"
     notices = (Notice(key=key, kind=kind, reason=reason, message=message, at=at),) if kind else ()
-    return Tell(
+    return UpdateNode(
         DesiredState(
             cordoned=cordoned or cordon,
             reason=reason,

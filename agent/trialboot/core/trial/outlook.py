@@ -10,7 +10,12 @@ from trialboot.core.packages.change import PackageChange
 from trialboot.core.packages.transaction import WHOLE, Condition
 from trialboot.core.protection import Protection
 from trialboot.core.timestamp import Timestamp
-from trialboot.core.trial.events import NOT_LOOKED_AT, Booted, BootPartitionFull, Cured
+from trialboot.core.trial.events import (
+    NOT_LOOKED_AT,
+    Booted,
+    BootPartitionFull,
+    CniProgramsAccepted,
+)
 from trialboot.core.trial.state import Trial, is_failed_boot_set
 from trialboot.core.trial.values import Choice
 from trialboot.core.words import Level
@@ -102,8 +107,10 @@ def make_booted_event(outlook: Outlook) -> Booted:
     )
 
 
-def make_event_if_cni_programs_accepted(outlook: Outlook, trial: Trial) -> Cured | None:
-    """Return the `Cured` event if the kernel of a failed boot set accepts the CNI's programs."""
+def make_event_if_cni_programs_accepted(
+    outlook: Outlook, trial: Trial
+) -> CniProgramsAccepted | None:
+    """Return the `CniProgramsAccepted` event if the kernel of a failed boot set accepts the CNI's programs."""
     wanted, programs = outlook.wanted, outlook.taken_with
     if (
         not programs
@@ -111,4 +118,6 @@ def make_event_if_cni_programs_accepted(outlook: Outlook, trial: Trial) -> Cured
         or not is_failed_boot_set(trial, wanted.boot_set)
     ):
         return None
-    return Cured(at=outlook.taken_at, fingerprint=wanted.boot_set.fingerprint, programs=programs)
+    return CniProgramsAccepted(
+        at=outlook.taken_at, fingerprint=wanted.boot_set.fingerprint, programs=programs
+    )

@@ -17,7 +17,7 @@ from trialboot.core.trial.actions import (
     ForgetOnce,
     Keep,
     Repair,
-    Secure,
+    SecureRollback,
     Unpin,
 )
 from trialboot.core.trial.state import Decision, Trial
@@ -81,7 +81,7 @@ def unmounted_partition_error(action: Action, lost: str) -> TrialbootError | Non
     Only what a restart does by itself is possible: ending the one-shot and booting the known-good.
     `lost` says which partition is missing.
     """
-    if isinstance(action, Secure | ForgetOnce):
+    if isinstance(action, SecureRollback | ForgetOnce):
         return None
     if isinstance(action, Keep):
         return VaultError(f"{lost}: nothing can be kept for the boot loader")

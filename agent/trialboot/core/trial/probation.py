@@ -118,8 +118,8 @@ def update_probation_on_boot(
     if not is_crash or trial.phase not in AT_REST:
         return replace(decision, trial=trial)
     words = _describe_crashes(trial.probation or probation)
-    tell = make_node_update_action(trial, event.at, "Crashed", words, cordon=trial.cordon)
-    return Decision(trial=trial, todo=(*decision.todo, tell))
+    update = make_node_update_action(trial, event.at, "Crashed", words, cordon=trial.cordon)
+    return Decision(trial=trial, todo=(*decision.todo, update))
 
 
 def _with_reboot_request(trial: Trial, why: str) -> Trial:
@@ -256,5 +256,5 @@ def on_recall(trial: Trial, event: Recalled, policy: Policy) -> Decision:
         replace(trial, condemned=(*trial.condemned, failed)), event.at, why
     )
     words = f"{why}; the next reboot starts {earlier.release}"
-    tell = make_node_update_action(trial, event.at, "Recalled", words, cordon=trial.cordon)
-    return Decision(trial=trial, todo=(tell,))
+    update = make_node_update_action(trial, event.at, "Recalled", words, cordon=trial.cordon)
+    return Decision(trial=trial, todo=(update,))

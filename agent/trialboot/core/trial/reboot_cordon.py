@@ -45,8 +45,8 @@ def desired_state_after_boot(
     if before.reason == OBSERVING:
         return replace(before, boot=trial.boot, at=at, notices=())
     reason, words = _reason_and_message_after_boot(trial)
-    tell = make_node_update_action(trial, at, reason, words, cordon=trial.cordon)
-    return replace(tell.desired, notices=())  # other Events report what happened
+    update = make_node_update_action(trial, at, reason, words, cordon=trial.cordon)
+    return replace(update.desired, notices=())  # other Events report what happened
 
 
 def _reason_and_message_after_boot(trial: Trial) -> tuple[str, str]:

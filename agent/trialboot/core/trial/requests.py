@@ -234,5 +234,5 @@ def _bless_without_trial(trial: Trial, at: Timestamp, running: Choice, words: st
         condemned=tuple(c for c in trial.condemned if c.fingerprint != fingerprint),
     )
     trial = with_timeline_entry(without_doubts(trial), at, f"blessed: {release} {words}")
-    tell = make_node_update_action(trial, at, "BootProven", f"{release} {words}")
-    return Decision(trial=trial, todo=(tell,))
+    update = make_node_update_action(trial, at, "BootProven", f"{release} {words}")
+    return Decision(trial=trial, todo=(update,))

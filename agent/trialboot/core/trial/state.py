@@ -11,24 +11,24 @@ from trialboot.core.timestamp import NEVER, Timestamp
 from trialboot.core.trial.actions import Action
 from trialboot.core.trial.stored_trial import StoredTrial
 from trialboot.core.trial.values import (
-    MAX_MOMENTS,
+    MAX_TIMELINE,
     NO_BOOT,
     Armed,
     Choice,
+    CniRetry,
     Condemned,
-    Cure,
     Drill,
     Drilled,
     Hold,
-    Lack,
     LostOneShots,
-    Moment,
     Pinned,
     Probation,
     Refused,
     Stage,
     Steady,
+    TimelineEntry,
     Unpinned,
+    VaultShortage,
 )
 from trialboot.core.verify.verdict import Verdict
 from trialboot.core.words import Control, Phase
@@ -54,7 +54,7 @@ class Trial:
     """When the operator last ran «retry». Failures reported to the fleet before are withdrawn."""
     forgiven: tuple[Condemned, ...] = ()
     """Boot sets that have failed here, and may be tried again."""
-    cures: tuple[Cure, ...] = ()
+    cures: tuple[CniRetry, ...] = ()
     """The most recent boot sets that get one more trial, or had it and did not fail."""
     refused: Refused | None = None
     """The wanted boot set, if it is not tried."""
@@ -62,7 +62,7 @@ class Trial:
     """Boot sets that the operator wants to try although a pre-check failed."""
     judged: Verdict | None = None
     """The verdict on `boot`; None until there is one."""
-    story: tuple[Moment, ...] = ()
+    story: tuple[TimelineEntry, ...] = ()
     report_only: str = ""
     """Why trialboot may only report, for example because a record could not be read."""
     hold: Hold | None = None
@@ -71,7 +71,7 @@ class Trial:
     drilled: Drilled | None = None
     misled: str = ""
     """Evidence from this boot that the boot loader reads another menu; empty without any."""
-    lack: Lack | None = None
+    lack: VaultShortage | None = None
     """The last candidate that did not fit in the vault; None once a candidate is armed."""
 
     @property
@@ -280,9 +280,9 @@ def unpinned(trial: Trial) -> Trial:
 
 
 def with_timeline_entry(trial: Trial, at: Timestamp, text: str) -> Trial:
-    """Add one line to a trial's story, and drop the oldest lines beyond `MAX_MOMENTS`."""
-    story = (*trial.story, Moment(at=at, boot=trial.boot, text=text))
-    return replace(trial, story=story[-MAX_MOMENTS:])
+    """Add one line to a trial's story, and drop the oldest lines beyond `MAX_TIMELINE`."""
+    story = (*trial.story, TimelineEntry(at=at, boot=trial.boot, text=text))
+    return replace(trial, story=story[-MAX_TIMELINE:])
 
 
 def summarize_verdict_reasons(verdict: Verdict) -> str:

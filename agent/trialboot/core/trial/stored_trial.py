@@ -10,21 +10,21 @@ from trialboot.core.trial.values import (
     NO_BOOT,
     Armed,
     Choice,
+    CniRetry,
     Condemned,
-    Cure,
     Drill,
     Drilled,
     Hold,
-    Lack,
     LostOneShots,
-    Moment,
     Pinned,
     Probation,
     Refused,
     Stage,
     Started,
     Steady,
+    TimelineEntry,
     Unpinned,
+    VaultShortage,
 )
 from trialboot.core.verify.verdict import Verdict
 from trialboot.core.words import Phase
@@ -49,11 +49,11 @@ class StoredTrial:
     condemned: tuple[Condemned, ...] = ()
     forgiven_at: Timestamp = NEVER
     forgiven: tuple[Condemned, ...] = ()
-    cures: tuple[Cure, ...] = ()
+    cures: tuple[CniRetry, ...] = ()
     refused: Refused | None = None
     allowed: tuple[Fingerprint, ...] = ()
     judged: Verdict | None = None
-    story: tuple[Moment, ...] = ()
+    story: tuple[TimelineEntry, ...] = ()
     report_only: str = ""
     hold: Hold | None = None
     alone: Fingerprint | None = None
@@ -63,7 +63,7 @@ class StoredTrial:
     once_lost: bool = False
     loses_once: str = ""
     misled: str = ""
-    lack: Lack | None = None
+    lack: VaultShortage | None = None
     probation: Probation | None = None
     wants_reboot: str = ""
 

@@ -9,9 +9,9 @@ from trialboot.core.language import Word
 from trialboot.core.timestamp import NEVER, Timestamp
 from trialboot.core.words import SHARED, Control, Phase
 
-MAX_MOMENTS: Final = 24
+MAX_TIMELINE: Final = 24
 MAX_ALLOWED: Final = 8
-MAX_CURES: Final = 8
+MAX_CNI_RETRIES: Final = 8
 """The limit on remembered cures, and on cures of one boot set until the operator's «retry»."""
 NO_BOOT: Final = BootId("")
 
@@ -95,9 +95,10 @@ class Condemned:
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
-class Cure:
+class CniRetry:
     """A boot set that no longer counts as failed: its kernel accepts the CNI's new programs."""
 
+    STORED_AS: ClassVar[str] = "Cure"
     fingerprint: Fingerprint
     programs: tuple[str, ...]
     """All sets of programs with which it was or will be tried, as in `Condemned`."""
@@ -117,9 +118,10 @@ class Refused:
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
-class Lack:
+class VaultShortage:
     """A candidate that did not fit in the vault. It is not armed again until there is space."""
 
+    STORED_AS: ClassVar[str] = "Lack"
     fingerprint: Fingerprint
     why: str
     place: str
@@ -203,9 +205,10 @@ class Drilled:
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
-class Moment:
+class TimelineEntry:
     """One line of a trial's story."""
 
+    STORED_AS: ClassVar[str] = "Moment"
     at: Timestamp
     boot: BootId
     text: str

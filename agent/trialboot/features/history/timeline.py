@@ -7,7 +7,7 @@ the bars but not the text. Each boot has its own row, so labels cannot overlap.
 from collections.abc import Mapping, Sequence
 from typing import Final, NamedTuple, TypeAlias
 
-from trialboot.core.trial.values import Moment
+from trialboot.core.trial.values import TimelineEntry
 from trialboot.core.words import phase_display_name
 from trialboot.features.history.markup import Element, make_element
 from trialboot.features.history.rules.boots import End, PastBoot
@@ -26,7 +26,7 @@ TONES: Final[Mapping[End, str]] = {
 }
 """The CSS class for each way in which a boot can end."""
 
-Dot: TypeAlias = tuple[int, Moment]
+Dot: TypeAlias = tuple[int, TimelineEntry]
 """A moment with its number."""
 
 

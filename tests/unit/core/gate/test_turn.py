@@ -19,7 +19,7 @@ from trialboot.core.gate.turn import (
     decide_candidate_at_shutdown,
 )
 from trialboot.core.timestamp import NEVER
-from trialboot.core.trial.actions import BootOnce, Tell
+from trialboot.core.trial.actions import BootOnce, UpdateNode
 from trialboot.core.trial.machine import step
 from trialboot.core.trial.node import DesiredState
 from trialboot.core.trial.state import Decision
@@ -37,7 +37,7 @@ NOW = ShutdownFacts(
     loads=NEW.fingerprint,
 )
 IDLE = "this reboot boots the known-good 6.1-old, and 6.1-new waits: "
-TOLD = Tell(
+TOLD = UpdateNode(
     DesiredState(cordoned=False, reason="R", message="m", condition="True", boot="b", at="t")
 )
 

@@ -5,8 +5,8 @@ from typing import Final, TypeAlias
 
 from tests.unit.core.verify.samples import boot_set
 from trialboot.core.facts import BootId, EntryId
-from trialboot.core.trial.actions import Action, Tell
-from trialboot.core.trial.events import Blessed, Booted, Event, Judgement, Seen
+from trialboot.core.trial.actions import Action, UpdateNode
+from trialboot.core.trial.events import Blessed, Booted, Event, Judgement, SnapshotTaken
 from trialboot.core.trial.machine import step
 from trialboot.core.trial.node import DesiredState
 from trialboot.core.trial.state import Trial
@@ -34,7 +34,7 @@ SOUND: Final = Verdict(outcome=Outcome.SOUND, reasons=("all is well",))
 UNSURE: Final = Verdict(outcome=Outcome.UNSURE, reasons=("unread",))
 NO_CARD: Final = worse_by("no card")
 CUT_OFF: Final = worse_by("cut off", elsewhere=True)
-ON_TRIAL: Final[tuple[Step, ...]] = (GOOD, SOUND, Seen(at="", wanted=NEW), NEW)
+ON_TRIAL: Final[tuple[Step, ...]] = (GOOD, SOUND, SnapshotTaken(at="", wanted=NEW), NEW)
 BLAMED: Final = (*ON_TRIAL, CUT_OFF, GOOD, SOUND)
 CUT_OFF_ON_BOTH: Final = (*ON_TRIAL, CUT_OFF, GOOD, CUT_OFF)
 BROKEN_ON_BOTH: Final = (*ON_TRIAL, NO_CARD, GOOD, NO_CARD)
@@ -52,7 +52,7 @@ class Played:
     @property
     def desired(self) -> DesiredState:
         """The last desired state of the Node object."""
-        return [action.desired for action in self.actions if isinstance(action, Tell)][-1]
+        return [action.desired for action in self.actions if isinstance(action, UpdateNode)][-1]
 
 
 def play(*steps: Step) -> Played:

@@ -11,7 +11,7 @@ from typing import Any, Final
 from tests.fakes.folder import folder_host
 from tests.unit.released.lives import FOLDER
 from trialboot.core.facts import BootId
-from trialboot.core.trial.events import Booted, Event, Judgement, Seen
+from trialboot.core.trial.events import Booted, Event, Judgement, SnapshotTaken
 from trialboot.core.trial.machine import step
 from trialboot.core.trial.outlook import Outlook
 from trialboot.core.trial.state import Decision, Trial
@@ -113,7 +113,7 @@ def incident() -> Node:
     node.start(GOOD_BOOT, good, "2026-12-21T03:49:02Z")
     node.judge(SOUND, "2026-12-21T03:50:20Z", 104.2)
     node.outlook = replace(OUTLOOK, wanted=wanted)
-    node.tell(Seen(at="2026-12-21T03:53:25Z", wanted=wanted))
+    node.tell(SnapshotTaken(at="2026-12-21T03:53:25Z", wanted=wanted))
     node.start(BAD_BOOT, bad, "2026-12-21T03:57:13Z")
     node.judge(worse(), "2026-12-21T03:58:33Z", 111.7)
     node.start(BACK_BOOT, good, "2026-12-21T04:01:17Z")

@@ -36,29 +36,29 @@ from tests.unit.core.trial.world import (
 from trialboot.core.facts import EntryId, Unknown
 from trialboot.core.trial.actions import (
     BootOnce,
+    Discard,
     ForgetOnce,
-    GiveUp,
     Keep,
     PinKnownGood,
     Reboot,
     Repair,
-    Secure,
-    Tell,
+    SecureRollback,
     Unpin,
+    UpdateNode,
 )
 from trialboot.core.trial.events import (
     FALLBACK,
     PICKED,
     Blessed,
     Booted,
-    Cured,
+    CniProgramsAccepted,
     Event,
     Judgement,
     KeepFailed,
     Recalled,
     Retried,
     RolledBack,
-    Seen,
+    SnapshotTaken,
 )
 from trialboot.core.trial.state import (
     Decision,
@@ -75,7 +75,7 @@ LATE: Final = tuple(Judgement(at=AT, boot=BEFORE, verdict=v) for v in VERDICTS.v
 
 def _may_go_back(trial: Trial, event: Event) -> bool:
     """Return whether an event may make the previous known-good the known-good again."""
-    on_probation = trial.probation is not None and isinstance(event, Booted | Seen)
+    on_probation = trial.probation is not None and isinstance(event, Booted | SnapshotTaken)
     return on_probation or isinstance(event, RolledBack | Recalled)
 
 
@@ -152,16 +152,16 @@ class Laws:
             failed=NOW if world.lost else None,
         )
 
-    def seen(self, world: World) -> Seen:
+    def seen(self, world: World) -> SnapshotTaken:
         if self.is_lost(world):
-            return Seen(at=AT, wanted=Unknown("it is not mounted"), once=self.once(world))
+            return SnapshotTaken(at=AT, wanted=Unknown("it is not mounted"), once=self.once(world))
         wanted = Choice(
             entry=self.entry(world, world.wanted),
             boot_set=SETS[world.wanted],
             objections=LACKS if self.lacks(world) else (),
             obstacles=STUCK if world.family is Family.STICKY else WAITS * world.unlearned,
         )
-        return Seen(at=AT, wanted=wanted, once=self.once(world))
+        return SnapshotTaken(at=AT, wanted=wanted, once=self.once(world))
 
     def once(self, world: World) -> Choice | Unknown | None:
         if self.is_lost(world):
@@ -225,7 +225,11 @@ class Laws:
             self.demand(same, "what a human picked is on trial")
         if isinstance(event, Judgement):
             self._check_cordon(world, before, decision)
-        if isinstance(event, Seen) and isinstance(event.wanted, Choice) and before.running:
+        if (
+            isinstance(event, SnapshotTaken)
+            and isinstance(event.wanted, Choice)
+            and before.running
+        ):
             armed = after.phase is Phase.ARMED
             self.demand(not (after.hold and armed), "armed although the operator holds changes")
         self._check_somebodys(world, event, decision)
@@ -242,7 +246,7 @@ class Laws:
                 self.demand(doubts <= known, "the operator's word is doubted")
             case Judgement(verdict=verdict) if verdict == VERDICTS[Outcome.WORSE]:
                 self.demand(doubts <= known, "proof is doubted")
-            case Seen(wanted=Choice(boot_set=wanted)) if event.at == AFTER_PAUSE:
+            case SnapshotTaken(wanted=Choice(boot_set=wanted)) if event.at == AFTER_PAUSE:
                 is_free = before.phase in AT_REST and before.running and not before.probation
                 waits = is_free and before.pinned and wanted.fingerprint in doubts
                 self.demand(not (waits and self.acts(world)), "a doubt gets no second trial")
@@ -256,7 +260,7 @@ class Laws:
         failed = {each.fingerprint for each in after.condemned}
         for each in (each for each in before.condemned if each.fingerprint not in failed):
             name = NAMES[each.fingerprint]
-            if isinstance(event, Seen):
+            if isinstance(event, SnapshotTaken):
                 is_due = each.in_doubt and event.at != AT
                 self.demand(is_due, "loop: tried again without a doubt, or without a pause")
                 self.demand(name not in world.repeated, "loop: a third trial")
@@ -268,7 +272,7 @@ class Laws:
         return world._replace(repeated=frozenset()) if starts_over else world
 
     def _check_cured(self, world: World, event: Event, decision: Decision) -> None:
-        if isinstance(event, Cured) and decision.trial != self.trial(world):
+        if isinstance(event, CniProgramsAccepted) and decision.trial != self.trial(world):
             refuses = event.fingerprint == SETS[FIRST].fingerprint and world.first is Nature.WORSE
             self.demand(refuses, "cured, and its kernel had refused no programs")
 
@@ -338,7 +342,7 @@ class Laws:
         """Have what somebody else boots once left alone, and never taken for ours."""
         before, after = self.trial(world), decision.trial
         match event:
-            case Seen(once=Choice()) if self.is_somebodys(world):
+            case SnapshotTaken(once=Choice()) if self.is_somebodys(world):
                 touched = any(isinstance(a, BootOnce | ForgetOnce) for a in decision.todo)
                 self.demand(not touched, "somebody's one-shot is taken back or overwritten")
                 armed = after.phase is Phase.ARMED and before.running is not None
@@ -366,7 +370,7 @@ class Laws:
         return theirs and SETS[led].fingerprint not in marked
 
     def _check_cordon(self, world: World, before: Trial, decision: Decision) -> None:
-        cordons = any(isinstance(a, Tell) and a.desired.cordoned for a in decision.todo)
+        cordons = any(isinstance(a, UpdateNode) and a.desired.cordoned for a in decision.todo)
         obeyed = not cordons or world.cordons or before.phase not in AT_REST
         self.demand(obeyed, "a verdict at rest cordons, against the policy")
         self._check_control(world, before, decision.trial)
@@ -411,7 +415,7 @@ class Laws:
                         "a pin on what is not the known-good",
                     )
                     touched |= world.default != boot_set.kernel
-                case Secure(boot_set=boot_set):
+                case SecureRollback(boot_set=boot_set):
                     back = boot_set == after.known_good and boot_set.kernel in kept
                     self.demand(back, "lost: back to what is not kept, or not the known-good")
                 case BootOnce(entry=entry):
@@ -422,7 +426,7 @@ class Laws:
                 case Reboot(leaving=leaving):
                     self._check_reboot(world, event, decision)
                     self.demand(leaving == NOW, "a reboot that leaves another boot")
-                case ForgetOnce() | Unpin() | Tell() | Repair() | GiveUp():
+                case ForgetOnce() | Unpin() | UpdateNode() | Repair() | Discard():
                     touched |= isinstance(action, ForgetOnce | Unpin)
 
     def _check_repair(self, world: World, before: Trial, decision: Decision) -> None:
@@ -437,7 +441,7 @@ class Laws:
         candidate = after.candidate.boot_set if after.candidate else None
         named = {after.known_good, after.previous, candidate}
         running = after.running.boot_set if after.running else None
-        given = {action.boot_set for action in decision.todo if isinstance(action, GiveUp)}
+        given = {action.boot_set for action in decision.todo if isinstance(action, Discard)}
         self.demand(not given & named, "lost: what the record names is given up")
         self.demand(running not in given, "lost: what runs is given up")
         self.demand(not given or after.phase in AT_REST, "lost: given up while a trial is on")
@@ -457,7 +461,7 @@ class Laws:
 
     def _check_reboot(self, world: World, event: Event, decision: Decision) -> None:
         before, after = self.trial(world), decision.trial
-        secured = any(isinstance(action, Secure) for action in decision.todo)
+        secured = any(isinstance(action, SecureRollback) for action in decision.todo)
         self.demand(secured, "unbootable: a reboot that nothing has secured")
         if isinstance(event, RolledBack) or world.lost:
             return  # on somebody's word, from wherever that is

@@ -59,15 +59,15 @@ from trialboot.core.trial.actions import (
     PIN_ACTIONS,
     Action,
     BootOnce,
+    Discard,
     ForgetOnce,
-    GiveUp,
     Keep,
     PinKnownGood,
     Reboot,
     Repair,
-    Secure,
-    Tell,
+    SecureRollback,
     Unpin,
+    UpdateNode,
 )
 from trialboot.core.trial.events import (
     FALLBACK,
@@ -75,7 +75,7 @@ from trialboot.core.trial.events import (
     Allowed,
     Blessed,
     Booted,
-    Cured,
+    CniProgramsAccepted,
     DrillCalledOff,
     DrillWanted,
     Event,
@@ -85,7 +85,7 @@ from trialboot.core.trial.events import (
     Released,
     Retried,
     RolledBack,
-    Seen,
+    SnapshotTaken,
 )
 from trialboot.core.trial.execution import (
     event_if_it_preempts_decision,
@@ -279,7 +279,7 @@ class Model(Laws):
             yield from self.tell(world, "the daemon learns what runs", self.booted(world))
         yield from self.look(world)
         yield from self._pause_ends(world)
-        unreadable = Seen(at=AT, wanted=Unknown("unread"))
+        unreadable = SnapshotTaken(at=AT, wanted=Unknown("unread"))
         yield from self.tell(world, "seen: unknown", unreadable)
         for outcome in self.verdicts(world):
             yield from self.judged(world, outcome)
@@ -414,7 +414,7 @@ class Model(Laws):
 
     def cured(self, world: World, name: str) -> list[Step]:
         """Tell that the kernel of a boot set takes the CNI's programs, which may be a mistake."""
-        event = Cured(at=AT, fingerprint=SETS[name].fingerprint, programs=world.cni)
+        event = CniProgramsAccepted(at=AT, fingerprint=SETS[name].fingerprint, programs=world.cni)
         helps = self.shelf.step(world, event)[0].trial != self.trial(world)
         told = f"a rehearsal of {name} takes the {world.cni}"
         after = world._replace(cured=world.cni) if helps and name == FIRST else world
@@ -700,7 +700,7 @@ class Model(Laws):
             return [*found, *self._failed(world, words, then, error, spare=spare)]
         done = self._done(world, todo[0])
         found += self._interrupted(done, f"{words}; {words_of(todo[0])} done, then")
-        if isinstance(todo[0], Secure):
+        if isinstance(todo[0], SecureRollback):
             return [*found, *self._go_back(done, words, then, todo[1])]
         return [*found, *self._remembered(done, words, then, spare=spare)]
 
@@ -775,14 +775,14 @@ class Model(Laws):
                 return MAYBE
             case Repair(boot_set=b) if b.kernel not in world.vault:  # its `Keep` was skipped
                 return "" if self.loads(world, self.entry(world, b.kernel)) == b.kernel else GONE
-            case PinKnownGood(boot_set=b) | Repair(boot_set=b) | Secure(boot_set=b):
+            case PinKnownGood(boot_set=b) | Repair(boot_set=b) | SecureRollback(boot_set=b):
                 return DAMAGED if b.kernel in world.damaged else ""
             case _:
                 return ""
 
     def _is_leaving(self, world: World) -> bool:
-        """Return whether a `Secure` follows. Then the vault refuses both actions, or neither."""
-        return any(isinstance(a, Secure) for a in self.shelf.decisions[world.stored].todo)
+        """Return whether a `SecureRollback` follows. Then the vault refuses both actions, or neither."""
+        return any(isinstance(a, SecureRollback) for a in self.shelf.decisions[world.stored].todo)
 
     def _unreached(self, world: World, action: Action) -> TrialbootError | None:
         """Say what fails without the boot loader's files: all but to leave by what was seen."""
@@ -799,9 +799,9 @@ class Model(Laws):
 
     def _error(self, world: World, action: Action) -> TrialbootError | None:
         """Say what else fails: a loader that takes no write, a desired state on a full disk."""
-        if isinstance(action, Tell):
+        if isinstance(action, UpdateNode):
             return StoreError("the disk is full") if world.full else None
-        if isinstance(action, Secure):
+        if isinstance(action, SecureRollback):
             good = action.boot_set.kernel
             why = self._why_no_rollback(*self._secured(world, good), good)
             return LoaderError(why) if why else None
@@ -816,7 +816,7 @@ class Model(Laws):
 
     @staticmethod
     def _secured(world: World, good: str) -> tuple[str | None, EntryId | None]:
-        """Return default and one-shot after those writes of `Secure` that the loader accepts."""
+        """Return default and one-shot after those writes of `SecureRollback` that the loader accepts."""
         default = good if world.loader is Ability.ALL else world.default
         return default, world.once if world.loader is Ability.NOTHING else None
 
@@ -853,7 +853,7 @@ class Model(Laws):
 
     def _do(self, world: World, action: Action) -> World:
         match action:
-            case Tell(desired=desired):
+            case UpdateNode(desired=desired):
                 return self.delivered(world._replace(cordoned=desired.cordoned))
             case Reboot():
                 return self._reboot(world) if self._reboots(world, action) else world
@@ -876,7 +876,7 @@ class Model(Laws):
                 # A repair keeps the host's files if the vault has none.
                 kept = {boot_set.kernel} if isinstance(action, Repair) else set()
                 after = after._replace(vault=world.vault | kept)
-            case Secure(boot_set=boot_set):
+            case SecureRollback(boot_set=boot_set):
                 default, once = self._secured(world, boot_set.kernel)
                 after = world._replace(default=default, drifted=False, once=once, stray=False)
             case BootOnce(entry=entry):
@@ -898,7 +898,7 @@ class Model(Laws):
                 after = world._replace(once=None, stray=False) if deletes else world
             case Unpin():
                 after = world._replace(default=None, lags=False)
-            case GiveUp(boot_set=boot_set):
+            case Discard(boot_set=boot_set):
                 left = world.vault - ({boot_set.kernel} - {world.default})
                 after = world._replace(vault=left, damaged=world.damaged & left)
             case _:

@@ -10,15 +10,15 @@ from trialboot.core.facts import BootId, EntryId, Unknown
 from trialboot.core.trial.actions import (
     Action,
     BootOnce,
+    Discard,
     ForgetOnce,
-    GiveUp,
     Keep,
     PinKnownGood,
     Reboot,
     Repair,
-    Secure,
-    Tell,
+    SecureRollback,
     Unpin,
+    UpdateNode,
 )
 from trialboot.core.trial.boot_end import BootEnd, Ending
 from trialboot.core.trial.events import (
@@ -28,7 +28,7 @@ from trialboot.core.trial.events import (
     Judgement,
     KeepFailed,
     Retried,
-    Seen,
+    SnapshotTaken,
     UnknownForLong,
 )
 from trialboot.core.trial.machine import step
@@ -96,8 +96,8 @@ def end_of(ran: Choice, how: Ending) -> BootEnd:
     return BootEnd(boot=HERE, found_in=LATER, at=AT, release=ran.boot_set.release, how=how)
 
 
-def seen(wanted: Choice | Unknown, once: Choice | Unknown | None = NOT_LOOKED_AT) -> Seen:
-    return Seen(at=AT, wanted=wanted, once=once)
+def seen(wanted: Choice | Unknown, once: Choice | Unknown | None = NOT_LOOKED_AT) -> SnapshotTaken:
+    return SnapshotTaken(at=AT, wanted=wanted, once=once)
 
 
 def judged(verdict: Verdict, boot: BootId = HERE) -> Judgement:
@@ -114,14 +114,14 @@ PIN_AND_TRY = "PinKnownGood good, Keep new, BootOnce new"
 
 def words(action: Action) -> str:
     match action:
-        case Tell(desired=desired):
+        case UpdateNode(desired=desired):
             return "cordon" if desired.cordoned else "uncordon"
         case (
             Keep(boot_set=kept)
             | PinKnownGood(boot_set=kept)
             | Repair(boot_set=kept)
-            | Secure(boot_set=kept)
-            | GiveUp(boot_set=kept)
+            | SecureRollback(boot_set=kept)
+            | Discard(boot_set=kept)
         ):
             return f"{type(action).__name__} {kept.kernel}"
         case BootOnce(entry=entry):

@@ -22,7 +22,7 @@ from tests.unit.core.trial.faults import (
 from tests.unit.core.trial.incident import OUTLOOK
 from trialboot.core.record import to_json_value
 from trialboot.core.trial.actions import BootOnce, Reboot
-from trialboot.core.trial.events import Blessed, Retried, Seen
+from trialboot.core.trial.events import Blessed, Retried, SnapshotTaken
 from trialboot.core.trial.reboot import why_change_held_back
 from trialboot.core.trial.values import Policy
 from trialboot.core.verify.verdict import Verdict
@@ -125,7 +125,7 @@ def test_change_is_reported_as_unproven_once_shared_fault_is_fixed() -> None:
 def test_shared_fault_causes_one_reboot_and_no_new_trial_until_retry(
     story: tuple[Step, ...],
 ) -> None:
-    wants = Seen(at="", wanted=NEW)
+    wants = SnapshotTaken(at="", wanted=NEW)
     later = (*story, CUT_OFF, wants, SOUND, wants, GOOD, SOUND, wants)
     kinds = [type(action) for action in play(*later).actions]
     assert (kinds.count(Reboot), kinds.count(BootOnce)) == (1, 1)

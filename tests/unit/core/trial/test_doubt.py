@@ -46,7 +46,15 @@ from trialboot.core.record import to_json_value
 from trialboot.core.timestamp import add_seconds
 from trialboot.core.trial.boot_end import BootEnd, Ending
 from trialboot.core.trial.doubt import first_doubt, open_doubts, second_trial_at
-from trialboot.core.trial.events import FALLBACK, Blessed, Booted, Cured, Event, RolledBack, Seen
+from trialboot.core.trial.events import (
+    FALLBACK,
+    Blessed,
+    Booted,
+    CniProgramsAccepted,
+    Event,
+    RolledBack,
+    SnapshotTaken,
+)
 from trialboot.core.trial.machine import step
 from trialboot.core.trial.outlook import make_booted_event
 from trialboot.core.trial.reboot import why_change_held_back
@@ -72,8 +80,8 @@ def back(*ends: BootEnd, silent: float = 0) -> Booted:
     return replace(booted(GOOD), ends=ends, silent_seconds=silent)
 
 
-def seen_after(seconds: float, wanted: Any = NEW) -> Seen:
-    return Seen(at=add_seconds(AT, seconds), wanted=wanted)
+def seen_after(seconds: float, wanted: Any = NEW) -> SnapshotTaken:
+    return SnapshotTaken(at=add_seconds(AT, seconds), wanted=wanted)
 
 
 DOUBTS = {
@@ -209,7 +217,7 @@ def test_failure_before_a_retry_is_no_first_doubt() -> None:
 def test_cure_keeps_the_doubts_about_other_boot_sets() -> None:
     failed = replace(condemned(OTHER), programs=("old",))
     trial = replace(STEADY, condemned=(failed,), forgiven=(condemned(GOOD), DOUBT))
-    cured = Cured(at=AT, fingerprint=failed.fingerprint, programs="new")
+    cured = CniProgramsAccepted(at=AT, fingerprint=failed.fingerprint, programs="new")
     assert after(trial, cured).forgiven == (DOUBT, failed)
 
 

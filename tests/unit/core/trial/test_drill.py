@@ -121,7 +121,7 @@ LOST = flat_replace(
 )
 CUT = replace(booted(OWN), failed_at=AT, failed=booted(OWN).boot)
 CUT_OFF = step(LOST, CUT, ARMED).trial
-LEAVES = f"Secure good, Reboot {CUT.boot}"
+LEAVES = f"SecureRollback good, Reboot {CUT.boot}"
 BACK = replace(back(KEPT, AT), boot=BootId("after it"))
 
 

@@ -29,13 +29,13 @@ from trialboot.core.errors import (
 )
 from trialboot.core.trial.actions import (
     BootOnce,
+    Discard,
     ForgetOnce,
-    GiveUp,
     Keep,
     PinKnownGood,
     Reboot,
     Repair,
-    Secure,
+    SecureRollback,
     Unpin,
 )
 from trialboot.core.trial.events import DrillCalledOff
@@ -55,7 +55,7 @@ from trialboot.core.trial.values import Drill, Failure
 
 KEEP, ONCE, FORGET = Keep(NEW.boot_set, NEW.entry), BootOnce(NEW.entry), ForgetOnce()
 PIN, REPAIR, SECURE, GIVE_UP = (
-    kind(GOOD.boot_set) for kind in (PinKnownGood, Repair, Secure, GiveUp)
+    kind(GOOD.boot_set) for kind in (PinKnownGood, Repair, SecureRollback, Discard)
 )
 TELL = make_node_update_action(STEADY, AT, "BootProven", "it is sound")
 REBOOT, PAST_REBOOT = Reboot("worse", HERE), Reboot("worse", LATER)

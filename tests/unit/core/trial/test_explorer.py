@@ -32,7 +32,7 @@ from trialboot.core.trial import (
     probation,
     retry_after_cni_change,
 )
-from trialboot.core.trial.actions import Secure
+from trialboot.core.trial.actions import SecureRollback
 from trialboot.core.trial.state import Decision
 
 pytestmark = pytest.mark.deep
@@ -89,7 +89,7 @@ MUTANTS: Final = {mutant.name: mutant for module in LAW for mutant in mutants_of
 CONDEMNED_ONCE: Final = "isinstance(once, Choice) and is_failed_boot_set(trial, once.boot_set)"
 CURES: Final = (
     "retry_after_cni_change._is_worth_retrying: "
-    "programs not in failed.programs and 0 < len(failed.programs) < MAX_CURES"
+    "programs not in failed.programs and 0 < len(failed.programs) < MAX_CNI_RETRIES"
 )
 WRONG: Final = {
     Family.LIFE: {
@@ -109,8 +109,8 @@ WRONG: Final = {
             "untold -> False"
         ),
         "a one-shot is set anew under what may have consumed it": (
-            "loader_plan.why_one_shot_is_wrong: not isinstance(event, Seen) or (desired and "
-            "trial.running is None) -> not isinstance(event, Seen)"
+            "loader_plan.why_one_shot_is_wrong: not isinstance(event, SnapshotTaken) or (desired and "
+            "trial.running is None) -> not isinstance(event, SnapshotTaken)"
         ),
         "a condemned boot set is tried again": (
             "arming._on_snapshot_at_rest: trial.hold or is_failed_boot_set(trial, "
@@ -174,7 +174,7 @@ WRONG: Final = {
     },
     Family.CNI: {
         "a boot set is tried twice with the same programs": (
-            f"{CURES} -> 0 < len(failed.programs) < MAX_CURES"
+            f"{CURES} -> 0 < len(failed.programs) < MAX_CNI_RETRIES"
         ),
         "it is forgotten for which programs a boot set was cured": (
             "retry_after_cni_change.add_failed_boot_set: (*before, *failed.programs) -> "
@@ -387,7 +387,7 @@ def test_explorer_catches_permission_reused_for_other_boot_set() -> None:
 def _unsecured(right: Callable[..., Decision]) -> Callable[..., Decision]:
     def wrong(*given: Any) -> Decision:
         decision = right(*given)
-        todo = tuple(action for action in decision.todo if not isinstance(action, Secure))
+        todo = tuple(action for action in decision.todo if not isinstance(action, SecureRollback))
         return replace(decision, todo=todo)
 
     return wrong

@@ -6,7 +6,7 @@ import pytest
 
 from tests.unit.core.trial.flat import flat_replace
 from tests.unit.core.trial.samples import ARMED, AT, GOOD, HELD, OBSERVE, STEADY, TOO_LONG, seen
-from trialboot.core.trial.actions import GiveUp, Tell, Unpin
+from trialboot.core.trial.actions import Discard, Unpin, UpdateNode
 from trialboot.core.trial.loader_release import on_unpin_failed, without_completed_actions
 from trialboot.core.trial.machine import step
 from trialboot.core.trial.state import Decision, Trial
@@ -46,7 +46,7 @@ def test_record_stays_pinned_until_unpin_has_completed(decision: Decision, words
 def test_failed_unpin_is_reported_once_and_can_be_retried(decision: Decision, words: str) -> None:
     held = on_unpin_failed(decision, WHY)
     (tell,) = held.todo
-    assert isinstance(tell, Tell)
+    assert isinstance(tell, UpdateNode)
     assert (tell.desired.message, tell.desired.cordoned) == (WORDS, False)
     assert [notice.message for notice in tell.desired.notices] in ([], [WORDS])
     assert all(notice.key.endswith("-held") for notice in tell.desired.notices)
@@ -67,7 +67,7 @@ def test_failed_unpin_restores_pinned_flag_in_record_of_older_version() -> None:
 
 
 def test_failed_unpin_keeps_other_pending_actions() -> None:
-    give_up = GiveUp(GOOD.boot_set)
+    give_up = Discard(GOOD.boot_set)
     assert on_unpin_failed(Decision(trial=STEADY, todo=(Unpin(), give_up)), WHY).todo == (give_up,)
 
 

@@ -56,7 +56,14 @@ from trialboot.core.facts import BootId, Unknown
 from trialboot.core.language import assert_never
 from trialboot.core.loaders.menu import KNOWN_GOOD
 from trialboot.core.timestamp import NEVER, Timestamp
-from trialboot.core.trial.actions import BootOnce, ForgetOnce, GiveUp, Reboot, Secure, Tell
+from trialboot.core.trial.actions import (
+    BootOnce,
+    Discard,
+    ForgetOnce,
+    Reboot,
+    SecureRollback,
+    UpdateNode,
+)
 from trialboot.core.trial.events import (
     FALLBACK,
     PICKED,
@@ -71,7 +78,14 @@ from trialboot.core.trial.events import (
 from trialboot.core.trial.machine import LEGAL, IllegalMoveError, step
 from trialboot.core.trial.node import DesiredState
 from trialboot.core.trial.state import Decision, Trial
-from trialboot.core.trial.values import AT_REST, MAX_ALLOWED, MAX_MOMENTS, Choice, Lack, Policy
+from trialboot.core.trial.values import (
+    AT_REST,
+    MAX_ALLOWED,
+    MAX_TIMELINE,
+    Choice,
+    Policy,
+    VaultShortage,
+)
 from trialboot.core.verify.verdict import Verdict
 from trialboot.core.words import Outcome, Phase
 
@@ -99,7 +113,7 @@ DAMAGED = Damaged(at=AT, why=("/lib/modules/6.1-good is gone",))
 
 
 def wish_of(decision: Decision) -> DesiredState:
-    (desired,) = (action.desired for action in decision.todo if isinstance(action, Tell))
+    (desired,) = (action.desired for action in decision.todo if isinstance(action, UpdateNode))
     return desired
 
 
@@ -326,7 +340,7 @@ TABLE = {
         flat_replace(TRYING, candidate=None), judged(SOUND), "trial"
     ),
     "trial, worse": Case(
-        TRYING, judged(WORSE), "condemned: cordon, Secure good, Reboot boot-here-now"
+        TRYING, judged(WORSE), "condemned: cordon, SecureRollback good, Reboot boot-here-now"
     ),
     "trial, unsure": Case(TRYING, judged(UNSURE), "trial: cordon"),
     "trial, the verdict on another boot": Case(TRYING, judged(WORSE, LATER), "trial"),
@@ -358,7 +372,7 @@ TABLE = {
     "not secured, and there was one before": Case(
         flat_replace(LEAVING, previous=OTHER.boot_set),
         UNKEPT,
-        "condemned: PinKnownGood other, cordon, Secure other, Reboot boot-here-now",
+        "condemned: PinKnownGood other, cordon, SecureRollback other, Reboot boot-here-now",
     ),
     "not secured, and there was none before": Case(
         LEAVING, UNKEPT, "stranded: ForgetOnce spent, cordon"
@@ -643,7 +657,7 @@ def test_previous_known_good_is_set_only_by_blessing() -> None:
 @pytest.mark.parametrize("phase", [Phase.STEADY, Phase.ARMED, Phase.RECOVERED])
 def test_previous_known_good_is_deleted_when_boot_partition_is_full(phase: Phase) -> None:
     decision = step(flat_replace(BLESSED, phase=phase), CROWDED, ARMED)
-    assert decision.todo == (GiveUp(GOOD.boot_set),)
+    assert decision.todo == (Discard(GOOD.boot_set),)
     assert decision.trial.previous is None
     assert last_line(decision) == (
         "6.1-good, from before the known-good, is no longer kept: "
@@ -707,7 +721,7 @@ def test_candidate_is_refused_if_copying_to_vault_fails_and_is_rearmed_later() -
 def test_lack_of_vault_space_is_recorded_until_candidate_is_armed() -> None:
     full = replace(UNKEPT, place="/boot/trialboot", enough=90 << 20)
     after = step(WAITING, full, ARMED).trial
-    assert after.lack == Lack(
+    assert after.lack == VaultShortage(
         fingerprint=NEW.boot_set.fingerprint,
         why=UNKEPT.why,
         place="/boot/trialboot",
@@ -727,7 +741,7 @@ def test_unpinned_recovered_node_does_not_bless_running_boot_set() -> None:
 
 
 def test_unsure_verdict_rolls_back_when_configured() -> None:
-    back = f"condemned: cordon, Secure good, Reboot {HERE}"
+    back = f"condemned: cordon, SecureRollback good, Reboot {HERE}"
     assert outcome(TRYING, judged(UNSURE), EAGER) == back
 
 
@@ -864,9 +878,9 @@ def test_timeline_is_reset_on_arming_and_limited_in_length() -> None:
     old = step(RECOVERED, RETRY, ARMED).trial
     armed = step(old, seen(choice("new", summary="another kernel")), ARMED).trial
     assert [moment.text.split(" (")[0] for moment in armed.story] == ["armed: another kernel"]
-    for _ in range(MAX_MOMENTS + 5):
+    for _ in range(MAX_TIMELINE + 5):
         armed = step(replace(armed, condemned=RECOVERED.condemned), RETRY, ARMED).trial
-    assert len(armed.story) == MAX_MOMENTS
+    assert len(armed.story) == MAX_TIMELINE
 
 
 def test_illegal_phase_transition_raises(monkeypatch: pytest.MonkeyPatch) -> None:
@@ -970,7 +984,7 @@ def test_reboot_happens_only_as_rollback_to_verified_known_good(
         assert came
         assert after.trial.phase is Phase.CONDEMNED
         assert trial.running is not None
-        assert isinstance(after.todo[-2], Secure), "a reboot into what was not checked"
+        assert isinstance(after.todo[-2], SecureRollback), "a reboot into what was not checked"
         assert after.todo[-2].boot_set == after.trial.known_good
 
 
@@ -1015,7 +1029,7 @@ def test_recorded_cordon_flag_matches_last_desired_state(
     trial: Trial, event: Event, policy: Policy
 ) -> None:
     after = step(trial, event, policy)
-    told = [action.desired.cordoned for action in after.todo if isinstance(action, Tell)]
+    told = [action.desired.cordoned for action in after.todo if isinstance(action, UpdateNode)]
     assert after.trial.cordon is [trial.cordon, *told][-1]
 
 

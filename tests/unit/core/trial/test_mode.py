@@ -8,12 +8,12 @@ from tests.unit.core.trial.outlooks import OUTLOOK
 from tests.unit.core.trial.samples import BLIND, FRESH, GOOD, STEADY
 from trialboot.core.trial.actions import (
     BootOnce,
+    Discard,
     ForgetOnce,
-    GiveUp,
     Keep,
     PinKnownGood,
     Repair,
-    Secure,
+    SecureRollback,
     Unpin,
 )
 from trialboot.core.trial.mode import (
@@ -72,7 +72,7 @@ def test_daemon_is_armed_only_with_supported_loader_and_stays_armed_if_mode_is_l
     [
         BootOnce(GOOD.entry),
         Keep(GOOD.boot_set, GOOD.entry),
-        *(kind(GOOD.boot_set) for kind in (PinKnownGood, Repair, Secure, GiveUp)),
+        *(kind(GOOD.boot_set) for kind in (PinKnownGood, Repair, SecureRollback, Discard)),
     ],
 )
 def test_observe_mode_pins_nothing(action) -> None:

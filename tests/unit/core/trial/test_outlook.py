@@ -4,7 +4,7 @@ from dataclasses import fields, replace
 
 from tests.unit.core.trial.outlooks import OUTLOOK
 from tests.unit.core.trial.samples import AT, BLIND, GOOD, HERE, NEW, RECOVERED, STEADY, booted
-from trialboot.core.trial.events import Cured
+from trialboot.core.trial.events import CniProgramsAccepted
 from trialboot.core.trial.outlook import make_booted_event, make_event_if_cni_programs_accepted
 
 SEEN = replace(
@@ -31,7 +31,7 @@ def test_booted_event_copies_all_boot_fields_from_outlook() -> None:
 
 def test_failed_boot_set_is_retried_only_if_new_cni_programs_load() -> None:
     accepted = replace(SEEN, taken_with="cilium 2")
-    cured = Cured(at=AT, fingerprint=NEW.boot_set.fingerprint, programs="cilium 2")
+    cured = CniProgramsAccepted(at=AT, fingerprint=NEW.boot_set.fingerprint, programs="cilium 2")
     assert make_event_if_cni_programs_accepted(accepted, RECOVERED) == cured
     assert make_event_if_cni_programs_accepted(accepted, STEADY) is None
     assert make_event_if_cni_programs_accepted(SEEN, RECOVERED) is None

@@ -21,12 +21,12 @@ from trialboot.core.facts import Unknown
 from trialboot.core.trial import pinning
 from trialboot.core.trial.actions import (
     BootOnce,
+    Discard,
     ForgetOnce,
-    GiveUp,
     Keep,
     PinKnownGood,
     Repair,
-    Secure,
+    SecureRollback,
     Unpin,
 )
 from trialboot.core.trial.state import Decision, Trial
@@ -43,7 +43,7 @@ NEEDS_FILES = (LoaderError, "no /boot: the boot loader's files are there")
     [
         ((), ()),
         ((ForgetOnce(), Unpin()), (ForgetOnce(), Unpin())),
-        ((Secure(GOOD), REBOOT, Unpin()), (Secure(GOOD),)),
+        ((SecureRollback(GOOD), REBOOT, Unpin()), (SecureRollback(GOOD),)),
         ((REBOOT, Unpin()), ()),
     ],
 )
@@ -111,13 +111,13 @@ def test_eviction_spares_pinned_and_incoming_boot_sets(kept, evicted):
 @pytest.mark.parametrize(
     ("action", "refusal"),
     [
-        (Secure(GOOD), None),
+        (SecureRollback(GOOD), None),
         (ForgetOnce(), None),
         (Keep(NEW, OTHER.id), (VaultError, "no /boot: nothing can be kept for the boot loader")),
         (PinKnownGood(GOOD), NEEDS_FILES),
         (BootOnce(OTHER.id), NEEDS_FILES),
         (Repair(GOOD), NEEDS_FILES),
-        (GiveUp(GOOD), NEEDS_FILES),
+        (Discard(GOOD), NEEDS_FILES),
         (Unpin(), NEEDS_FILES),
     ],
 )
@@ -131,7 +131,7 @@ def test_unmounted_boot_partition_allows_only_rollback_actions(action, refusal):
     [
         (STEADY, Repair(GOOD), True),
         (STEADY, PinKnownGood(GOOD), False),
-        (STEADY, Secure(GOOD), False),
+        (STEADY, SecureRollback(GOOD), False),
         (replace(STEADY, condemned=(FAILED,)), Repair(GOOD), False),
         *(
             (flat_replace(STEADY, phase=p), Repair(GOOD), False)

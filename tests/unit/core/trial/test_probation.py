@@ -12,7 +12,7 @@ from tests.unit.core.verify.samples import boot_set
 from trialboot.core.facts import BootId, EntryId, Unknown
 from trialboot.core.timestamp import Timestamp, add_seconds
 from trialboot.core.trial import events, loader_release
-from trialboot.core.trial.actions import BootOnce, ForgetOnce, PinKnownGood, Repair, Tell
+from trialboot.core.trial.actions import BootOnce, ForgetOnce, PinKnownGood, Repair, UpdateNode
 from trialboot.core.trial.boot_end import BootEnd, Ending
 from trialboot.core.trial.guard import updated_snapshot_if_guard_ended
 from trialboot.core.trial.machine import step
@@ -51,8 +51,10 @@ RESET = BootEnd(
 DRILL = Drill(failure=Failure.PANIC, at=AT, boot=BOOT)
 
 
-def seen(wanted: Choice | Unknown = NEW, once: Choice | None = NEW, **more: Any) -> events.Seen:
-    return replace(events.Seen(at=AT, wanted=wanted, once=once), **more)
+def seen(
+    wanted: Choice | Unknown = NEW, once: Choice | None = NEW, **more: Any
+) -> events.SnapshotTaken:
+    return replace(events.SnapshotTaken(at=AT, wanted=wanted, once=once), **more)
 
 
 def ended(trial: Trial, how: Ending, runs: Choice | Unknown = NEW, **more: Any) -> Decision:
@@ -120,7 +122,7 @@ def test_guard_one_shot_is_set_again_only_after_it_was_consumed() -> None:
         seen(replace(NEW, obstacles=("no one-shot",))),
     ],
 )
-def test_guard_ends_when_no_one_shot_can_boot_the_known_good(event: events.Seen) -> None:
+def test_guard_ends_when_no_one_shot_can_boot_the_known_good(event: events.SnapshotTaken) -> None:
     todo = (ForgetOnce(), PinKnownGood(NEW.boot_set))
     decision = step(GUARDED, event, POLICY)
     assert (decision.trial.probation, decision.todo) == (BLESSED.probation, todo)
@@ -160,7 +162,7 @@ def test_previous_known_good_is_repaired_and_never_deleted_while_guard_is_active
     full = events.BootPartitionFull(at=AT, fingerprint=OLD.boot_set.fingerprint, why="full")
     assert (todo_of(step(GUARDED, full, POLICY)), todo_of(step(BLESSED, full, POLICY))) == (
         "",
-        "GiveUp old",
+        "Discard old",
     )
 
 
@@ -193,14 +195,14 @@ def test_first_panic_is_recorded_and_sends_event_without_cordon() -> None:
     words = f"{NEW.boot_set.release} has crashed once on probation: {PANIC}"
     assert why_crashes_block_fleet(decision.trial) == words
     (tell,) = decision.todo
-    assert isinstance(tell, Tell)
+    assert isinstance(tell, UpdateNode)
     assert (tell.desired.cordoned, tell.desired.notices[0].reason) == (False, "Crashed")
     assert not why_crashes_block_fleet(step(decision.trial, events.Retried(at=AT), POLICY).trial)
 
 
 def test_second_crash_rolls_back_exactly_once() -> None:
     decision = ended(after(GUARDED, Ending.PANIC, lines=()), Ending.WATCHDOG)
-    assert todo_of(decision) == "cordon, Secure old, Reboot b++"
+    assert todo_of(decision) == "cordon, SecureRollback old, Reboot b++"
     (failed,) = decision.trial.condemned
     assert failed.why.endswith("has crashed twice on probation: the watchdog reset the machine")
     assert "Reboot" not in todo_of(ended(decision.trial, Ending.PANIC))
@@ -335,7 +337,7 @@ def test_no_rollback_if_previous_known_good_is_missing_or_another_boot_set_runs(
 
 def test_failed_probation_without_guard_changes_default_before_rebooting() -> None:
     decision = ended(after(BLESSED, Ending.PANIC), Ending.PANIC)
-    assert todo_of(decision) == "PinKnownGood old, cordon, Secure old, Reboot b++"
+    assert todo_of(decision) == "PinKnownGood old, cordon, SecureRollback old, Reboot b++"
 
 
 def test_failed_probation_is_reported_even_if_running_previous_known_good_is_damaged() -> None:
@@ -349,7 +351,7 @@ def test_rollback_waits_until_running_boot_set_is_known() -> None:
     trial = after(after(GUARDED, Ending.PANIC), Ending.PANIC, runs=Unknown("unread"))
     assert step(trial, seen(once=None), POLICY).todo == ()
     known = events.Booted(at=AT, boot=trial.boot, running=NEW, once_pending=False)
-    assert todo_of(step(trial, known, POLICY)) == "cordon, Secure old, Reboot b++"
+    assert todo_of(step(trial, known, POLICY)) == "cordon, SecureRollback old, Reboot b++"
 
 
 # --- a recall

@@ -122,7 +122,7 @@ def test_go_alone_exemption_applies_to_only_one_boot_set_and_one_trial() -> None
 
 def test_roll_back_command_marks_running_trial_failed_and_reboots() -> None:
     assert done(TRYING, BACK_NOW) == (
-        f"condemned: cordon, Secure good, Reboot {HERE}",
+        f"condemned: cordon, SecureRollback good, Reboot {HERE}",
         "failed: rolled back by the operator: DNS is slow",
     )
 
@@ -131,7 +131,7 @@ def test_roll_back_command_marks_running_trial_failed_and_reboots() -> None:
 def test_roll_back_after_blessing_returns_to_previous_known_good(phase: Phase) -> None:
     decision = step(flat_replace(BLESSED, phase=phase), BACK_NOW, ARMED)
     after = decision.trial
-    assert todo_of(decision) == f"PinKnownGood good, cordon, Secure good, Reboot {HERE}"
+    assert todo_of(decision) == f"PinKnownGood good, cordon, SecureRollback good, Reboot {HERE}"
     assert (after.phase, after.known_good, after.previous) == (
         Phase.CONDEMNED,
         GOOD.boot_set,

@@ -24,10 +24,10 @@ from tests.unit.core.trial.samples import (
     seen,
     todo_of,
 )
-from trialboot.core.trial.events import Cured
+from trialboot.core.trial.events import CniProgramsAccepted
 from trialboot.core.trial.machine import step
 from trialboot.core.trial.state import Trial
-from trialboot.core.trial.values import MAX_CURES, Choice, Policy
+from trialboot.core.trial.values import MAX_CNI_RETRIES, Choice, Policy
 from trialboot.core.words import Phase
 
 
@@ -43,8 +43,8 @@ def back(trial: Trial) -> Trial:
     return step(trial, judged(SOUND, LATER), ARMED).trial
 
 
-def cure(programs: str, what: Choice = NEW) -> Cured:
-    return Cured(at=AT, fingerprint=what.boot_set.fingerprint, programs=programs)
+def cure(programs: str, what: Choice = NEW) -> CniProgramsAccepted:
+    return CniProgramsAccepted(at=AT, fingerprint=what.boot_set.fingerprint, programs=programs)
 
 
 def tried_again(trial: Trial, programs: str) -> Trial:
@@ -54,7 +54,7 @@ def tried_again(trial: Trial, programs: str) -> Trial:
     return step(replace(trial, boot=LATER), booted(NEW, TRYING.boot), ARMED).trial
 
 
-def is_changed_by(trial: Trial, event: Cured, policy: Policy = ARMED) -> bool:
+def is_changed_by(trial: Trial, event: CniProgramsAccepted, policy: Policy = ARMED) -> bool:
     return step(trial, event, policy).trial != trial
 
 
@@ -83,7 +83,7 @@ def test_failed_boot_set_is_tried_only_once_per_version_of_cni_programs() -> Non
 
 def test_automatic_retries_stop_at_limit_until_operator_retries() -> None:
     failed = back(refused("0"))
-    for count in range(1, MAX_CURES):
+    for count in range(1, MAX_CNI_RETRIES):
         failed = back(refused(str(count), tried_again(failed, str(count))))
     assert not is_changed_by(failed, cure("another"))
     assert step(failed, RETRY, ARMED).trial.condemned == ()
@@ -117,9 +117,9 @@ def test_retry_command_clears_history_of_tried_programs() -> None:
 def test_automatic_retry_history_keeps_only_newest_boot_sets() -> None:
     trial = back(refused("old"))
     (mark,) = trial.condemned
-    marks = [replace(mark, fingerprint=f"{count:064}") for count in range(MAX_CURES + 1)]
+    marks = [replace(mark, fingerprint=f"{count:064}") for count in range(MAX_CNI_RETRIES + 1)]
     trial = replace(trial, condemned=tuple(marks))
     for each in marks:
-        event = Cured(at=AT, fingerprint=each.fingerprint, programs="new")
+        event = CniProgramsAccepted(at=AT, fingerprint=each.fingerprint, programs="new")
         trial = step(trial, event, ARMED).trial
     assert [kept.fingerprint for kept in trial.cures] == [each.fingerprint for each in marks[1:]]

@@ -20,7 +20,7 @@ from tests.unit.core.trial.flat import flat_replace
 from tests.unit.core.verify.samples import boot_set
 from trialboot.core.facts import BootId, EntryId
 from trialboot.core.language import Word
-from trialboot.core.trial.actions import Action, ForgetOnce, Reboot, Tell, Unpin
+from trialboot.core.trial.actions import Action, ForgetOnce, Reboot, Unpin, UpdateNode
 from trialboot.core.trial.boot_end import BootEnd
 from trialboot.core.trial.events import BootPartitionFull, Damaged, Event, GoesAlone
 from trialboot.core.trial.loader_release import without_completed_actions
@@ -330,8 +330,8 @@ def bare(decision: Decision) -> Decision:
 
 def bare_action(action: Action) -> Action:
     match action:
-        case Tell(desired=desired):
-            return Tell(
+        case UpdateNode(desired=desired):
+            return UpdateNode(
                 DesiredState(
                     cordoned=desired.cordoned, reason="", message="", condition="", boot=NOW, at=AT
                 )
@@ -344,7 +344,7 @@ def bare_action(action: Action) -> Action:
 
 def gives_back(action: Action) -> bool:
     match action:
-        case Tell(desired=desired):
+        case UpdateNode(desired=desired):
             return not desired.cordoned
         case _:
             return isinstance(action, ForgetOnce | Unpin)

@@ -27,7 +27,7 @@ from tests.unit.core.verify.nodes import (
 from tests.unit.core.verify.samples import boot_set
 from tests.unit.core.verify.stories import Story, expected, same, told, worse
 from trialboot.core.facts import BootId, EntryId
-from trialboot.core.trial.actions import Reboot, Tell
+from trialboot.core.trial.actions import Reboot, UpdateNode
 from trialboot.core.trial.events import Booted
 from trialboot.core.trial.machine import step
 from trialboot.core.trial.state import Decision
@@ -323,4 +323,6 @@ def test_panicking_kernel_is_marked_failed_when_known_good_boots() -> None:
     )
     assert [c.release for c in decision.trial.condemned] == ["6.1-new"]
     assert not any(isinstance(action, Reboot) for action in decision.todo)
-    assert any(isinstance(action, Tell) and action.desired.cordoned for action in decision.todo)
+    assert any(
+        isinstance(action, UpdateNode) and action.desired.cordoned for action in decision.todo
+    )

@@ -11,12 +11,12 @@ from tests.unit.core.trial import samples as trials
 from tests.unit.core.trial.outlooks import OUTLOOK
 from tests.unit.features.fleet.rules.samples import NEW
 from trialboot.core.trial.state import Decision, Trial
-from trialboot.core.trial.values import Moment
+from trialboot.core.trial.values import TimelineEntry
 from trialboot.host.door import Host
 from trialboot.writers import store
 
 MINE = "node.node-a"
-ARMED = Moment(at="2026-01-01T00:00:00Z", boot=trials.HERE, text="armed")
+ARMED = TimelineEntry(at="2026-01-01T00:00:00Z", boot=trials.HERE, text="armed")
 WAITING = replace(trials.WAITING, story=(ARMED,))
 
 

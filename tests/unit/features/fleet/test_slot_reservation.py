@@ -16,7 +16,7 @@ from trialboot.core.facts import BootId
 from trialboot.core.gate.armed import IN_VAIN
 from trialboot.core.gate.board import Asked
 from trialboot.core.trial.state import Decision
-from trialboot.core.trial.values import Moment
+from trialboot.core.trial.values import TimelineEntry
 from trialboot.core.words import Answer
 from trialboot.features.fleet import ask_worker, poll_worker
 from trialboot.features.fleet.stored_state import read_last_fleet_answer
@@ -50,7 +50,7 @@ class Node:
 
     def boot(self, name: str) -> None:
         write(self.root, "/proc/sys/kernel/random/boot_id", f"{name}\n")
-        story = (Moment(at=at(0), boot=WAITING.boot, text="armed"),)
+        story = (TimelineEntry(at=at(0), boot=WAITING.boot, text="armed"),)
         trial = replace(WAITING, boot=BootId(name), story=story, judged=BLESSED.judged)
         store.save_decision(self.host, Decision(trial=trial))
 

@@ -12,7 +12,7 @@ from tests.unit.features.history.rules import stories
 from trialboot import __version__
 from trialboot.core.nextboot.change import Change
 from trialboot.core.trial.events import Judgement
-from trialboot.core.trial.values import Moment
+from trialboot.core.trial.values import TimelineEntry
 from trialboot.core.verify.verdict import Check, CheckAnswer, Verdict
 from trialboot.features.history.page import render_trial_page
 from trialboot.features.history.rules.boots import End, History, PastBoot
@@ -120,7 +120,7 @@ def evil(boot: PastBoot) -> PastBoot:
         more_changes=7,
         version=EVIL,
         verdicts=(Judgement(boot=boot.boot, at=EVIL, verdict=verdict),),
-        story=(Moment(at=EVIL, boot=boot.boot, text=EVIL),),
+        story=(TimelineEntry(at=EVIL, boot=boot.boot, text=EVIL),),
     )
 
 
@@ -159,7 +159,9 @@ def test_undecided_checks_are_listed_once_and_idle_checks_omitted() -> None:
 
 def test_number_of_markers_in_timeline_diagram_is_capped() -> None:
     good, bad, back = incident().history
-    story = tuple(Moment(at=f"{n:03}", boot=GOOD_BOOT, text=f"moment {n}") for n in range(40))
+    story = tuple(
+        TimelineEntry(at=f"{n:03}", boot=GOOD_BOOT, text=f"moment {n}") for n in range(40)
+    )
     page = page_of((good, replace(bad, story=story), back))
     assert [name for name, value in page.attributes if value == "number"] == ["class"] * MAX_DOTS
     assert "moment 20" in page.text

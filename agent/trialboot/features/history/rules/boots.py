@@ -16,13 +16,13 @@ from trialboot.core.timestamp import NEVER, Timestamp
 from trialboot.core.trial.events import Judgement
 from trialboot.core.trial.outlook import Outlook
 from trialboot.core.trial.state import Trial
-from trialboot.core.trial.values import NO_BOOT, Condemned, Moment
+from trialboot.core.trial.values import NO_BOOT, Condemned, TimelineEntry
 from trialboot.core.verify.verdict import CheckAnswer, Verdict, is_check_idle
 from trialboot.core.words import Outcome, Phase
 
 MAX_BOOTS: Final = 50
 MAX_VERDICTS: Final = 8
-MAX_MOMENTS: Final = 48
+MAX_TIMELINE: Final = 48
 MAX_REASONS: Final = 60
 """The maximum number of reasons, and of lines of evidence, that are kept for one verdict."""
 MAX_CHANGES: Final = 40
@@ -80,7 +80,7 @@ class PastBoot:
     """Why it failed, unless its verdict gives the reason; otherwise empty."""
     verdicts: tuple[Judgement, ...] = ()
     """One verdict for each change of the outcome, without the checks that passed."""
-    story: tuple[Moment, ...] = ()
+    story: tuple[TimelineEntry, ...] = ()
     """The story of this boot; for a trial, also the lines that led up to it."""
     version: str = ""
     """The version of trialboot."""
@@ -301,9 +301,9 @@ def _add_or_update_verdict(
 
 def _merge_timeline_events(
     past: PastBoot, trial: Trial, *, everything: bool
-) -> tuple[Moment, ...]:
+) -> tuple[TimelineEntry, ...]:
     told = (moment for moment in trial.story if everything or moment.boot == past.boot)
-    return (*past.story, *(moment for moment in told if moment not in past.story))[-MAX_MOMENTS:]
+    return (*past.story, *(moment for moment in told if moment not in past.story))[-MAX_TIMELINE:]
 
 
 def _derive_boot_outcome(past: PastBoot, trial: Trial, before: Sequence[PastBoot]) -> End:

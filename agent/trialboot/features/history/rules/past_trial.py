@@ -5,7 +5,7 @@ from collections.abc import Sequence
 from trialboot.core.cause import summarize_cause
 from trialboot.core.dataclass import dataclass
 from trialboot.core.trial.observed import ObservedBoot, Would
-from trialboot.core.trial.values import Moment
+from trialboot.core.trial.values import TimelineEntry
 from trialboot.core.verify.verdict import Verdict
 from trialboot.core.words import SAME_FAULT, Outcome
 from trialboot.features.history.rules.boots import FAILED, End, History, PastBoot
@@ -27,7 +27,7 @@ class PastTrial:
         return (*((self.before,) if self.before else ()), self.boot, *self.after)
 
     @property
-    def story(self) -> tuple[Moment, ...]:
+    def story(self) -> tuple[TimelineEntry, ...]:
         """All moments of the trial, the oldest first, each once."""
         moments = (moment for past in (self.boot, *self.after) for moment in past.story)
         return tuple(dict.fromkeys(moments))

@@ -2,16 +2,11 @@
 
 from dataclasses import replace
 
-from tests.unit.core.trial.incident import (
-    Node,
-)
+from tests.unit.core.trial.incident import Node
 from tests.unit.core.trial.samples import GOOD, NEW, SOUND, UNSURE, WORSE
 from trialboot.core.facts import BootId
-from trialboot.core.trial.events import Event, KeepFailed, Seen
-from trialboot.core.trial.values import (
-    Choice,
-    Policy,
-)
+from trialboot.core.trial.events import Event, KeepFailed, SnapshotTaken
+from trialboot.core.trial.values import Choice, Policy
 from trialboot.core.verify.verdict import Verdict
 
 A, B, C, D = map(BootId, ("boot-a", "boot-b", "boot-c", "boot-d"))
@@ -37,7 +32,7 @@ def played(*steps: Choice | Verdict | Policy | Event) -> Node:
     return node
 
 
-ARMED = (GOOD, SOUND, Seen(at="", wanted=NEW))
+ARMED = (GOOD, SOUND, SnapshotTaken(at="", wanted=NEW))
 ON_TRIAL = (*ARMED, NEW)
 BLESSED, FAILED = (*ON_TRIAL, SOUND), (*ON_TRIAL, WORSE)
 RECOVERED, STRANDED = (*FAILED, GOOD, SOUND), (*FAILED, GOOD, WORSE)

@@ -31,7 +31,7 @@ from trialboot.core.facts import BootId, Unknown
 from trialboot.core.trial.events import Booted, Event
 from trialboot.core.trial.outlook import Outlook
 from trialboot.core.trial.state import Trial
-from trialboot.core.trial.values import NO_BOOT, Condemned, Drilled, Failure, Moment
+from trialboot.core.trial.values import NO_BOOT, Condemned, Drilled, Failure, TimelineEntry
 from trialboot.core.verify.verdict import Check, CheckAnswer, Verdict
 from trialboot.core.words import Outcome, Phase
 from trialboot.features.history.rules.boots import (
@@ -188,7 +188,7 @@ NOW = RunningBoot(
 
 def test_recorded_outcome_is_kept_if_history_is_updated_without_a_verdict() -> None:
     past = PastBoot(boot=A, at=at(1), release="6.1-good", end=End.SOUND)
-    trial = Trial(boot=A, running=GOOD, story=(Moment(at=at(2), boot=A, text="seen"),))
+    trial = Trial(boot=A, running=GOOD, story=(TimelineEntry(at=at(2), boot=A, text="seen"),))
     (kept,) = update_history((past,), trial, NOW)
     assert (kept.end, kept.seconds, kept.story) == (End.SOUND, None, trial.story)
 
