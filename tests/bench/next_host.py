@@ -19,9 +19,9 @@ from tests.unit.workers.debian_host import ARGUMENTS, BOOT, NEW, OLD
 from trialboot.core.trial.state import Decision, Trial
 from trialboot.core.trial.values import Choice
 from trialboot.core.words import KNOWN_GOOD
+from trialboot.features.rehearsal.outlook import read_outlook
 from trialboot.loaders.grub import Grub
 from trialboot.nextboot import snapshot
-from trialboot.nextboot.outlook import read_outlook
 from trialboot.workers import snapshot as snapshot_worker
 from trialboot.writers import hash_cache, store
 from trialboot.writers.vault import boot_sets, parts

@@ -7,7 +7,7 @@ from tests.bus.trial_steps import EARNED, on_trial
 from tests.unit.features.notify.queued import waiting
 from trialboot.core.trial.state import Decision
 from trialboot.core.words import Outcome
-from trialboot.features.notify.scheduler import BEFORE_REBOOT, NOTIFY
+from trialboot.daemon.notifications import BEFORE_REBOOT, NOTIFY
 
 pytestmark = pytest.mark.bus
 

@@ -6,7 +6,7 @@ import pytest
 
 from tests.bus.conftest import GOOD, NEW, Machine, failing, outlook, wait_for
 from tests.bus.trial_steps import note
-from trialboot.features.rehearsal.scheduler import REHEARSE
+from trialboot.daemon.rehearsals import REHEARSE
 
 pytestmark = pytest.mark.bus
 

@@ -25,10 +25,10 @@ from trialboot.core.gate.board import CONFIRMATION_GRACE, Asked, Board
 from trialboot.core.timestamp import seconds_between
 from trialboot.core.trial.outlook import Outlook
 from trialboot.core.trial.state import Decision
+from trialboot.daemon.fleet import FleetPollScheduler
 from trialboot.daemon.jobs import DaemonContext
 from trialboot.daemon.loop import Task, Timer
 from trialboot.daemon.state import StatePublisher
-from trialboot.features.fleet import poll_worker
 from trialboot.features.fleet.rules.decision import NEXT_LASTS
 from trialboot.features.fleet.rules.own_entry import LEAVE_LASTS, ThisNode, is_soaking
 from trialboot.features.fleet.rules.poll import (
@@ -36,10 +36,10 @@ from trialboot.features.fleet.rules.poll import (
     decide_entry_and_permission,
 )
 from trialboot.features.fleet.rules.poll_times import LocalFleetState, seconds_until_next_poll
-from trialboot.features.fleet.scheduler import FleetPollScheduler
 from trialboot.features.fleet.stored_state import read_local_fleet_state
 from trialboot.host.door import Host
 from trialboot.report.state import StateSources
+from trialboot.workers import fleet as poll_worker
 from trialboot.writers import reboot_flag, store
 
 

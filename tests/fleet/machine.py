@@ -38,8 +38,8 @@ from trialboot.core.trial.values import Choice
 from trialboot.core.verify.verdict import Outcome, Verdict
 from trialboot.core.words import Phase
 from trialboot.daemon import performing
-from trialboot.features.fleet import ask_worker
 from trialboot.nextboot.waiting import is_candidate_waiting, needs_fleet_permission
+from trialboot.workers import ask_fleet as ask_worker
 from trialboot.workers import node
 from trialboot.writers import reboot_flag, store
 

@@ -15,7 +15,7 @@ from tests.vm import image as images
 from tests.vm.node import timeline
 from tests.vm.rehearsing import kernel_of, make_node
 from tests.vm.stories import BAD, GOOD
-from trialboot.features.rehearsal.command import render_rehearsal_screen
+from trialboot.cli.rehearse import render_rehearsal_screen
 from trialboot.report.layout import Style, render_blocks
 
 

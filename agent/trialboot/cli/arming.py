@@ -12,7 +12,7 @@ from dataclasses import replace
 from typing import Final
 
 from trialboot.cli.configuration import why_daemon_cannot_read
-from trialboot.cli.daemon import MANAGER, explain_call_failure, require_root
+from trialboot.cli.daemon import explain_call_failure, require_root
 from trialboot.cli.terminal import (
     print_message_to_stderr,
     prompt_yes_no,
@@ -33,6 +33,7 @@ from trialboot.config import (
 from trialboot.core.errors import ConfigError, HostError, LoaderError, TrialbootError
 from trialboot.core.formats.settings import flatten_settings
 from trialboot.core.formats.toml_file import decode_toml_bytes, encode_with_original_bom_and_eol
+from trialboot.core.places import MANAGER
 from trialboot.core.protection import is_below_minimum_protection
 from trialboot.core.words import Level
 from trialboot.features.doctor.examination import read_host_facts

@@ -68,19 +68,19 @@ GROUPS: Final = {
             VERBOSE,
         ),
         Subcommand(
-            "features.history.command.history_command",
+            "cli.history.history_command",
             "list past boots and their duration",
             "trialboot history",
             JSON,
         ),
         Subcommand(
-            "features.fleet.command.fleet_command",
+            "cli.fleet.fleet_command",
             "show what other nodes report about the pending change",
             "trialboot fleet",
             JSON,
         ),
         Subcommand(
-            "features.history.report_command.report_command",
+            "cli.report.report_command",
             "write one trial as an HTML page, for a ticket",
             "trialboot report --output incident.html",
             make_option("--boot", default="", metavar="ID", help="a boot id, or its first digits"),
@@ -91,7 +91,7 @@ GROUPS: Final = {
     ),
     "Set up": (
         Subcommand(
-            "features.doctor.command.doctor_command",
+            "cli.doctor.doctor_command",
             "show whether to arm this host, and what it recovers from",
             "trialboot doctor --set panic",
             JSON,
@@ -154,13 +154,13 @@ GROUPS: Final = {
             ),
         ),
         Subcommand(
-            "features.install.command.install_command",
+            "cli.install.install_command",
             "install the daemon on a host without trialboot's package",
             "trialboot install --dry-run",
             make_flag("--dry-run", "only print what would be written"),
         ),
         Subcommand(
-            "features.install.command.uninstall_command",
+            "cli.install.uninstall_command",
             "give the boot loader back, and remove what was installed",
             "trialboot uninstall",
             YES,
@@ -207,7 +207,7 @@ GROUPS: Final = {
             VERBOSE,
         ),
         Subcommand(
-            "features.rehearsal.command.rehearse_command",
+            "cli.rehearse.rehearse_command",
             "test the next kernel without a reboot; exits with 0 accepted, 1 refused, 2 not known",
             "trialboot rehearse && systemctl reboot",
             JSON,

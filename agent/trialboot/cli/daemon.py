@@ -4,10 +4,10 @@ import os
 from typing import Any, Final
 
 from trialboot.core.errors import HostError
+from trialboot.core.places import MANAGER
 from trialboot.host.door import Host
 from trialboot.report.daemon_down import describe_daemon_down, is_daemon_down
 
-MANAGER: Final = ("org.trialboot1", "/org/trialboot1", "org.trialboot1.Manager")
 FOR_ROOT: Final = "only root may do that: run it with sudo"
 _REFUSED: Final = ("Rejected send message", "Sender is not authorized")
 """The messages of dbus-daemon and dbus-broker for a call that the policy allows only to root."""

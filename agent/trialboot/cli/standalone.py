@@ -27,9 +27,13 @@ from trialboot.core.verify.facts import empty_if_unknown
 from trialboot.core.verify.pings import contract_lines_for_ping_baseline
 from trialboot.core.verify.verdict import Verdict
 from trialboot.core.words import Outcome
+from trialboot.features.load_test.verdict import (
+    add_notes_on_bpf_verifier_limit,
+    verify_with_load_test,
+)
+from trialboot.features.rehearsal.outlook import take_snapshot_and_read_outlook
 from trialboot.host import record_repair
 from trialboot.host.door import Host
-from trialboot.nextboot.outlook import take_snapshot_and_read_outlook
 from trialboot.readers.ebpf_objects import read_bpf_objects
 from trialboot.report.metrics import render_metrics_page
 from trialboot.report.metrics_server import serve_metrics_forever
@@ -72,8 +76,8 @@ def _judge_running_boot(host: Host) -> Judgement:
                 pending.waiting_summary,
             )
 
-        judgement, _ = verification.verify_this_boot(host, config, report)
-    return verification.add_notes_on_bpf_verifier_limit(judgement, read_bpf_objects(host))
+        judgement, _ = verify_with_load_test(host, config, report)
+    return add_notes_on_bpf_verifier_limit(judgement, read_bpf_objects(host))
 
 
 def contract_command(host: Host, *, as_json: bool, forget: bool) -> int:

@@ -10,8 +10,8 @@ from trialboot.core.trial.may_reboot import reboot_obstacles
 from trialboot.core.trial.outlook import Outlook
 from trialboot.core.trial.state import Trial
 from trialboot.features.fleet.stored_state import read_why_candidate_lacks_permission
+from trialboot.features.rehearsal.outlook import take_snapshot_and_read_outlook
 from trialboot.host.door import Host
-from trialboot.nextboot.outlook import take_snapshot_and_read_outlook
 from trialboot.report import state as report
 from trialboot.writers import store
 

@@ -25,8 +25,6 @@ from trialboot.core.dataclass import dataclass
 from trialboot.core.errors import ClusterAwayError, ClusterError, RefusedError
 from trialboot.core.plain_text import escape_to_single_line
 from trialboot.core.trial.node import CONDITION, DesiredState, Notice
-from trialboot.features.fleet.node_labels import decide_labels_patch, is_retry_requested
-from trialboot.features.fleet.rules.summary import NodeSummary
 
 OWNERSHIP: Final = cordon.OWNERSHIP
 REPORTER: Final = "trialboot.io"
@@ -93,13 +91,15 @@ def reconcile_node(
     boot: str,
     done: frozenset[str],
     drain: Callable[[], DrainProgress] = lambda: DrainProgress.NONE,
-    summary: NodeSummary | None = None,
+    labels: Callable[[Body], Body | None] = lambda _: None,
+    asks_retry: Callable[[Body], bool] = lambda _: False,
     has_left: bool = False,
 ) -> NodeUpdate:
     """Write the cordon, then the condition, the Events that are not in `done`, and the labels.
 
     `boot` is the running boot. `drain` checks whether somebody drains the node while it has our
-    cordon. `has_left` means that the node is disarmed: its condition is removed. Raises
+    cordon. `labels` returns the patch for a Node's labels, and `asks_retry` reads an operator's
+    request from it. `has_left` means that the node is disarmed: its condition is removed. Raises
     `ClusterError` if the cordon fails. Later errors are returned as `trouble`.
     """
     node = _write_cordon(api, name, desired, boot, drain)
@@ -116,7 +116,8 @@ def reconcile_node(
     notices, refused = _create_unsent_events(api, name, desired, done)
     unlabelled = ""
     try:
-        _write_labels(api, name, node, summary)
+        if patch := labels(node):  # apart from the cordon, which a policy on labels must not block
+            api.patch(f"/api/v1/nodes/{name}", patch, MERGE)
     except RefusedError as error:
         unlabelled = str(error)
     except ClusterError as error:
@@ -129,7 +130,7 @@ def reconcile_node(
         trouble=(*trouble, *refused),
         unlabelled=unlabelled,
         awaits_drain=awaits_drain,
-        retry=is_retry_requested(node, summary),
+        retry=asks_retry(node),
     )
 
 
@@ -147,12 +148,6 @@ def _write_condition(api: Api, name: str, node: Body, desired: DesiredState | No
     stale = removal if _find_condition(node, CONDITION) else None
     if patch := decide_condition_patch(node, desired) if desired else stale:
         api.patch(f"/api/v1/nodes/{name}/status", patch, STRATEGIC)
-
-
-def _write_labels(api: Api, name: str, node: Body, summary: NodeSummary | None) -> None:
-    """Write the labels apart from the cordon, which a policy on labels must not block."""
-    if patch := decide_labels_patch(node, summary):
-        api.patch(f"/api/v1/nodes/{name}", patch, MERGE)
 
 
 def _with_message_suffix(desired: DesiredState, suffix: str) -> DesiredState:

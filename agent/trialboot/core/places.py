@@ -1,4 +1,4 @@
-"""Names the folders of the daemon, and the file in which it publishes its state."""
+"""Names the folders of the daemon, and where it publishes its state."""
 
 from typing import Final
 
@@ -6,3 +6,5 @@ STATE: Final = "/var/lib/trialboot"
 RUN: Final = "/run/trialboot"
 STATE_FILE: Final = f"{RUN}/state.json"
 """For people and tools; `report.state_file` writes it."""
+MANAGER: Final = ("org.trialboot1", "/org/trialboot1", "org.trialboot1.Manager")
+"""The daemon's name, object and interface on the bus."""

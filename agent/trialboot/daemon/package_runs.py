@@ -27,11 +27,10 @@ from trialboot.core.timestamp import Timestamp
 from trialboot.core.trial.outlook import Outlook
 from trialboot.host import record_repair
 from trialboot.host.door import Host
-from trialboot.host.records import Record
 from trialboot.readers import spool
 from trialboot.writers import store
+from trialboot.writers.store import JOURNAL
 
-JOURNAL: Final = Record(f"{store.STATE}/transactions.json", tuple[Transaction, ...])
 MAX_BYTES: Final = 8 << 20
 """The maximum size of the journal. Ours has a limited number of rows, and memory is tight."""
 

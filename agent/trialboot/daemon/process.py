@@ -20,20 +20,20 @@ from trialboot.core.trial.state import Decision
 from trialboot.daemon import journal
 from trialboot.daemon.behind import BehindClock
 from trialboot.daemon.bus import Bus, Manager, Triggers
+from trialboot.daemon.fleet import FLEET, FleetPollScheduler
+from trialboot.daemon.history import HistoryRecorder
 from trialboot.daemon.jobs import DaemonContext, Jobs
 from trialboot.daemon.judging import VERIFY, VerdictHandler
 from trialboot.daemon.loop import Loop, Task
 from trialboot.daemon.node_object import NODE
+from trialboot.daemon.notifications import NOTIFY, NotificationScheduler
+from trialboot.daemon.rehearsals import REHEARSE, RehearsalScheduler
 from trialboot.daemon.requests import Request, convert_request_to_event
 from trialboot.daemon.settings import CurrentConfig
 from trialboot.daemon.snapshots import SNAPSHOT, SnapshotScheduler
 from trialboot.daemon.state import StatePublisher
 from trialboot.daemon.trial import TRY_AGAIN, TrialRunner
-from trialboot.features.fleet.scheduler import FLEET, FleetPollScheduler
 from trialboot.features.history.history_file import read_last_sound_boot_time_if_needed
-from trialboot.features.history.recorder import HistoryRecorder
-from trialboot.features.notify.scheduler import NOTIFY, NotificationScheduler
-from trialboot.features.rehearsal.scheduler import REHEARSE, RehearsalScheduler
 from trialboot.host.door import Host
 from trialboot.host.record_repair import read_notes_about_lost_records
 from trialboot.report.state import StateSources

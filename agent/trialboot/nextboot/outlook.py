@@ -1,7 +1,11 @@
 """Builds the outlook: what runs, what would boot next, and what that changes."""
 
+from collections.abc import Callable
+from typing import TypeAlias
+
 from trialboot.config import read_config
-from trialboot.core.boot_set import UNREAD, BootSet
+from trialboot.core.boot_set import UNREAD, BootSet, Fingerprint
+from trialboot.core.candidate import Candidate
 from trialboot.core.command_line import get_argument_value
 from trialboot.core.dataclass import dataclass
 from trialboot.core.errors import ConfigError, HostError
@@ -27,11 +31,6 @@ from trialboot.core.protection import Protection, minimum_protection_errors
 from trialboot.core.trial.outlook import Outlook
 from trialboot.core.trial.state import Trial
 from trialboot.core.trial.values import Choice
-from trialboot.features.fleet.candidate import read_candidate_parts_and_cohort
-from trialboot.features.rehearsal.last_result import (
-    RehearsedChanges,
-    add_rehearsal_result_to_changes,
-)
 from trialboot.host.bind_mounts import (
     did_trialboot_run_in_initrd,
     list_kept_trees_not_bind_mounted,
@@ -41,7 +40,6 @@ from trialboot.host.hashes import Cache, Links
 from trialboot.loaders import menu_files as bootmenu
 from trialboot.loaders import own_menu
 from trialboot.loaders.choice import can_trialboot_write_loader, loader_for_menu
-from trialboot.nextboot import snapshot
 from trialboot.nextboot.booted import read_booted_set
 from trialboot.nextboot.contract import why_trial_must_wait_for_contract
 from trialboot.nextboot.damage import (
@@ -65,7 +63,27 @@ from trialboot.nextboot.started_programs import (
 from trialboot.nextboot.used_modules import read_used_modules
 from trialboot.nextboot.waiting import is_candidate_waiting
 from trialboot.readers import initrd, modules
-from trialboot.writers import hash_cache
+
+
+@dataclass(frozen=True, slots=True)
+class RehearsedChanges:
+    """The changes of the next boot, with what its rehearsal has shown."""
+
+    rows: tuple[Change, ...] | Unknown
+    sentence: str = ""
+    is_due: bool = False
+    taken_with: str = ""
+    """As in `Outlook`."""
+
+
+Identify: TypeAlias = Callable[
+    [Host, Snapshot, BootDetail | Unknown, BootDetail | Unknown, tuple[Change, ...] | Unknown],
+    Candidate | None,
+]
+"""Names the changes from one boot set to another as other nodes know them."""
+AddRehearsal: TypeAlias = Callable[
+    [Host, Fingerprint, tuple[Change, ...], Candidate | None, Fingerprint | None], RehearsedChanges
+]
 
 
 def read_outlook(
@@ -75,6 +93,8 @@ def read_outlook(
     cache: Cache,
     links: Links | None = None,
     *,
+    identify: Identify,
+    add_rehearsal: AddRehearsal,
     remember: bool = True,
 ) -> Outlook:
     """Return what runs, what would boot next, and what that changes. Raises `HostError`.
@@ -112,13 +132,11 @@ def read_outlook(
             started=started,
         )
     )
-    candidate = read_candidate_parts_and_cohort(host, taken, base, after, rows)
+    candidate = identify(host, taken, base, after, rows)
     tried = RehearsedChanges(rows)
     if rows and not isinstance(rows, Unknown) and not isinstance(after, Unknown):
         now = None if isinstance(runs, Unknown) else runs.boot_set.fingerprint
-        tried = add_rehearsal_result_to_changes(
-            host, after.boot_set.fingerprint, rows, candidate, runs=now
-        )
+        tried = add_rehearsal(host, after.boot_set.fingerprint, rows, candidate, now)
     rows = tried.rows
     provisional = _why_known_good_provisional(booted, good)
     unseen = (*filter(None, [provisional]), *_describe_unreadable_parts(context, base, after))
@@ -176,14 +194,6 @@ def read_outlook(
         provisional=provisional,
         kept_boots=read_known_good_boot_history(host, booted, remember=remember),
     )
-
-
-def take_snapshot_and_read_outlook(host: Host, trial: Trial) -> Outlook:
-    """Read a snapshot and return its outlook; nothing is stored. Raises `HostError`."""
-    links: Links = {}
-    cache = hash_cache.load(host)
-    taken = snapshot.take_snapshot(host, cache, links)
-    return read_outlook(host, trial, taken, cache, links, remember=False)
 
 
 def _build_next_boot_context(

@@ -2,7 +2,7 @@
 
 from collections.abc import Callable
 from dataclasses import replace
-from typing import Final, NamedTuple
+from typing import NamedTuple
 
 from trialboot.config import Config, VerifyConfig
 from trialboot.core.dataclass import dataclass
@@ -23,7 +23,7 @@ from trialboot.core.verify.cni import REFUSAL
 from trialboot.core.verify.comparison import has_cni_changed
 from trialboot.core.verify.contract import Amendments, Contract, current_cni_promise
 from trialboot.core.verify.earlier_failures import BrokenPromise, broken_promises_at_last_verdict
-from trialboot.core.verify.facts import BpfObjects, Observation, empty_if_unknown
+from trialboot.core.verify.facts import Observation, empty_if_unknown
 from trialboot.core.verify.judging import (
     STANDING,
     Sample,
@@ -52,12 +52,6 @@ from trialboot.core.verify.running import (
 )
 from trialboot.core.verify.verdict import Check, CheckAnswer, Verdict, is_check_idle, make_check
 from trialboot.core.words import Control, Outcome, Phase
-from trialboot.features.load_test import load_test
-from trialboot.features.load_test.rules.result import (
-    Manifest,
-    downgrade_harmless_refusal_to_note,
-    format_verifier_limit_warning,
-)
 from trialboot.host.door import Host
 from trialboot.readers import units
 from trialboot.readers.cni.inventory import read_cni_inventory
@@ -75,8 +69,6 @@ from trialboot.verify.sample import take_host_sample
 from trialboot.verify.slow_checks import SlowChecks
 from trialboot.writers import store
 
-MAX_HEADROOM: Final = 3
-"""The number of programs whose headroom is part of a verdict."""
 Look = Callable[[Host], Observation]
 """Takes one sample. The API server is polled unless the sample has its view."""
 
@@ -125,6 +117,8 @@ class Baseline:
     """What was broken before the reboot."""
     doubted: frozenset[str] = frozenset()
     """The faults that may lie elsewhere, if this boot follows a candidate's first doubt."""
+    more_checks: Callable[[tuple[Check, ...] | None, bool], tuple[Check, ...]] = lambda *_: ()
+    """Returns a feature's checks, given those of the contract and whether the CNI has changed."""
 
 
 def read_verification_baseline(host: Host, config: Config) -> Baseline:
@@ -203,8 +197,6 @@ def verify_this_boot(
         )
         logged = find_unreported_refusals(seen.cni, verdict.reasons)
         verdict = replace(verdict, evidence=(*verdict.evidence, *logged, *modules, *splats))
-    if verdict.outcome is Outcome.WORSE:
-        verdict = replace(verdict, refused_programs=_identify_refused_cni_programs(host, verdict))
     return Judgement(boot=host.boot_id(), at=host.timestamp(), verdict=verdict), seen
 
 
@@ -231,16 +223,6 @@ def _judge(
     verdict = mark_if_cause_may_be_external(verdict, server, contract, seen)
     strands = verdict.outcome is Outcome.WORSE and not verdict.elsewhere
     return None if is_early and strands else verdict
-
-
-def _identify_refused_cni_programs(host: Host, verdict: Verdict) -> str:
-    """Return which set of the CNI's programs this kernel refuses; empty if not conclusive."""
-    is_conclusive = any(
-        check.name == CheckName.LOAD and check.answer is CheckAnswer.FAIL and check.conclusive
-        for check in verdict.checks
-    )
-    manifest = load_test.MANIFEST.load(host)
-    return manifest.seen if is_conclusive and isinstance(manifest, Manifest) else ""
 
 
 def _load_api_server_reachability(
@@ -331,7 +313,7 @@ def run_checks_on_sample(
 
     `failures` is that result for the previous sample.
     """
-    contract, load = baseline.contract, load_test.judge_stored_load_test(host)
+    contract = baseline.contract
     running = _check_units_and_processes(host, config)
     if baseline.asks_cluster:
         server = _load_api_server_reachability(host, baseline, seen)
@@ -341,15 +323,14 @@ def run_checks_on_sample(
         agents = check_cni_agents(current_cni_promise(seen.cni), seen.cni)
         if baseline.on_trial and agents.answer is CheckAnswer.PASS:
             agents = check_agents_without_contract(seen.cni)
-        return (_check_network_without_contract(baseline, seen), agents, *running, load), failures
+        more = baseline.more_checks(None, False)
+        return (_check_network_without_contract(baseline, seen), agents, *running, *more), failures
     learned, failures = compare_with_contract(
         contract, seen, baseline.amendments, failures, on_trial=baseline.on_trial
     )
     learned = tuple(leave_out(check, baseline.old_faults) for check in learned)
-    load = downgrade_harmless_refusal_to_note(
-        load, learned, changed=has_cni_changed(contract.cni, current_cni_promise(seen.cni))
-    )
-    return (*learned, *running, load), failures
+    is_new = has_cni_changed(contract.cni, current_cni_promise(seen.cni))
+    return (*learned, *running, *baseline.more_checks(learned, is_new)), failures
 
 
 def _check_network_without_contract(baseline: Baseline, seen: Observation) -> Check:
@@ -376,17 +357,3 @@ def _check_units_and_processes(host: Host, config: Config) -> tuple[Check, ...]:
         check_units_running(services, units.read_kernel_refusals_from_journal(host, ill, REFUSAL)),
         check_processes_running(units.count_processes_by_name(host, config.verify.processes)),
     )
-
-
-def add_notes_on_bpf_verifier_limit(
-    judgement: Judgement, objects: BpfObjects | Unknown
-) -> Judgement:
-    """Return the judgement with notes on how near programs are to the verifier's limit."""
-    if isinstance(objects, Unknown):
-        return judgement
-    verdict, largest = judgement.verdict, objects.largest[:MAX_HEADROOM]
-    near = (
-        format_verifier_limit_warning(size.program, size.verified_instructions) for size in largest
-    )
-    notes = (*verdict.notes, *filter(None, near))
-    return replace(judgement, verdict=replace(verdict, notes=notes, headroom=largest))

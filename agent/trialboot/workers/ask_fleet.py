@@ -1,9 +1,250 @@
-"""Starts the work of trialboot-ask.service."""
+"""trialboot-ask.service, at shutdown: asks whether this reboot may try the armed candidate.
+
+It runs after the daemon has stopped, while the network still works. trialboot-take.service reads
+the answer and sets the one-shot. Without an answer or a reservation the known-good boots, and the
+candidate waits for another reboot. If this reboot tries the candidate, the node is cordoned now,
+because after the reboot pods would be scheduled before trialboot could cordon it.
+"""
 
 import sys
+from dataclasses import replace
+from typing import Final
 
-from trialboot.features.fleet.ask_worker import work
+from trialboot.cluster.api import Api
+from trialboot.cluster.node import resolve_node_name
+from trialboot.config import Config, is_armed, read_config
+from trialboot.core.errors import (
+    ClusterAwayError,
+    ClusterError,
+    HostError,
+    StoreError,
+    TrialbootError,
+)
+from trialboot.core.facts import Unknown
+from trialboot.core.gate.armed import armed_candidate_if_pinned, time_when_candidate_was_armed
+from trialboot.core.gate.board import Asked, Board, Claim, Entry, Permission, Waiting
+from trialboot.core.trial.node import DesiredState, merge_with_previous_desired_state
+from trialboot.core.trial.reboot_cordon import desired_state_before_trial
+from trialboot.core.trial.state import Decision, Trial, is_exempt_from_permission
+from trialboot.core.trial.values import Choice
+from trialboot.core.words import Answer
+from trialboot.features.fleet import fleetlock_client
+from trialboot.features.fleet.board_client import read_board, update_entry_with_retries
+from trialboot.features.fleet.node_facts import read_node_facts
+from trialboot.features.fleet.rules.decision import grant_by_operator_override
+from trialboot.features.fleet.rules.evidence import reports_for_change_parts
+from trialboot.features.fleet.rules.own_entry import ThisNode, build_entry_for_permitted_trial
+from trialboot.features.fleet.rules.poll import decide_entry_and_permission
+from trialboot.features.fleet.rules.reservation import (
+    increment_unanswered_shutdowns,
+    release_reservation,
+    reservation_time_if_still_valid,
+    why_stop_requesting_reboots,
+)
+from trialboot.features.fleet.stored_state import (
+    RESERVATION,
+    read_change_for_armed_candidate,
+    read_control_plane_flag,
+    read_last_fleet_answer,
+    read_reservation,
+)
+from trialboot.host.door import Host
+from trialboot.host.output import print_error
+from trialboot.nextboot.waiting import is_candidate_waiting, needs_fleet_permission
+from trialboot.readers import startup
 from trialboot.workers import service
+from trialboot.workers.node import work as update_node
+from trialboot.writers import store
+
+_SOCKET_SECONDS: Final = 5.0
+"""The timeout of each wait for the API server; the unit's own limit is 45 seconds."""
+_OFF: Final = Permission(answer=Answer.OFF, why="this cluster has no board")
+_RESERVED: Final = Permission(
+    answer=Answer.GO, why="this node reserved its turn before it went down", claims=True
+)
+
+
+class _UnreachedError(ClusterAwayError):
+    """The API server has not answered the first request of this shutdown."""
+
+
+def work(host: Host) -> None:
+    """Request permission for the armed candidate if this host needs it, and store the answer.
+
+    Then cordon the node, if this reboot tries the candidate.
+    """
+    store.PERMISSION.remove(host)
+    decision = store.read_decision(host)
+    armed = armed_candidate_if_pinned(decision) if isinstance(decision, Decision) else None
+    if armed is None or not isinstance(decision, Decision) or is_armed(host) is not True:
+        return
+    if decision.trial.hold:
+        return  # the next snapshot would have withdrawn it
+    waits = is_candidate_waiting(host, decision.trial)
+    if not waits and needs_fleet_permission(host):
+        return  # it was booted already, or trialboot-take.service withdraws its one-shot
+    rebooting = startup.is_rebooting(host)
+    if isinstance(rebooting, Unknown):
+        raise HostError(f"no permission is asked for: {rebooting.why}")
+    if not rebooting:
+        return
+    if waits:
+        asked = _store_answer_for_later_boots(
+            host, armed, _request_permission(host, decision.trial, armed)
+        )
+        store.PERMISSION.save(host, asked)
+        service.save_if_possible(lambda: store.ASKED.save(host, asked))
+        if not asked.permission.is_granted:
+            return
+    _try_cordon_node(host, desired_state_before_trial(decision.trial, armed, host.timestamp()))
+
+
+def _try_cordon_node(host: Host, desired: DesiredState) -> None:
+    """Cordon the node if the API server answers; the trial requests the cordon again anyway."""
+    if not read_config(host).node.enabled:
+        return
+    before = store.load_desired_state(host)
+    try:
+        store.save_desired_state(
+            host,
+            merge_with_previous_desired_state(
+                before if isinstance(before, DesiredState) else None, desired
+            ),
+        )
+        update_node(host, timeout=_SOCKET_SECONDS)
+    except TrialbootError as error:
+        print_error(f"the node is cordoned once it runs again: {error}")
+
+
+def _request_permission(host: Host, trial: Trial, armed: Choice) -> Asked:
+    config, candidate = read_config(host), read_change_for_armed_candidate(host, armed)
+    asked = Asked(
+        at=host.timestamp(),
+        permission=_OFF,
+        fingerprint=armed.boot_set.fingerprint,
+        candidate=None if isinstance(candidate, Unknown) else candidate,
+    )
+    if not needs_fleet_permission(host):
+        return asked
+    if isinstance(candidate, Unknown):
+        return replace(asked, permission=Permission(answer=Answer.WAIT, why=candidate.why))
+    if config.fleet.lock:
+        return replace(
+            asked,
+            permission=_apply_go_alone_override(
+                trial, _request_fleetlock_slot(host, config, trial)
+            ),
+        )
+    claim = Claim(fingerprint=armed.boot_set.fingerprint, candidate=candidate, at=asked.at)
+    reservation = read_reservation(host, trial)
+    try:
+        asked = _request_turn_on_board(host, config, asked, claim, trial)
+    except (ClusterError, HostError) as error:
+        if reservation_time_if_still_valid(reservation, asked.at):
+            return replace(asked, permission=_RESERVED)
+        away = Permission(answer=Answer.AWAY, why=str(error))
+        last = read_last_fleet_answer(host)
+        if isinstance(error, _UnreachedError) and last and last.permission.is_granted:
+            missed = increment_unanswered_shutdowns(reservation, trial, armed, asked.at)
+            service.save_if_possible(lambda: RESERVATION.save(host, missed))
+        return replace(asked, permission=_apply_go_alone_override(trial, away))
+    if reservation and not asked.permission.is_granted:
+        service.save_if_possible(lambda: RESERVATION.save(host, release_reservation(reservation)))
+    return asked
+
+
+def _apply_go_alone_override(trial: Trial, permission: Permission) -> Permission:
+    """Return the effective answer: the operator's `go-alone` overrules the fleet."""
+    return (
+        grant_by_operator_override(permission) if is_exempt_from_permission(trial) else permission
+    )
+
+
+def _request_fleetlock_slot(host: Host, config: Config, trial: Trial) -> Permission:
+    """Ask the FleetLock server for a slot; without an answer, rely on a reserved one."""
+    reservation = read_reservation(host, trial)
+    if why := why_stop_requesting_reboots(reservation):
+        return Permission(answer=Answer.WAIT, why=why)
+    permission = fleetlock_client.request_slot_for_this_host(
+        host, config.fleet.lock, config.fleet.group
+    )
+    if permission.answer is Answer.AWAY and reservation_time_if_still_valid(
+        reservation, host.timestamp()
+    ):
+        return _RESERVED
+    if reservation and not permission.is_granted:
+        service.save_if_possible(lambda: RESERVATION.save(host, release_reservation(reservation)))
+    return permission
+
+
+def _request_turn_on_board(
+    host: Host, config: Config, asked: Asked, claim: Claim, trial: Trial
+) -> Asked:
+    """Decide by the board; if the answer is yes, first record this node's trial on it."""
+    answers, reservation = [_OFF], read_reservation(host, trial)
+    with Api(host, config.node.kubeconfig or None, timeout=_SOCKET_SECONDS) as api:
+        this = ThisNode(
+            node=resolve_node_name(api, config.node.name or None),
+            trial=trial,
+            claim=store.load_fleet_membership(host).claim,
+            wanted=claim.candidate,
+            since=time_when_candidate_was_armed(trial),
+            late=config.fleet.late_seconds,
+            second_trial=config.boot.second_trial,
+            is_control_plane=read_control_plane_flag(host),
+            reserved=reservation_time_if_still_valid(reservation, asked.at),
+            in_vain=why_stop_requesting_reboots(reservation),
+        )
+
+        def decide(board: Board) -> Entry | None:
+            now = api.server_time()
+            answers.append(
+                _apply_go_alone_override(
+                    trial, decide_entry_and_permission(board, this, now=now).permission
+                )
+            )
+            if not (answers[-1].claims or (this.is_control_plane and answers[-1].is_granted)):
+                return board.entry_for_node(this.node)
+            return build_entry_for_permitted_trial(board, this, replace(claim, at=now))
+
+        try:
+            board = read_board(api)
+        except ClusterAwayError as error:
+            raise _UnreachedError(str(error)) from error
+        board = board and replace(board, nodes=read_node_facts(api, board, this))
+        settled = update_entry_with_retries(api, board, this.node, decide) if board else None
+    if settled is None:
+        return replace(asked, permission=_OFF)
+    return replace(
+        asked,
+        permission=answers[-1],
+        entries=reports_for_change_parts(settled, claim.candidate.parts),
+    )
+
+
+def _store_answer_for_later_boots(host: Host, armed: Choice, asked: Asked) -> Asked:
+    """Store what the answer means for later boots. If that fails, there is no permission.
+
+    The candidate is stored as waiting before the claim is stored, because a claimed candidate that
+    is neither waiting nor running counts as failed.
+    """
+    membership = store.load_fleet_membership(host)
+    if asked.permission.answer is Answer.OFF:
+        membership = replace(membership, seen=False)
+    if asked.permission.is_granted and asked.candidate:
+        claim = Claim(
+            fingerprint=armed.boot_set.fingerprint, candidate=asked.candidate, at=asked.at
+        )
+        membership = replace(membership, claim=claim)
+    try:
+        if asked.permission.is_granted:
+            waiting = Waiting(entry=armed.entry, fingerprint=armed.boot_set.fingerprint)
+            store.WAITING.save(host, waiting)
+            store.MEMBERSHIP.save(host, membership)
+    except StoreError as error:
+        return replace(asked, permission=Permission(answer=Answer.WAIT, why=str(error)))
+    return asked
+
 
 if __name__ == "__main__":
     sys.exit(service.run_worker_main("ask-fleet", work))

@@ -1,9 +1,377 @@
-"""Starts the work of trialboot-fleet.service."""
+"""trialboot-fleet.service: polls the rollout board, and keeps this node's entry up to date.
+
+The daemon starts it at the times that `rules/poll_times.py` computes. With a FleetLock server
+there is no board: this worker reserves a slot for `may-reboot`, and gives slots back.
+"""
 
 import sys
+from dataclasses import replace
+from typing import Final
 
-from trialboot.features.fleet.poll_worker import work
+from trialboot.cluster.api import Api
+from trialboot.cluster.node import resolve_node_name
+from trialboot.cluster.view import has_control_plane_role, read_node_and_pods
+from trialboot.config import Config, is_armed, read_config
+from trialboot.core.dataclass import dataclass
+from trialboot.core.errors import ClusterAwayError, ClusterError, HostError
+from trialboot.core.facts import Unknown
+from trialboot.core.gate.armed import (
+    candidate_if_armed,
+    has_fleet_answer_for_candidate,
+    time_when_candidate_was_armed,
+)
+from trialboot.core.gate.board import Asked, Board, Candidate, Entry, Membership, Permission
+from trialboot.core.timestamp import NEVER, Timestamp, seconds_between
+from trialboot.core.trial.outlook import Outlook
+from trialboot.core.trial.state import Trial
+from trialboot.core.words import Answer
+from trialboot.features.fleet import fleetlock_client
+from trialboot.features.fleet.board_client import (
+    read_board,
+    supports_admission_policies,
+    update_entry_with_retries,
+)
+from trialboot.features.fleet.node_facts import read_node_facts
+from trialboot.features.fleet.rules.evidence import reports_for_change_parts
+from trialboot.features.fleet.rules.own_entry import (
+    ThisNode,
+    build_own_entry,
+    build_rehearsal_refusal_report,
+    is_soaking,
+)
+from trialboot.features.fleet.rules.poll import (
+    Looked,
+    build_state_for_next_poll,
+    decide_entry_and_permission,
+    without_stale_running_boot_set,
+)
+from trialboot.features.fleet.rules.poll_times import why_keep_fleetlock_slot
+from trialboot.features.fleet.rules.recall import find_recall_of_known_good
+from trialboot.features.fleet.rules.reservation import (
+    Reservation,
+    expects_no_fleet_answer_at_shutdown,
+    has_reboot_skipped_candidate,
+    is_second_trial_armed,
+    release_reservation,
+    renew_reservation,
+    reservation_time_if_still_valid,
+    why_stop_requesting_reboots,
+)
+from trialboot.features.fleet.soak import judge_soak
+from trialboot.features.fleet.stored_state import (
+    LOOKED,
+    RESERVATION,
+    read_change_for_armed_candidate,
+    read_control_plane_flag,
+    read_last_fleet_answer,
+    read_reservation,
+    was_control_plane,
+)
+from trialboot.host.door import Host
+from trialboot.host.output import print_error
+from trialboot.host.record_repair import repair_record
 from trialboot.workers import service
+from trialboot.writers import reboot_flag, store
+from trialboot.writers.store import REBOOT_INTENT
+
+_NO_BOARD: Final = Permission(answer=Answer.OFF, why="this cluster has no board")
+_NOT_ASKED: Final = Permission(
+    answer=Answer.GO, why="«trialboot may-reboot» asks the FleetLock server for a slot first"
+)
+_HAS_SLOT: Final = Permission(answer=Answer.GO, why="this node has reserved a FleetLock slot")
+_INTENT_LASTS: Final = 60.0
+"""Seconds for which `may-reboot` may still be waiting for its reservation."""
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class _PollOutcome:
+    """The result of one poll. Without a board it only records that there is none."""
+
+    asked: Asked
+    looked: Looked
+    has_policies: bool | None = None
+
+
+def work(host: Host) -> None:
+    """Poll the board, or reserve or return a FleetLock slot, depending on the configuration."""
+    config = read_config(host)
+    if config.fleet.lock:
+        if not _reserve_slot_if_requested(host, config):
+            _release_slot_if_allowed(host, config)
+    elif config.node.enabled:
+        _poll_board(host, config)
+    else:  # a node that asks nobody must not wait for an answer
+        _update_fleet_membership_record(host, seen=False)
+
+
+def _poll_board(host: Host, config: Config) -> None:
+    """Poll the board. Once seen, it counts as present until the API server says otherwise."""
+    trial, before = _read_trial(host), store.load_fleet_membership(host)
+    candidate, seen = candidate_if_armed(trial), before.seen
+    without = Asked(
+        at=host.timestamp(),
+        permission=_NO_BOARD,
+        fingerprint=candidate.boot_set.fingerprint if candidate else None,
+    )
+    result = _PollOutcome(asked=without, looked=Looked(boot=host.boot_id()))
+    try:
+        with Api(host, config.node.kubeconfig or None) as api:
+            board = read_board(api)
+            seen = board is not None
+            if board is not None:
+                member = _with_node_health_if_soaking(
+                    host, api, board, _read_local_node_state(host, config, api, trial, before)
+                )
+                board = replace(board, nodes=read_node_facts(api, board, member))
+                found = _update_entry_and_reservation(host, api, board, member, result)
+                seen, result = found is not None, found or result
+    except ClusterError as error:
+        if seen:
+            _store_fleet_answer(host, _without_answer(host, without, error))
+            _update_fleet_membership_record(host, seen=True, at=NEVER)
+        if seen or isinstance(error, ClusterAwayError):
+            raise
+        # Otherwise there is no board: this host has no cluster, or its nodes may not read one.
+    _store_fleet_answer(host, result.asked)
+    LOOKED.save(host, result.looked)
+    _update_fleet_membership_record(
+        host, seen=seen, at=result.asked.at, policies=result.has_policies
+    )
+
+
+def _without_answer(host: Host, asked: Asked, error: ClusterError) -> Asked:
+    """Return the answer of a poll that failed. A control plane node may be down."""
+    asked = replace(asked, permission=Permission(answer=Answer.AWAY, why=str(error)))
+    why = f"whether the other control plane nodes are up is not known: {error}"
+    return (
+        replace(asked, control_plane=True, quorum_waits=why) if was_control_plane(host) else asked
+    )
+
+
+def _read_local_node_state(
+    host: Host, config: Config, api: Api, trial: Trial, before: Membership
+) -> ThisNode:
+    since, candidate = time_when_candidate_was_armed(trial), candidate_if_armed(trial)
+    outlook = store.OUTLOOK.load(host)
+    node, reservation = (
+        resolve_node_name(api, config.node.name or None),
+        read_reservation(host, trial),
+    )
+    is_control_plane = read_control_plane_flag(host)
+    if is_control_plane is None or _has_new_reason_to_reboot(host, trial):
+        is_control_plane = has_control_plane_role(api, node)
+    # Package hooks requested the reboot that did not try the candidate, and will not ask again.
+    can_call = not expects_no_fleet_answer_at_shutdown(
+        reservation, control_plane=bool(is_control_plane)
+    )
+    is_missed = has_reboot_skipped_candidate(
+        trial, api.server_time(), host.uptime()
+    ) or is_second_trial_armed(trial)
+    return ThisNode(
+        node=node,
+        trial=trial,
+        claim=before.claim,
+        wanted=read_change_for_armed_candidate(host, candidate)
+        if candidate
+        else Unknown("nothing is armed"),
+        since=since,
+        refused=build_rehearsal_refusal_report(
+            trial, outlook if isinstance(outlook, Outlook) else None
+        ),
+        late=config.fleet.late_seconds,
+        second_trial=config.boot.second_trial,
+        must_call=can_call and is_missed and not reboot_flag.is_reboot_requested_by_others(host),
+        is_control_plane=is_control_plane,
+        reserved=reservation_time_if_still_valid(reservation, host.timestamp()),
+        in_vain=why_stop_requesting_reboots(reservation),
+    )
+
+
+def _has_new_reason_to_reboot(host: Host, trial: Trial) -> bool:
+    """Return whether the role must be read again: a Node may get its labels long after a boot."""
+    candidate, asked = candidate_if_armed(trial), read_last_fleet_answer(host)
+    is_new = candidate is not None and not has_fleet_answer_for_candidate(candidate, asked)
+    return is_new or bool(trial.wants_reboot) or host.exists(REBOOT_INTENT)
+
+
+def _with_node_health_if_soaking(host: Host, api: Api, board: Board, member: ThisNode) -> ThisNode:
+    """Add what the API server shows of this node's work, if it soaks or watches a change."""
+    now, claim = api.server_time(), member.claim
+    after = board.with_entry(member.node, build_own_entry(board, member, now=now))
+    if claim is None or not is_soaking(after, member.node, claim, now):
+        return member
+    view = read_node_and_pods(api, member.node, host.boot_id())
+    observed = judge_soak(host, view, claim.fingerprint, soak=board.rules.soak, now=now)
+    return replace(member, observed=observed)
+
+
+def _update_entry_and_reservation(
+    host: Host, api: Api, board: Board, member: ThisNode, empty: _PollOutcome
+) -> _PollOutcome | None:
+    """Update this node's entry and its reservation, and return the answer that goes with them.
+
+    None if the board was deleted meanwhile.
+    """
+    now, trial, findings = api.server_time(), member.trial, []
+    candidate, reservation = candidate_if_armed(trial), read_reservation(host, trial)
+    was_missed = has_reboot_skipped_candidate(trial, now, host.uptime())
+    if candidate:
+        must_reserve = bool(member.is_control_plane or reservation or was_missed)
+    else:  # observe mode writes nothing on the board
+        must_reserve = bool(member.is_control_plane) and is_armed(host) is True
+    renews = must_reserve and _consume_reservation_request(host)
+
+    def decide(board: Board) -> Entry | None:
+        reserved = host.timestamp() if renews else member.reserved
+        is_given = decide_entry_and_permission(board, member, now=now).permission.is_granted
+        this = replace(
+            member, reserved=reserved if candidate and is_given else NEVER, leaves=renews
+        )
+        findings.append((this, decide_entry_and_permission(board, this, now=now)))
+        return findings[-1][1].entry
+
+    settled = update_entry_with_retries(api, board, member.node, decide)
+    if settled is None:
+        return None
+    (this, finding), subject = findings[-1], _select_candidate_to_report_on(member)
+    _store_reservation(host, trial, this.reserved, reservation)
+    has_turn = renews and member.is_control_plane and not finding.quorum_waits
+    parts = subject.parts if subject else ()
+    asked = replace(
+        empty.asked,
+        permission=finding.permission,
+        candidate=subject,
+        entries=reports_for_change_parts(settled, parts) if parts else (),
+        soak=settled.rules.soak,
+        mistakes=settled.unread,
+        recall=find_recall_of_known_good(settled.rules, trial, member.claim),
+        return_turn=finding.return_turn,
+        must_reserve=must_reserve,
+        reserved_at=host.timestamp() if has_turn else this.reserved,
+        was_missed=was_missed,
+        control_plane=bool(member.is_control_plane),
+        quorum_waits=finding.quorum_waits,
+    )
+    # This query is not urgent, and a waiting node sends enough requests already.
+    policies = store.load_fleet_membership(host).has_policies
+    should_ask = policies is not True and candidate is None
+    return _PollOutcome(
+        asked=asked,
+        looked=build_state_for_next_poll(settled, this, finding, boot=empty.looked.boot, now=now),
+        has_policies=_query_admission_policy_support(api) if should_ask else policies,
+    )
+
+
+def _consume_reservation_request(host: Host) -> bool:
+    """Return whether `may-reboot` has just asked for a reservation, and delete its request."""
+    asked_at = REBOOT_INTENT.load(host)
+    if not isinstance(asked_at, str):
+        return False
+    REBOOT_INTENT.remove(host)
+    return seconds_between(Timestamp(asked_at), host.timestamp()) < _INTENT_LASTS
+
+
+def _store_reservation(
+    host: Host, trial: Trial, reserved: Timestamp, before: Reservation | None
+) -> None:
+    """Store since when this node holds its turn; `reserved` is empty if it does not."""
+    candidate, after = candidate_if_armed(trial), before and release_reservation(before)
+    if candidate and reserved:
+        after = renew_reservation(before, trial, candidate, reserved)
+    if after is None and host.exists(RESERVATION):
+        RESERVATION.remove(host)
+    elif after and after != before:
+        RESERVATION.save(host, after)
+
+
+def _query_admission_policy_support(api: Api) -> bool | None:
+    """Return `supports_admission_policies`, or None on failure, which delays no candidate."""
+    try:
+        return supports_admission_policies(api)
+    except ClusterError as error:
+        print_error(f"whether this cluster can guard its board is not known: {error}")
+        return None
+
+
+def _select_candidate_to_report_on(member: ThisNode) -> Candidate | None:
+    """Return the candidate to report on: the armed one, the refused one, or the last tried."""
+    if candidate_if_armed(member.trial) is None:
+        last = member.refused or member.claim
+        return last.candidate if last else None
+    return member.wanted if isinstance(member.wanted, Candidate) else None
+
+
+def _store_fleet_answer(host: Host, asked: Asked) -> None:
+    service.save_if_possible(lambda: store.ASKED.save(host, asked))
+
+
+def _update_fleet_membership_record(
+    host: Host, *, seen: bool, at: Timestamp = NEVER, policies: bool | None = None
+) -> None:
+    """Update the membership record, keeping the current values of its other fields."""
+    repair_record(host, store.MEMBERSHIP, Membership)
+    if isinstance(store.MEMBERSHIP.load(host), Unknown):
+        store.MEMBERSHIP.set_aside(host)
+    now = store.load_fleet_membership(host)
+    after = replace(
+        now,
+        seen=seen,
+        looked_at=at or now.looked_at,
+        has_policies=now.has_policies if policies is None else policies,
+    )
+    if after != now:
+        store.MEMBERSHIP.save(host, after)
+
+
+def _read_trial(host: Host) -> Trial:
+    return without_stale_running_boot_set(store.read_trial(host), host.boot_id())
+
+
+# --- FleetLock ----------------------------------------------------------------------------------
+
+
+def _reserve_slot_if_requested(host: Host, config: Config) -> bool:
+    """Answer `may-reboot` once a reboot has missed the candidate; return whether a slot is held.
+
+    A server cannot be asked without taking a slot, so it is asked only on behalf of `may-reboot`.
+    """
+    trial, now = _read_trial(host), host.timestamp()
+    candidate, before = candidate_if_armed(trial), read_reservation(host, trial)
+    reserved = reservation_time_if_still_valid(before, now)
+    if candidate is None or not has_reboot_skipped_candidate(trial, now, host.uptime()):
+        _store_reservation(host, trial, reserved, before)
+        return bool(reserved)
+    permission = _HAS_SLOT if reserved else _NOT_ASKED
+    if why := why_stop_requesting_reboots(before):
+        permission = Permission(answer=Answer.WAIT, why=why)
+    elif _consume_reservation_request(host):
+        LOOKED.remove(host)  # the slot is given back later, even if the answer is lost
+        permission = fleetlock_client.request_slot_for_this_host(
+            host, config.fleet.lock, config.fleet.group
+        )
+        reserved = now if permission.is_granted else NEVER
+    _store_reservation(host, trial, reserved, before)
+    asked = Asked(at=now, permission=permission, fingerprint=candidate.boot_set.fingerprint)
+    _store_fleet_answer(
+        host, replace(asked, must_reserve=True, was_missed=True, reserved_at=reserved)
+    )
+    return bool(reserved)
+
+
+def _release_slot_if_allowed(host: Host, config: Config) -> None:
+    """Give the slot back, unless this node has to keep it: then the daemon tries again later."""
+    trial, claim = _read_trial(host), store.load_fleet_membership(host).claim
+    if why_keep_fleetlock_slot(trial, claim, now=host.timestamp(), uptime=host.uptime()):
+        return
+    node = fleetlock_client.read_fleetlock_node_id(host)
+    if isinstance(node, Unknown):
+        raise HostError(f"no slot is given back: {node.why}")
+    fleetlock_client.release_slot(config.fleet.lock, config.fleet.group, node)
+    LOOKED.save(host, Looked(boot=host.boot_id()))
+    _update_fleet_membership_record(
+        host, seen=store.load_fleet_membership(host).seen, at=host.timestamp()
+    )
+
 
 if __name__ == "__main__":
     sys.exit(service.run_worker_main("fleet", work))

@@ -8,7 +8,7 @@ import sys
 from collections.abc import Iterator
 from contextlib import contextmanager, suppress
 from dataclasses import replace
-from functools import cache
+from functools import cache, partial
 from ipaddress import ip_address
 from typing import Final
 from urllib.parse import urlsplit
@@ -35,6 +35,7 @@ from trialboot.core.trial.downtime import Absence, update_downtime
 from trialboot.core.trial.node import DesiredState
 from trialboot.core.trial.outlook import Outlook
 from trialboot.core.trial.reboot_cordon import AFTER_BOOT, AHEAD, OBSERVING
+from trialboot.features.fleet.node_labels import decide_labels_patch, is_retry_requested
 from trialboot.features.fleet.rules.reservation import why_stop_requesting_reboots
 from trialboot.features.fleet.rules.summary import NodeSummary, build_node_summary
 from trialboot.features.fleet.stored_state import read_reservation
@@ -82,7 +83,8 @@ def work(host: Host, *, timeout: float = SOCKET_SECONDS) -> None:
             boot=boot,
             done=_keys_of_events_not_to_resend(before, desired).union(sent),
             drain=cache(lambda: _poll_drain_progress(host, api, name)),
-            summary=summary,
+            labels=partial(decide_labels_patch, summary=summary),
+            asks_retry=partial(is_retry_requested, summary=summary),
             has_left=summary is None,
         )
         is_look = isinstance(before, store.Delivered) and before.desired == desired

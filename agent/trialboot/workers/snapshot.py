@@ -8,12 +8,12 @@ from trialboot.core.errors import StoreError
 from trialboot.core.facts import Package, Unknown
 from trialboot.core.nextboot.snapshot import Snapshot
 from trialboot.core.packages.change import PackageChange, diff_packages
+from trialboot.features.rehearsal.outlook import read_outlook
 from trialboot.host.door import Host
 from trialboot.host.hashes import Links
 from trialboot.host.records import Record
 from trialboot.nextboot import snapshot
 from trialboot.nextboot.boot_ends import record_how_earlier_boots_ended
-from trialboot.nextboot.outlook import read_outlook
 from trialboot.workers import service
 from trialboot.writers import hash_cache, store
 

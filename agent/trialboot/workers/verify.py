@@ -13,6 +13,10 @@ from trialboot.core.trial.events import Judgement
 from trialboot.core.verify.facts import BpfObjects, Observation
 from trialboot.core.verify.verdict import is_check_idle
 from trialboot.core.words import Outcome
+from trialboot.features.load_test.verdict import (
+    add_notes_on_bpf_verifier_limit,
+    verify_with_load_test,
+)
 from trialboot.host.door import Host
 from trialboot.host.output import print_line
 from trialboot.host.records import Record
@@ -50,7 +54,7 @@ def work(host: Host, look: verification.Look = take_host_sample) -> None:
         config, mistake = read_config_ignoring_errors(host), error
     baseline = verification.read_verification_baseline(host, config)
     booted = host.monotonic() - min(host.uptime(), config.verify.minimum_settle_seconds)
-    judgement, observation = verification.verify_this_boot(
+    judgement, observation = verify_with_load_test(
         host, config, partial(report_progress, host), look, baseline
     )
     with suppress(OSError):
@@ -58,7 +62,7 @@ def work(host: Host, look: verification.Look = take_host_sample) -> None:
     if mistake and judgement.verdict.outcome is not Outcome.WORSE:
         raise mistake
     objects = read_bpf_objects(host)
-    with_headroom = verification.add_notes_on_bpf_verifier_limit(judgement, objects)
+    with_headroom = add_notes_on_bpf_verifier_limit(judgement, objects)
     store.JUDGEMENT.save(host, with_headroom)
     service.save_if_possible(
         lambda: _learn_contract_or_store_why_not(host, judgement, observation)

@@ -13,6 +13,7 @@ from trialboot.core.dataclass import dataclass
 from trialboot.core.errors import StoreError
 from trialboot.core.facts import ApiServer, BootId, Package, Unknown
 from trialboot.core.gate.board import Asked, Membership, Waiting
+from trialboot.core.packages.transaction import Transaction
 from trialboot.core.regex import regex
 from trialboot.core.trial.after_downgrade import (
     is_placeholder_record,
@@ -43,6 +44,7 @@ RUN: Final = places.RUN
 SPOOL: Final = f"{STATE}/spool"
 
 STATE_FILE: Final = places.STATE_FILE
+JOURNAL: Final = Record(f"{STATE}/transactions.json", tuple[Transaction, ...])
 OUTLOOK: Final = Record(f"{RUN}/outlook.json", Outlook, mode=0o644)
 JUDGEMENT: Final = Record(f"{RUN}/judgement.json", Judgement, mode=0o644)
 BOOT_DURATION: Final = Record(f"{RUN}/boot-duration.json", float)

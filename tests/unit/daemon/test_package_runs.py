@@ -13,10 +13,11 @@ from trialboot.core.errors import StoreError
 from trialboot.core.facts import BootId, Unknown
 from trialboot.core.packages.change import PackageChange
 from trialboot.core.packages.transaction import State
-from trialboot.daemon.package_runs import JOURNAL, MAX_BYTES, PackageRuns
+from trialboot.daemon.package_runs import MAX_BYTES, PackageRuns
 from trialboot.host.record_repair import read_notes_about_lost_records
 from trialboot.readers.spool import FOLDER
 from trialboot.writers import store
+from trialboot.writers.store import JOURNAL
 
 BOOT = BootId("boot-now")
 APT = 777

@@ -13,8 +13,8 @@ from trialboot.core.trial.outlook import Outlook
 from trialboot.core.trial.state import Trial
 from trialboot.core.trial.values import Choice
 from trialboot.core.words import Area
+from trialboot.features.rehearsal.outlook import read_outlook
 from trialboot.nextboot import snapshot
-from trialboot.nextboot.outlook import read_outlook
 from trialboot.writers import hash_cache
 from trialboot.writers.vault import boot_sets
 from trialboot.writers.vault.boot_sets import BootSetSources

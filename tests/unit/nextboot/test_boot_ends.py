@@ -7,10 +7,10 @@ import pytest
 from tests.fakes.folder import NOON, folder_host, write
 from tests.unit.report.shown import why
 from tests.unit.report.states import state
+from trialboot.cli.history import render_history_screen
 from trialboot.core.facts import Keepers
 from trialboot.core.trial.boot_end import Ends
 from trialboot.core.trial.state import Trial
-from trialboot.features.history.command import render_history_screen
 from trialboot.nextboot.boot_ends import UPTIMES, record_how_earlier_boots_ended
 from trialboot.readers.crashes import read_crash_capture_support
 from trialboot.report.crashes import crashes_to_json

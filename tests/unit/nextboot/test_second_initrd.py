@@ -15,10 +15,10 @@ from trialboot.core.file_tree import hash_file_tree
 from trialboot.core.loaders.menu import Menu
 from trialboot.core.trial.actions import Keep, PinKnownGood, Repair
 from trialboot.core.trial.state import Decision, Trial
+from trialboot.features.rehearsal.outlook import read_outlook
 from trialboot.host.hashes import MODULE_ENDINGS, file_sha256, hash_tree
 from trialboot.loaders.menu_files import menu_path_to_host_path, read_menu
 from trialboot.nextboot import snapshot
-from trialboot.nextboot.outlook import read_outlook
 from trialboot.workers import pin
 from trialboot.writers import store
 from trialboot.writers.vault import boot_sets, parts

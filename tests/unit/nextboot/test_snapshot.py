@@ -56,12 +56,12 @@ from trialboot.core.trial.values import Choice, Policy, VaultShortage
 from trialboot.core.verify.contract import CniPromise
 from trialboot.core.verify.unlearned import Unlearned
 from trialboot.core.words import Area, Phase
+from trialboot.features.rehearsal.outlook import read_outlook
 from trialboot.host.hashes import file_sha256
 from trialboot.loaders import own_menu
 from trialboot.loaders.one_shots.kexec import KNOWN_BY
 from trialboot.nextboot import read_errors, snapshot
 from trialboot.nextboot.boot_marks import save_predicted_boot_entry
-from trialboot.nextboot.outlook import read_outlook
 from trialboot.writers import store
 from trialboot.writers.contracts import CONTRACTS
 from trialboot.writers.vault import boot_sets, own_files, parts

@@ -27,6 +27,7 @@ from tests.unit.boot_hosts import protected
 from tests.unit.cli.shell import Shell
 from tests.unit.released import samples
 from tests.unit.report.states import outlook, state
+from trialboot.cli import rehearse as rehearsal
 from trialboot.cli.commands import build_command_parser as parser_of
 from trialboot.cli.standalone import OUTCOME_CODES
 from trialboot.cluster import node
@@ -72,7 +73,6 @@ from trialboot.features.history.rules.boots import PastBoot
 from trialboot.features.load_test.rules.result import LoadTest, Manifest
 from trialboot.features.notify.rules.notification import Delivery, Known, NotifiedEvent
 from trialboot.features.notify.rules.notification import notification_to_json as document_of
-from trialboot.features.rehearsal import command as rehearsal
 from trialboot.features.rehearsal.rules.result import Rehearsal
 from trialboot.report.metrics import render_metrics_page as render
 from trialboot.writers import store

@@ -50,13 +50,13 @@ from trialboot.core.verify.judging import Sample
 from trialboot.core.verify.verdict import Check, Verdict
 from trialboot.core.words import Said
 from trialboot.daemon import performing
+from trialboot.daemon.history import HistoryRecorder
 from trialboot.daemon.package_runs import PackageRuns
 from trialboot.daemon.requests import convert_request_to_event
 from trialboot.features.fleet.rules.evidence import is_entry_about_any_change_part
 from trialboot.features.fleet.rules.own_entry import ThisNode
 from trialboot.features.fleet.rules.poll import decide_entry_and_permission
 from trialboot.features.history.history_file import read_last_sound_boot_time_if_needed
-from trialboot.features.history.recorder import HistoryRecorder
 from trialboot.host.door import Host
 from trialboot.nextboot.boot_ends import UPTIMES, record_how_earlier_boots_ended
 from trialboot.report import state_file

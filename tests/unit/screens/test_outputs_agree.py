@@ -13,10 +13,13 @@ from tests.unit.screens.reader import as_nobody
 from tests.unit.screens.steady_nodes import observed_update, rolled_back, steady_with_a_known_good
 from tests.unit.screens.transcripts import run
 from tests.unit.screens.verdicts import SOUND
-from trialboot.cli import drill, standalone  # noqa: F401  nobody may not load them
+from trialboot.cli import (  # noqa: F401  nobody may not load them
+    doctor,  # noqa: F401  as above
+    drill,
+    rehearse,  # noqa: F401  as above
+    standalone,
+)
 from trialboot.core.trial.events import Held
-from trialboot.features.doctor import command as doctor  # noqa: F401  as above
-from trialboot.features.rehearsal import command as rehearse  # noqa: F401  as above
 from trialboot.report.metrics import render_metrics_page
 
 

@@ -40,7 +40,14 @@ from tests.unit.screens.verdicts import (
     with_an_old_library,
     with_cilium,
 )
-from trialboot.cli import arming, configuration, may_reboot, standalone  # noqa: F401  nobody may not load them
+from trialboot.cli import (  # noqa: F401  nobody may not load them
+    arming,
+    configuration,
+    fleet,  # noqa: F401  nobody may not load them
+    history,  # noqa: F401  nobody may not load them
+    may_reboot,
+    standalone,
+)
 from trialboot.cli import commands as cli
 from trialboot.cli.terminal import print_screen
 from trialboot.cli.verdict_report import render_verdict_screen
@@ -48,8 +55,6 @@ from trialboot.core.trial.events import Held, Recalled, Retried
 from trialboot.core.trial.values import MAX_TIMELINE
 from trialboot.core.verify.verdict import Verdict
 from trialboot.core.words import SAME_FAULT, Outcome, Phase, Said
-from trialboot.features.fleet import command as fleet  # noqa: F401  nobody may not load them
-from trialboot.features.history import command as history  # noqa: F401  nobody may not load them
 from trialboot.report import why_screen  # noqa: F401  nobody may not load it
 from trialboot.writers import store
 from trialboot.writers.contracts import CONTRACTS

@@ -22,8 +22,8 @@ from trialboot.features.load_test.rules.result import (
     Manifest,
     Tried,
 )
+from trialboot.features.load_test.verdict import verify_with_load_test
 from trialboot.host.door import Host
-from trialboot.verify import verification
 from trialboot.writers import store
 from trialboot.writers.contracts import CONTRACTS
 
@@ -59,9 +59,7 @@ def verdict_of(
             cni = Cni(configuration=None, agents=(CILIUM,) if network is not BARE else ())
             return Observation(network=network, cni=cni, modules=())
 
-        judgement, _ = verification.verify_this_boot(
-            host, config or Config(), lambda _text: None, look
-        )
+        judgement, _ = verify_with_load_test(host, config or Config(), lambda _text: None, look)
     checks = tuple(check for check in judgement.verdict.checks if check.name in SHOWN)
     return mark_untested_checks(replace(judgement.verdict, checks=checks))
 

@@ -21,9 +21,10 @@ from trialboot.core.trial.values import Comparison, Condemned
 from trialboot.core.verify.facts import Observation
 from trialboot.core.verify.verdict import Verdict
 from trialboot.core.words import Control, Outcome, Phase
+from trialboot.features.load_test.verdict import verify_with_load_test
 from trialboot.host.door import Host
 from trialboot.nextboot.contract import why_trial_must_wait_for_contract
-from trialboot.verify import cluster_poll, contract_store, verification
+from trialboot.verify import cluster_poll, contract_store
 from trialboot.writers import store
 from trialboot.writers.contracts import CONTRACTS
 
@@ -57,7 +58,7 @@ def host(tmp_path: Path, keys: pki.PKI, server: ApiServer) -> Host:
 
 
 def verify(host: Host, config: Config = CONFIG) -> Verdict:
-    judgement, seen = verification.verify_this_boot(host, config, lambda _: None, lambda _: SEEN)
+    judgement, seen = verify_with_load_test(host, config, lambda _: None, lambda _: SEEN)
     contract_store.learn_and_store_contract(host, judgement, seen)
     return judgement.verdict
 

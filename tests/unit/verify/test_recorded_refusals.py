@@ -16,9 +16,9 @@ from trialboot.config import Config
 from trialboot.core.verify.facts import Observation, empty_if_unknown
 from trialboot.core.verify.verdict import Verdict
 from trialboot.core.words import Outcome
+from trialboot.features.load_test.verdict import verify_with_load_test
 from trialboot.host.door import Host
 from trialboot.readers.cni.agents import read_agents
-from trialboot.verify.verification import verify_this_boot
 from trialboot.writers import store
 from trialboot.writers.contracts import CONTRACTS
 
@@ -64,7 +64,7 @@ class Replay:
                 network=node.network, cni=replace(node.cni, agents=agents), modules=()
             )
 
-        return verify_this_boot(self._host, Config(), lambda _: None, look)[0].verdict
+        return verify_with_load_test(self._host, Config(), lambda _: None, look)[0].verdict
 
     def _sleep(self, seconds: float) -> None:
         self.uptime += seconds

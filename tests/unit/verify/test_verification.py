@@ -41,6 +41,7 @@ from trialboot.features.load_test.rules.result import (
     RefusedProgram,
     Tried,
 )
+from trialboot.features.load_test.verdict import verify_with_load_test
 from trialboot.host import record_repair
 from trialboot.host.door import Host
 from trialboot.host.programs import ProgramResult
@@ -404,7 +405,7 @@ class Watched:
         self.while_asleep()
 
     def verify(self, config: Config | None = None) -> tuple[Judgement, Observation]:
-        found = verification.verify_this_boot(self.host, config or Config(), self.said.append)
+        found = verify_with_load_test(self.host, config or Config(), self.said.append)
         assert not isinstance(found[1].network.attachments, Unknown), found[1].network.attachments
         return found
 
@@ -484,7 +485,7 @@ def test_slow_operator_check_does_not_delay_verdict(tmp_path: Path) -> None:
         folder.mkdir(parents=True)
         (folder / "10-slow").touch(mode=0o755)
         host = replace(watched.host, run_check=take_long)
-        found, _ = verification.verify_this_boot(host, Config(), watched.said.append)
+        found, _ = verify_with_load_test(host, Config(), watched.said.append)
         assert found.verdict.outcome is Outcome.SOUND
         return watched.clock
 

@@ -4,13 +4,13 @@ import os
 from collections.abc import Callable
 from typing import Final, TypeVar
 
-from trialboot.cli.daemon import MANAGER
 from trialboot.cluster.api import Api
 from trialboot.config import Config, is_armed, read_config
 from trialboot.core.errors import ClusterError, LoaderError, RefusedError, TrialbootError
 from trialboot.core.facts import Unknown
 from trialboot.core.gate.board import Membership
 from trialboot.core.loaders.menu import GRUB, SYSTEMD_BOOT, Menu, MenuEntry, resolve_wanted_entry
+from trialboot.core.places import MANAGER
 from trialboot.core.protection import Protection
 from trialboot.core.trial.outlook import Outlook
 from trialboot.core.trial.state import Decision, Trial, desired_loader
@@ -26,10 +26,11 @@ from trialboot.features.doctor.rules.facts import (
 )
 from trialboot.features.fleet.board_client import read_board, supports_admission_policies
 from trialboot.features.install import local_files
-from trialboot.features.install.command import current_python_environment
+from trialboot.features.install.environment import current_python_environment
 from trialboot.features.load_test import load_test
 from trialboot.features.load_test.rules.result import LoadTest, Manifest, describe_untried_objects
 from trialboot.features.rehearsal.last_result import has_qemu
+from trialboot.features.rehearsal.outlook import take_snapshot_and_read_outlook
 from trialboot.host.door import Host
 from trialboot.loaders import safety_facts
 from trialboot.loaders.choice import loader_for_menu
@@ -44,7 +45,6 @@ from trialboot.loaders.menu_files import (
     read_menu,
 )
 from trialboot.nextboot.contract import why_trial_must_wait_for_contract
-from trialboot.nextboot.outlook import take_snapshot_and_read_outlook
 from trialboot.readers.crashes import read_crash_capture_support
 from trialboot.writers import apt_protection, dropins, store
 from trialboot.writers.dropins import DoctorSetting

@@ -7,11 +7,11 @@ from trialboot.core.packages.transaction import Journal
 from trialboot.core.timestamp import NEVER, Timestamp
 from trialboot.core.trial.state import Trial, is_last_failure_a_shared_fault
 from trialboot.core.words import Phase
-from trialboot.daemon.package_runs import JOURNAL
 from trialboot.features.history.rules.boots import History, PastBoot, last_sound_boot_start_time
 from trialboot.host.door import Host
 from trialboot.host.records import Record
 from trialboot.writers import store
+from trialboot.writers.store import JOURNAL
 
 HISTORY: Final = Record(f"{store.STATE}/history.json", tuple[PastBoot, ...])
 

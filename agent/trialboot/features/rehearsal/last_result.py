@@ -5,9 +5,7 @@ from typing import Final
 from trialboot.config import read_config
 from trialboot.core.boot_set import Fingerprint
 from trialboot.core.candidate import Candidate
-from trialboot.core.dataclass import dataclass
 from trialboot.core.errors import ConfigError
-from trialboot.core.facts import Unknown
 from trialboot.core.nextboot.change import Change, sort_by_risk
 from trialboot.core.words import Said
 from trialboot.features.fleet.stored_state import read_last_fleet_answer
@@ -23,21 +21,11 @@ from trialboot.features.rehearsal.rules.result import (
 from trialboot.host.door import Host
 from trialboot.host.installed import find_executable
 from trialboot.host.records import Record
+from trialboot.nextboot.outlook import RehearsedChanges
 from trialboot.writers import store
 
 RECORD: Final = Record(f"{store.STATE}/rehearsal.json", Rehearsal, mode=0o644)
 """The result of the last rehearsal."""
-
-
-@dataclass(frozen=True, slots=True)
-class RehearsedChanges:
-    """The changes of the next boot, with what its rehearsal has shown."""
-
-    rows: tuple[Change, ...] | Unknown
-    sentence: str = ""
-    is_due: bool = False
-    taken_with: str = ""
-    """As in `Outlook`."""
 
 
 def add_rehearsal_result_to_changes(
@@ -45,7 +33,6 @@ def add_rehearsal_result_to_changes(
     wanted: Fingerprint,
     rows: tuple[Change, ...],
     candidate: Candidate | None,
-    *,
     runs: Fingerprint | None = None,
 ) -> RehearsedChanges:
     """Return the changes that `wanted` brings, with what its rehearsal has shown.

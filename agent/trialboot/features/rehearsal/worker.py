@@ -6,6 +6,7 @@ from trialboot.core.trial.outlook import Outlook
 from trialboot.core.trial.values import Choice
 from trialboot.features.rehearsal.last_result import RECORD, read_rehearsal_result
 from trialboot.features.rehearsal.network_needs import read_network_needs
+from trialboot.features.rehearsal.outlook import take_snapshot_and_read_outlook
 from trialboot.features.rehearsal.qemu_worker import run_guest
 from trialboot.features.rehearsal.rules.result import (
     keep_earlier_refusal_if_undecided,
@@ -14,7 +15,6 @@ from trialboot.features.rehearsal.rules.result import (
 from trialboot.features.rehearsal.run import rehearse
 from trialboot.host.door import Host
 from trialboot.host.output import print_line
-from trialboot.nextboot.outlook import take_snapshot_and_read_outlook
 from trialboot.writers import store
 
 

@@ -21,9 +21,9 @@ from trialboot.core.trial.downtime import Absence
 from trialboot.core.trial.state import Decision
 from trialboot.core.trial.values import Hold
 from trialboot.core.words import Answer, Phase, Said
-from trialboot.features.fleet import ask_worker
 from trialboot.features.fleet.rules.messages import parse_board, serialize_entry
 from trialboot.nextboot.waiting import is_candidate_waiting
+from trialboot.workers import ask_fleet as ask_worker
 from trialboot.writers import store
 
 pytestmark = pytest.mark.usefixtures("compared")

@@ -27,11 +27,12 @@ from trialboot.core.errors import ClusterAwayError, HostError, RefusedError
 from trialboot.core.gate.board import Asked, Claim, Membership
 from trialboot.core.trial.state import Trial
 from trialboot.core.words import Answer, Said
-from trialboot.features.fleet import ask_worker, poll_worker
 from trialboot.features.fleet.rules.messages import parse_board, serialize_entry
 from trialboot.features.fleet.rules.poll import Looked
 from trialboot.features.fleet.stored_state import LOOKED, read_why_candidate_lacks_permission
 from trialboot.host.door import Host
+from trialboot.workers import ask_fleet as ask_worker
+from trialboot.workers import fleet as poll_worker
 from trialboot.writers import reboot_flag, store
 
 pytestmark = pytest.mark.usefixtures("compared")

@@ -21,9 +21,9 @@ from trialboot.core.gate.board import Asked, Membership, Permission, Recall
 from trialboot.core.trial.state import Decision
 from trialboot.core.trial.values import TimelineEntry
 from trialboot.core.words import Answer
+from trialboot.daemon.fleet import LONGEST_RUN, FleetPollScheduler
 from trialboot.features.fleet.rules.poll import Looked
 from trialboot.features.fleet.rules.poll_times import RARELY, SOON
-from trialboot.features.fleet.scheduler import LONGEST_RUN, FleetPollScheduler
 from trialboot.features.fleet.stored_state import LOOKED
 from trialboot.writers import reboot_flag, store
 

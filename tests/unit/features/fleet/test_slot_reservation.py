@@ -18,9 +18,10 @@ from trialboot.core.gate.board import Asked
 from trialboot.core.trial.state import Decision
 from trialboot.core.trial.values import TimelineEntry
 from trialboot.core.words import Answer
-from trialboot.features.fleet import ask_worker, poll_worker
 from trialboot.features.fleet.stored_state import read_last_fleet_answer
 from trialboot.host.door import Host
+from trialboot.workers import ask_fleet as ask_worker
+from trialboot.workers import fleet as poll_worker
 from trialboot.writers import store
 from trialboot.writers.store import REBOOT_INTENT
 

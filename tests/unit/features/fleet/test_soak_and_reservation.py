@@ -21,11 +21,12 @@ from trialboot.core.trial.state import Decision, Trial
 from trialboot.core.verify.cluster_promises import Resource
 from trialboot.core.verify.contract import Contract
 from trialboot.core.words import Answer, Said
-from trialboot.features.fleet import ask_worker, poll_worker
 from trialboot.features.fleet.rules.messages import parse_board, serialize_entry
 from trialboot.features.fleet.rules.quorum import new_quorum_turn
 from trialboot.features.fleet.stored_state import read_last_fleet_answer, read_reservation
 from trialboot.host.door import Host
+from trialboot.workers import ask_fleet as ask_worker
+from trialboot.workers import fleet as poll_worker
 from trialboot.writers import store
 from trialboot.writers.contracts import CONTRACTS
 from trialboot.writers.store import REBOOT_INTENT

@@ -9,8 +9,8 @@ from tests.unit.cli.shell import Shell
 from tests.unit.core.trial.incident import BAD_BOOT, incident
 from tests.unit.core.trial.samples import SOUND, WORSE
 from tests.unit.features.history.rules import stories
+from trialboot.cli.history import render_history_screen
 from trialboot.core.facts import BootId
-from trialboot.features.history.command import render_history_screen
 from trialboot.features.history.history_file import HISTORY
 from trialboot.features.history.rules.boots import End, History, PastBoot
 from trialboot.report.layout import Style, render_blocks

@@ -12,8 +12,8 @@ from tests.unit.core.trial.samples import ARMED, BLESSING, ON_TRIAL, UNKEPT
 from trialboot.core.trial.downtime import Absence
 from trialboot.core.trial.machine import step
 from trialboot.core.trial.state import Decision
+from trialboot.daemon.history import HistoryRecorder
 from trialboot.features.history.history_file import HISTORY, read_history
-from trialboot.features.history.recorder import HistoryRecorder
 from trialboot.features.history.rules.boots import End
 from trialboot.host.door import Host
 from trialboot.writers import store

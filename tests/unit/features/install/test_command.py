@@ -11,8 +11,9 @@ from pathlib import Path
 import pytest
 
 from tests.fakes.folder import folder_host, write
+from trialboot.cli import install as command
 from trialboot.core.errors import HostError, TrialbootError
-from trialboot.features.install import command, local_files
+from trialboot.features.install import local_files
 from trialboot.features.install.local_files import COMMAND, LIST, ORIGIN, REMOVE, PythonEnvironment
 from trialboot.host.door import Host
 from trialboot.writers import dropins

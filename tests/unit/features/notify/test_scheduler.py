@@ -15,13 +15,13 @@ from trialboot.core.trial.actions import Action, PinKnownGood
 from trialboot.core.trial.observed import Observed, Would
 from trialboot.core.trial.state import Decision, Trial
 from trialboot.core.words import Phase
-from trialboot.features.notify.queue import BESIDE, FOLDER
-from trialboot.features.notify.scheduler import (
+from trialboot.daemon.notifications import (
     BEFORE_REBOOT,
     FIRST_PAUSE,
     LONGEST_PAUSE,
     NotificationScheduler,
 )
+from trialboot.features.notify.queue import BESIDE, FOLDER
 from trialboot.writers import store
 
 STEADY = flat_trial(known_good=GOOD.boot_set, pinned=True)

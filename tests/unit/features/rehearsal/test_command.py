@@ -10,10 +10,10 @@ from tests.fakes.folder import write
 from tests.unit.cli.package_run import PACKAGE_RUN, seen
 from tests.unit.cli.shell import Shell
 from tests.unit.report.shown import lines_of
+from trialboot.cli.rehearse import code_of, render_rehearsal_screen
 from trialboot.core.boot_set import Fingerprint
 from trialboot.core.errors import HostError
 from trialboot.core.trial.may_reboot import NOT_LOOKED_AT
-from trialboot.features.rehearsal.command import code_of, render_rehearsal_screen
 from trialboot.features.rehearsal.rules.result import Rehearsal
 
 

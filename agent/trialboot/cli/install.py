@@ -3,17 +3,14 @@
 They put the units, hooks and scripts of the wheel on the host, and remove them again.
 """
 
-import hashlib
 import os
-import sys
-from importlib import metadata
 from pathlib import Path
 from typing import Final
 
-from trialboot import __file__ as package_file
 from trialboot.cli.terminal import print_lines, print_message_to_stderr, warn_and_confirm
 from trialboot.core.errors import HostError
 from trialboot.features.install import local_files
+from trialboot.features.install.environment import current_python_environment
 from trialboot.features.install.local_files import PythonEnvironment
 from trialboot.features.install.rules.layout import FileChanges
 from trialboot.host import systemd
@@ -45,28 +42,6 @@ _UPDATE_GRUB: Final = "/usr/sbin/update-grub"
 _LABELS: Final = "/usr/lib/trialboot/selinux-labels"
 _STOP_SECONDS: Final = 300.0
 _GIVE_BACK_SECONDS: Final = 600.0
-
-
-def current_python_environment() -> PythonEnvironment:
-    """Return the environment that this process runs in."""
-    is_virtual = sys.prefix != sys.base_prefix
-    return PythonEnvironment(
-        files=Path(package_file).parent / "system_files",
-        # An environment has several names for its interpreter; any of them may have started us.
-        python=f"{sys.prefix}/bin/python3" if is_virtual else sys.executable,
-        base=str(Path(sys.executable).resolve()),
-        build=_compute_build_id(),
-        is_virtual=is_virtual,
-    )
-
-
-def _compute_build_id() -> str:
-    """Return the hash of the list of installed files, which contains their hashes (PEP 376)."""
-    try:
-        record = metadata.distribution("trialboot").read_text("RECORD")
-    except metadata.PackageNotFoundError:  # a checkout
-        record = None
-    return hashlib.sha256((record or "").encode()).hexdigest()
 
 
 def install_command(

@@ -3,9 +3,9 @@
 import sys
 from pathlib import Path
 
+from trialboot.cli.history import EMPTY, read_history_or_raise
 from trialboot.cli.terminal import print_message_to_stderr
 from trialboot.core.errors import HostError
-from trialboot.features.history.command import EMPTY, read_history_or_raise
 from trialboot.features.history.history_file import read_package_runs
 from trialboot.features.history.page import render_trial_page
 from trialboot.features.history.rules.boots import History

@@ -1,13 +1,11 @@
 """Implements `trialboot doctor`. It runs as root in the operator's process, without the daemon."""
 
+from trialboot.cli import host_settings as settings
 from trialboot.cli.daemon import require_root
 from trialboot.cli.terminal import print_json, print_screen
-from trialboot.config import (
-    read_config,
-)
+from trialboot.config import read_config
 from trialboot.core.facts import Unknown
 from trialboot.core.protection import is_below_minimum_protection
-from trialboot.features.doctor import settings
 from trialboot.features.doctor.examination import read_host_facts
 from trialboot.features.doctor.rules.diagnosis import Diagnosis, arming_obstacles, diagnose
 from trialboot.features.doctor.screen import diagnosis_to_json, render_doctor_screen

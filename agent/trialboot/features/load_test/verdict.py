@@ -1,0 +1,73 @@
+"""Adds the result of the load test to the verification of a boot."""
+
+from collections.abc import Callable
+from dataclasses import replace
+from typing import Final
+
+from trialboot.config import Config
+from trialboot.core.facts import Unknown
+from trialboot.core.trial.events import Judgement
+from trialboot.core.verify.check_name import CheckName
+from trialboot.core.verify.facts import BpfObjects, Observation
+from trialboot.core.verify.verdict import Check, CheckAnswer, Verdict
+from trialboot.core.words import Outcome
+from trialboot.features.load_test import load_test
+from trialboot.features.load_test.rules.result import (
+    Manifest,
+    downgrade_harmless_refusal_to_note,
+    format_verifier_limit_warning,
+)
+from trialboot.host.door import Host
+from trialboot.verify import verification
+from trialboot.verify.sample import take_host_sample
+
+MAX_HEADROOM: Final = 3
+"""The number of programs whose headroom is part of a verdict."""
+
+
+def verify_with_load_test(
+    host: Host,
+    config: Config,
+    progress: Callable[[verification.PendingVerdict], None],
+    look: verification.Look = take_host_sample,
+    baseline: verification.Baseline | None = None,
+) -> tuple[Judgement, Observation]:
+    """Run `verify_this_boot` with the check «load», and name the programs that were refused."""
+
+    def check(learned: tuple[Check, ...] | None, changed: bool) -> tuple[Check, ...]:  # noqa: FBT001  a callback
+        load = load_test.judge_stored_load_test(host)
+        if learned is not None:
+            load = downgrade_harmless_refusal_to_note(load, learned, changed=changed)
+        return (load,)
+
+    baseline = baseline or verification.read_verification_baseline(host, config)
+    baseline = replace(baseline, more_checks=check)
+    judgement, seen = verification.verify_this_boot(host, config, progress, look, baseline)
+    if judgement.verdict.outcome is not Outcome.WORSE:
+        return judgement, seen
+    refused = _identify_refused_cni_programs(host, judgement.verdict)
+    return replace(judgement, verdict=replace(judgement.verdict, refused_programs=refused)), seen
+
+
+def _identify_refused_cni_programs(host: Host, verdict: Verdict) -> str:
+    """Return which set of the CNI's programs this kernel refuses; empty if not conclusive."""
+    is_conclusive = any(
+        check.name == CheckName.LOAD and check.answer is CheckAnswer.FAIL and check.conclusive
+        for check in verdict.checks
+    )
+    manifest = load_test.MANIFEST.load(host)
+    return manifest.seen if is_conclusive and isinstance(manifest, Manifest) else ""
+
+
+def add_notes_on_bpf_verifier_limit(
+    judgement: Judgement, objects: BpfObjects | Unknown
+) -> Judgement:
+    """Return the judgement with notes on how near programs are to the verifier's limit."""
+    if isinstance(objects, Unknown):
+        return judgement
+    verdict, largest = judgement.verdict, objects.largest[:MAX_HEADROOM]
+    near = (
+        format_verifier_limit_warning(size.program, size.verified_instructions) for size in largest
+    )
+    notes = (*verdict.notes, *filter(None, near))
+    return replace(judgement, verdict=replace(verdict, notes=notes, headroom=largest))
