@@ -6,10 +6,10 @@ Every key has a default. An unknown key is an error that names it.
 import math
 from collections.abc import Iterator, Mapping
 from contextlib import suppress
-from dataclasses import field
+from dataclasses import dataclass, field
 from typing import Any, Final
 
-from trialboot.core.dataclass import dataclass
+from trialboot.core.addresses import iter_address_setting_errors
 from trialboot.core.errors import ConfigError
 from trialboot.core.facts import Unknown
 from trialboot.core.formats.settings import build_settings_dataclass, read_settings
@@ -330,6 +330,4 @@ def _iter_value_errors(key: str, value: Any) -> Iterator[tuple[str | None, str]]
         limits = f"{least:.0f} or more" if most == math.inf else f"from {least:.0f} to {most:.0f}"
         yield None, f"{key} must be {limits}"
     if key in _ADDRESS_KEYS:
-        from trialboot.core.addresses import iter_address_setting_errors  # noqa: PLC0415  few hosts set one
-
         yield from iter_address_setting_errors(key, value)

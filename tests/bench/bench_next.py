@@ -38,9 +38,7 @@ import sys
 from pathlib import Path
 from trialboot.cli.commands import main
 from trialboot.core.errors import HostError
-from trialboot.host.garbage_collector import reduce_garbage_collection
 from trialboot.host.door import Host, utc_now
-reduce_garbage_collection()
 def refuse(*_, **__): raise HostError("not on this host")
 host = Host(root=Path(sys.argv[1]), run=refuse, call=refuse, now=utc_now)
 sys.exit(main(["next", "--now"], host))

@@ -15,9 +15,7 @@ _COMMAND: Final = """
 import sys
 from pathlib import Path
 from trialboot.cli.commands import main
-from trialboot.host.garbage_collector import reduce_garbage_collection
 from trialboot.host.door import Host, utc_now
-reduce_garbage_collection()
 sys.exit(main(["status"], Host(root=Path(sys.argv[1]), now=utc_now)))
 """
 

@@ -1,14 +1,15 @@
 """Parses the command line, with grouped help, examples, and suggestions for typing mistakes."""
 
 import argparse
+import re
 import sys
 from collections.abc import Iterable, Mapping, Sequence
+from difflib import get_close_matches
 from typing import Any, Final, NoReturn
 
 from trialboot import __version__
 from trialboot.cli.arguments import Option
 from trialboot.core.plain_text import escape_unprintable
-from trialboot.core.regex import regex
 from trialboot.host.output import write_and_flush
 from trialboot.report.layout import (
     Block,
@@ -21,7 +22,7 @@ from trialboot.report.layout import (
 
 _DEFAULT: Final = "status"
 _OWN_OPTIONS: Final = ("-h", "--help", "--version")
-_OPTION: Final = regex(r"--[a-z-]+")
+_OPTION: Final = re.compile(r"--[a-z-]+")
 _USAGE: Final = "trialboot [COMMAND] [OPTION]..."
 _ABOUT: Final = "Automatic rollback for kernel, firmware and boot updates."
 
@@ -117,8 +118,6 @@ def _normalize_argv(words: Sequence[str]) -> list[str]:
 
 
 def _exit_with_suggestion(parser: _Parser, what: str, word: str, known: Iterable[str]) -> NoReturn:
-    from difflib import get_close_matches  # noqa: PLC0415  rarely needed
-
     similar = " or ".join(f"'{each}'" for each in get_close_matches(word, [*known], 2, 0.7))
     hint = f"Did you mean {similar}?" if similar else f"See '{parser.prog} --help'."
     parser.error(f"{what} {word}\n{hint}")

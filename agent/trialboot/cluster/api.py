@@ -13,6 +13,7 @@ import os
 import ssl
 from collections.abc import Iterator
 from contextlib import contextmanager, suppress
+from dataclasses import dataclass
 from email.utils import parsedate_to_datetime
 from math import inf
 from pathlib import PurePosixPath
@@ -26,7 +27,7 @@ from trialboot.cluster.credential import (
     read_credential,
 )
 from trialboot.cluster.kubeconfig import Kubeconfig, Source
-from trialboot.core.dataclass import dataclass
+from trialboot.cluster.plugin import with_credential_from_plugin
 from trialboot.core.errors import ClusterAwayError, ClusterError, HostError, RefusedError
 from trialboot.core.timestamp import Timestamp, to_timestamp
 from trialboot.host.door import Host
@@ -180,8 +181,6 @@ class Api:
         self.close()
         credential = read_credential(self._host, self._credential.path)
         if credential.kubeconfig.plugin:
-            from trialboot.cluster.plugin import with_credential_from_plugin  # noqa: PLC0415  only clouds use it
-
             credential = with_credential_from_plugin(self._host, credential, refresh=is_refused)
         self._credential = credential
 

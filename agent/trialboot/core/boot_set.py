@@ -1,10 +1,9 @@
 """Defines what one boot loads, and the fingerprint by which two boot sets are compared."""
 
 from collections.abc import Sequence
+from dataclasses import dataclass
+from hashlib import sha256
 from typing import ClassVar, Final, NewType
-
-from trialboot.core.dataclass import dataclass
-from trialboot.core.sha256 import sha256
 
 Fingerprint = NewType("Fingerprint", str)
 """SHA-256 in hex over the identities of a boot set. Screens show its first 12 digits."""
@@ -41,7 +40,7 @@ class BootSet:
         files = (self.kernel, self.initrd, self.modules, self.firmware)
         always = (self.release, *files, self.command_line)
         identities = "\0".join((*always, self.devicetree) if self.devicetree else always)
-        return Fingerprint(sha256(identities.encode("utf-8", ANY_NAME)))
+        return Fingerprint(sha256(identities.encode("utf-8", ANY_NAME)).hexdigest())
 
 
 UNREAD: Final = BootSet(release="", kernel="", initrd="", modules="", firmware="", command_line="")
@@ -52,4 +51,4 @@ def combine_initrd_hashes(initrds: Sequence[str]) -> str:
     """Return one identity for all initrds of an entry, in the order in which they are loaded."""
     if len(initrds) < 2:  # noqa: PLR2004  a single initrd is its own identity
         return "".join(initrds)
-    return sha256("\n".join(initrds).encode())
+    return sha256("\n".join(initrds).encode()).hexdigest()

@@ -15,9 +15,12 @@ and logind reboots.
 """
 
 import sys
+from argparse import ArgumentParser
 from contextlib import suppress
 
+from trialboot import __version__
 from trialboot.core.errors import ConfigError, HostError
+from trialboot.daemon.process import main as run
 from trialboot.host.door import call_dbus_method
 
 
@@ -25,8 +28,6 @@ def main() -> int:
     """Run the daemon; with arguments, only print the help, the version or a usage error."""
     if len(sys.argv) > 1:
         return _print_help_version_or_usage(sys.argv[1:])
-    from trialboot.daemon.process import main as run  # noqa: PLC0415  only the daemon needs the bus
-
     code = run()
     if code == ConfigError.exit_code:
         _reset_systemd_start_limit()
@@ -44,10 +45,6 @@ def _reset_systemd_start_limit() -> None:
 
 def _print_help_version_or_usage(arguments: list[str]) -> int:
     """Print the help or the version. Any other argument is a usage error, and exits with 2."""
-    from argparse import ArgumentParser  # noqa: PLC0415  the daemon does not need it
-
-    from trialboot import __version__  # noqa: PLC0415  as above
-
     parser = ArgumentParser(
         prog="trialbootd",
         description="The daemon that makes each changed boot a trial. It takes no arguments: "

@@ -5,9 +5,11 @@ log shippers find records by MESSAGE_ID (journalctl MESSAGE_ID=...): docs/operat
 """
 
 import logging
-import sys
 from contextlib import suppress
 from typing import Final
+
+from systemd.daemon import notify
+from systemd.journal import JournalHandler
 
 from trialboot.core.packages.transaction import Transaction, describe_transaction
 from trialboot.core.plain_text import escape_to_single_line
@@ -23,14 +25,9 @@ _log = logging.getLogger("trialboot")
 
 
 def set_up_journal_logging() -> None:
-    """Send log records to the journal with their fields, or to stderr without systemd-python."""
+    """Send log records to the journal with their fields."""
     _log.setLevel(logging.INFO)
-    try:
-        from systemd.journal import JournalHandler  # noqa: PLC0415  absent on a developer's host
-
-        _log.addHandler(JournalHandler(SYSLOG_IDENTIFIER="trialboot"))
-    except (ImportError, OSError):
-        _log.addHandler(logging.StreamHandler(sys.stderr))
+    _log.addHandler(JournalHandler(SYSLOG_IDENTIFIER="trialboot"))
 
 
 def log_phase(before: Trial, after: Trial) -> None:
@@ -81,7 +78,5 @@ def _write_log_record(level: int, text: str, **fields: str) -> None:
 
 def notify_systemd(message: str) -> None:
     """Send one line of sd_notify(3). Without systemd, or if it fails, nothing happens."""
-    with suppress(ImportError, OSError):
-        from systemd.daemon import notify  # noqa: PLC0415  absent on a developer's host
-
+    with suppress(OSError):
         notify(escape_to_single_line(message))

@@ -15,6 +15,7 @@ from trialboot.core.trial.state import Decision
 from trialboot.daemon.jobs import DaemonContext
 from trialboot.features.history.history_file import read_package_runs
 from trialboot.features.notify import queue
+from trialboot.features.notify.rules.events import derive_notifications, has_unresolved_problem
 from trialboot.features.notify.rules.notification import (
     Delivery,
     Known,
@@ -79,12 +80,6 @@ class NotificationScheduler:
             # A program that is added later gets only the events from then on.
             self._host.path(KNOWN).unlink(missing_ok=True)
             return replace(after, alarmed=False)
-        # Few hosts have programs.
-        from trialboot.features.notify.rules.events import (  # noqa: PLC0415
-            derive_notifications,
-            has_unresolved_problem,
-        )
-
         runs = () if before.observed == after.observed else read_package_runs(self._host)
         events = derive_notifications(before, after, self._host.timestamp(), runs)
         if events:

@@ -4,12 +4,13 @@ import errno
 import os
 import select
 import signal
+import subprocess
 import time
 from collections.abc import Mapping, Sequence
 from contextlib import suppress
+from dataclasses import dataclass
 from typing import Any, Final
 
-from trialboot.core.dataclass import dataclass
 from trialboot.core.errors import HostError
 
 SEARCH_PATH: Final = "/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin"
@@ -22,8 +23,6 @@ def run_command(argv: Sequence[str], *, timeout: float = 120.0) -> str:
     `timeout` is in seconds. Raises `HostError` with the command, ready to be pasted, and the
     last line that it wrote to standard error.
     """
-    import subprocess  # noqa: PLC0415  saves 0.3 MiB in the daemon, which runs nothing
-
     try:
         done = subprocess.run(
             list(argv),
@@ -93,8 +92,6 @@ def run_program_with_limits(
 
 
 def _spawn_in_new_session(argv: Sequence[str], environment: Mapping[str, str]) -> Any:
-    import subprocess  # noqa: PLC0415  see run_command
-
     try:
         return subprocess.Popen(
             list(argv),
@@ -119,8 +116,6 @@ def _has_process_exited(pid: int) -> bool:
 
 
 def _kill_process_group(process: Any) -> None:
-    import subprocess  # noqa: PLC0415  see run_command
-
     os.killpg(process.pid, signal.SIGKILL)
     with suppress(subprocess.TimeoutExpired):
         process.wait(timeout=_KILL_SECONDS)

@@ -2,6 +2,7 @@
 
 from collections.abc import Iterable, Iterator
 from contextlib import suppress
+from hashlib import sha256
 from math import inf
 from pathlib import Path
 from typing import Final
@@ -9,7 +10,6 @@ from typing import Final
 from trialboot.core.facts import Keepers
 from trialboot.core.formats.crash_settings import does_pstore_discard_logs, find_kdump_diversion
 from trialboot.core.formats.panic_log import PANIC, crashed_kernel_release, extract_panic_lines
-from trialboot.core.sha256 import sha256
 from trialboot.core.trial.boot_end import Dump
 from trialboot.host.door import Host
 from trialboot.host.reading import read_proc_or_sysfs_value, read_tail
@@ -71,7 +71,7 @@ def identify_joined_logs(host: Host) -> tuple[str, ...]:
 
 def _identify(log: bytes) -> str:
     """Identify a log by its content: systemd-pstore may archive the same one at each boot."""
-    return sha256(log)[:16]
+    return sha256(log).hexdigest()[:16]
 
 
 def _with_other_parts(part: bytes, joined: bytes) -> str:

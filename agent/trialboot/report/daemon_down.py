@@ -2,8 +2,10 @@
 
 from typing import Final
 
+from trialboot.config import read_config
 from trialboot.core.errors import ConfigError
 from trialboot.host.door import Host
+from trialboot.readers import startup
 
 _SLICES: Final = tuple(
     f"/sys/fs/cgroup/{hierarchy}system.slice" for hierarchy in ("", "systemd/", "unified/")
@@ -54,15 +56,11 @@ def why_daemon_is_delayed(host: Host) -> str:
 
 
 def _has_pending_job(host: Host, unit: str) -> bool:
-    from trialboot.readers import startup  # noqa: PLC0415  rarely needed
-
     return startup.has_pending_job(host, unit) is True
 
 
 def is_shutting_down(host: Host) -> bool:
     """Return whether systemd reports a shutdown, which explains why the daemon has stopped."""
-    from trialboot.readers import startup  # noqa: PLC0415  rarely needed
-
     asked = (startup.has_pending_job(host, _SHUTDOWN), startup.is_unit_active(host, _SHUTDOWN))
     return True in asked
 
@@ -76,8 +74,6 @@ def daemon_start_advice(host: Host) -> str:
 
 def why_configuration_invalid(host: Host) -> str:
     """Return the mistake that keeps the daemon from starting; empty if none is known."""
-    from trialboot.config import read_config  # noqa: PLC0415  rarely needed
-
     try:
         read_config(host)
     except ConfigError as error:

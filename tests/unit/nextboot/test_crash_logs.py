@@ -1,13 +1,13 @@
 """Each panic counts once, also across releases. tests/system/test_pstore.py has the archiver."""
 
 import os
+from hashlib import sha256
 from pathlib import Path
 
 import pytest
 
 from tests.fakes.folder import folder_host, write
 from tests.unit.nextboot.test_boot_ends import LOG, boot
-from trialboot.core.sha256 import sha256
 from trialboot.core.trial.boot_end import MAX_DUMPS, Ends
 from trialboot.writers import store
 
@@ -17,7 +17,7 @@ JOINED = f"dmesg-ramoops-0:\n{LOG}"
 
 
 def identity(log: str) -> str:
-    return sha256(log.encode())[:16]
+    return sha256(log.encode()).hexdigest()[:16]
 
 
 def panics(ends: Ends) -> list[str]:

@@ -3,12 +3,12 @@
 import os
 import shutil
 from dataclasses import replace
+from hashlib import sha256
 
 from tests.unit.answers import known, why_not
 from tests.unit.loaders.disk import make_unreadable
 from tests.unit.loaders.host_folder import failing_once, kept, never_listed
 from tests.unit.writers.kept_sets import TREE, change_manifest, folder_of, keep_with_modules
-from trialboot.core.sha256 import sha256
 from trialboot.writers.vault import manifest, remains
 
 
@@ -44,7 +44,7 @@ def test_changed_boot_set_parts_are_reported_as_lost(node):
 
 
 def test_device_node_is_rejected_as_kernel_source(node):
-    boot_set = replace(keep_with_modules(node), kernel=sha256(b""))
+    boot_set = replace(keep_with_modules(node), kernel=sha256(b"").hexdigest())
     node.host.path("/boot/device").symlink_to(os.devnull)
     sources = replace(node.sources(), kernel="/boot/device", modules=TREE)
     assert why_not(intact(node, boot_set, sources)) == "kernel"
@@ -66,7 +66,7 @@ def test_empty_firmware_tree_is_intact_even_if_host_folder_is_missing(node):
 
 
 def test_vault_paths_of_boot_set_include_device_tree(node):
-    boot_set = replace(node.boot_set(), devicetree=sha256(b"tree"))
+    boot_set = replace(node.boot_set(), devicetree=sha256(b"tree").hexdigest())
     assert remains.locate_boot_set_parts_in_vault(node.host, boot_set).devicetree.endswith(
         "/devicetree.dtb"
     )

@@ -7,6 +7,7 @@ from collections.abc import Iterator, Mapping
 from dataclasses import fields, is_dataclass
 from typing import Any, Final, TypeVar, get_type_hints
 
+from trialboot.core.formats import suggestions
 from trialboot.core.formats.toml_file import Document, Key, Mistake
 from trialboot.core.language import Word
 
@@ -85,8 +86,6 @@ def _describe_unknown_key(key: Key, hints: Mapping[str, Any]) -> str:
         if each.startswith(prefix) and "." not in each.removeprefix(prefix)
     }
     elsewhere = [each for each in hints if each.rpartition(".")[2] == name]
-    from trialboot.core.formats import suggestions  # noqa: PLC0415  only needed after an error
-
     meant = suggestions.find_closest_word(name, here)
     if elsewhere:
         sections = (each.rpartition(".")[0] for each in elsewhere)
@@ -123,8 +122,6 @@ def _is_valid_for_type(hint: Any, value: Any) -> bool:
 
 def _describe_expected_value(hint: Any, value: Any, name: str) -> str:
     """Return what a value must be, what it is instead, and what was probably meant."""
-    from trialboot.core.formats import suggestions  # noqa: PLC0415  only needed after an error
-
     meant: object
     if isinstance(hint, type) and issubclass(hint, Word):
         wanted = " or ".join(f'"{word}"' for word in hint)

@@ -8,13 +8,12 @@ import re
 import sys
 from bisect import bisect_left
 from collections.abc import Iterator, Mapping, Sequence
-from dataclasses import field
+from dataclasses import dataclass, field
 from functools import cached_property
 from typing import Any, Final, TypeAlias
 
-from trialboot.core.dataclass import dataclass
 from trialboot.core.errors import ConfigError
-from trialboot.core.regex import regex
+from trialboot.core.formats.suggestions import suggest_corrected_lines
 
 if sys.version_info >= (3, 11):
     import tomllib
@@ -30,7 +29,7 @@ _MAX_MISTAKES: Final = 20
 """The search stops at this many, because each syntax error costs another parse of the file."""
 _MAX_BYTES: Final = 128 * 1024
 """The maximum file size: no hand-written file is larger, and each mistake takes several parses."""
-_TOKEN: Final = regex(
+_TOKEN: Final = re.compile(
     r'"""(?:[^\\]|\\.)*?"{3,5}'
     r"|'''.*?'{3,5}"
     r'|"(?:[^"\\\n]|\\.)*"'
@@ -39,9 +38,9 @@ _TOKEN: Final = regex(
     r"|[\[\]{}\n]",
     re.DOTALL,
 )
-_PLACE: Final = regex(r" \(at (?:line (\d+), column \d+|end of document)\)$")
+_PLACE: Final = re.compile(r" \(at (?:line (\d+), column \d+|end of document)\)$")
 """The position of a mistake, at the end of a `tomllib` error message."""
-_INVALID_BYTE: Final = regex("[\udc80-\udcff]")
+_INVALID_BYTE: Final = re.compile("[\udc80-\udcff]")
 """The surrogate that `decode` produces for a byte that is not valid UTF-8."""
 
 
@@ -159,8 +158,6 @@ def _try_parse_toml(text: str) -> dict[str, Any] | str:
 
 def _extract_first_syntax_error(text: str, error: str) -> tuple[Mistake, str]:
     """Return the first mistake of a text, and the text without it."""
-    from trialboot.core.formats.suggestions import suggest_corrected_lines  # noqa: PLC0415  only a mistake needs it
-
     statements = list(_split_statements(text))
     at = _first_invalid_statement_index(statements)
     wrong = statements[at]

@@ -4,6 +4,7 @@ from collections import Counter
 from collections.abc import Iterable, Mapping
 from dataclasses import replace
 from functools import lru_cache
+from ipaddress import ip_network
 from typing import Final
 
 from trialboot.core.facts import Unknown
@@ -206,8 +207,6 @@ def _routes_to_local_pod_cidrs(network: Network) -> Iterable[Route]:
 
 @lru_cache(maxsize=256)
 def _network_cidr(address: str, length: str) -> str:
-    from ipaddress import ip_network  # noqa: PLC0415  only nodes with such routes need it
-
     return str(ip_network(f"{address}/{length}", strict=False))
 
 

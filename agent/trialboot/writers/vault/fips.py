@@ -1,12 +1,12 @@
 """Keeps a kernel's HMAC file for FIPS mode. The digest is always the package's own."""
 
 from contextlib import suppress
+from hashlib import sha256
 from pathlib import Path
 
 from trialboot.core.boot_set import BootSet
 from trialboot.core.command_line import is_fips_enabled
 from trialboot.core.errors import VaultError
-from trialboot.core.sha256 import sha256
 from trialboot.core.words import short_fingerprint
 from trialboot.host.door import Host
 from trialboot.host.hashes import file_sha256
@@ -34,9 +34,9 @@ def write_hmac_file(
     if not earlier and not needs_hmac(host, boot_set.command_line, files):
         return ""
     for content in filter(None, (read_hmac_line_with_kernel_name(file, KERNEL) for file in files)):
-        if earlier in {"", sha256(content)}:
+        if earlier in {"", sha256(content).hexdigest()}:
             (boot / HMAC).write_bytes(content)
-            return sha256(content)
+            return sha256(content).hexdigest()
     why = missing_hmac_message(f"vmlinuz-{boot_set.release}")
     raise VaultError(
         f"the boot set {short_fingerprint(boot_set.fingerprint)} would halt in FIPS mode: {why}"

@@ -6,13 +6,13 @@ the change may be recalled.
 """
 
 from collections.abc import Iterator
+from dataclasses import dataclass
+from hashlib import sha256
 from typing import Final
 
-from trialboot.core.dataclass import dataclass
 from trialboot.core.facts import BootId, Unknown
 from trialboot.core.gate.armed import candidate_if_armed, has_fleet_answer_for_candidate
 from trialboot.core.gate.board import Asked, Candidate, Claim, Entry, Membership, Rules
-from trialboot.core.sha256 import sha256
 from trialboot.core.timestamp import Timestamp, seconds_between
 from trialboot.core.trial.doubt import first_doubt, open_doubts
 from trialboot.core.trial.state import Trial, is_known_good
@@ -51,7 +51,7 @@ class LocalFleetState:
 
 def jitter_fraction(identity: str) -> float:
     """Return a node's time of day as a fraction from 0 to 1, so that not all poll at once."""
-    digits = sha256(identity.encode("utf-8", "replace"))[:8]
+    digits = sha256(identity.encode("utf-8", "replace")).hexdigest()[:8]
     return int(digits, 16) / 0x1_0000_0000
 
 

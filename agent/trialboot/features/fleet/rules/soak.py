@@ -4,12 +4,11 @@ The soak runs in one boot, from the first poll at which the node is in service. 
 confirms nothing, so its silence holds the fleet. After its confirmation a node keeps watching.
 """
 
-from dataclasses import replace
+from dataclasses import dataclass, replace
+from hashlib import sha256
 from typing import Final
 
-from trialboot.core.dataclass import dataclass
 from trialboot.core.gate.board import Board, Entry, Rules
-from trialboot.core.sha256 import sha256
 from trialboot.core.timestamp import Timestamp, add_seconds, seconds_between
 from trialboot.core.trial.state import Trial, is_known_good
 from trialboot.core.words import Outcome, short_fingerprint
@@ -99,7 +98,7 @@ def _is_sound(trial: Trial) -> bool:
 
 def boot_digest(trial: Trial) -> str:
     """Return the name of the trial's boot on the board."""
-    return short_fingerprint(sha256(trial.boot.encode()))
+    return short_fingerprint(sha256(trial.boot.encode()).hexdigest())
 
 
 def _why_change_not_running(trial: Trial) -> str:
