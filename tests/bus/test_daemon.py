@@ -36,6 +36,7 @@ from tests.bus.conftest import (
 )
 from tests.bus.trial_steps import EARNED, note, on_trial, todo
 from tests.unit.core.trial.flat import flat_replace
+from tests.unit.core.trial.samples import todo_of
 from trialboot.core.errors import HostError
 from trialboot.core.facts import BootId, Unknown
 from trialboot.core.nextboot.change import Change
@@ -46,7 +47,6 @@ from trialboot.core.trial.actions import (
     PinKnownGood,
     Reboot,
     SecureRollback,
-    UpdateNode,
 )
 from trialboot.core.trial.events import BootPartitionFull, Judgement
 from trialboot.core.trial.may_reboot import NOT_LOOKED_AT
@@ -142,7 +142,7 @@ def test_sound_first_boot_is_kept_and_pinned_as_known_good(machine: Machine) -> 
     assert (state["phase"], state["pinned"], state["trouble"]) == ("steady", True, [])
     assert state["verdict"]["outcome"] == "sound"
     (pinned,) = machine.starts(PIN)
-    assert todo(pinned) == ["Keep", "PinKnownGood", "Tell"]
+    assert todo(pinned) == ["Keep good", "PinKnownGood good", "uncordon"]
     assert machine.decision().todo == ()
     units = [call["unit"] for call in machine.calls() if call.get("unit") != RENDER]
     assert units == [SNAPSHOT, VERIFY, PIN, KEEP_OBJECTS, SNAPSHOT]
@@ -188,7 +188,7 @@ def test_boot_set_changed_by_package_run_is_armed(machine: Machine) -> None:
     wait_for("the arming", lambda: machine.state()["phase"] == "armed")
     armed = machine.starts(PIN)[-1]
     assert phase(armed) == "armed", "the decision is on disk before the loader is touched"
-    assert todo(armed) == ["PinKnownGood", "Keep", "BootOnce"]
+    assert todo(armed) == ["PinKnownGood good", "Keep new", "BootOnce entry-new"]
     assert machine.state()["candidate"]["release"] == "6.1-new"
     assert machine.state()["counters"]["transactions"] == 1
     assert machine.reboots() == []
@@ -276,7 +276,9 @@ def test_snapshot_taken_during_package_run_is_ignored(machine: Machine) -> None:
     time.sleep(1.2)
     machine.rests()
     assert machine.state()["phase"] == "steady"
-    assert [todo(pin) for pin in machine.starts(PIN)] == [["Keep", "PinKnownGood", "Tell"]]
+    assert [todo(pin) for pin in machine.starts(PIN)] == [
+        ["Keep good", "PinKnownGood good", "uncordon"]
+    ]
     note(machine, 301, "end")
     machine.later(6)
     wait_for("the arming", lambda: machine.state()["phase"] == "armed")
@@ -470,7 +472,7 @@ def test_damaged_known_good_is_repaired(machine: Machine) -> None:
     damaged = outlook(damage=("/lib/modules/6.1-good lacks modules.dep",))
     machine.script(snapshot=[damaged, outlook()])
     machine.runs_until(PIN)
-    assert todo(machine.starts(PIN)[0]) == ["Mend"]
+    assert todo(machine.starts(PIN)[0]) == ["Repair good"]
     told = wait_for("the whole known-good", lambda: not machine.state()["trouble"])
     assert told
 
@@ -493,7 +495,7 @@ def test_previous_known_good_is_dropped_when_boot_partition_is_full(machine: Mac
     machine.remembers(Decision(trial=flat_replace(EARNED, previous=OLDER.boot_set)))
     machine.script(snapshot=[outlook(crowded=CROWDED)], pin=[failing("pin", "no menu")])
     machine.runs()
-    assert todo(machine.starts(PIN)[0]) == ["GiveUp"]
+    assert todo(machine.starts(PIN)[0]) == ["Discard older"]
     assert machine.decision() == Decision(trial=machine.decision().trial), "it holds nothing up"
     assert machine.decision().trial.previous is None
     assert machine.state()["verdict"]["outcome"] == "sound"
@@ -503,7 +505,7 @@ def test_previous_known_good_is_kept_while_current_is_damaged(machine: Machine) 
     machine.remembers(Decision(trial=flat_replace(EARNED, previous=OLDER.boot_set)))
     machine.script(snapshot=[outlook(crowded=CROWDED, damage=("its kernel is gone",))])
     machine.runs()
-    assert [todo(start) for start in machine.starts(PIN)[:1]] == [["Mend"]]
+    assert [todo(start) for start in machine.starts(PIN)[:1]] == [["Repair good"]]
     assert machine.decision().trial.previous == OLDER.boot_set
 
 
@@ -540,10 +542,10 @@ def test_worse_verdict_reboots_once_after_decision_is_persisted(machine: Machine
     machine.runs()
     (reboot,) = machine.reboots()
     assert phase(reboot) == "condemned"
-    assert todo(reboot) == ["Secure", "Reboot"]
+    assert todo(reboot) == ["SecureRollback good", "Reboot boot-now"]
     assert reboot["flags"] == 1, "logind checks for locks, of root too"
     (secured,) = machine.starts(PIN)
-    assert todo(secured) == ["Secure", "Reboot"]
+    assert todo(secured) == ["SecureRollback good", "Reboot boot-now"]
     assert machine.state()["counters"] == {"reboots": 1, "condemned": 1}
     machine.ask("Verify")
     machine.rests()
@@ -769,7 +771,7 @@ def test_canceled_pin_job_is_retried_with_same_actions(machine: Machine) -> None
     """Its todo stays: else an armed candidate without a one-shot would be condemned untried."""
     machine.script(pin=[{"result": "canceled"}, {}])
     machine.runs()
-    wanted = ["Keep", "PinKnownGood", "Tell"]
+    wanted = ["Keep good", "PinKnownGood good", "uncordon"]
     assert [todo(start) for start in machine.starts(PIN)] == [wanted, wanted]
     assert machine.state()["pinned"]
 
@@ -907,7 +909,7 @@ def test_failed_pin_is_reported_and_retried(machine: Machine) -> None:
     assert machine.state()["trouble"] == [
         "decision: needs 90 MiB, /boot has 3 MiB free; tried again every 300 s"
     ]
-    assert [type(action) for action in machine.decision().todo] == [Keep, PinKnownGood, UpdateNode]
+    assert todo_of(machine.decision()) == "Keep good, PinKnownGood good, uncordon"
     tries = len(machine.starts(PIN))
     machine.script(pin=[{}])
     machine.later(301)
@@ -935,7 +937,7 @@ def test_reboot_refused_by_logind_is_retried(machine: Machine) -> None:
     machine.script(Reboot=[refused])
     machine.runs()
     assert "already a shutdown" in machine.state()["trouble"][0]
-    assert [type(action) for action in machine.decision().todo] == [SecureRollback, Reboot]
+    assert todo_of(machine.decision()) == "SecureRollback good, Reboot boot-now"
     machine.script(Reboot=[{}])
     before = len(machine.reboots())
     machine.later(301)
@@ -1040,7 +1042,7 @@ def test_disarm_or_sigterm_during_rollback_preparation_prevents_reboot(
     if ask == "SIGTERM":
         daemon.send_signal(signal.SIGTERM)
         assert machine.ends(daemon)[0] == 0
-        assert [type(action) for action in machine.decision().todo] == [SecureRollback, Reboot]
+        assert todo_of(machine.decision()) == "SecureRollback good, Reboot boot-now"
     else:  # what «trialboot observe» does
         machine.configure(OBSERVE)
         machine.ask("Reload")
@@ -1054,7 +1056,7 @@ def test_rollback_does_not_reboot_unless_next_entry_is_known_good(machine: Machi
     machine.script(pin=[failing("pin", "a restart would end on «entry-new»")])
     machine.runs()
     assert machine.reboots() == []
-    assert [type(action) for action in machine.decision().todo] == [SecureRollback, Reboot]
+    assert todo_of(machine.decision()) == "SecureRollback good, Reboot boot-now"
     assert machine.state()["trouble"][0].startswith("decision: a restart would end on «entry-new»")
     machine.script(pin=[{}])
     machine.later(301)
@@ -1072,9 +1074,9 @@ def test_rollback_uses_previous_known_good_if_current_is_damaged(machine: Machin
     (reboot,) = wait_for("the reboot", machine.reboots)
     assert reboot["decision"]["trial"]["known_good"]["release"] == "6.1-older"
     assert [todo(call) for call in machine.starts(PIN)] == [
-        ["Secure", "Reboot"],
-        ["PinKnownGood", "Tell", "Secure", "Reboot"],
-        ["Secure", "Reboot"],
+        ["SecureRollback good", "Reboot boot-now"],
+        ["PinKnownGood older", "cordon", "SecureRollback older", "Reboot boot-now"],
+        ["SecureRollback older", "Reboot boot-now"],
     ]
 
 
@@ -1375,7 +1377,7 @@ def test_full_vault_cancels_arming_and_records_required_space(
     assert lack.enough > 1 << 60
     wait_for("the pin worker", lambda: len(machine.starts(PIN)) > 1)
     assert [todo(call) for call in machine.starts(PIN)[:2]] == [
-        ["PinKnownGood", "Keep", "BootOnce"],
+        ["PinKnownGood good", "Keep new", "BootOnce entry-new"],
         ["ForgetOnce"],
     ]
 

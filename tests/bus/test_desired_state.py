@@ -76,7 +76,7 @@ def test_roll_back_command_marks_candidate_as_failed_and_reboots(machine: Machin
     machine.runs()
     machine.ask("RollBack", "DNS is slow")
     wait_for("the reboot", machine.reboots)
-    assert todo(machine.starts(PIN)[-1])[-2:] == ["Secure", "Reboot"]
+    assert todo(machine.starts(PIN)[-1])[-2:] == ["SecureRollback good", "Reboot boot-now"]
     failed = machine.decision().trial.condemned[-1]
     assert failed.why == "rolled back by the operator: DNS is slow"
 

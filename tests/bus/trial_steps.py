@@ -4,6 +4,8 @@ from typing import Any
 
 from tests.bus.conftest import APT, BOOT, GOOD, NEW, Machine, judgement, outlook, wait_for
 from tests.unit.core.trial.flat import flat_replace, flat_trial
+from tests.unit.core.trial.samples import words
+from trialboot.core.record import parse_record
 from trialboot.core.trial.state import Decision
 from trialboot.core.words import Outcome, Phase
 
@@ -11,8 +13,8 @@ EARNED = flat_trial(known_good=GOOD.boot_set, pinned=True)
 
 
 def todo(call: dict[str, Any]) -> list[str]:
-    """Name the actions that were on disk when a call was made."""
-    return [action["is"] for action in call["decision"]["todo"]]
+    """Return the actions that were on disk when a call was made, with their arguments."""
+    return [words(action) for action in parse_record(Decision, call["decision"]).todo]
 
 
 def on_trial(machine: Machine, outcome: Outcome) -> None:

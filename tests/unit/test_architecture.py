@@ -9,6 +9,7 @@ import sys
 from collections import Counter
 from collections.abc import Iterator
 from functools import cache
+from importlib.util import find_spec
 from pathlib import Path
 
 import pytest
@@ -131,15 +132,28 @@ def test_imports_from_trialboot_are_found_in_embedded_scripts(
     assert found == {f"trialboot.{name}" for name in names}
 
 
-def test_daemon_does_not_import_worker_modules_or_heavy_libraries() -> None:
+@cache
+def modules_of_daemon() -> str:
     program = "import sys, trialboot.daemon.process; print(*sys.modules)"
     environment = {**os.environ, "PYTHONPATH": str(AGENT)}
     done = subprocess.run(
         [sys.executable, "-c", program], env=environment, capture_output=True, check=True
     )
-    for_workers = (b"loaders", b"verify.checks", b"prometheus_client", b"yaml", b"ssl", b"psutil")
-    unused = (b"asyncio", b"pyroute2", b" http ", b" gi ")
-    assert [name for name in (*for_workers, *unused) if name in done.stdout] == []
+    return done.stdout.decode()
+
+
+def test_daemon_imports_nothing_after_its_start() -> None:
+    """Its package may have been upgraded by then."""
+    loaded = modules_of_daemon().split()
+    files = (Path(find_spec(name).origin) for name in loaded if name.startswith("trialboot"))
+    late = {name for file in files for name in imported(file)} - {*loaded, "tomli", "tomllib"}
+    assert late == set()
+
+
+def test_daemon_does_not_import_worker_modules_or_heavy_libraries() -> None:
+    for_workers = ("loaders", "verify.checks", "prometheus_client", "yaml", "ssl", "psutil")
+    unused = ("asyncio", "pyroute2", " http ", " gi ")
+    assert [name for name in (*for_workers, *unused) if name in modules_of_daemon()] == []
 
 
 def test_documented_phase_diagram_matches_transition_table() -> None:

@@ -25,6 +25,8 @@ from trialboot.core.errors import ClusterAwayError, ClusterError, RefusedError
 from trialboot.core.plain_text import escape_to_single_line
 from trialboot.core.trial.node import CONDITION, DesiredState, Notice
 
+LabelPatch = Callable[[Body], Body | None]
+
 OWNERSHIP: Final = cordon.OWNERSHIP
 REPORTER: Final = "trialboot.io"
 
@@ -90,7 +92,7 @@ def reconcile_node(
     boot: str,
     done: frozenset[str],
     drain: Callable[[], DrainProgress] = lambda: DrainProgress.NONE,
-    labels: Callable[[Body], Body | None] = lambda _: None,
+    labels: LabelPatch = lambda _: None,
     asks_retry: Callable[[Body], bool] = lambda _: False,
     has_left: bool = False,
 ) -> NodeUpdate:
@@ -115,8 +117,7 @@ def reconcile_node(
     notices, refused = _create_unsent_events(api, name, desired, done)
     unlabelled = ""
     try:
-        if patch := labels(node):  # apart from the cordon, which a policy on labels must not block
-            api.patch(f"/api/v1/nodes/{name}", patch, MERGE)
+        _write_labels(api, name, labels(node))
     except RefusedError as error:
         unlabelled = str(error)
     except ClusterError as error:
@@ -133,12 +134,18 @@ def reconcile_node(
     )
 
 
-def remove_condition_and_labels(api: Api, name: str) -> bool:
+def remove_condition_and_labels(api: Api, name: str, labels: LabelPatch) -> bool:
     """Remove our condition and labels; return whether the Node has our cordon, which stays."""
     node = _validate_node(api.get(f"/api/v1/nodes/{name}"))
     _write_condition(api, name, node, None)
-    _write_labels(api, name, node, None)
+    _write_labels(api, name, labels(node))
     return cordon.is_cordoned_by_us(node)
+
+
+def _write_labels(api: Api, name: str, patch: Body | None) -> None:
+    """Write the labels apart from the cordon, which a policy on labels must not block."""
+    if patch:
+        api.patch(f"/api/v1/nodes/{name}", patch, MERGE)
 
 
 def _write_condition(api: Api, name: str, node: Body, desired: DesiredState | None) -> None:

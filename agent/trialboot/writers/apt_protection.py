@@ -19,7 +19,7 @@ FILE: Final = f"{FOLDER}/02trialboot-known-good"
 """apt reads it at each start, and ignores drafts, whose names begin with a dot (apt.conf(5))."""
 _RELEASE: Final = re.compile(r"[A-Za-z0-9][A-Za-z0-9.+~_-]{0,99}", re.ASCII)
 """A kernel release in the name of a Debian package. It comes from a kernel image, so it must have
-no character with a meaning in apt.conf(5), or in re.compile(7) once dots and plus signs are escaped."""
+no character with a meaning in apt.conf(5), or in regex(7) once dots and plus signs are escaped."""
 _SIGNED: Final = "(-(un)?signed)?"
 """The suffixes that Debian and Proxmox add after the release in kernel package names."""
 _PACKAGE_LISTS: Final = "/var/lib/dpkg/info"

@@ -40,14 +40,7 @@ from tests.unit.screens.verdicts import (
     with_an_old_library,
     with_cilium,
 )
-from trialboot.cli import (  # noqa: F401  nobody may not load them
-    arming,
-    configuration,
-    fleet,  # noqa: F401  nobody may not load them
-    history,  # noqa: F401  nobody may not load them
-    may_reboot,
-    standalone,
-)
+from trialboot.cli import arming, configuration, fleet, history, may_reboot, standalone  # noqa: F401  nobody may not load them
 from trialboot.cli import commands as cli
 from trialboot.cli.terminal import print_screen
 from trialboot.cli.verdict_report import render_verdict_screen

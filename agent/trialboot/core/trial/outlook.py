@@ -110,7 +110,7 @@ def make_booted_event(outlook: Outlook) -> Booted:
 def make_event_if_cni_programs_accepted(
     outlook: Outlook, trial: Trial
 ) -> CniProgramsAccepted | None:
-    """Return the `CniProgramsAccepted` event if the kernel of a failed boot set accepts the CNI's programs."""
+    """Return the event that the kernel of a failed boot set accepts the CNI's programs."""
     wanted, programs = outlook.wanted, outlook.taken_with
     if (
         not programs

@@ -1,4 +1,4 @@
-"""Decides whether an automatic reboot may happen, after the pin worker has performed `SecureRollback`.
+"""Decides whether an automatic reboot may happen, after `SecureRollback`.
 
 A failed write (a full or read-only /boot, a broken environment block) does not prevent the reboot
 if the files on disk lead to the known-good as it was kept: the default was set and read back when

@@ -781,7 +781,7 @@ class Model(Laws):
                 return ""
 
     def _is_leaving(self, world: World) -> bool:
-        """Return whether a `SecureRollback` follows. Then the vault refuses both actions, or neither."""
+        """Return whether a `SecureRollback` follows: the vault then refuses both, or neither."""
         return any(isinstance(a, SecureRollback) for a in self.shelf.decisions[world.stored].todo)
 
     def _unreached(self, world: World, action: Action) -> TrialbootError | None:
@@ -816,7 +816,7 @@ class Model(Laws):
 
     @staticmethod
     def _secured(world: World, good: str) -> tuple[str | None, EntryId | None]:
-        """Return default and one-shot after those writes of `SecureRollback` that the loader accepts."""
+        """Return default and one-shot after the writes of `SecureRollback` that succeed."""
         default = good if world.loader is Ability.ALL else world.default
         return default, world.once if world.loader is Ability.NOTHING else None
 

@@ -109,8 +109,8 @@ WRONG: Final = {
             "untold -> False"
         ),
         "a one-shot is set anew under what may have consumed it": (
-            "loader_plan.why_one_shot_is_wrong: not isinstance(event, SnapshotTaken) or (desired and "
-            "trial.running is None) -> not isinstance(event, SnapshotTaken)"
+            "loader_plan.why_one_shot_is_wrong: not isinstance(event, SnapshotTaken) or "
+            "(desired and trial.running is None) -> not isinstance(event, SnapshotTaken)"
         ),
         "a condemned boot set is tried again": (
             "arming._on_snapshot_at_rest: trial.hold or is_failed_boot_set(trial, "
