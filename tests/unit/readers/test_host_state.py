@@ -6,6 +6,7 @@ from pathlib import Path
 
 import pytest
 
+from tests.fakes.folder import folder_host
 from trialboot.core.facts import Unknown
 from trialboot.core.verify.host_facts import (
     BootMount,
@@ -213,3 +214,12 @@ def test_host_state_in_a_container_includes_only_mounts(tmp_path: Path) -> None:
     }
     root = MountedFileSystem(place="/", file_system="ext4", source="/dev/sda1")
     assert state_of(tmp_path, files) == HostState(mounts=(root,))
+
+
+@pytest.mark.parametrize(
+    ("uptime", "is_up"), [("86399.00 1", False), ("86400.00 1", True), ("", False)]
+)
+def test_first_day_of_a_boot(tmp_path: Path, uptime: str, is_up: bool) -> None:
+    (tmp_path / "proc").mkdir()
+    (tmp_path / "proc/uptime").write_text(uptime)
+    assert read_host_state(folder_host(tmp_path)).is_up_for_a_day is is_up

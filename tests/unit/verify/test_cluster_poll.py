@@ -8,6 +8,7 @@ import pytest
 
 from tests.fakes import kubelet, pki
 from tests.fakes.apiserver import ApiServer
+from tests.fakes.folder import write
 from tests.unit.core.verify.nodes import FLANNEL
 from tests.unit.core.verify.stories import promise
 from tests.unit.workers.debian_host import BOOT, debian
@@ -21,7 +22,7 @@ from trialboot.core.verify.verdict import Verdict
 from trialboot.core.words import Control, Outcome, Phase
 from trialboot.host.door import Host
 from trialboot.nextboot.contract import why_trial_must_wait_for_contract
-from trialboot.verify import cluster_poll, contract_store, verification
+from trialboot.verify import cluster_poll, contract_store, verification, work_store
 from trialboot.writers import store
 from trialboot.writers.contracts import CONTRACTS
 
@@ -158,3 +159,23 @@ def test_no_trial_begins_while_pods_are_refused(
     )
     cluster_poll.poll_cluster_view(host)
     assert why_trial_must_wait_for_contract(host) == ""
+
+
+def test_refusal_holds_no_trial_that_needs_no_pods(host: Host, server: ApiServer) -> None:
+    server.fail_next(403, path="pods")
+    cluster_poll.poll_cluster_view(host)
+    assert why_trial_must_wait_for_contract(host) == "", "the contract has no such line"
+    verify(host)
+    server.fail_next(403, path="pods")
+    cluster_poll.poll_cluster_view(host)
+    write(host.root, "/etc/trialboot/trialboot.toml", "[node]\nenabled = false\n")
+    assert why_trial_must_wait_for_contract(host) == ""
+
+
+@pytest.mark.parametrize("on_trial", [True, False])
+def test_only_a_trial_leaves_workloads_to_the_soak(host: Host, on_trial: bool) -> None:
+    names = ("daemonset ns/logs",)
+    store.save(host, f"{store.STATE}/work.json", work_store.KnownWork(left_to_soak=names))
+    poller = cluster_poll.ClusterPoller(host, is_enabled=True, on_trial=on_trial)
+    view = poller.poll_if_due(is_cluster_node=True, last=())
+    assert view.left_to_soak == (names if on_trial else ())

@@ -52,7 +52,8 @@ class _Severity(Enum):
     """The promise holds, even if it is pinned."""
 
 
-_FAILING: Final = (_Severity.LOST, _Severity.MISSING)
+def _fails_trial(weight: _Severity) -> bool:
+    return weight in {_Severity.LOST, _Severity.MISSING}
 
 
 class _Difference(NamedTuple):
@@ -96,7 +97,7 @@ def _check_promises(
         is_pinned = weight is not _Severity.HARMLESS and promise_matches_any_pattern(
             promise, pinned
         )
-        if is_pinned or (on_trial and weight in _FAILING):
+        if is_pinned or (on_trial and _fails_trial(weight)):
             failed.append(Finding(promise.subject, words))
             has_proof |= is_proof
             if weight is _Severity.LOST:
@@ -145,7 +146,7 @@ def _compare_devices(
             words = f"{name} has {' or '.join(sorted(set(working)))}, had {had}"
         else:
             continue
-        differences.append(_Difference(promised, weight, words, is_proof=weight in _FAILING))
+        differences.append(_Difference(promised, weight, words, is_proof=_fails_trial(weight)))
     return differences
 
 

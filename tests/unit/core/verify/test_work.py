@@ -120,6 +120,10 @@ STORIES: dict[str, Story] = {
     "another init container does not end": elsewhere(
         with_pods(behind_init(CSI, is_gate=False), ETCD, APP), CSI_UNREADY
     ),
+    "a pod has just failed": elsewhere(
+        with_pods(down(CSI, "Error", last_end="Error"), ETCD),
+        f"{CSI_UNREADY}: container main: Error",
+    ),
     "a static pod crashes": elsewhere(
         with_pods(CSI, down(ETCD, "CrashLoopBackOff", last_end="Error")),
         "static ns/etcd is not ready, it was before: container main: CrashLoopBackOff",
@@ -443,6 +447,11 @@ PROGRESS = {
     "a pull after an init container": ((after_init(pulling(CSI)),), 8, True),
     "a pull for an init container": ((as_init(pulling(CSI)),), 8, True),
     "a pull after a reboot": ((replace(left_over(CSI, "Unknown"), has_sandbox=True),), 8, True),
+    "a program that has ended": (
+        (replace(left_over(CSI, "Completed"), has_sandbox=True),),
+        8,
+        False,
+    ),
     "no sandbox": ((down(CSI, "ContainerCreating"),), 8, False),
     "an idle init container": ((replace(as_init(unready(CSI)), has_sandbox=True),), 8, False),
     "a build": ((building(CSI, 100),), 8, True),
@@ -501,7 +510,7 @@ def test_pod_that_gets_ready_under_the_cordon_is_judged_in_trials_again() -> Non
 
 
 def test_drained_dns_counts_although_a_pod_tolerates_the_cordon() -> None:
-    check = workloads(replace(view(unready(CSI), ETCD, APP), dns_service=NO_DNS))
+    check = workloads(replace(view(unready(CSI), pulling(CSI), ETCD, APP), dns_service=NO_DNS))
     assert (check.reasons, check.untried) == ((), (f"{LEFT}the cluster's DNS has no ready pod",))
 
 
