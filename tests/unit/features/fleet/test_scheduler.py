@@ -339,6 +339,7 @@ def test_node_needs_no_reservation_if_operator_lets_it_bypass_the_fleet(desk: Fl
 def test_node_without_a_board_asks_once_for_its_second_trial(
     desk: FleetDesk, armed_at: int, *, is_raised: bool
 ) -> None:
+    desk.host.path("/run").mkdir(exist_ok=True)
     doubt = replace(trials.condemned(trials.NEW), in_doubt=True)
     story = (Moment(at=at(armed_at), boot=trials.HERE, text="armed"),)
     desk.decision = Decision(trial=replace(trials.WAITING, forgiven=(doubt,), story=story))

@@ -185,6 +185,7 @@ def find_unmatched_settings(found: Sequence[NodeRolloutStatus], board: Board) ->
         part for e in board.entries for each in e.all_reports for part in each.candidate.parts
     }
     parts |= {part for each in found for part in each.parts}
+    parts |= {part for node in nodes if node.summary for part in node.summary.parts}
     parts |= {f"kernel {node.kernel}" for node in nodes}
     for recall in board.rules.recall:
         if not find_recalled_change_part(Rules(recall=(recall,)), parts):

@@ -31,6 +31,7 @@ from trialboot.features.fleet.rules.overview import (
     ChangeProgress,
     NodeRolloutStatus,
     derive_node_statuses,
+    find_unmatched_settings,
     summarize_changes,
 )
 
@@ -151,3 +152,17 @@ def test_empty_node_object_is_parsed_with_defaults() -> None:
 
 def test_retry_annotation_is_parsed_from_node_object() -> None:
     assert parse_node(node("w1", STEADY, retry=True)).is_retry_requested
+
+
+def test_settings_that_match_nothing_are_named() -> None:
+    settings = data(first="w2, canary-*", recall="6.12.9, 6.12.90, 6.1.0-56")
+    found, _ = read(Sample(WAITERS, settings))
+    assert [*find_unmatched_settings(found, parse_board(settings, "1"))] == [
+        "first: «canary-*» matches no node",
+        "recall: «kernel 6.12.90» matches no change that a node runs or waits for",
+    ]
+
+
+def test_rollback_after_a_doubt_is_not_shown_as_a_failure() -> None:
+    summary = replace(RECOVERED, phase=Phase.CONDEMNED, in_doubt=True)
+    assert standing(node("w1", summary, "TrialFailed")).stage == "in doubt"

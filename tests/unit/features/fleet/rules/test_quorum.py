@@ -5,16 +5,21 @@ from dataclasses import replace
 import pytest
 
 from tests.unit.core.trial import samples as trials
+from tests.unit.features.fleet.rules.answers import GO
 from tests.unit.features.fleet.rules.nodes import BLESSED, CLAIM, RECALLED, this_node, waiting_node
 from tests.unit.features.fleet.rules.own_entries import others
 from tests.unit.features.fleet.rules.samples import at, board, says
 from trialboot.core.facts import BootId, Unknown
-from trialboot.core.gate.board import Board, Entry, Gate, NodeFacts, Rules
+from trialboot.core.gate.board import Board, Entry, Gate, Membership, NodeFacts, Rules
 from trialboot.core.trial.values import Trial
 from trialboot.core.words import Phase, Said
 from trialboot.features.fleet.rules.messages import parse_board, serialize_entry
 from trialboot.features.fleet.rules.own_entry import ThisNode, build_entry_for_permitted_trial
-from trialboot.features.fleet.rules.poll import decide_entry_and_permission
+from trialboot.features.fleet.rules.poll import (
+    build_state_for_next_poll,
+    decide_entry_and_permission,
+)
+from trialboot.features.fleet.rules.poll_times import LocalFleetState, seconds_until_next_poll
 from trialboot.features.fleet.rules.quorum import new_quorum_turn, why_quorum_waits
 
 IDLE = this_node(BLESSED, claim=None, is_control_plane=True)
@@ -92,3 +97,14 @@ def test_shutdown_reservation_and_rollback_hold_the_turn() -> None:
 )
 def test_node_objects_show_servers_that_took_no_turn(nodes: NodeFacts, why: str) -> None:
     assert why_quorum_waits(replace(board(says("me", Said.TRYING)), nodes=nodes), "s2") == why
+
+
+def test_server_polls_each_minute_with_the_turn_and_at_once_after_a_boot() -> None:
+    result = decide_entry_and_permission(board(HELD), IDLE, now=at(100))
+    last = build_state_for_next_poll(board(HELD), IDLE, result, boot=BLESSED.boot, now=at(100))
+    membership = Membership(seen=True, looked_at=at(100))
+    known = LocalFleetState(
+        trial=BLESSED, wanted=None, membership=membership, asked=GO, last=last, share=0
+    )
+    assert seconds_until_next_poll(known, now=at(100)) == 60
+    assert seconds_until_next_poll(replace(known, asked=None), now=at(100)) == 0
