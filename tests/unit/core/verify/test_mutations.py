@@ -51,6 +51,7 @@ from trialboot.core.verify import (
     routing,
     running,
     sysctls,
+    usual_work,
     verdict,
 )
 from trialboot.core.verify import contract as contracts
@@ -62,7 +63,7 @@ pytestmark = pytest.mark.deep
 LAW = (
     checks, comparison, contracts, datapath, network_summary, promises, reach, route_summary,
     routing, running, sysctls, verdict, cluster_checks, cluster_promises, host_checks,
-    host_promises, network_policy, old_faults,
+    host_promises, network_policy, old_faults, usual_work,
 )  # fmt: skip
 STRIDE = int(os.environ.get("TRIALBOOT_MUTATIONS", "40"))
 LEAST = 1300
