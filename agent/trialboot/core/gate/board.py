@@ -48,6 +48,7 @@ class Entry:
             "control_plane",
             "doubts",
             "retries",
+            "local",
             "idle",
             "rechecked",
             "days",
@@ -89,6 +90,8 @@ class Entry:
     """The node's trials of this change that failed without proof. Older releases ignore this."""
     retries: bool = False
     """After one doubt: this node will run the second trial itself."""
+    local: bool = False
+    """The doubt is about a DaemonSet or a resource, which other cohorts may not have."""
     idle: bool = False
     """For `sound`: the soak has not seen the node's usual work."""
     rechecked: bool = False
@@ -102,6 +105,11 @@ class Entry:
     def is_under_way(self) -> bool:
         """Whether the node's trial, or its comparison with the known-good, has no result yet."""
         return self.said is Said.TRYING and not self.shared
+
+    @property
+    def is_stalled(self) -> bool:
+        """Whether the node has run the change in service, and does not do its work."""
+        return self.soaking and bool(self.boot and self.why)
 
     @property
     def all_reports(self) -> tuple[Entry, ...]:

@@ -169,7 +169,7 @@ def _stop_for_trouble(
         yield _make_change_blocked_answer(
             f"{_describe_failure(failures[0], failures[0].node)}{more}"
         )
-    stalled = [each for each in evidence.against if each.soaking and each.boot and each.why]
+    stalled = [each for each in evidence.against if each.is_stalled]
     if count_distinct_nodes(stalled) >= limit:
         yield FleetWait.STALLED.answer(stalled[0].node, stalled[0].why)
 
@@ -226,7 +226,8 @@ def _wait_for_turn(
         proofs = [each for each in widening if part in each.candidate.parts]
         width = sum({e.node: GROWTH ** min(e.days, MAX_DAYS) for e in proofs}.values())
         alike = [each for each in trying if is_same_cohort(each, candidate)]
-        if alike and all(each.candidate.like != candidate.like for each in proofs):
+        is_known = any(e.candidate.like == candidate.like or e.days >= MAX_DAYS for e in proofs)
+        if alike and not is_known:
             yield _wait_for_node(alike[0], board.rules, now)
         elif count_distinct_nodes(trying) >= max(1, width):
             yield _wait_for_node(trying[0], board.rules, now)

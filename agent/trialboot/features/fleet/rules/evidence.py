@@ -83,15 +83,15 @@ def find_kernel_part(candidate: Candidate) -> str:
 def find_failures(evidence: Evidence, candidate: Candidate, now: Timestamp) -> list[Entry]:
     """Return the reports that stop a candidate: proof, or two doubts.
 
-    The doubts of another cohort count as one. Once the change has worked under load, nodes try it
+    Another cohort's local doubts count as one. Once the change has worked under load, nodes try it
     side by side and one accident can hit several; each node's own second trial then decides.
     """
+    foreign = [e for e in evidence.doubts if e.local and not is_same_cohort(e, candidate)]
     kinds = {Said.WORSE} if evidence.proven else {Said.WORSE, Said.REFUSED}
     failures = [
         each
         for each in evidence.against
-        if each.said in kinds
-        and (not each.doubts or (each.doubts > 1 and is_same_cohort(each, candidate)))
+        if each.said in kinds and (not each.doubts or (each.doubts > 1 and each not in foreign))
     ]
     doubts = [each for each in evidence.doubts if each not in failures]
     if evidence.loaded:
@@ -99,7 +99,7 @@ def find_failures(evidence: Evidence, candidate: Candidate, now: Timestamp) -> l
         times = sorted(each.at for each in doubts)
         if not times or seconds_between(times[0], times[-1]) < PAUSE:
             return failures
-    sources = {e.node if is_same_cohort(e, candidate) else e.candidate.like for e in doubts}
+    sources = {e.candidate.like if e in foreign else e.node for e in doubts}
     return [*failures, *doubts] if len(sources) > 1 else failures
 
 

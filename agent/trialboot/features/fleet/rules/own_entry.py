@@ -23,6 +23,7 @@ from trialboot.core.words import Outcome, Phase, Said, short_fingerprint
 from trialboot.features.fleet.rules.decision import is_unexpired_reboot_request
 from trialboot.features.fleet.rules.evidence import (
     count_distinct_nodes,
+    find_kernel_part,
     gather_evidence,
     is_confirmed_success,
 )
@@ -263,17 +264,26 @@ def select_still_valid_reports(
         short_fingerprint(failed.fingerprint): failed
         for failed in (*open_doubts(trial), *trial.condemned)
     }
-    for each in said:
-        if any(_supersedes_report(one, each) for one in new):
-            continue
+    for each in (old for old in said if not any(_supersedes_report(one, old) for one in new)):
         if failed := failures.get(each.boot_set):
             if report := build_failure_report(trial, failed, each):
                 yield each if replace(report, at=each.at, why=each.why) == each else report
+        elif each.is_stalled and each.at > trial.forgiven_at:
+            yield _failure_from_stalled_soak(each)
         elif each.said is Said.SOUND:
             if is_confirmed_success(each, board.rules, now) and board.size <= CROWDED:
                 yield replace(each, rechecked=each.idle)  # the node no longer watches it
         elif each.said in {Said.WORSE, Said.REFUSED} and not _is_failure_withdrawn(each, trial):
             yield replace(each, retries=False)
+
+
+def _failure_from_stalled_soak(report: Entry) -> Entry:
+    """Return the lasting report on a change that the node has left without having recovered.
+
+    Without a kernel it is a doubt, because such a change comes along with each later one.
+    """
+    doubts = 0 if find_kernel_part(report.candidate) else 1
+    return replace(report, said=Said.WORSE, soaking=False, boot="", boot_set="", doubts=doubts)
 
 
 def _supersedes_report(new: Entry, before: Entry) -> bool:

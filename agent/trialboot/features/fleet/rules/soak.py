@@ -40,9 +40,10 @@ def advance_soak(
     """Return a success after one more poll of its soak; `seen` is None if nothing was observed."""
     if not rules.soak:
         return replace(report, soaking=False, why="", idle=False)
-    if seen is None:
+    why = _why_change_not_running(trial) or (seen.out_of_service if seen else "")
+    if seen is None or (why and report.is_stalled):  # a drain does not end a trouble
         return report
-    if why := _why_change_not_running(trial) or seen.out_of_service:
+    if why:
         at = now if report.boot or not report.soaking else report.at
         return replace(report, soaking=True, boot="", at=at, why=why, days=0)
     boot = boot_digest(trial)
@@ -85,12 +86,9 @@ def watch_success(
         return replace(report, rechecked=True) if is_due else report
     if report.idle:
         return replace(again, at=now, boot=boot_digest(trial))
+    resets = trial.probation.abrupt_ends if trial.probation else 0  # one may be a power cut
     days = min(MAX_DAYS, int(seconds_between(report.at, now) / _DAY))
-    return (
-        replace(report, days=days)
-        if _is_sound(trial) and report.boot == boot_digest(trial)
-        else report
-    )
+    return replace(report, days=days) if _is_sound(trial) and resets <= 1 else report
 
 
 def _is_sound(trial: Trial) -> bool:

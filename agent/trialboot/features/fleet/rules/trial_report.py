@@ -6,6 +6,7 @@ from typing import Final
 
 from trialboot.core.gate.armed import candidate_if_armed
 from trialboot.core.gate.board import Board, Claim, Entry
+from trialboot.core.regex import regex
 from trialboot.core.timestamp import Timestamp, seconds_between
 from trialboot.core.trial.doubt import first_doubt
 from trialboot.core.trial.probation import why_crashes_block_fleet
@@ -22,6 +23,8 @@ from trialboot.features.fleet.rules.soak import (
 
 LEAVE_LASTS: Final = 600.0
 """Seconds from a permission to its boot, after which the reboot counts as called off."""
+_OF_A_POOL: Final = regex(r"daemonset |[0-9]+ of \S+ are allocatable")
+"""Matches a verdict's reason that names a DaemonSet, or a resource such as a GPU."""
 
 
 def build_trial_started_report(trial: Trial, claim: Claim) -> Entry:
@@ -91,6 +94,7 @@ def build_failure_report(trial: Trial, failed: Condemned, entry: Entry) -> Entry
         unless=entry.unless,
         shared=failed.is_shared,
         doubts=doubts,
+        local=bool(doubts) and any(map(_OF_A_POOL.match, failed.reasons[:1])),
         retries=failed.in_doubt and _can_retry(trial, failed),
     )
 

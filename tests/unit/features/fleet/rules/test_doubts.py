@@ -5,11 +5,14 @@ from dataclasses import replace
 import pytest
 
 from tests.unit.core.trial import samples as trials
+from tests.unit.core.verify.cluster_views import pod, view
 from tests.unit.features.fleet.rules.nodes import CLAIM, this_node, waiting_node
 from tests.unit.features.fleet.rules.own_entries import TRYING, mine, others
 from tests.unit.features.fleet.rules.samples import FIRMWARE, KERNEL, NEW, at, board, says
 from trialboot.core.gate.board import Candidate, Entry, NodeFacts
 from trialboot.core.trial.values import Comparison, Hold, Trial
+from trialboot.core.verify.cluster_checks import find_resource_shortfalls
+from trialboot.core.verify.cluster_promises import Resource
 from trialboot.core.words import Answer, Control, Phase, Said
 from trialboot.features.fleet.rules.decision import decide_permission
 from trialboot.features.fleet.rules.messages import parse_board, serialize_entry
@@ -31,7 +34,7 @@ FOUR = others(Said.SOUND, 4)
 
 
 def doubt(node: str, minute: int = 100, *, count: int = 1, like: str = "ice") -> Entry:
-    return replace(says(node, Said.WORSE, minute, like=like), doubts=count)
+    return replace(says(node, Said.WORSE, minute, like=like), doubts=count, local=like == "gpu")
 
 
 def retrying(node: str, minute: int = 100) -> Entry:
@@ -57,6 +60,7 @@ BOARDS = {
     "two on this node": ([doubt("x", count=2)], FAILED),
     "two on two nodes": ([doubt("a"), retrying("x", 101)], FAILED),
     "two in another pool": ([doubt("a", count=2, like="gpu"), doubt("b", like="gpu")], GO),
+    "two that concern any pool": ([doubt("a", count=2, like="mlx")], FAILED),
     "and one in this pool": ([doubt("a", count=2, like="gpu"), retrying("x")], FAILED),
     "a doubt narrows a wide rollout": ([*FOUR, doubt("a"), says("b", Said.TRYING)], WAIT),
     "a later success answers it": ([retrying("a"), says("b", Said.SOUND, 101)], GO),
@@ -79,6 +83,9 @@ def test_silent_turn_passes_on_only_with_its_node_and_only_once(turn: Entry) -> 
     assert answer(turn, now=NEXT_YEAR) is WAIT
     assert answer(turn, gone="a") is GO
     assert answer(turn, replace(turn, node="b"), gone="ab") is FAILED
+    assert (
+        answer(turn, replace(turn, node="b"), gone="ab", wants=replace(NEW, like="gpu")) is FAILED
+    )
     assert answer(replace(turn, doubts=1), gone="a") is FAILED
 
 
@@ -153,3 +160,11 @@ def test_node_keeps_its_fleetlock_slot_for_the_second_trial() -> None:
         why_keep_fleetlock_slot(AGAIN, CLAIM, now=NOW, uptime=9000)
         == f"{FIRST.release} failed here: bad"
     )
+
+
+def test_doubt_is_local_if_a_daemonset_or_a_resource_caused_it() -> None:
+    ((_, no_gpu),) = find_resource_shortfalls([Resource(name="x.io/gpu", amount=8)], view())
+    unready = f"{pod('driver').workload} is not ready"
+    for reasons, local in (((no_gpu,), True), ((unready,), True), (("no route", unready), False)):
+        this = this_node(replace(PAUSED, condemned=(replace(FIRST, reasons=reasons),)))
+        assert build_own_entry(board(), this, now=NOW) == replace(DOUBT, local=local)

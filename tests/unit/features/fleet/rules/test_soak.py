@@ -17,7 +17,7 @@ from tests.unit.features.fleet.rules.nodes import (
 from tests.unit.features.fleet.rules.samples import NEW, at, board, says
 from trialboot.core.facts import BootId
 from trialboot.core.gate.board import Entry, Membership, Permission, Rules
-from trialboot.core.trial.values import Trial
+from trialboot.core.trial.values import Probation, Trial
 from trialboot.core.words import Answer, Said
 from trialboot.features.fleet.rules.decision import decide_permission
 from trialboot.features.fleet.rules.messages import parse_board, serialize_entry
@@ -228,7 +228,12 @@ def test_each_day_that_a_node_reports_triples_its_followers() -> None:
     now, trying = "2026-01-03T01:00:00Z", [says(str(n), Said.TRYING) for n in range(9)]
     aged = replace(CONFIRMED, days=2)
     assert watch(CONFIRMED, WELL, now) == aged
-    for seen, trial in ((EMPTY, BLESSED), (WELL, REBOOTED), (WELL, NOT_SURE)):
+    once, twice = (
+        replace(REBOOTED, probation=Probation(blessed=trials.NEW, since=at(20), abrupt_ends=n))
+        for n in (1, 2)
+    )
+    assert watch(CONFIRMED, WELL, now, once) == aged
+    for seen, trial in ((EMPTY, BLESSED), (WELL, twice), (WELL, NOT_SURE)):
         assert watch(CONFIRMED, seen, now, trial) == CONFIRMED
     boards = (board(aged, *trying[1:]), board(aged, *trying), board(CONFIRMED, trying[0]))
     assert [decide_permission(b, "x", NEW, now=now).is_granted for b in boards] == [
@@ -254,3 +259,17 @@ def test_retry_withdraws_trouble_that_lasts(trial: Trial) -> None:
     retried = this_node(replace(trial, forgiven_at=at(70)), observed=STUCK)
     for found in (board(poll(BEGUN, 60, STUCK, trial)), board()):
         assert build_own_entry(found, retried, now=at(71)) is None
+
+
+def test_six_days_under_load_widen_other_cohorts_too() -> None:
+    other, trying = says("a", Said.SOUND, like="mlx"), says("b", Said.TRYING)
+    found = [why_third(replace(other, days=days), trying) for days in (5, 6)]
+    assert found == ["b tries it first", "proven by 1: this node is next"]
+
+
+def test_trouble_outlasts_a_drain_and_the_next_update() -> None:
+    stalled, moved_on = poll(BEGUN, 50, STUCK), this_node(BLESSED, claim=None)
+    assert poll(stalled, 60, CORDONED) == stalled
+    failure = replace(says("me", Said.WORSE, 20), why=STUCK.trouble)
+    for before in (stalled, failure):
+        assert build_own_entry(board(before), moved_on, now=at(70)) == failure
