@@ -1,71 +1,46 @@
-"""Rolls updates out over 200 nodes: a table for people, `build/fleet.json` for tools.
+"""Simulates rollouts on 200 nodes, and years of clusters. It fails if a year breaks a law.
 
-With the argument `late` it plays only the faults that begin after the trial.
+A year that does is shown by `python3 -m tests.fleet trace NODES REBOOTER SEED KERNEL`.
 """
 
-import json
-import logging
-import os
-import resource
+import argparse
+import gc
 import sys
-import time
 from collections.abc import Iterator
-from concurrent.futures import ProcessPoolExecutor
-from dataclasses import asdict, dataclass, replace
-from itertools import repeat
-from pathlib import Path
-from tempfile import TemporaryDirectory
-from typing import Any, Final
+from concurrent.futures import Executor, ProcessPoolExecutor
+from dataclasses import replace
+from functools import partial
+from typing import Final
 
-from tests.fakes.pki import PKI
+from tests.fleet import table
 from tests.fleet.agenda import DAY, HOUR, MINUTE
-from tests.fleet.cluster import Rebooter, Result, Story, make_keys, play
+from tests.fleet.cluster import Story, play
+from tests.fleet.rebooters import Rebooter
+from tests.fleet.year import PERIOD, STRAY, Year, draw_plans
 
-_RESULT: Final = Path(__file__).parents[2] / "build" / "fleet.json"
-_MEMORY: Final = Path("/dev/shm")
 _AWAY: Final = ((2.0, 14.0), (30.0, 34.0))
-_ROW: Final = "{:44}{:>8}{:>8}{:>10}{:>8}{:>12}{:>10}"
-_HEAD: Final = (
-    _ROW.format("", "nodes", "", "hours", "", "requests", "idle"),
-    _ROW.format("who reboots", "ran it", "model", "until all", "model", "a node/hour", "reboots"),
-)
-_LATE_ROW: Final = "{:52}{:>12}{:>12}"
-_NOTES: Final = """\
-Ran it: nodes that ever booted the update. Hours: since it came out, until it is the known-good of
-all. Requests: to the board, for each hour in which the update waits on a node; the model has 6.1
-with 5,000 nodes. Idle reboots: into the known-good although the update was there, for each node.
-Model: a simulation of the rules alone, without the product's code; means of 5 seeds.
-The question of a reboot, and each look that may write, are the product's workers over HTTPS. Looks
-that only read are decided by the same functions on the same board, and counted, but not sent."""
+_ROW: Final = "{:48}{:>8}{:>11}{:>17}{:>14}"
+_REBOOTERS: Final = (Rebooter.KURED, Rebooter.TIMER, Rebooter.WEEKLY)
 
 
-@dataclass(frozen=True, slots=True, kw_only=True)
-class Case:
-    """A story, and what the model says of it."""
-
-    name: str
-    story: Story
-    model: float
-    """Nodes that ran a bad update, or the hours that a good one takes."""
-
-
-def cases() -> Iterator[Case]:
-    """Yield a bad and a good update for each who reboots, and then what may go wrong."""
-    model = {Rebooter.KURED: 42.0, Rebooter.HAND: 223.0, Rebooter.NIGHTLY: 146.0}
-    for rebooter, hours in model.items():
-        yield _bad(str(rebooter), rebooter)
-        yield _good(str(rebooter), rebooter, hours)
-    few: dict[str, Any] = {"nodes": 9, "spread": 1 / 60}
-    yield _bad("a play that asks, 9 nodes", Rebooter.PLAY, **few)
-    yield _good("a play that asks, 9 nodes", Rebooter.PLAY, 2.9, **few)
-    yield _bad("kured, API away for 12 and 4 hours", Rebooter.KURED, away=_AWAY)
-    yield _good("kured, API away for 12 and 4 hours", Rebooter.KURED, 58, away=_AWAY)
-    yield _bad("by hand, who ran it is silent", Rebooter.HAND, days=4, is_silent=True)
-    yield _bad("nightly, one node lies", Rebooter.NIGHTLY, liars=1)
-    yield _bad("by hand, 5 kinds of nodes", Rebooter.HAND, cohorts=5)
+def rollouts() -> Iterator[tuple[str, Story]]:
+    """Yield a bad and a good update for several rebooters, and then what may go wrong."""
+    stories = {
+        str(rebooter): Story(rebooter=rebooter, days=30)
+        for rebooter in (Rebooter.KURED, Rebooter.HAND, Rebooter.NIGHTLY)
+    }
+    stories["kured, API away for 12 and 4 hours"] = replace(stories["kured"], away=_AWAY)
+    stories["a play, 9 nodes"] = Story(rebooter=Rebooter.PLAY, days=3, nodes=9, spread=1 / 60)
+    for name, story in stories.items():
+        yield f"bad, {name}", replace(story, is_bad=True, days=3)
+        yield f"good, {name}", story
+    bad = Story(rebooter=Rebooter.HAND, is_bad=True, days=4)
+    yield "bad, by hand, who ran it is silent", replace(bad, is_silent=True)
+    yield "bad, by hand, one node lies", replace(bad, liars=1)
+    yield "bad, by hand, 5 kinds of nodes", replace(bad, cohorts=5)
 
 
-def late_stories() -> Iterator[tuple[str, Story]]:
+def late_faults() -> Iterator[tuple[str, Story]]:
     """Yield updates that pass their trial, and then fail in each boot."""
     faults = (("10 minutes", 10 * MINUTE, 1), ("2 hours", 2 * HOUR, 1), ("a day", DAY, 4))
     for words, seconds, days in faults:
@@ -76,58 +51,68 @@ def late_stories() -> Iterator[tuple[str, Story]]:
     yield "kured, hangs for good after 10 minutes", hangs
 
 
-def _bad(name: str, rebooter: Rebooter, **more: Any) -> Case:
-    story = Story(**{"rebooter": rebooter, "is_bad": True, "days": 3, **more})
-    return Case(name=f"bad, {name}", story=story, model=1)
+def years(seeds: int) -> Iterator[tuple[int, Rebooter, range]]:
+    """Yield the rows of the table: nodes, who reboots them, and the seeds."""
+    for nodes in (1, 3, 12):
+        yield from ((nodes, rebooter, range(1, seeds + 1)) for rebooter in _REBOOTERS)
+    yield 12, Rebooter.KURED_WINDOW, range(1, 4)
+    yield from ((200, one, range(seed, seed + 1)) for seed, one in enumerate(_REBOOTERS, 1))
 
 
-def _good(name: str, rebooter: Rebooter, hours: float, **more: Any) -> Case:
-    return Case(name=f"good, {name}", story=Story(rebooter=rebooter, days=30, **more), model=hours)
+def _print_stories(pool: Executor, stories: dict[str, Story]) -> None:
+    print(
+        _ROW.format("simulated update", "ran it", "end on it", "hours until all", "idle reboots")
+    )
+    for (name, story), found in zip(
+        stories.items(), pool.map(play, stories.values()), strict=True
+    ):
+        hours = f"{found.hours:.1f}" if found.proven == story.nodes else "-"
+        print(
+            _ROW.format(name, found.tried, found.running, hours, f"{found.idle:.1f}"), flush=True
+        )
+    print()
 
 
-def _play(story: Story, keys: PKI) -> tuple[Result, float]:
-    """Play a story in memory, if there is room for files; return also its seconds."""
-    logging.disable()  # an API server that is away is a trouble of each node
-    begin = time.monotonic()
-    with TemporaryDirectory(dir=_MEMORY if _MEMORY.is_dir() else None) as folder:
-        result = play(story, keys, Path(folder))
-    return result, time.monotonic() - begin
+def _print_years(pool: Executor, count: int) -> bool:
+    """Print the table, and below it each broken law; return whether there is one."""
+    rows, broken = list(years(count)), []
+    played = [pool.map(partial(table.play_year, nodes, who), seeds) for nodes, who, seeds in rows]
+    print(table.HEAD)
+    for (nodes, who, seeds), results in zip(rows, played, strict=True):
+        reports = list(results)
+        print(table.format_row(nodes, who, reports), flush=True)
+        for seed, report in zip(seeds, reports, strict=True):
+            broken += [f"{nodes} '{who}' {seed}: {law}" for law in table.broken_laws(report)]
+    print(f"\n{table.NOTES}\n", *broken, sep="\n")
+    return bool(broken)
 
 
-def _line(case: Case, result: Result) -> str:
-    model = f"{case.model:g}"
-    if case.story.is_bad:
-        tried, hours = (str(result.tried), model), ("-", "")
-    else:
-        is_everywhere = result.proven == case.story.nodes
-        tried, hours = ("-", ""), (f"{result.hours:.1f}" if is_everywhere else "never", model)
-    return _ROW.format(case.name, *tried, *hours, f"{result.requests:.1f}", f"{result.idle:.1f}")
+def _print_trace(nodes: int, rebooter: Rebooter, seed: int, kernel: int) -> None:
+    year = Year(nodes, rebooter, seed)
+    year.run(list(draw_plans(seed, nodes))[: kernel + 1], STRAY)
+    print(year.trace((kernel - 1) * PERIOD, kernel * PERIOD))
 
 
-def main() -> None:
-    """Play all stories, one on each processor; print and keep what came of them."""
-    begin, rows = time.monotonic(), []
-    all_cases, late = [] if sys.argv[1:] == ["late"] else list(cases()), dict(late_stories())
-    stories = [*(case.story for case in all_cases), *late.values()]
-    most = max(story.nodes + story.liars for story in stories)
-    with TemporaryDirectory() as folder, ProcessPoolExecutor(os.cpu_count()) as pool:
-        results = pool.map(_play, stories, repeat(make_keys(Path(folder), most)))
-        if all_cases:
-            print("\n".join(_HEAD), flush=True)
-        for case, (result, seconds) in zip(all_cases, results, strict=False):
-            print(_line(case, result), flush=True)
-            rows.append({**asdict(case), **asdict(result), "seconds": round(seconds, 1)})
-        print("\n" + _LATE_ROW.format("late faults", "ran it", "end on it"))
-        for (name, story), (result, seconds) in zip(late.items(), results, strict=True):
-            print(_LATE_ROW.format(name, result.tried, result.running), flush=True)
-            row = {"name": name, "story": asdict(story), **asdict(result)}
-            rows.append({**row, "seconds": round(seconds, 1)})
-    _RESULT.parent.mkdir(exist_ok=True)
-    _RESULT.write_text(json.dumps(rows, indent=1) + "\n", encoding="utf-8")
-    used = resource.getrusage(resource.RUSAGE_CHILDREN)
-    spent = f"{time.monotonic() - begin:.0f} s, {used.ru_utime + used.ru_stime:.0f} s of CPU time"
-    print(f"\n{_NOTES}\n\n{spent}; kept in {_RESULT}")
+def main() -> int:
+    parser = argparse.ArgumentParser(prog="tests.fleet", description=__doc__)
+    parser.add_argument("--seeds", type=int, default=20, help="years of each small cluster")
+    parser.add_argument("--jobs", type=int, help="processes; by default one for each processor")
+    parts = parser.add_subparsers(dest="part")
+    for name in ("rollouts", "late", "years"):
+        parts.add_parser(name)
+    trace = parts.add_parser("trace")
+    for name in ("nodes", "rebooter", "seed", "kernel"):
+        trace.add_argument(name, type=Rebooter if name == "rebooter" else int)
+    asked = parser.parse_args()
+    if asked.part == "trace":
+        _print_trace(asked.nodes, asked.rebooter, asked.seed, asked.kernel)
+        return 0
+    with ProcessPoolExecutor(asked.jobs, initializer=partial(gc.set_threshold, 200_000)) as pool:
+        for name, stories in (("rollouts", rollouts), ("late", late_faults)):
+            if asked.part in {None, name}:
+                _print_stories(pool, dict(stories()))
+        return int(asked.part in {None, "years"} and _print_years(pool, asked.seeds))
 
 
 if __name__ == "__main__":
-    main()
+    sys.exit(main())

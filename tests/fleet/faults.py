@@ -1,0 +1,121 @@
+"""What can be wrong with a simulated node, and what its readers show then."""
+
+from dataclasses import dataclass, replace
+from enum import Enum
+from functools import cache
+from hashlib import sha256
+from typing import Final
+
+from tests.unit.core.verify.cluster_views import DNS, down, pod, unready, view
+from tests.unit.core.verify.host_states import SERVER, card, gpu, kernel, mirror
+from tests.unit.core.verify.nodes import FLANNEL
+from trialboot.core.timestamp import Timestamp
+from trialboot.core.verify.cluster_view import ClusterView, NodePod
+from trialboot.core.verify.facts import Observation
+from trialboot.core.verify.pings import Group, Ping
+
+
+class Fault(str, Enum):
+    """A fault. Some last for a time, some for a boot, and some as long as a kernel runs."""
+
+    PEERS_SILENT = "no other node answers"
+    PEER_GONE = "one of two peers does not answer"
+    API_AWAY = "the API server does not answer"
+    BUILD = "a DaemonSet builds a driver"
+    PULL = "a DaemonSet's image is pulled"
+    BACKEND_DOWN = "a DaemonSet is not ready"
+    NEEDS_DRAINED = "a DaemonSet is not ready under a cordon"
+    EXITS_DRAINED = "a DaemonSet exits under a cordon"
+    DNS_DRAINED = "the only DNS pod waits for the uncordon"
+    LOCKUP = "a soft lockup"
+    DEAD_DISK = "a RAID member is gone"
+    BAD_DEPLOYMENT = "one application crashes"
+    LOST_DRIVER = "a device has no driver"
+    APPS_CRASH = "all applications crash"
+    PANIC = "the kernel panics while it starts"
+    KILLS = "the node never comes back"
+
+
+UNDER_CORDON: Final = frozenset({Fault.NEEDS_DRAINED, Fault.EXITS_DRAINED, Fault.DNS_DRAINED})
+OF_DAEMONSET: Final = UNDER_CORDON | {Fault.BUILD, Fault.PULL, Fault.BACKEND_DOWN}
+LONG_AGO: Final = Timestamp("2025-12-01T00:00:00Z")
+_SOFT_LOCKUP: Final = 14
+"""The bit of the kernel's taint."""
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class Scene:
+    """The state of a node at one moment."""
+
+    faults: frozenset[Fault] = frozenset()
+    is_cordoned: bool = False
+    has_load: bool = True
+    has_peers: bool = True
+
+
+def observe(scene: Scene) -> Observation:
+    """Return a sample of the host. Its gateway answers, so the verification sends it nothing."""
+    host = SERVER
+    if Fault.LOCKUP in scene.faults:
+        host = replace(host, kernel=kernel(_SOFT_LOCKUP, oops_count=0, warn_count=0))
+    if Fault.DEAD_DISK in scene.faults:
+        host = replace(host, raids=(mirror("sda1"),))
+    if Fault.LOST_DRIVER in scene.faults:
+        host = replace(host, devices=(card(""), card("", port=1), gpu()))
+    return Observation(
+        network=FLANNEL.network, cni=FLANNEL.cni, modules=FLANNEL.modules, host=host
+    )
+
+
+def ping(scene: Scene) -> tuple[Ping, ...]:
+    """Return the answers of two other nodes, and of the cluster's DNS."""
+    answer = Fault.PEERS_SILENT not in scene.faults
+    peers = {"10.244.2.0": answer, "10.244.3.0": answer and Fault.PEER_GONE not in scene.faults}
+    asked = [(Group.NODES, *peer) for peer in peers.items() if scene.has_peers]
+    if Fault.DNS_DRAINED not in scene.faults:
+        asked.append((Group.DNS, DNS.address, True))
+    return tuple(
+        Ping(group=group, family="IPv4", names=(name,), answered=answered)
+        for group, name, answered in asked
+    )
+
+
+@cache
+def view_of(scene: Scene, bound_at: Timestamp = LONG_AGO) -> ClusterView:
+    """Return the API server's view: two DaemonSets and, with load, six applications."""
+    pods = [_pod("proxy", in_host_network=True), _agent(scene.faults)]
+    if scene.has_load:
+        pods += [_application(number, scene.faults, bound_at) for number in range(6)]
+    dns = DNS
+    if Fault.DNS_DRAINED in scene.faults:
+        dns = replace(DNS, backends=())
+        pods.append(_pod("tolerates-the-cordon", ""))
+    return replace(view(*pods), is_cordoned=scene.is_cordoned, dns_service=dns)
+
+
+def _pod(name: str, kind: str = "daemonset", *, in_host_network: bool = False) -> NodePod:
+    one, digest = (
+        pod(name, kind, in_host_network=in_host_network),
+        sha256(name.encode()).hexdigest(),
+    )
+    containers = (replace(one.containers[0], identity=digest),)
+    return replace(
+        one, uid=digest[:32], containers=containers, application=f"ns/{name}", bound_at=LONG_AGO
+    )
+
+
+def _agent(faults: frozenset[Fault]) -> NodePod:
+    agent = _pod("agent")
+    if Fault.PULL in faults:
+        return down(agent, "ContainerCreating")
+    if Fault.EXITS_DRAINED in faults:
+        return down(agent, "CrashLoopBackOff", last_end="Error")
+    return unready(agent) if faults & OF_DAEMONSET else agent
+
+
+def _application(number: int, faults: frozenset[Fault], bound_at: Timestamp) -> NodePod:
+    one = replace(_pod(f"app-{number}", ""), has_volumes=number < 2, bound_at=bound_at)
+    is_bad = number == 5 and Fault.BAD_DEPLOYMENT in faults
+    if is_bad or Fault.APPS_CRASH in faults:
+        one = down(one, "CrashLoopBackOff", last_end="Error")
+    return replace(one, revision="r2") if is_bad else one

@@ -1,0 +1,266 @@
+"""A simulated node: the product's state machine, above a loader with a default and a one-shot.
+
+What a snapshot would read is given. `Machine` and `Member` add the node's part in its fleet.
+"""
+
+from abc import ABC, abstractmethod
+from collections.abc import Callable, Sequence
+from dataclasses import replace
+from typing import Final
+
+from tests.fleet.agenda import Agenda
+from tests.unit.core.trial.outlooks import OUTLOOK
+from trialboot.config import Config, Mode
+from trialboot.core.boot_set import Fingerprint
+from trialboot.core.errors import TrialbootError
+from trialboot.core.facts import BootId, EntryId
+from trialboot.core.gate.armed import armed_candidate_if_pinned, is_awaiting_permission
+from trialboot.core.gate.board import Asked, Membership, Waiting
+from trialboot.core.gate.turn import OneShotAction, ShutdownFacts, decide_candidate_at_shutdown
+from trialboot.core.trial.actions import Action, BootOnce, ForgetOnce
+from trialboot.core.trial.behind import Behind, update_behind
+from trialboot.core.trial.boot_end import BootEnd, Ending
+from trialboot.core.trial.events import Event, Judgement, Recalled, Seen
+from trialboot.core.trial.guard import updated_snapshot_if_guard_ended
+from trialboot.core.trial.may_reboot import reboot_obstacles
+from trialboot.core.trial.node import DesiredState
+from trialboot.core.trial.outlook import Outlook, make_booted_event
+from trialboot.core.trial.reboot import will_next_boot_set_differ
+from trialboot.core.trial.values import Choice, Decision, Trial, pinned_boot_set
+from trialboot.core.verify.verdict import Verdict
+from trialboot.core.words import Phase
+from trialboot.daemon import performing
+
+POLICY: Final = Config(mode=Mode.ARMED).policy
+_ENDS_KEPT: Final = 16
+
+
+class RebootingError(TrialbootError):
+    """A decision goes on after the reboot that it has asked for."""
+
+
+class Node(ABC):
+    """A node that is switched on. It is told what happens, and tells when it wants to reboot."""
+
+    def __init__(self, name: str, agenda: Agenda, like: str, reboot: Callable[[], None]) -> None:
+        """`reboot` is called when the node wants to go back."""
+        self.name = name
+        self.like = like
+        self._agenda = agenda
+        self._wants_reboot = reboot
+        self.decision = Decision(trial=Trial())
+        self._menu: dict[EntryId, Choice] = {}
+        self._parts: dict[Fingerprint, tuple[str, ...]] = {}
+        self._once: EntryId | None = None
+        self._waiting: Waiting | None = None
+        self.behind: Behind | None = None
+        self._boots = 0
+        self._ends: tuple[BootEnd, ...] = ()
+
+    @property
+    def trial(self) -> Trial:
+        return self.decision.trial
+
+    # --- what happens to it ---------------------------------------------------------------------
+
+    def installs(self, wanted: Choice, parts: tuple[str, ...]) -> None:
+        """Add a boot set to the menu; `parts` are all that other nodes would know it by."""
+        self.wanted = self._menu[wanted.entry] = wanted
+        self._parts[wanted.boot_set.fingerprint] = parts
+        if self._boots:
+            self._snapshot()
+            self.wake()
+
+    def starts(self, running: Choice) -> None:
+        """Boot: what is in /run is gone, and a new daemon learns what runs."""
+        self._boots += 1
+        self.boot = BootId(f"{self.name}-{self._boots}")
+        self.running = running
+        self.started = self._agenda.seconds
+        self.is_going_back = False
+        now = self._agenda.timestamp()
+        self._ends = tuple(
+            end if end.found_in else replace(end, found_in=self.boot, at=now) for end in self._ends
+        )
+        self.outlook: Outlook | None = None
+        self._start_daemon()
+        self.decision = performing.perform_remaining_actions(self.decision, self)
+        self._snapshot()
+        self.wake()
+
+    def is_judged(self, verdict: Verdict) -> None:
+        self._advance(Judgement(boot=self.boot, at=self._agenda.timestamp(), verdict=verdict))
+        if not self.is_going_back:
+            self._snapshot()
+        self.wake()
+
+    def goes_down(self) -> Choice:
+        """Reboot in order: ask, then point the boot loader; return what boots then."""
+        self.hangs()
+        answer, candidate = self._ask_at_shutdown(), armed_candidate_if_pinned(self.decision)
+        turn = decide_candidate_at_shutdown(
+            ShutdownFacts(
+                armed=True,
+                asks=self.membership.seen,
+                waits=self._is_waiting(),
+                decision=self.decision,
+                answer=answer,
+                once=self._once,
+                against_default="",
+                loads=self.wanted.boot_set.fingerprint,
+            )
+        )
+        assert turn.move is not OneShotAction.TAKE_BACK, "it has always known its fleet"
+        if turn.move is OneShotAction.TAKE and candidate:
+            self._once = candidate.entry
+            self._set_waiting(None)
+        return self._load(self.boot, self.running, Ending.ORDERLY)
+
+    def panics(self, how: Ending = Ending.PANIC) -> Choice:
+        """End without a shutdown, by default with a log in pstore; return what boots then."""
+        self.hangs()
+        return self._load(self.boot, self.running, how)
+
+    def fails_to_start(self, boots: Choice, how: Ending) -> Choice:
+        """End a boot before any of our programs has run; return what boots then."""
+        return self._load(BootId(""), boots, how)
+
+    def _load(self, boot: BootId, ran: Choice, how: Ending) -> Choice:
+        """Choose as the boot loader does: the one-shot, which is then gone, or the default."""
+        lines = ("Kernel panic - not syncing: Fatal exception",) if how is Ending.PANIC else ()
+        at, release = self._agenda.timestamp(), ran.boot_set.release
+        if boot or lines:
+            end = BootEnd(
+                boot=boot, found_in=BootId(""), at=at, release=release, how=how, lines=lines
+            )
+            self._ends = (*self._ends, end)[-_ENDS_KEPT:]
+        once, self._once = self._once, None
+        if once:
+            return self._menu[once]
+        default = pinned_boot_set(self.trial) or self.wanted.boot_set
+        return next(one for one in reversed(self._menu.values()) if one.boot_set == default)
+
+    # --- its fleet ------------------------------------------------------------------------------
+
+    @property
+    @abstractmethod
+    def membership(self) -> Membership: ...
+
+    @abstractmethod
+    def wake(self) -> None:
+        """Set the time of the next poll, because something has changed on this node."""
+
+    @abstractmethod
+    def hangs(self) -> None:
+        """Stop polling."""
+
+    @abstractmethod
+    def may_reboot(self, *, reserve: bool = False) -> bool:
+        """Answer «next --exit-code» and «may-reboot»: a reboot is of use, and is allowed."""
+
+    @abstractmethod
+    def is_reboot_required(self) -> bool:
+        """Answer what unattended-upgrades asks."""
+
+    @abstractmethod
+    def set_desired_state(self, desired: DesiredState) -> None: ...
+
+    @abstractmethod
+    def _start_daemon(self) -> None: ...
+
+    @abstractmethod
+    def _ask_at_shutdown(self) -> Asked | None: ...
+
+    def _is_reboot_useful_and_safe(self, why_not: str) -> bool:
+        trial, outlook = self.trial, self.outlook
+        if will_next_boot_set_differ(trial, outlook, no_permission=why_not) is not True:
+            return False
+        unfinished = bool(self.decision.todo)
+        return not reboot_obstacles(
+            trial,
+            outlook,
+            package_run="",
+            unfinished=unfinished,
+            stale=False,
+            no_permission=why_not,
+        )
+
+    def _is_waiting(self) -> bool:
+        membership = self.membership
+        return is_awaiting_permission(self.trial, self._waiting, membership, asks=membership.seen)
+
+    def _set_waiting(self, waiting: Waiting | None) -> None:
+        self._waiting = waiting
+
+    # --- the daemon -----------------------------------------------------------------------------
+
+    def _snapshot(self) -> None:
+        """Look at the next boot, and tell the trial first what runs, and then what is wanted."""
+        outlook = self.outlook = self._read_outlook()
+        if self.trial.boot != self.boot:
+            self._advance(replace(make_booted_event(outlook), ends=self._ends))
+        seen: Seen | None = Seen(at=outlook.taken_at, wanted=self.wanted, once=outlook.once)
+        while seen and not self.is_going_back:
+            before = self.trial
+            self._advance(seen)
+            seen = updated_snapshot_if_guard_ended(before, self.trial, seen)
+        self.behind = update_behind(self.behind, self.trial, outlook)
+
+    def _read_outlook(self) -> Outlook:
+        trial, wanted = self.trial, self.wanted
+        once = self._menu[self._once] if self._once else None
+        once = trial.candidate if self._is_waiting() else once
+        had = self._parts[(trial.known_good or wanted.boot_set).fingerprint]
+        parts = tuple(one for one in self._parts[wanted.boot_set.fingerprint] if one not in had)
+        return Outlook(
+            taken_at=self._agenda.timestamp(),
+            boot=self.boot,
+            running=self.running,
+            wanted=wanted,
+            next_entry=wanted.entry,
+            once_pending=once is not None,
+            once=once,
+            changes=OUTLOOK.changes if parts else (),
+            sentence=OUTLOOK.sentence,
+            protection=OUTLOOK.protection,
+            parts=parts,
+            like=self.like if parts else "",
+        )
+
+    def _recall(self, fingerprint: Fingerprint, why: str) -> None:
+        self._advance(Recalled(at=self._agenda.timestamp(), fingerprint=fingerprint, why=why))
+        self._snapshot()
+
+    def _advance(self, event: Event) -> None:
+        try:
+            self.decision = performing.decide_and_perform(self.trial, event, POLICY, self)
+        except RebootingError:
+            self.is_going_back = True
+            self._wants_reboot()
+
+    # --- what decisions do to the host: called by `performing` ----------------------------------
+
+    def persist_decision(self, decision: Decision) -> None:
+        self.decision = decision
+
+    def persist_decision_for_this_boot(self, decision: Decision) -> None:
+        raise AssertionError(f"no simulated disk is too full for {decision}")
+
+    def perform_pin_actions(self, actions: Sequence[Action]) -> None:
+        """Do what the pin worker does with a one-shot."""
+        candidate = self.trial.candidate if self.trial.phase is Phase.ARMED else None
+        if candidate is None:
+            self._set_waiting(None)
+        for action in actions:
+            match action:
+                case BootOnce(entry) if candidate and self.membership.seen:
+                    fingerprint = candidate.boot_set.fingerprint
+                    self._set_waiting(Waiting(entry=entry, fingerprint=fingerprint))
+                case BootOnce(entry):
+                    self._once = entry
+                case ForgetOnce(spent=False):
+                    self._once = None
+                    self._set_waiting(None)
+
+    def reboot(self, why: str) -> None:
+        raise RebootingError(why)

@@ -1,0 +1,211 @@
+"""Who reboots the hosts of a simulated cluster: kured, timers, a window, a play, or people."""
+
+import re
+from collections.abc import Iterator
+from functools import cache, partial
+from math import inf
+from pathlib import Path
+from typing import Any, Final
+
+import yaml
+
+from tests.fleet.agenda import DAY, HOUR, MINUTE, WEEK
+from tests.fleet.faults import OF_DAEMONSET
+from tests.fleet.site import Host, Site
+from trialboot.core.duration import parse_duration
+from trialboot.core.language import Word
+from trialboot.core.trial.values import AT_REST, is_last_failure_a_shared_fault
+from trialboot.core.words import Outcome, Phase
+
+PACKAGING: Final = Path(__file__).parents[2] / "packaging"
+NIGHT: Final = 14 * HOUR
+"""The first 02:00: the clock starts on a Thursday at noon."""
+SUNDAY: Final = NIGHT + 2 * DAY
+WINDOW: Final = 4 * HOUR
+
+
+class Rebooter(Word):
+    """Who reboots nodes."""
+
+    KURED = "kured"
+    """With the shipped values, and a Prometheus."""
+    KURED_WINDOW = "kured on Sundays"
+    TIMER = "nightly timer"
+    """The shipped reboot-when-safe.timer."""
+    WEEKLY = "weekly window"
+    """On Sunday all workers with an update at once, unasked; servers after «may-reboot --wait»."""
+    NIGHTLY = "unattended-upgrades"
+    """At 02:00 all at once, where /run/reboot-required is there."""
+    HAND = "by hand"
+    """Somebody reboots each node every two days, but none during its trial."""
+    PLAY = "a play"
+    """Every five minutes, each node where a reboot is of use and nothing speaks against it."""
+
+
+WITH_WINDOW: Final = frozenset({Rebooter.WEEKLY, Rebooter.KURED_WINDOW})
+
+
+def start(rebooter: Rebooter, site: Site) -> None:
+    """Put a rebooter's work on the agenda, from now on."""
+    if rebooter in {Rebooter.KURED, Rebooter.KURED_WINDOW}:
+        Kured(site, has_window=rebooter is Rebooter.KURED_WINDOW)
+        return
+    first, period, visit = {
+        Rebooter.TIMER: (NIGHT, DAY, _run_timer),
+        Rebooter.WEEKLY: (SUNDAY, WEEK, _open_window),
+        Rebooter.NIGHTLY: (NIGHT, DAY, _obey_flag),
+        Rebooter.HAND: (0.0, 2 * DAY, _reboot_some_time),
+        Rebooter.PLAY: (0.0, 5 * MINUTE, _reboot_if_allowed),
+    }[rebooter]
+    site.agenda.every(period, first, lambda: [visit(site, host) for host in _outdated(site)])
+
+
+def _outdated(site: Site) -> Iterator[Host]:
+    for host in site.hosts:
+        node = host.node
+        if host.is_up and (node.running is not node.wanted or node.trial.wants_reboot):
+            yield host
+
+
+def _reboot_if_allowed(site: Site, host: Host, wait: float = 0.0) -> None:
+    if host.is_at_rest and host.node.may_reboot(reserve=True):
+        site.reboot_at_rest(host)
+    elif wait > 0:
+        again = partial(_reboot_if_allowed, site, host, wait - 5 * MINUTE)
+        site.in_this_boot(host, 5 * MINUTE, again)
+
+
+def _run_timer(site: Site, host: Host) -> None:
+    for hour in range(3):
+        site.soon(hour * HOUR, hour * HOUR + 55 * MINUTE, partial(_reboot_if_allowed, site, host))
+
+
+def _open_window(site: Site, host: Host) -> None:
+    if host.is_server:
+        site.soon(0, MINUTE, partial(_reboot_if_allowed, site, host, HOUR))
+    else:
+        site.soon(0, MINUTE, partial(site.reboot_at_rest, host))
+
+
+def _obey_flag(site: Site, host: Host) -> None:
+    if host.node.is_reboot_required():
+        site.soon(0, 20, partial(site.reboot_at_rest, host))
+
+
+def _reboot_some_time(site: Site, host: Host) -> None:
+    site.soon(0, 2 * DAY, partial(site.reboot_at_rest, host))
+
+
+@cache
+def kured_values() -> Any:
+    return yaml.safe_load((PACKAGING / "helm/kured-values.yaml").read_text())["configuration"]
+
+
+class Kured:
+    """kured: it asks each minute, also outside its window, and then needs no alert and the lock.
+
+    The minute after each change is played, and ever fewer of those in which nothing is new.
+    """
+
+    def __init__(self, site: Site, *, has_window: bool) -> None:
+        self._site = site
+        self._has_window = has_window
+        self._values = kured_values()
+        self._period = parse_duration(self._values["period"]) or HOUR
+        self._lock: Host | None = None
+        self._locked_at = 0.0
+        self._has_rebooted = False
+        self._alerting: set[Host] = set()
+        self._due = inf
+        self._pause = 0.0
+        site.on_change.append(self._on_change)
+        if has_window:
+            site.agenda.every(WEEK, SUNDAY, partial(self._on_change, None))
+
+    def _on_change(self, host: Host | None) -> None:
+        if host:
+            self._alerting.add(host)
+        if host and host is self._lock and self._has_rebooted:
+            self._resume(host)
+        self._pause = 10 * MINUTE
+        self._ask_in(MINUTE)
+
+    def _resume(self, host: Host) -> None:
+        """End the wait of the init container if the trial is over, and give the lock back."""
+        site = self._site
+        if host.is_up and host.node.trial.phase in AT_REST:
+            self._has_rebooted = False
+            site.uncordon(host)
+            site.soon(30, 90, partial(self._unlock, self._locked_at))
+
+    def _unlock(self, locked_at: float) -> None:
+        """Release the lock, or let it expire. Nobody then uncordons its node."""
+        if self._lock and self._locked_at == locked_at:
+            self._lock, self._has_rebooted = None, False
+            self._on_change(None)
+
+    def _ask_in(self, seconds: float) -> None:
+        agenda = self._site.agenda
+        if agenda.seconds + seconds < self._due:
+            self._due = agenda.seconds + seconds
+            agenda.after(seconds, self._ask)
+
+    def _ask(self) -> None:
+        site = self._site
+        if site.agenda.seconds < self._due:
+            return
+        self._due = inf
+        if self._lock:
+            return
+        hosts = list(_outdated(site))
+        if not hosts:
+            return
+        first = site.random.randrange(len(hosts))
+        reserve = "--no-reserve" not in self._values["rebootSentinelCommand"]
+        ready = (one for one in (*hosts[first:], *hosts[:first]) if one.is_at_rest)
+        host = next((one for one in ready if one.node.may_reboot(reserve=reserve)), None)
+        is_open = not self._has_window or (site.agenda.seconds - SUNDAY) % WEEK < WINDOW
+        if host and is_open and not self._is_paused():
+            self._lock, self._locked_at = host, site.agenda.seconds
+            lasts = parse_duration(self._values.get("lockTtl", "")) or inf
+            site.agenda.after(lasts, partial(self._unlock, self._locked_at))
+            site.drain(host)
+            site.soon(MINUTE, 5 * MINUTE + self._period, partial(self._reboot, host))
+        else:
+            self._ask_in(self._pause)
+            self._pause = min(3 * self._pause, 12 * HOUR)
+
+    def _reboot(self, host: Host) -> None:
+        """Run the reboot command. If it fails, kured starts anew, and undoes its cordon."""
+        asks = "kured reserve" in self._values.get("rebootCommand", "")
+        if host.is_at_rest and (not asks or host.node.may_reboot(reserve=True)):
+            self._site.reboot_at_rest(host)
+        self._has_rebooted = True
+        self._resume(host)
+
+    def _is_paused(self) -> bool:
+        pattern = self._values["alertFilterRegexp"]
+        only = self._values.get("alertFilterMatchOnly", False)
+        self._alerting = {
+            host
+            for host in self._alerting
+            if host in self._site.hosts
+            and any(bool(re.search(pattern, name)) is only for name in self._alerts(host))
+        }
+        return bool(self._alerting)
+
+    def _alerts(self, host: Host) -> Iterator[str]:
+        """Yield the alerts that a host's state fires."""
+        trial = host.node.trial
+        yield "Watchdog"
+        if not host.is_up:
+            yield "RebootGateNodeNotReady"
+        if self._site.scene(host).faults & OF_DAEMONSET:
+            yield "RebootGateDaemonSetIncomplete"
+        if trial.phase is Phase.STRANDED:
+            yield "TrialbootStranded"
+        if trial.phase is Phase.RECOVERED:
+            is_shared = is_last_failure_a_shared_fault(trial)
+            yield "TrialbootUnproven" if is_shared else "TrialbootRecovered"
+        if trial.judged and trial.judged.outcome is Outcome.WORSE:
+            yield "TrialbootNetworkWorse"

@@ -1,0 +1,75 @@
+"""The manual's table of waits has each reason of the code, its limit, and alerts that exist."""
+
+import re
+
+import pytest
+
+from tests.fleet.agenda import DAY, HOUR, MINUTE
+from tests.fleet.node import POLICY
+from tests.fleet.rebooters import PACKAGING, kured_values
+from tests.fleet.year import behind_alert_after
+from trialboot.core.duration import parse_duration
+from trialboot.core.gate.armed import IN_VAIN
+from trialboot.core.gate.board import Rules
+from trialboot.core.trial.behind import Wait
+from trialboot.core.trial.doubt import UNWELL_PAUSE
+from trialboot.features.fleet.rules.decision import NEXT_LASTS
+from trialboot.features.fleet.rules.evidence import PAUSE, RETRY_LASTS
+from trialboot.features.fleet.rules.waits import FleetWait
+
+PAGE = (PACKAGING.parent / "docs/operations/waits.md").read_text()
+ROWS = [
+    [cell.strip() for cell in line.split("|")[1:-1]]
+    for line in PAGE.splitlines()
+    if line.startswith("| ")
+][1:]
+REASONS = " ".join(row[0] for row in ROWS)
+QUOTES = re.findall(r'"(.+?)"', REASONS)
+SENTENCES = [*(wait.value for wait in FleetWait), IN_VAIN]
+ALERTS = set(re.findall(r"Trialboot[A-Z]\w+", PAGE))
+
+
+def seconds_in(text):
+    units = {"minute": MINUTE, "hour": HOUR, "day": DAY}
+    found = re.findall(r"\b(?:(\d+)|an?) (minute|hour|day)", text)
+    return [int(count or 1) * units[unit] for count, unit in found]
+
+
+def test_each_reason_of_a_node_has_one_row():
+    assert sorted(re.findall(r"`(\w+)`", REASONS)) == sorted(Wait)
+
+
+def test_each_sentence_of_the_board_has_one_row():
+    assert [one for one in SENTENCES if sum(quote in one for quote in QUOTES) != 1] == []
+    assert [quote for quote in QUOTES if not any(quote in one for one in SENTENCES)] == []
+
+
+def test_each_wait_has_an_end():
+    assert [reason for reason, awaited, end, _ in ROWS if not (awaited and end)] == []
+
+
+@pytest.mark.parametrize(
+    ("reason", "limits"),
+    [
+        ("`doubt`", [POLICY.pause_seconds, UNWELL_PAUSE]),
+        ("has just proven it", [Rules().soak]),
+        ("a second time", [RETRY_LASTS]),
+        ("ended in doubt", [PAUSE]),
+        ("is to be rebooted first", [NEXT_LASTS]),
+        ("kured's lock", [parse_duration(kured_values()["lockTtl"])]),
+    ],
+)
+def test_limits_are_those_of_the_code(reason, limits):
+    assert [seconds_in(row[2]) for row in ROWS if reason in row[0]] == [limits]
+
+
+def test_alerts_are_shipped():
+    rules = "".join(file.read_text() for file in PACKAGING.glob("prometheus/*.yml"))
+    assert ALERTS - set(re.findall(r"alert: (\w+)", rules)) == set()
+    assert f"fires after {behind_alert_after() // DAY:.0f} days" in PAGE
+
+
+def test_no_alert_about_a_wait_pauses_kured():
+    values = kured_values()
+    assert values["alertFilterMatchOnly"]
+    assert [name for name in ALERTS if re.search(values["alertFilterRegexp"], name)] == []

@@ -1,0 +1,111 @@
+"""With nobody typing, good updates reach a healthy cluster, and bad ones do not spread."""
+
+from math import inf
+
+import pytest
+
+from tests.fleet.accidents import ACCIDENTS, FIREWALL
+from tests.fleet.agenda import DAY, HOUR, MINUTE
+from tests.fleet.faults import Fault
+from tests.fleet.rebooters import SUNDAY, Rebooter, kured_values
+from tests.fleet.site import Update
+from tests.fleet.table import broken_laws
+from tests.fleet.year import STRAY, Plan, Year, draw_plans
+
+TRIALS = {
+    "power cut in the trial": 2,
+    "reboot in the trial": 2,
+    "failed node is scaled away": 2,
+    "node is deleted in its soak": 2,
+    "switch reboots for 12 minutes": 2,
+    "DaemonSet needs what was drained": 2,
+    "DaemonSet exits under the cordon": 2,
+    "soft lockup in the trial": 2,
+    "disk dies in the reboot": 2,
+    "API server is 15 minutes late": 2,
+    "DaemonSet's backend is down for an hour": 2,
+}
+"""The trials that the first node or its replacement needs, where that is more than one."""
+
+
+def play(year, *plans, stray=0.0):
+    """Return the fate of the first update, in a time in which no law was broken."""
+    report = year.run(plans, stray)
+    assert list(broken_laws(report)) == [], year.trace()
+    return report.fates[0]
+
+
+def test_small_year_breaks_no_law():
+    plans = list(draw_plans(1, 3))
+    assert any(plan.fault for plan in plans)
+    play(Year(3, Rebooter.KURED), *plans, stray=STRAY)
+
+
+def test_same_seed_gives_same_year():
+    years = [Year(3, Rebooter.TIMER, seed) for seed in (1, 1, 2)]
+    for year in years:
+        play(year, Plan())
+    assert years[0].log == years[1].log != years[2].log
+
+
+@pytest.mark.parametrize("accident", [*ACCIDENTS, FIREWALL])
+def test_good_update_arrives_after_an_accident(accident):
+    fate = play(Year(3, Rebooter.KURED, servers=0), Plan(accident=accident))
+    assert (fate.accidents, fate.trials) == ([accident], TRIALS.get(accident, 1) + 2)
+    assert fate.days <= 2
+
+
+@pytest.mark.parametrize(
+    ("fault", "trials"),
+    [
+        (Fault.LOST_DRIVER, 1),
+        (Fault.PANIC, 1),
+        (Fault.BACKEND_DOWN, 2),
+        (Fault.PEERS_SILENT, 2),
+        (Fault.KILLS, 2),
+        (Fault.APPS_CRASH, 2),
+    ],
+)
+def test_bad_kernel_is_stopped_and_its_firmware_arrives_with_the_next(fault, trials):
+    fate = play(Year(4, Rebooter.KURED, servers=0), Plan(fault, has_firmware=True), Plan())
+    assert (fate.trials, fate.most_at_once, fate.is_stopped) == (trials, 1, True)
+
+
+def test_weekly_window_keeps_up():
+    assert play(Year(12, Rebooter.WEEKLY), Plan(), Plan()).days < 17
+
+
+def test_pool_whose_driver_builds_too_long_does_not_stop_the_other():
+    year = Year(0, Rebooter.KURED)
+    slow, other = (year.add_host(year.updates[0], like) for like in ("gpu", "plain"))
+    year.on_trial = lambda host: year.afflict(host, Fault.BUILD, 21 * MINUTE * (host is slow))
+    year.agenda.run_for(HOUR)
+    update = Update(1)
+    year.updates.append(update)
+    for host in (slow, other):
+        year.install(host)
+        year.agenda.run_for(2 * DAY)
+    assert (update.trials, other.proven) == ([slow, slow, other], update)
+
+
+@pytest.mark.parametrize("rebooter", [Rebooter.TIMER, Rebooter.WEEKLY, Rebooter.PLAY])
+def test_servers_go_down_one_at_a_time(rebooter):
+    year = Year(5, rebooter, servers=5)
+    assert (play(year, Plan()).trials, year.overlaps) == (5, 0)
+
+
+def test_no_turn_is_held_while_kureds_window_is_closed():
+    year = Year(3, Rebooter.KURED_WINDOW)
+    assert play(year, Plan()).days < 3
+    assert "writes" not in year.trace(until=SUNDAY)
+
+
+def test_law_of_progress_finds_an_alert_that_pauses_kured_for_good(monkeypatch):
+    monkeypatch.setitem(kured_values(), "alertFilterRegexp", "TrialbootNetworkWorse")
+    year = Year(3, Rebooter.KURED, servers=0)
+    year.afflict(year.hosts[0], Fault.LOST_DRIVER, inf)
+    laws = list(broken_laws(year.run([Plan()])))
+    assert laws == [
+        "the last update does not reach worker-1, worker-2, worker-3",
+        "kernel 1 needs a person after: no accident",
+    ]

@@ -1,0 +1,207 @@
+"""Runs the product's verification and learning on a folder, once for each distinct input.
+
+Nodes, boots and kernels differ in names and dates that no verdict depends on. These are replaced
+by fixed ones, so that a year needs a few hundred verifications: what runs is always `NEW`, and
+what ran before it is `GOOD`.
+"""
+
+import os
+import re
+from dataclasses import dataclass, replace
+from functools import cache
+from pathlib import Path
+from tempfile import TemporaryDirectory
+from typing import Any, Final, TypeAlias
+
+from tests.fakes.folder import Clock, folder_host, write
+from tests.fleet.faults import LONG_AGO, Fault, Scene, observe, ping, view_of
+from tests.unit.core.trial.samples import GOOD, NEW, OTHER
+from trialboot.config import Config, VerifyConfig
+from trialboot.core.facts import ApiServer, BootId, Unknown
+from trialboot.core.timestamp import add_seconds
+from trialboot.core.trial.reboot_cordon import desired_state_before_trial
+from trialboot.core.trial.values import AT_REST, Condemned, Decision, Trial
+from trialboot.core.verify.cluster_view import NodePod
+from trialboot.core.verify.facts import Observation
+from trialboot.core.verify.proof import Proof
+from trialboot.core.verify.verdict import Verdict
+from trialboot.core.words import Phase
+from trialboot.features.fleet.rules.soak import SoakObservation
+from trialboot.features.fleet.soak import judge_soak
+from trialboot.host.door import Host
+from trialboot.verify import cluster_poll, contract_store, proof, verification
+from trialboot.writers import store
+from trialboot.writers.contracts import CONTRACTS
+
+Learned: TypeAlias = tuple[tuple[str, str], ...]
+"""The name and the text of each record that verifications have left on a node."""
+
+MEMORY: Final = "/dev/shm" if Path("/dev/shm").is_dir() else None
+_CONFIG: Final = Config(verify=VerifyConfig(interval_seconds=30))
+"""The default limits, with fewer samples."""
+_BOOT, _EARLIER = BootId("this-boot"), BootId("earlier-boot")
+_TIME: Final = re.compile(r"\d{4}-\d\d-\d\dT[\d:]{8}Z")
+_GIVEN: Final = frozenset({"decision.json", "delivered.json"})
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class Course:
+    """What a node shows during one verification."""
+
+    scene: Scene
+    ends: frozenset[tuple[Fault, float]]
+    """The faults that end meanwhile, each with its seconds."""
+    uptime: float
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class Verified:
+    verdict: Verdict
+    seconds: float
+    learned: Learned
+
+
+def verify(learned: Learned, trial: Trial, course: Course) -> Verified:
+    """Return what a verification finds, how long it takes, and what the node knows afterwards."""
+    if trial.phase in AT_REST:
+        return _verify(learned, Phase.STEADY, trial.judged, (), course)
+    failed = tuple(
+        replace(one, fingerprint=GOOD.boot_set.fingerprint, release="", why="", at=LONG_AGO)
+        for one in trial.condemned[-1:]
+        if trial.phase is not Phase.TRIAL
+    )
+    return _verify(learned, trial.phase, trial.judged, failed, course)
+
+
+@cache
+def after_reboot(learned: Learned, *, is_same: bool, is_previous: bool) -> Learned:
+    """Return the records for a boot of the same kernel, of the one before it, or of a new one."""
+    this, previous, older = (one.boot_set.fingerprint for one in (NEW, GOOD, OTHER))
+    names: dict[str, str] = {_BOOT: _EARLIER}
+    if not is_same:
+        names |= {this: previous, previous: this if is_previous else older}
+    return tuple(
+        (name, re.sub("|".join(names), lambda found: names[found[0]], text))
+        for name, text in learned
+    )
+
+
+@cache
+def _verify(
+    learned: Learned,
+    phase: Phase,
+    judged: Verdict | None,
+    failed: tuple[Condemned, ...],
+    course: Course,
+) -> Verified:
+    trial = Trial(
+        phase=phase,
+        known_good=(GOOD if phase is Phase.TRIAL else NEW).boot_set,
+        pinned=True,
+        boot=_BOOT,
+        candidate={Phase.STEADY: None, Phase.TRIAL: NEW}.get(phase, GOOD),
+        running=NEW,
+        judged=judged,
+        condemned=failed,
+    )
+    with TemporaryDirectory(dir=MEMORY) as folder:
+        return _Verification(Path(folder), course).run(learned, trial)
+
+
+class _Verification:
+    """One verification. It plays /proc, and the services that the worker starts."""
+
+    def __init__(self, root: Path, course: Course) -> None:
+        self._course = course
+        self._clock = clock = Clock()
+        self._host = folder_host(
+            root, now=clock.now, monotonic=clock.monotonic, sleep=clock.sleep, call=self._systemd
+        )
+        self._scene = course.scene
+        self._pods: tuple[NodePod, ...] = ()
+        for path, text in {
+            "/proc/version": "Linux version 6.1.0 (a@b) (gcc) #1 SMP",
+            "/proc/cmdline": "ro",
+            "/proc/stat": "btime 1",
+            "/proc/uptime": f"{course.uptime:.2f} 0.00",
+            "/proc/sys/kernel/tainted": "0",
+            "/proc/sys/kernel/random/boot_id": _BOOT,
+        }.items():
+            write(root, path, f"{text}\n")
+        self._host.path("/run/systemd/system").mkdir(parents=True)
+
+    def run(self, learned: Learned, trial: Trial) -> Verified:
+        host = self._host
+        for name, text in learned:
+            write(host.root, f"{store.STATE}/{name}", text)
+        store.save_decision(host, Decision(trial=trial))
+        ahead = desired_state_before_trial(trial, NEW, LONG_AGO)
+        store.DELIVERED.save(host, store.Delivered(desired=ahead, cordoned=True, foreign=False))
+        judgement, seen = verification.verify_this_boot(host, _CONFIG, lambda _: None, self._look)
+        contract = contract_store.learn_and_store_contract(host, judgement, seen)
+        contract_store.store_reached_targets_if_sound(host, judgement)
+        if not isinstance(contract, Unknown):
+            CONTRACTS.save(host, (contract,))  # older ones only serve to repair it
+        files = sorted(host.path(store.STATE).glob("*.json"))
+        return Verified(
+            verdict=judgement.verdict,
+            seconds=self._clock.seconds,
+            learned=tuple(
+                (file.name, _TIME.sub("2026-01-01T11:50:00Z", file.read_text()))
+                for file in files
+                if file.name not in _GIVEN
+            ),
+        )
+
+    def _look(self, host: Host) -> Observation:
+        course, seconds = self._course, self._clock.seconds
+        over = {fault for fault, end in course.ends if end <= seconds}
+        self._scene = replace(course.scene, faults=course.scene.faults - over)
+        write(host.root, "/proc/uptime", f"{course.uptime + seconds:.2f} 0.00\n")
+        if Fault.API_AWAY in course.scene.faults:
+            server = ApiServer(address="api", answered=Fault.API_AWAY in over, is_own=False)
+            store.API_SERVER.save(host, server)
+        pods = view_of(self._scene).pods
+        for pid, pod in enumerate(pods, 100):
+            if pod not in self._pods or not pod.is_ready:
+                self._start_container(pid, pod)
+        self._pods = pods
+        return observe(self._scene)
+
+    def _start_container(self, pid: int, pod: NodePod) -> None:
+        root, (container,) = self._host.root, pod.containers
+        if container.trouble != "ContainerCreating":
+            log = write(root, f"/var/log/pods/ns_pod_{pod.uid}/main/0.log")
+            os.utime(log, (self._clock.now().timestamp(),) * 2)
+        ticks = int(self._clock.seconds * os.sysconf("SC_CLK_TCK"))
+        used = ticks if Fault.BUILD in self._scene.faults else 0
+        stat = f"{pid} (main) S {'0 ' * 10}{used} {'0 ' * 7}{ticks if pod.is_ready else 0}"
+        write(root, f"/proc/{pid}/stat", f"{stat}{' 0' * 30}\n")
+        sandbox = pod.uid * 2
+        write(root, f"/proc/{pid}/cgroup", f"0::/pod{pod.uid}/{container.identity or sandbox}\n")
+
+    def _systemd(self, *words: Any, **_: Any) -> Any:
+        match words[3:]:
+            case ("StartUnit", "trialboot-prove.service", _):
+                proof.RECORD.save(self._host, Proof(pods=(), pings=ping(self._scene)))
+            case ("StartUnit", "trialboot-view-cluster.service", _):
+                is_away = Fault.API_AWAY in self._scene.faults
+                view = Unknown("no answer") if is_away else view_of(self._scene)
+                store.save(self._host, cluster_poll._RECORD, view, is_large=True)
+            case ("Get", _, "Job"):
+                return (0, "/")
+            case ("ListUnitsByNames", _):
+                return []
+        return "success"
+
+
+@cache
+def observe_soak(learned: Learned, scene: Scene, minutes: float, soak: float) -> SoakObservation:
+    """Return what the soak's checks say of a node whose applications came so many minutes ago."""
+    with TemporaryDirectory(dir=MEMORY) as folder:
+        host = folder_host(Path(folder))
+        for name, text in learned:
+            write(host.root, f"{store.STATE}/{name}", text)
+        now = host.timestamp()
+        view = view_of(scene, add_seconds(now, -60 * minutes))
+        return judge_soak(host, view, NEW.boot_set.fingerprint, soak=soak, now=now)

@@ -1,0 +1,193 @@
+"""A year in the life of a cluster: a kernel every two weeks, accidents, and nobody who types."""
+
+import random
+import re
+from collections.abc import Iterator, Sequence
+from dataclasses import dataclass, field
+from functools import cache, partial
+from math import inf
+from typing import Final
+
+from tests.fleet import accidents, rebooters
+from tests.fleet.agenda import DAY, HOUR, WEEK
+from tests.fleet.faults import Fault
+from tests.fleet.rebooters import Rebooter
+from tests.fleet.site import Host, Site, Update
+from trialboot.core.timestamp import seconds_between
+from trialboot.core.words import Phase
+
+PERIOD: Final = 2 * WEEK
+BAD, FIRMWARE, AIMED, STRAY = 1 / 10, 1 / 6, 1 / 2, 1 / 200
+"""The chances that an update is bad, brings firmware, and meets an accident in its first trial,
+and the chance of an accident in any other trial."""
+WITH_PROOF: Final = (Fault.LOST_DRIVER, Fault.PANIC)
+IN_DOUBT: Final = (Fault.BACKEND_DOWN, Fault.KILLS)
+_PATIENCE: Final = 12 * WEEK
+"""The time in which the last update must reach all nodes."""
+
+
+@dataclass(frozen=True, slots=True)
+class Plan:
+    """One update, and the accident that its first trial meets."""
+
+    fault: Fault | None = None
+    accident: str = ""
+    has_firmware: bool = False
+
+
+@dataclass(kw_only=True)
+class Fate:
+    """What has become of one update."""
+
+    number: int
+    fault: Fault | None
+    accidents: Sequence[str]
+    trials: int
+    most_at_once: int
+    is_stopped: bool
+    """When the next one came out, nodes lacked it, and waited for more than a window."""
+    days: float
+    """Until all nodes ran it or a later good one."""
+
+
+@dataclass(kw_only=True)
+class Report:
+    fates: list[Fate] = field(default_factory=list)
+    silent_days: float = 0.0
+    """The longest time for which a node was behind without an alert."""
+    pools: int = 1
+    overlaps: int = 0
+    left_behind: list[str] = field(default_factory=list)
+    """The nodes that, in the end, are out of service or do not run the last update."""
+
+
+def draw_plans(seed: int, nodes: int, count: int = 26) -> Iterator[Plan]:
+    """Yield the updates of a year. The last one is good, and meets no accident."""
+    dice = random.Random(f"{seed} {nodes}")  # noqa: S311  it is no secret
+    faults = [*WITH_PROOF, *IN_DOUBT, Fault.APPS_CRASH]
+    if nodes == 1:
+        faults.remove(Fault.KILLS)  # no controller is left to replace it
+    for _ in range(count - 1):
+        fault = dice.choice(faults) if dice.random() < BAD else None
+        accident = dice.choice([*accidents.ACCIDENTS, accidents.FIREWALL])
+        is_aimed = dice.random() < AIMED and not fault
+        yield Plan(fault, accident if is_aimed else "", dice.random() < FIRMWARE)
+    yield Plan()
+
+
+class Year(Site):
+    """A cluster with up to three servers. From 12 nodes on, each fourth is of a second kind."""
+
+    def __init__(self, nodes: int, rebooter: Rebooter, seed: int = 1, servers: int = 3) -> None:
+        super().__init__(seed)
+        self._report = Report()
+        self._has_window = rebooter in rebooters.WITH_WINDOW
+        self._accident = ""
+        self._stray = 0.0
+        self._arrived: dict[Update, float] = {}
+        self._silent_since: dict[Host, float] = {}
+        for number in range(nodes):
+            like = "gpu" if nodes >= 12 and number % 4 == 3 else "plain"
+            self.add_host(self.updates[0], like, is_server=number < servers)
+        self.on_trial = self._on_trial
+        self.on_change.append(self._watch_progress)
+        self.agenda.run_for(HOUR)
+        rebooters.start(rebooter, self)
+        self.agenda.every(6 * HOUR, 0, self._watch_alerts)
+        self.agenda.every(9 * DAY, 5 * DAY, self.redeploy)
+
+    def run(self, plans: Sequence[Plan], stray: float = 0.0) -> Report:
+        """Release the updates in turn, and wait for the last one."""
+        stopped = [
+            self._roll_out(plan, stray if left else 0.0)
+            for left, plan in zip(reversed(range(len(plans))), plans, strict=True)
+        ]
+        last, report = self.updates[-1], self._report
+        if not last.fault:
+            self.agenda.run(last.at + _PATIENCE, lambda: last in self._arrived)
+            self.agenda.run_for(HOUR)
+        report.fates = [
+            Fate(
+                number=update.number,
+                fault=update.fault,
+                accidents=update.accidents,
+                trials=len(update.trials),
+                most_at_once=update.most_at_once,
+                is_stopped=is_stopped,
+                days=(self._arrived.get(update, inf) - update.at) / DAY,
+            )
+            for update, is_stopped in zip(self.updates[1:], stopped, strict=True)
+        ]
+        report.pools = len({host.node.like for host in self.hosts})
+        report.overlaps = self.overlaps
+        report.left_behind = [
+            host.name for host in self.hosts if host.proven is not last or not host.is_in_service
+        ]
+        return report
+
+    def _roll_out(self, plan: Plan, stray: float) -> bool:
+        """Play two weeks; return whether the update is stopped at their end."""
+        before = self.updates[-1]
+        update = Update(before.number + 1, plan.fault, before.firmware + plan.has_firmware)
+        self._accident, self._stray = plan.accident, stray
+        if plan.accident == accidents.FIREWALL:
+            accidents.drop_pings(self)
+            update.accidents.append(plan.accident)
+        self.agenda.run_for(HOUR)
+        self.release(update, 6 * HOUR)
+        self.agenda.run_for(PERIOD - HOUR)
+        lacking = [host for host in self.hosts if host.proven is not update]
+        if not self._has_window or any(one.node.trial.phase is not Phase.ARMED for one in lacking):
+            return bool(lacking)
+        return bool(lacking) and not any(one.is_up and one.node.may_reboot() for one in lacking)
+
+    def _on_trial(self, host: Host) -> None:
+        update = host.runs
+        if update.fault is Fault.KILLS:
+            self.agenda.after(HOUR, partial(self.replace_host, host, host.proven))
+        if update.fault:
+            return
+        name, self._accident = self._accident, ""
+        if not name and self.random.random() < self._stray:
+            name = self.random.choice(list(accidents.OF_A_HOST))
+        if name in accidents.ACCIDENTS:
+            self.note(host.name, f"accident: {name}")
+            update.accidents.append(name)
+            accidents.ACCIDENTS[name](self, host)
+
+    def _watch_progress(self, host: Host | None) -> None:
+        if host is None:
+            return
+        if host.menu[host.node.wanted.entry] is not host.proven:
+            self._silent_since.setdefault(host, self.agenda.seconds)
+            self._arrived.pop(host.menu[host.node.wanted.entry], None)  # it has gone back
+        elif self._silent_since.pop(host, None) is not None:
+            oldest = min(0 if one.proven.fault else one.proven.number for one in self.hosts)
+            for update in self.updates[: oldest + 1]:
+                self._arrived.setdefault(update, self.agenda.seconds)
+
+    def _watch_alerts(self) -> None:
+        now, report = self.agenda.seconds, self._report
+        for host, since in self._silent_since.items():
+            if host.is_up:
+                report.silent_days = max(report.silent_days, (now - since) / DAY)
+            if now - since > WEEK and self._has_alert(host):
+                self._silent_since[host] = now
+
+    def _has_alert(self, host: Host) -> bool:
+        behind = host.node.behind
+        return (
+            behind is not None
+            and seconds_between(behind.since, self.agenda.timestamp()) > behind_alert_after()
+        )
+
+
+@cache
+def behind_alert_after() -> float:
+    """Return the seconds from which TrialbootNodeBehind fires, by the shipped rule."""
+    rules = (rebooters.PACKAGING / "prometheus/trialboot.rules.yml").read_text()
+    found = re.search(
+        r"alert: TrialbootNodeBehind.*?> (\d+) \* 86400.*?for: (\d+)h", rules, re.DOTALL
+    )
+    assert found
+    return int(found[1]) * DAY + int(found[2]) * HOUR
