@@ -1,5 +1,6 @@
 """Derives this node's report on the last candidate for which it had permission."""
 
+import re
 from collections.abc import Iterable
 from dataclasses import replace
 from typing import Final
@@ -23,6 +24,8 @@ from trialboot.features.fleet.rules.soak import (
 
 LEAVE_LASTS: Final = 600.0
 """Seconds from a permission to its boot, after which the reboot counts as called off."""
+_OF_A_POOL: Final = re.compile(r"daemonset |[0-9]+ of \S+ are allocatable")
+"""Matches a verdict's reason that names a DaemonSet, or a resource such as a GPU."""
 
 
 def build_trial_started_report(trial: Trial, claim: Claim) -> Entry:
@@ -92,6 +95,7 @@ def build_failure_report(trial: Trial, failed: Condemned, entry: Entry) -> Entry
         unless=entry.unless,
         shared=failed.is_shared,
         doubts=doubts,
+        local=bool(doubts) and any(map(_OF_A_POOL.match, failed.reasons[:1])),
         retries=failed.in_doubt and _can_retry(trial, failed),
     )
 
