@@ -1,7 +1,5 @@
 """With nobody typing, good updates reach a healthy cluster, and bad ones do not spread."""
 
-from math import inf
-
 import pytest
 
 from tests.fleet.accidents import ACCIDENTS, FIREWALL
@@ -101,9 +99,8 @@ def test_no_turn_is_held_while_kureds_window_is_closed():
 
 
 def test_law_of_progress_finds_an_alert_that_pauses_kured_for_good(monkeypatch):
-    monkeypatch.setitem(kured_values(), "alertFilterRegexp", "TrialbootNetworkWorse")
+    monkeypatch.setitem(kured_values(), "alertFilterRegexp", "Watchdog")
     year = Year(3, Rebooter.KURED, servers=0)
-    year.afflict(year.hosts[0], Fault.LOST_DRIVER, inf)
     laws = list(broken_laws(year.run([Plan()])))
     assert laws == [
         "the last update does not reach worker-1, worker-2, worker-3",
