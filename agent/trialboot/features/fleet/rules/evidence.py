@@ -4,7 +4,7 @@ Proof against a change is a failure. So are two doubts. A node that was deleted 
 waited for its word is a doubt.
 """
 
-from collections.abc import Iterable, Sequence
+from collections.abc import Iterable, Iterator, Sequence
 from dataclasses import replace
 from typing import Final
 
@@ -112,10 +112,17 @@ def reports_for_change_parts(board: Board, parts: Sequence[str]) -> tuple[Entry,
     """Return the reports of all nodes on these parts; a deleted node's turn as a doubt."""
     return tuple(
         _report_of_deleted_node(board, said) if said.node in board.nodes.gone else said
-        for entry in board.entries
-        for said in entry.all_reports
-        if is_entry_about_any_change_part(said, parts)
+        for said in _reports_on(board, parts)
     )
+
+
+def _reports_on(board: Board, parts: Sequence[str]) -> Iterator[Entry]:
+    """Yield the reports on these parts. Most are about older changes, and are not copied."""
+    wanted = frozenset(parts)
+    for entry in board.entries:
+        for said in (entry, *entry.earlier):
+            if not said.candidate.parts or not wanted.isdisjoint(said.candidate.parts):
+                yield replace(said, earlier=()) if said.earlier else said
 
 
 def _report_of_deleted_node(board: Board, report: Entry) -> Entry:
@@ -143,10 +150,8 @@ def find_soak_to_recheck(board: Board, report: Entry) -> Entry | None:
         return None
     later = (
         each
-        for each in board.reports_by_others(report.node)
-        if each.said is Said.SOUND
-        and each.at > report.at
-        and is_entry_about_any_change_part(each, report.candidate.parts)
+        for each in _reports_on(board, report.candidate.parts)
+        if each.node != report.node and each.said is Said.SOUND and each.at > report.at
     )
     return min(later, key=lambda each: each.at, default=None)
 
