@@ -12,6 +12,13 @@ from tests.system.switch import Switch
 
 GOOD, BAD = toys.KERNELS[1], toys.THIRD_KERNEL
 OBSERVE = CONFIGURATION.replace('"armed"', '"observe"') + "[node]\nenabled = false\n"
+FAULT = f"""\
+if grep -q {BAD} /srv/boot/osrelease; then
+    echo "$(date -u +%FT%TZ) stderr F program tcni_connect4: load program: invalid argument" >"$1"
+    exit 1
+fi
+"""
+"""The simulated fault: the agent logs a refusal as Cilium does, and crashes."""
 NOTIFY = '#!/bin/sh\nprintf %s "$1" | logger --tag told\n'
 
 
@@ -21,8 +28,9 @@ def set_up(place: Path) -> None:
     write(place, "etc/trialboot/notify.d/10-log", NOTIFY).chmod(0o755)
     Installed(place).hasten("contract", 5.0)
     agent = place / TOOLS[1:] / "cilium-agent"
-    fault = f"! grep -q {BAD} /srv/boot/osrelease || export FAIL=1\nexport SCALAR"
-    agent.write_text(agent.read_text().replace("export SCALAR", fault))
+    agent.write_text(agent.read_text().replace("export SCALAR", f"{FAULT}export SCALAR"))
+    restart = "[Service]\nRestart=on-failure\nRestartSec=3\n"
+    write(place, "etc/systemd/system/cri-containerd-.service.d/restart.conf", restart)
 
 
 def boot_into(node: Node, release: str) -> None:

@@ -243,16 +243,16 @@ def _broken_node_situations(state: Mapping[str, Any]) -> Iterator[Situation]:
         todo = "install the known-good's packages again, unless trialboot repairs it soon"
         yield Situation(NEEDS_YOU, "the known-good is damaged", todo)
     if bad := bad_change_that_runs(state):
-        yield _bad_observed_change_situation(bad)
+        yield _bad_observed_change_situation(state, bad)
     if is_verdict_worse(state):
         yield from _worse_verdict_situations(state)
 
 
-def _bad_observed_change_situation(bad: Mapping[str, Any]) -> Situation:
+def _bad_observed_change_situation(state: Mapping[str, Any], bad: Mapping[str, Any]) -> Situation:
     good = bad["good"]["release"]
     back = "undo the change" if good == bad["release"] else f"boot {good} by hand"
     todo = f"drain this node and {back}: observe mode rolls nothing back"
-    if bad["in_doubt"]:
+    if state["verdict"]["elsewhere"]:
         todo = f"look for a cause outside this node. If there is none, drain it and {back}"
     return Situation(NEEDS_YOU, describe_observed_boot(bad), todo, WHY)
 
