@@ -16,8 +16,7 @@ from trialboot.core.timestamp import to_timestamp
 from trialboot.core.words import Phase
 from trialboot.host.door import Host
 from trialboot.report import state_file
-from trialboot.report.blame import is_change_to_blame
-from trialboot.report.rows import failure_reasons
+from trialboot.report.blame import failure_reasons, is_change_to_blame
 
 
 def retry_command(host: Host) -> int:

@@ -1,9 +1,10 @@
-"""Reads from the state whether a failed trial counts against its change."""
+"""Reads from the state why a boot failed, and whether that counts against its change."""
 
 from collections.abc import Mapping
 from typing import Any
 
-from trialboot.core.words import SHARED, Control
+from trialboot.core.cause import sort_cause_first
+from trialboot.core.words import SHARED, Control, Outcome
 
 
 def shared_fault_status_of_last_failure(state: Mapping[str, Any]) -> str | None:
@@ -14,3 +15,17 @@ def shared_fault_status_of_last_failure(state: Mapping[str, Any]) -> str | None:
 def is_change_to_blame(failed: Mapping[str, Any]) -> bool:
     """Return whether a failed trial counts against its boot set; older states say nothing else."""
     return not failed.get("in_doubt") and failed.get("control") not in {*SHARED, Control.DOUBTED}
+
+
+def failure_reasons(failed: Mapping[str, Any]) -> list[str]:
+    """Return why a boot set failed: the cause first, then the other findings."""
+    release, why = f"{failed['release']} ", failed["why"]
+    own = f"it {why.removeprefix(release)}" if why.startswith(release) else why
+    return sort_cause_first(failed.get("reasons", ())) or [own]
+
+
+def verdict_reasons_and_evidence(verdict: Mapping[str, Any] | None) -> list[str]:
+    """Return what speaks against a boot, the cause first; empty if it is sound or not judged."""
+    if not verdict or verdict["outcome"] == Outcome.SOUND:
+        return []
+    return sort_cause_first([*verdict["reasons"], *verdict["evidence"]])

@@ -6,8 +6,8 @@ from typing import Any
 from trialboot.core.errors import HostError
 from trialboot.core.words import Answer
 from trialboot.host.door import Host
+from trialboot.report.blame import failure_reasons
 from trialboot.report.next_boot import failure_of_own_default
-from trialboot.report.rows import failure_reasons
 from trialboot.report.state import StateSources, build_state_json
 from trialboot.report.state_file import read_state
 from trialboot.writers import store

@@ -5,7 +5,11 @@ from typing import Any, Final
 
 from trialboot.core.cause import summarize_cause
 from trialboot.core.words import Phase, phase_display_name
-from trialboot.report.blame import is_change_to_blame
+from trialboot.report.blame import (
+    failure_reasons,
+    is_change_to_blame,
+    verdict_reasons_and_evidence,
+)
 from trialboot.report.next_boot import (
     describe_next_boot,
     describe_wait_for_contract,
@@ -15,7 +19,6 @@ from trialboot.report.next_boot import (
     is_waiting_for_fleet,
 )
 from trialboot.report.observed import bad_change_that_runs, describe_observed_boot
-from trialboot.report.rows import failure_reasons, verdict_reasons_and_evidence
 from trialboot.report.summary import is_verdict_worse
 from trialboot.report.wrapping import WIDTH, wrap_text
 

@@ -1,20 +1,17 @@
 """Shows what an armed node would have done with the changed boots of an observing one."""
 
-from collections.abc import Iterator, Mapping
+from collections.abc import Mapping
 from typing import Any, Final
 
 from trialboot.core.cause import sort_cause_first
 from trialboot.core.words import Outcome
-from trialboot.report.layout import ColoredText, error_text, success_text, warning_text
 from trialboot.report.next_boot import is_same_boot_set
-from trialboot.report.rows import Row, format_month_day_time
 
 KEPT, ROLLED_BACK, NOT_TRIED, PENDING = "kept", "rolled-back", "not-tried", "pending"
-WOULD: Final[Mapping[str, ColoredText]] = {
-    KEPT: success_text("would have kept"),
-    ROLLED_BACK: error_text("would have rolled back"),
-    NOT_TRIED: warning_text("would not have tried"),
-    PENDING: warning_text("has no verdict on"),
+PHRASES: Final = {
+    KEPT: "would have kept",
+    ROLLED_BACK: "would have rolled back",
+    NOT_TRIED: "would not have tried",
 }
 """The words for each result of the state file. A kernel follows them."""
 
@@ -42,30 +39,9 @@ def observed_name(boot: Mapping[str, Any]) -> str:
 
 def describe_observed_boot(boot: Mapping[str, Any]) -> str:
     """Return what an armed node would have done, as a headline."""
-    return f"an armed node {WOULD[boot['result']].word} {observed_name(boot)}"
+    return f"an armed node {PHRASES[boot['result']]} {observed_name(boot)}"
 
 
 def observed_reasons(boot: Mapping[str, Any]) -> list[str]:
     """Return why a change would not have been kept, the cause first."""
     return [] if boot["result"] == KEPT else sort_cause_first(boot["reasons"] or [boot["why"]])
-
-
-def observed_rows(state: Mapping[str, Any]) -> Iterator[Row]:
-    """Yield the result of the last changed boot."""
-    if last := last_observed_boot(state):
-        rest = f" {observed_name(last)}, {format_month_day_time(last['at'])} UTC"
-        yield "dry run", WOULD[last["result"]]._replace(rest=rest)
-
-
-def way_back_rows(state: Mapping[str, Any], boot: Mapping[str, Any]) -> Iterator[Row]:
-    """Yield the last kernel that worked, and how to boot it by hand."""
-    good, entry = boot["good"]["release"], state["observed"]["entry"]
-    if good == boot["release"]:
-        yield "last good", f"{good} before this change, which observe mode kept no copy of"
-        yield "way back", "undo the change, and reboot"
-        return
-    yield "last good", good
-    if entry:
-        yield "way back", f'reboot, and choose "{entry}" in the boot menu'
-    else:
-        yield "way back", f"install {good} again: the boot menu no longer has it"

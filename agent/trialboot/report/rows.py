@@ -3,8 +3,7 @@
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 from typing import Any, Final, TypeAlias
 
-from trialboot.core.cause import sort_cause_first
-from trialboot.core.words import Outcome, Phase
+from trialboot.core.words import Phase
 from trialboot.report.layout import (
     Cell,
     ColoredText,
@@ -19,6 +18,14 @@ from trialboot.report.next_boot import (
     is_delayed_by_foreign_one_shot,
     is_same_boot_set,
 )
+from trialboot.report.observed import (
+    KEPT,
+    NOT_TRIED,
+    PHRASES,
+    ROLLED_BACK,
+    last_observed_boot,
+    observed_name,
+)
 from trialboot.report.summary import is_verdict_worse
 
 Row: TypeAlias = tuple[Cell, ...]
@@ -28,6 +35,11 @@ ANSWERS: Final[Mapping[str, ColoredText]] = {
     "pass": success_text("pass"),
 }
 """The word for each answer of a check, the worst first."""
+WOULD: Final[Mapping[str, ColoredText]] = {
+    KEPT: success_text(PHRASES[KEPT]),
+    ROLLED_BACK: error_text(PHRASES[ROLLED_BACK]),
+    NOT_TRIED: warning_text(PHRASES[NOT_TRIED]),
+}
 AT_REST: Final = frozenset({Phase.STEADY, Phase.ARMED, Phase.RECOVERED})
 _AFTER_FAILURE: Final = frozenset({Phase.CONDEMNED, Phase.RECOVERED, Phase.STRANDED})
 _FAILED: Final = ("failed: ", "condemned: ")
@@ -101,20 +113,6 @@ def boot_set_if_last_trial_failed(state: Mapping[str, Any]) -> Mapping[str, Any]
     return failed if state["phase"] in _AFTER_FAILURE else None
 
 
-def failure_reasons(failed: Mapping[str, Any]) -> list[str]:
-    """Return why a boot set failed: the cause first, then the other findings."""
-    release, why = f"{failed['release']} ", failed["why"]
-    own = f"it {why.removeprefix(release)}" if why.startswith(release) else why
-    return sort_cause_first(failed.get("reasons", ())) or [own]
-
-
-def verdict_reasons_and_evidence(verdict: Mapping[str, Any] | None) -> list[str]:
-    """Return what speaks against a boot, the cause first; empty if it is sound or not judged."""
-    if not verdict or verdict["outcome"] == Outcome.SOUND:
-        return []
-    return sort_cause_first([*verdict["reasons"], *verdict["evidence"]])
-
-
 def rows_on_why_change_is_not_tried(
     state: Mapping[str, Any], *, verbose: bool, lines: int = 3
 ) -> Iterator[Row]:
@@ -164,17 +162,6 @@ def describe_package_run(command: str, user: str, at: str) -> str:
     return f"{command}{f', by {user}' if user else ''}, {format_month_day_time(at)} UTC"
 
 
-def format_duration(seconds: float) -> str:
-    """Return a duration in its largest sensible unit."""
-    minutes = int(seconds // 60)
-    if minutes < 1:  # or the clock was set back
-        return "less than a minute"
-    if minutes < 2 * 60:
-        return f"{minutes} minute{'' if minutes == 1 else 's'}"
-    hours = minutes // 60
-    return f"{hours} hours" if hours < 2 * 24 else f"{hours // 24} days"
-
-
 def describe_cordon(state: Mapping[str, Any]) -> Cell:
     """Return who has cordoned the node, or that nobody has."""
     cluster = state["cluster"]
@@ -185,3 +172,24 @@ def describe_cordon(state: Mapping[str, Any]) -> Cell:
         word, blank, rest = whose.partition(" ")
         return warning_text(word, blank + rest)
     return warning_text("cordoned", " by trialboot") if cluster["cordoned"] else "not cordoned"
+
+
+def observed_rows(state: Mapping[str, Any]) -> Iterator[Row]:
+    """Yield the result of the last changed boot."""
+    if last := last_observed_boot(state):
+        rest = f" {observed_name(last)}, {format_month_day_time(last['at'])} UTC"
+        yield "dry run", WOULD[last["result"]]._replace(rest=rest)
+
+
+def way_back_rows(state: Mapping[str, Any], boot: Mapping[str, Any]) -> Iterator[Row]:
+    """Yield the last kernel that worked, and how to boot it by hand."""
+    good, entry = boot["good"]["release"], state["observed"]["entry"]
+    if good == boot["release"]:
+        yield "last good", f"{good} before this change, which observe mode kept no copy of"
+        yield "way back", "undo the change, and reboot"
+        return
+    yield "last good", good
+    if entry:
+        yield "way back", f'reboot, and choose "{entry}" in the boot menu'
+    else:
+        yield "way back", f"install {good} again: the boot menu no longer has it"

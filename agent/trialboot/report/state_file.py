@@ -20,7 +20,7 @@ from trialboot.report.daemon_down import (
     is_shutting_down,
 )
 from trialboot.report.notice import build_login_notice_lines
-from trialboot.report.rows import format_duration
+from trialboot.report.summary import format_duration
 
 FORMAT: Final = 1
 MESSAGE_OF_THE_DAY: Final = f"{RUN}/motd"

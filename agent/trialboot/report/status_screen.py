@@ -5,7 +5,11 @@ from typing import Any, Final
 
 from trialboot.core.timestamp import seconds_between
 from trialboot.core.words import Level, Outcome, Phase
-from trialboot.report.blame import is_change_to_blame
+from trialboot.report.blame import (
+    failure_reasons,
+    is_change_to_blame,
+    verdict_reasons_and_evidence,
+)
 from trialboot.report.layout import (
     Block,
     Cell,
@@ -18,7 +22,6 @@ from trialboot.report.layout import (
 )
 from trialboot.report.next_boot import format_boot_set, is_same_boot_set
 from trialboot.report.next_screen import summarize_next_boot
-from trialboot.report.observed import observed_rows
 from trialboot.report.progress import VerifyProgress
 from trialboot.report.rows import (
     ANSWERS,
@@ -28,18 +31,17 @@ from trialboot.report.rows import (
     boot_set_if_last_trial_failed,
     check_label,
     describe_cordon,
-    failure_reasons,
-    format_duration,
     format_month_day_time,
     labeled_rows,
+    observed_rows,
     probation_rows,
     rows_on_why_change_is_not_tried,
     second_trial_rows,
     truncate_value_list,
-    verdict_reasons_and_evidence,
 )
 from trialboot.report.screens import Screen
 from trialboot.report.situation import most_urgent_situation
+from trialboot.report.summary import format_duration
 
 _MAX_REASONS: Final = 3
 _NOTABLY_BEHIND: Final = 3600.0

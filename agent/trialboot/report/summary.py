@@ -69,3 +69,14 @@ def _short_status_remarks(state: Mapping[str, Any]) -> Iterator[str]:
         yield "packages are half installed"
     if state["trouble"]:
         yield "trouble"
+
+
+def format_duration(seconds: float) -> str:
+    """Return a duration in its largest sensible unit."""
+    minutes = int(seconds // 60)
+    if minutes < 1:  # or the clock was set back
+        return "less than a minute"
+    if minutes < 2 * 60:
+        return f"{minutes} minute{'' if minutes == 1 else 's'}"
+    hours = minutes // 60
+    return f"{hours} hours" if hours < 2 * 24 else f"{hours // 24} days"

@@ -7,7 +7,11 @@ from typing import Any, Final
 from trialboot.core.regex import regex
 from trialboot.core.timestamp import format_short_time
 from trialboot.core.words import SAME_FAULT, Control, Outcome, Phase
-from trialboot.report.blame import is_change_to_blame
+from trialboot.report.blame import (
+    failure_reasons,
+    is_change_to_blame,
+    verdict_reasons_and_evidence,
+)
 from trialboot.report.layout import (
     Block,
     Cell,
@@ -26,8 +30,6 @@ from trialboot.report.observed import (
     describe_observed_boot,
     last_observed_boot,
     observed_reasons,
-    observed_rows,
-    way_back_rows,
 )
 from trialboot.report.progress import VerifyProgress
 from trialboot.report.rows import (
@@ -36,16 +38,16 @@ from trialboot.report.rows import (
     boot_set_if_last_trial_failed,
     describe_cordon,
     describe_package_run,
-    failure_reasons,
     format_mm_ss,
     format_month_day_time,
     labeled_rows,
     last_trial_start_or_end_event,
+    observed_rows,
     probation_rows,
     rows_on_why_change_is_not_tried,
     second_trial_rows,
     truncate_value_list,
-    verdict_reasons_and_evidence,
+    way_back_rows,
 )
 from trialboot.report.screens import Screen
 from trialboot.report.situation import (

@@ -1,4 +1,4 @@
-"""Wraps a text between words."""
+"""Wraps a text between words. The daemon needs this for its notice, and no other layout."""
 
 import textwrap
 from typing import Final

@@ -24,8 +24,7 @@ from trialboot.report.layout import (
     success_text,
     warning_text,
 )
-from trialboot.report.observed import WOULD
-from trialboot.report.rows import Row
+from trialboot.report.rows import WOULD, Row
 from trialboot.report.situation import WATCH
 
 _ANSWERS: Final[Mapping[RecoveryAnswer, Cell]] = {

@@ -22,8 +22,8 @@ from trialboot.features.history.timeline import TONES
 from trialboot.host.door import Host
 from trialboot.report.crashes import boot_end_to_json
 from trialboot.report.layout import Block, ColoredText, Headline, Table, Tone
-from trialboot.report.observed import PENDING, WOULD, observed_reasons
-from trialboot.report.rows import Row, format_mm_ss
+from trialboot.report.observed import PENDING, observed_reasons
+from trialboot.report.rows import WOULD, Row, format_mm_ss
 from trialboot.report.state import observed_boot_to_json
 from trialboot.writers import store
 
