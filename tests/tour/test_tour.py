@@ -27,5 +27,11 @@ def test_tour_rolls_back_bad_firmware_and_keeps_good_kernel():
         (OLD, "1.3.30.0"),
         (NEW, "1.3.41.0"),
     ]
-    assert re.findall(r"(?m)^([A-Z ]+):", done.stdout) == ["TRIAL", "RECOVERED", "TRIAL", "OK"]
+    assert re.findall(r"(?m)^([A-Z ]+):", done.stdout) == [
+        "TRIAL",
+        "RECOVERED",
+        "TRIAL",
+        "OK",
+        "HISTORY",
+    ]
     assert re.search(r"cause +link eth0", done.stdout)
