@@ -26,7 +26,7 @@ from trialboot.writers.store import REBOOT_INTENT, RUN
 State = dict[str, Any]
 
 PAUSE: Final = 10.0
-"""Seconds between two queries while waiting. The daemon answers them, not the cluster."""
+"""Seconds between two queries while waiting. Only a control plane node polls so often."""
 NO, IDLE = 1, 3
 """Exit codes: a reboot is not safe; it is safe, but it is not this node's turn."""
 RESERVE_PATIENCE: Final = 30.0
@@ -82,12 +82,12 @@ def settle_turn(host: Host, state: State, read: Callable[[], State], *, reserve:
 
     Return the state after that: a no if either fails.
     """
-    end = host.monotonic() + RESERVE_PATIENCE
-    while _needs_poll(state, host.timestamp(), reserve=reserve):
+    began, end = host.timestamp(), host.monotonic() + RESERVE_PATIENCE
+    while _needs_poll(state, began, reserve=reserve):
         if host.monotonic() >= end:
-            state = with_reasons(state, _NOT_RESERVED)
+            state = with_reasons(state, *state["may_reboot"]["reasons"] or [_NOT_RESERVED])
             break
-        if not _request_poll(host, reserve=reserve):
+        if not _request_poll(host, reserve=reserve and state["may_reboot"]["answer"]):
             break
         host.sleep(1.0)
         state = read()
@@ -99,13 +99,19 @@ def settle_turn(host: Host, state: State, read: Callable[[], State], *, reserve:
 
 
 def _needs_poll(state: Mapping[str, Any], now: Timestamp, *, reserve: bool) -> bool:
-    """Return whether a yes lacks a recent look at the control plane, or a recent reservation."""
-    fleet = state.get("fleet")
+    """Return whether an answer lacks a look at the control plane, or a reservation.
+
+    `now` is the time of the question, so that a slow poll still counts.
+    """
+    fleet = state.get("fleet") or {}
+    is_stale = bool(fleet.get("control_plane")) and not (
+        -FRESH < seconds_between(fleet["at"], now) < PAUSE
+    )
     if not (fleet and state["may_reboot"]["answer"]):
-        return False
+        return reserve and is_stale and bool(fleet["quorum_waits"])  # it may be drained already
     if not fleet["at"]:  # the node's role is not known; with a candidate the daemon has polled
         return bool(state["phase"] != Phase.ARMED)
-    if fleet.get("control_plane") and not _is_recent(fleet["at"], now):
+    if is_stale:
         return True
     wants_turn = reserve and fleet.get("must_reserve") and not fleet.get("quorum_waits")
     return bool(wants_turn) and not _is_recent(fleet["reserved_at"], now)

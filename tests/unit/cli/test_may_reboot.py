@@ -170,9 +170,10 @@ def test_polled_questions_reserve_nothing(
 
 
 class IdleServer(Shell):
-    """The daemon of a control plane node without a change. It has not polled in this boot."""
+    """The daemon of a control plane node at rest. It has not polled in this boot."""
 
     waits = ""
+    has_change = False
     answer: Asked | None = None
 
     def _call(self, *words: Any, **_options: Any) -> str:
@@ -187,7 +188,9 @@ class IdleServer(Shell):
                 quorum_waits=self.waits,
             )
         made = state(trial(Phase.STEADY), asked=self.answer, is_member=True)
-        made["next"]["boots_another"] = False
+        made["next"]["boots_another"] = self.has_change
+        if self.has_change and self.answer and self.answer.quorum_waits:
+            made["may_reboot"] = {"answer": False, "reasons": [self.answer.quorum_waits]}
         return json.dumps(made)
 
 
@@ -208,3 +211,21 @@ def test_idle_server_stops_taking_the_turn_while_it_is_polled(tmp_path: Path) ->
         assert daemon.run("may-reboot") == 0
         taken.append(bool(daemon.answer and daemon.answer.reserved_at))
     assert taken == [True, True, True, False, False, True]
+
+
+def test_server_reads_the_board_anew_after_ten_seconds(tmp_path: Path) -> None:
+    daemon = IdleServer(tmp_path)
+    assert daemon.run("may-reboot", "--no-reserve") == 0
+    for waits, code in (("s2 is being rebooted", 3), ("", 0)):
+        daemon.waits = waits
+        daemon.clock.sleep(PAUSE)
+        assert daemon.run("may-reboot") == code
+
+
+def test_drained_server_takes_the_turn_as_soon_as_it_is_free(tmp_path: Path) -> None:
+    daemon = IdleServer(tmp_path)
+    daemon.waits, daemon.has_change = "s2 is being rebooted", True
+    assert daemon.run("kured", "sentinel") == 1
+    daemon.waits = ""
+    assert daemon.run("kured", "reserve") == 0
+    assert daemon.clock.seconds == PAUSE + 3

@@ -400,7 +400,7 @@ def _summarize_change(
     stages = {each.node.name: each.stage for each in found if each.parts == parts}
     proven = {each.node for each in said if is_confirmed_success(each, rules, now)}
     failed = {
-        each.node for each in said if (each.said in _FAILURES or each.shared) and not each.retries
+        each.node for each in said if (each.said in _FAILURES or each.shared) and each.doubts != 1
     }
     failed |= {
         name
