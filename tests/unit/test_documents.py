@@ -285,7 +285,7 @@ def test_documented_lists_of_trusted_code_match_import_linter_rules() -> None:
 
 
 def test_architecture_lists_every_feature() -> None:
-    tree = page("docs/architecture.md").split("\n  features/")[1].partition("\n  cli/")[0]
+    tree = page("docs/architecture.md").split("\n  features/")[1].partition("\n  report/")[0]
     features = sorted(path.parent.name for path in PACKAGE.glob("features/*/__init__.py"))
     assert re.findall(r"(?m)^    (\w+)/", tree) == features
 
