@@ -5,6 +5,7 @@ from typing import Final
 from trialboot.core.facts import Unknown
 from trialboot.core.gate.board import Asked, Candidate, Membership, Waiting
 from trialboot.core.timestamp import NEVER, Timestamp
+from trialboot.core.trial.doubt import first_doubt
 from trialboot.core.trial.outlook import Outlook
 from trialboot.core.trial.state import Decision, Trial, is_exempt_from_permission
 from trialboot.core.trial.values import Choice
@@ -50,6 +51,9 @@ def is_awaiting_permission(
     fingerprint, claim = trial.candidate.boot_set.fingerprint, membership.claim
     if isinstance(waiting, Unknown) or (waiting and waiting.fingerprint == fingerprint):
         return True
+    doubt = first_doubt(trial, fingerprint)
+    if claim and doubt and claim.at < doubt.at:  # the first trial has used that permission
+        claim = None
     return asks and (claim is None or claim.fingerprint != fingerprint)
 
 

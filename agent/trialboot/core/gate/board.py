@@ -134,7 +134,7 @@ class Rules:
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class NodeFacts:
-    """What the Node objects of other nodes show. They are read only when an answer needs them."""
+    """What the Node objects show. They are read only when an answer needs them."""
 
     servers: frozenset[str] | Unknown = frozenset()
     """The control plane nodes."""
@@ -142,6 +142,8 @@ class NodeFacts:
     """Those of them that are not Ready."""
     gone: frozenset[str] = frozenset()
     """The nodes with an entry whose Node is deleted."""
+    is_draining: bool = False
+    """This node holds the control plane's turn, and is cordoned."""
 
 
 NO_NODE_FACTS: Final = NodeFacts()

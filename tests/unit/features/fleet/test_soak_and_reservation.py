@@ -201,3 +201,11 @@ def test_turn_of_deleted_node_passes_on_only_with_the_right_to_see_that(
     asked = read_last_fleet_answer(control_plane.at(0))
     assert asked is not None
     assert asked.permission.answer is answer
+
+
+def test_server_keeps_the_turn_for_an_hour_while_it_is_drained(control_plane: Node) -> None:
+    control_plane.has(BLESSED, Membership(seen=True))
+    turn = reserve(control_plane, 0)
+    assert turn is not None
+    control_plane.server.cordon_as("kubectl")
+    assert [control_plane.poll(minute) for minute in (59, 60)] == [turn, None]

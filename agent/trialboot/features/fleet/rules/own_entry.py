@@ -187,7 +187,7 @@ def _pending_reboot_request(said: Iterable[Entry], trial: Trial, now: Timestamp)
 
 
 def _is_redundant_report(board: Board, entry: Entry, now: Timestamp) -> bool:
-    """Return whether `ENOUGH` other nodes have reported the same, or nobody has to wait for it."""
+    """Return whether enough other nodes have reported the same, or nobody has to wait for it."""
     if entry.said is Said.WORSE:
         told = (
             e
@@ -196,7 +196,7 @@ def _is_redundant_report(board: Board, entry: Entry, now: Timestamp) -> bool:
         )
         parts, like = {*entry.candidate.parts}, entry.candidate.like
         same = (e for e in told if e.candidate.like == like and parts <= {*e.candidate.parts})
-        return count_distinct_nodes(same) >= ENOUGH
+        return count_distinct_nodes(same) >= max(ENOUGH, board.rules.failures)
     is_open = board.rules.gate is Gate.OPEN and entry.said is Said.TRYING
     return is_open or gather_evidence(board, entry.node, entry.candidate, now).loaded >= ENOUGH
 

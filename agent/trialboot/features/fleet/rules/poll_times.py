@@ -15,6 +15,7 @@ from trialboot.core.gate.armed import candidate_if_armed, has_fleet_answer_for_c
 from trialboot.core.gate.board import Asked, Candidate, Claim, Entry, Membership, Rules
 from trialboot.core.timestamp import Timestamp, seconds_between
 from trialboot.core.trial.doubt import first_doubt, open_doubts
+from trialboot.core.trial.probation import why_crashes_block_fleet
 from trialboot.core.trial.state import Trial, is_known_good
 from trialboot.core.words import Answer, Control, Outcome, Phase
 from trialboot.features.fleet.rules.own_entry import LEAVE_LASTS, ThisNode
@@ -171,7 +172,8 @@ def why_keep_fleetlock_slot(
     `claim` is the last candidate for which it had a slot. Without a claim it may still hold a
     slot, if the server's answer was lost.
     """
-    return next(_reasons_to_keep_slot(trial, claim, now, uptime), "")
+    reasons = _reasons_to_keep_slot(trial, claim, now, uptime)
+    return why_crashes_block_fleet(trial) or next(reasons, "")
 
 
 def _reasons_to_keep_slot(

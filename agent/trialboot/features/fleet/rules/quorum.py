@@ -12,11 +12,12 @@ from trialboot.core.timestamp import Timestamp, seconds_between
 from trialboot.core.trial.state import Trial
 from trialboot.core.trial.values import AT_REST
 from trialboot.core.words import Outcome, Said
+from trialboot.features.fleet.rules.reservation import RESERVATION_LASTS
 from trialboot.features.fleet.rules.soak import boot_digest
 from trialboot.features.fleet.rules.waits import FleetWait
 
 UNUSED_TURN_LASTS: Final = 180.0
-"""Seconds for which a node that has no change to try keeps the turn after a yes."""
+"""Seconds for which an uncordoned node that has no change to try keeps the turn after a yes."""
 _TURN: Final = Candidate(parts=("reboot of a control plane node",), like="")
 
 
@@ -66,6 +67,7 @@ def keep_quorum_turn(
     if held is None or (trial.running is None and trial.judged is None):
         return held
     if is_same_boot:
-        return held if seconds_between(held.at, now) < UNUSED_TURN_LASTS else None
+        lasts = RESERVATION_LASTS if board.nodes.is_draining else UNUSED_TURN_LASTS
+        return held if seconds_between(held.at, now) < lasts else None
     is_sound = trial.judged is not None and trial.judged.outcome is Outcome.SOUND
     return None if is_sound or held.at <= trial.forgiven_at else held

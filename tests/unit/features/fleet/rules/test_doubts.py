@@ -7,7 +7,7 @@ import pytest
 from tests.unit.core.trial import samples as trials
 from tests.unit.core.trial.flat import flat_replace
 from tests.unit.core.verify.cluster_views import pod, view
-from tests.unit.features.fleet.rules.nodes import CLAIM, this_node, waiting_node
+from tests.unit.features.fleet.rules.nodes import BLESSED, CLAIM, CRASHED, this_node, waiting_node
 from tests.unit.features.fleet.rules.own_entries import TRYING, mine, others
 from tests.unit.features.fleet.rules.samples import FIRMWARE, KERNEL, NEW, at, board, says
 from trialboot.core.gate.board import Candidate, Entry, NodeFacts
@@ -170,3 +170,8 @@ def test_doubt_is_local_if_a_daemonset_or_a_resource_caused_it() -> None:
     for reasons, local in (((no_gpu,), True), ((unready,), True), (("no route", unready), False)):
         this = this_node(replace(PAUSED, condemned=(replace(FIRST, reasons=reasons),)))
         assert build_own_entry(board(), this, now=NOW) == replace(DOUBT, local=local)
+
+
+def test_node_that_crashed_on_probation_keeps_its_fleetlock_slot() -> None:
+    found = [why_keep_fleetlock_slot(t, CLAIM, now=NOW, uptime=9000) for t in (BLESSED, CRASHED)]
+    assert found == ["", f"{FIRST.release} has crashed once on probation"]

@@ -153,6 +153,7 @@ def test_failed_candidate_is_reported_as_worse(trial: Trial) -> None:
 def test_failure_is_not_written_if_cohort_has_enough_failures() -> None:
     bad = others(Said.WORSE)
     assert say(trials.BACK, *bad) is None
+    assert say(trials.BACK, *bad, rules=Rules(failures=20)) == BAD
     assert say(trials.BACK, *bad, BAD) == BAD
     assert say(trials.BACK, *bad[1:], says("x", Said.WORSE, like="mlx5")) == BAD
     assert say(trials.BACK, *bad[1:], says("x", Said.WORSE, 0, FIRMWARE)) == BAD
