@@ -4,12 +4,12 @@ from collections.abc import Iterator
 from typing import Any
 
 import pytest
-from trialboot.core.verify.usual_work import START_SECONDS
 
 from tests.system import toys
 from tests.system.cluster import faults, registry
 from tests.system.cluster.reboots import Kured
 from tests.system.cluster.running import QUICK, TRYING, Cluster, is_ready
+from trialboot.core.verify.usual_work import START_SECONDS
 
 pytestmark = pytest.mark.long
 

@@ -6,7 +6,6 @@ from typing import Any, Final
 
 import pytest
 
-from tests.unit.core.trial.flat import flat_replace
 from tests.unit.features.doctor.rules.hosts import (
     BARE,
     DOGS,
@@ -92,7 +91,7 @@ HOSTS: Final = {
         ),
     ),
     "armed": ARMED,
-    "armed_today": flat_replace(ARMED, kept=replace(GOOD, entry_has_booted=False), drill=None),
+    "armed_today": replace(ARMED, kept=replace(GOOD, entry_has_booted=False), drill=None),
     "armed_with_mistakes": host(
         ARMED,
         kernels=kernels(DEBIAN, DEBIAN),

@@ -24,7 +24,7 @@ from trialboot.core.timestamp import NEVER, Timestamp, seconds_between
 from trialboot.core.words import Answer, Said
 from trialboot.features.fleet.rules.evidence import (
     PAUSE,
-    Evidence,
+    ChangeEvidence,
     count_distinct_nodes,
     find_failures,
     find_soak_to_recheck,
@@ -104,7 +104,7 @@ def decide_permission(
     return Permission(answer=Answer.WAIT, why=why) if why else permission
 
 
-def _grant(evidence: Evidence, *, reserved: bool) -> Permission:
+def _grant(evidence: ChangeEvidence, *, reserved: bool) -> Permission:
     if evidence.loaded >= ENOUGH:
         return Permission(answer=Answer.GO, why=f"proven by {evidence.loaded} nodes like this one")
     why = "this node runs the second trial after a doubt" if evidence.doubts else _FIRST
@@ -154,7 +154,7 @@ def _make_change_blocked_answer(why: str) -> Permission:
 
 
 def _stop_for_trouble(
-    board: Board, node: str, candidate: Candidate, evidence: Evidence, now: Timestamp
+    board: Board, node: str, candidate: Candidate, evidence: ChangeEvidence, now: Timestamp
 ) -> Iterator[Permission]:
     """Yield the answer for failures, and for soaks in which a node does not do its work."""
     for own in board.reports_by(node):
@@ -174,13 +174,15 @@ def _stop_for_trouble(
         yield FleetWait.STALLED.answer(stalled[0].node, stalled[0].why)
 
 
-def _find_open_doubts(evidence: Evidence) -> list[Entry]:
+def _find_open_doubts(evidence: ChangeEvidence) -> list[Entry]:
     """Return the doubts after which no node of the cohort has proven the change."""
     last = max((each.at for each in evidence.proven), default=None)
     return [each for each in evidence.doubts if last is None or each.at >= last]
 
 
-def _wait_for_second_trial(node: str, evidence: Evidence, now: Timestamp) -> Iterator[Permission]:
+def _wait_for_second_trial(
+    node: str, evidence: ChangeEvidence, now: Timestamp
+) -> Iterator[Permission]:
     """Yield the answer while the second trial is another node's, or its pause lasts."""
     doubts = _find_open_doubts(evidence)
     is_outweighed = evidence.loaded >= ENOUGH and len(doubts) == 1
@@ -216,7 +218,11 @@ def _does_entry_hold_rollout_turn(
 
 
 def _wait_for_turn(
-    board: Board, candidate: Candidate, evidence: Evidence, busy: Sequence[Entry], now: Timestamp
+    board: Board,
+    candidate: Candidate,
+    evidence: ChangeEvidence,
+    busy: Sequence[Entry],
+    now: Timestamp,
 ) -> Iterator[Permission]:
     """Yield the answer while as many nodes are `busy` with a part as may try it at once."""
     settled = [each for each in evidence.others if is_confirmed_success(each, board.rules, now)]
@@ -257,7 +263,7 @@ def _wait_for_first_nodes(
     rules: Rules,
     node: str,
     candidate: Candidate,
-    evidence: Evidence,
+    evidence: ChangeEvidence,
     now: Timestamp,
     *,
     control_plane: bool,

@@ -19,7 +19,7 @@ RETRY_LASTS: Final = 8 * 86400.0
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
-class Evidence:
+class ChangeEvidence:
     """The reports that bear on a node's candidate."""
 
     others: tuple[Entry, ...]
@@ -44,7 +44,7 @@ class Evidence:
 
 def gather_evidence(
     board: Board, node: str, candidate: Candidate, now: Timestamp, late: float = 0.0
-) -> Evidence:
+) -> ChangeEvidence:
     """Return the evidence. A success in the node's cohort outweighs trouble in others."""
     reports = reports_for_change_parts(board, candidate.parts)
     others = tuple(each for each in reports if each.node != node)
@@ -59,7 +59,7 @@ def gather_evidence(
         and (not proven or is_same_cohort(each, candidate))
         and _applies_to(each, candidate, is_gone=each.node in board.nodes.gone)
     )
-    return Evidence(others=others, successes=successes, proven=proven, against=against)
+    return ChangeEvidence(others=others, successes=successes, proven=proven, against=against)
 
 
 def _applies_to(report: Entry, candidate: Candidate, *, is_gone: bool) -> bool:
@@ -79,7 +79,7 @@ def find_kernel_part(candidate: Candidate) -> str:
     return next((part for part in candidate.parts if part.startswith("kernel ")), "")
 
 
-def find_failures(evidence: Evidence, candidate: Candidate, now: Timestamp) -> list[Entry]:
+def find_failures(evidence: ChangeEvidence, candidate: Candidate, now: Timestamp) -> list[Entry]:
     """Return the reports that stop a candidate: proof, or two doubts.
 
     Another cohort's local doubts count as one. Once the change has worked under load, nodes try it

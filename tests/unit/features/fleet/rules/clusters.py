@@ -3,7 +3,6 @@
 from dataclasses import replace
 from typing import Any, NamedTuple
 
-from tests.unit.core.trial.flat import flat_replace
 from tests.unit.features.fleet.rules.samples import at, says
 from trialboot.core.gate.board import Entry
 from trialboot.core.words import Phase, Said
@@ -21,10 +20,10 @@ NOW = at(60)
 REFUSED = "verdict worse: cilium-agent: the kernel refused its programs"
 
 STEADY = NodeSummary(known_good=OLD, token="1")  # noqa: S106  it is no secret
-ARMED = flat_replace(STEADY, phase=Phase.ARMED, release=NEW, parts=(PART,), like="ice", waits=True)
-ON_TRIAL = flat_replace(ARMED, phase=Phase.TRIAL, waits=False)
-BLESSED = flat_replace(STEADY, known_good=NEW)
-RECOVERED = flat_replace(ON_TRIAL, phase=Phase.RECOVERED, failure=REFUSED)
+ARMED = replace(STEADY, phase=Phase.ARMED, release=NEW, parts=(PART,), like="ice", waits=True)
+ON_TRIAL = replace(ARMED, phase=Phase.TRIAL, waits=False)
+BLESSED = replace(STEADY, known_good=NEW)
+RECOVERED = replace(ON_TRIAL, phase=Phase.RECOVERED, failure=REFUSED)
 
 
 class Sample(NamedTuple):
@@ -103,7 +102,7 @@ SAMPLES = {
             node("w1", ARMED),
             node(
                 "w2",
-                flat_replace(ARMED, phase=Phase.STEADY, held="the operator holds it (freeze)"),
+                replace(ARMED, phase=Phase.STEADY, held="the operator holds it (freeze)"),
             ),
         ],
         data(report("w1", Said.NEXT, 40, volunteers=True)),
@@ -131,7 +130,7 @@ SAMPLES = {
     ),
     "stranded": Sample(
         [
-            node("w1", flat_replace(RECOVERED, phase=Phase.STRANDED), "Stranded", "no route"),
+            node("w1", replace(RECOVERED, phase=Phase.STRANDED), "Stranded", "no route"),
             *WAITERS,
         ],
         data(FAILURE),

@@ -5,7 +5,6 @@ from typing import Any
 
 import pytest
 
-from tests.unit.core.trial.flat import flat_replace
 from tests.unit.features.fleet.rules.clusters import (
     ARMED,
     BLESSED,
@@ -118,9 +117,9 @@ def test_earlier_failure_is_not_attributed_to_running_trial() -> None:
 
 
 def test_stage_ignores_board_if_node_goes_alone_or_change_is_unknown_or_unarmed() -> None:
-    assert standing(node("w2", flat_replace(ARMED, alone=True)), FAILURE).stage == "cleared"
+    assert standing(node("w2", replace(ARMED, alone=True)), FAILURE).stage == "cleared"
     assert standing(node("w2", replace(ARMED, parts=()))).stage == "waiting"
-    assert standing(node("w2", flat_replace(ARMED, phase=Phase.STEADY))).stage == "held"
+    assert standing(node("w2", replace(ARMED, phase=Phase.STEADY))).stage == "held"
 
 
 def test_stage_of_node_with_older_trialboot_is_taken_from_its_newest_report() -> None:
@@ -165,5 +164,5 @@ def test_settings_that_match_nothing_are_named() -> None:
 
 
 def test_rollback_after_a_doubt_is_not_shown_as_a_failure() -> None:
-    summary = flat_replace(RECOVERED, phase=Phase.CONDEMNED, in_doubt=True)
+    summary = replace(RECOVERED, phase=Phase.CONDEMNED, in_doubt=True)
     assert standing(node("w1", summary, "TrialFailed")).stage == "in doubt"
