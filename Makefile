@@ -7,7 +7,7 @@ RUN = PYTHONPATH=agent $(PYTHON)
 VM_TESTS = $(PYTHON) -m pytest --capture=tee-sys -v -raR --reruns=2 --only-rerun=InfrastructureError
 STORIES = TRIALBOOT_DEB=$$(packaging/build-deb build) $(VM_TESTS) --numprocesses=2 --dist=worksteal
 
-.PHONY: help tour run demo rehearse quick test test-coverage test-deep test-oldest test-machines test-system test-cluster images test-stories stories-bookworm stories-trixie test-arm test-long long-stories long-matrix long-system long-deep lint format picture renew bench fleet deb rpm dist clean set-up set-up-machines
+.PHONY: help tour run demo rehearse quick test test-host test-coverage test-deep test-oldest test-machines test-system test-cluster images test-stories stories-bookworm stories-trixie test-arm test-long long-stories long-matrix long-system long-deep lint format picture renew bench fleet deb rpm dist clean set-up set-up-machines
 
 help:  ## list the targets
 	@sed -n 's/^\([a-z-]*\):.*## /  make \1\t/p' Makefile | expand -t 22
@@ -27,19 +27,24 @@ rehearse: set-up-machines  ## a bad kernel is refused in a small virtual machine
 	@$(RUN) -m tests.vm.rehearse
 
 # Tests start hundreds of Python processes, which would otherwise each compile the program again.
-quick test test-coverage test-deep test-oldest lint renew: export PYTHONPYCACHEPREFIX = $(CURDIR)/build/bytecode
-quick test test-coverage test-deep test-oldest lint renew: export PYTHONDONTWRITEBYTECODE =
+quick test test-host test-coverage test-deep test-oldest lint renew: export PYTHONPYCACHEPREFIX = $(CURDIR)/build/bytecode
+quick test test-host test-coverage test-deep test-oldest lint renew: export PYTHONDONTWRITEBYTECODE =
 # With several processes the rerun plugin leaves sockets open, and Python warns. Only stories need it.
-quick test test-coverage test-deep test-oldest lint renew: export PYTEST_ADDOPTS = -p no:rerunfailures
+quick test test-host test-coverage test-deep test-oldest lint renew: export PYTEST_ADDOPTS = -p no:rerunfailures
 
 PLACE = tests/unit/report tests/unit/core/trial/test_machine.py
 
 quick: set-up  ## the fast tests of one place: PLACE=tests/unit/report
 	$(PYTHON) -m pytest -q -m "not hypothesis and not deep" --numprocesses=2 $(PLACE) tests/unit/test_documents.py tests/unit/test_architecture.py tests/unit/packaging/test_completions.py tests/unit/packaging/test_package_hook.py::test_hook_and_daemon_use_same_boot_package_patterns
 
-# Many tests mostly wait, so three run at a time.
-test: set-up  ## linters, types, unit and host tests
-	$(PYTHON) -m pytest -q -m "not hypothesis and not deep" --numprocesses=3 --dist=worksteal --durations=5
+LIGHT = tests/unit tests/fleet tests/tour
+
+test: set-up  ## linters, types, unit tests, a simulated year and the tour
+	$(PYTHON) -m pytest -q -m "not hypothesis and not deep" --numprocesses=2 --dist=worksteal --durations=5 $(LIGHT)
+
+# These mostly wait, so four run at a time.
+test-host: set-up-machines  ## the daemon on a private bus, this machine's kernel, Prometheus
+	$(PYTHON) -m pytest -q -m "not hypothesis and not deep" --numprocesses=4 --dist=worksteal --durations=5 $(addprefix --ignore=,$(LIGHT))
 
 # The coverage of the core, and then of the other trusted code, comes from their own tests, without
 # property tests, whose coverage is random.

@@ -1,5 +1,6 @@
 """Rules of all tests."""
 
+import gc
 import os
 import re
 from dataclasses import fields
@@ -33,7 +34,12 @@ _LOADERS = st.sampled_from([*GRUBS, SYSTEMD_BOOT, "another one"])
 st.register_type_strategy(Menu, st.builds(Menu, **{**_ANY, "loader": _LOADERS}))
 
 
+def pytest_collection_finish():
+    gc.freeze()  # each full collection would otherwise walk through all collected tests
+
+
 def pytest_configure(config):
+    gc.set_threshold(20_000)
     if os.environ.get("TRIALBOOT_ONLY_LISTED_SKIPS"):
         config.pluginmanager.import_plugin("tests.skips")
 

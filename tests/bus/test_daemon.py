@@ -816,7 +816,10 @@ def test_failing_trial_is_not_rolled_back_in_observe_mode(machine: Machine) -> N
     machine.configure(OBSERVE)
     machine.runs()
     assert machine.reboots() == []
-    assert [todo(call)[:2] for call in machine.starts(PIN)] == [["ForgetOnce", "Unpin"]]
+    assert [todo(call)[:2] for call in machine.starts(PIN)] == [
+        ["ForgetOnce spent"],
+        ["ForgetOnce", "Unpin"],
+    ]
     assert (machine.state()["phase"], machine.state()["pinned"]) == ("steady", False)
 
 

@@ -7,7 +7,7 @@ import pytest
 
 from tests.fakes.folder import folder_host, write
 from tests.system import roots
-from tests.unit.nextboot.test_boot_ends import boot
+from tests.unit.nextboot.ended_boots import boot
 from trialboot.readers.crashes import read_crash_capture_support
 
 pytestmark = pytest.mark.system

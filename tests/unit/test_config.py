@@ -10,7 +10,7 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
-from tests.unit.core.trial.flat import flat_trial
+from tests.unit.core.trial.samples import STEADY
 from tests.unit.screens.reader import as_nobody
 from trialboot.config import (
     DROP_INS,
@@ -409,7 +409,7 @@ def test_config_error_does_not_stop_daemon_on_pinned_host(tmp_path: Path, wrong:
     host = file_in(tmp_path, f"{wrong}\n[node]\nenabled = false", site="mode = 'armed'")
     if "moed" in wrong:
         host.path(f"{DROP_INS}/site.toml").unlink()
-    trial = flat_trial(pinned=True)
+    trial = STEADY
     store.save_decision(host, Decision(trial=trial))
     current = CurrentConfig(host, publisher=None)
     assert current.mode(trial, None) is Mode.ARMED

@@ -200,6 +200,12 @@ def test_removal_installs_newer_menu_and_leaves_manual_edits_in_backup(tmp_path)
     assert (tmp_path / COPY).read_bytes() == edited
 
 
+def notes_on_menu(grub):
+    """Return the notes, without the one that depends on the file system of the test's folder."""
+    notes = grub.assess_host_protection(grub.state()).notes
+    return [note for note in notes if "could not be checkpointed" not in note]
+
+
 def test_menu_predating_trialboot_package_is_not_treated_as_edited(tmp_path):
     """Since then grub-mkconfig names our script, also while that writes nothing."""
     node, newer = make_node(tmp_path), ""
@@ -207,7 +213,7 @@ def test_menu_predating_trialboot_package_is_not_treated_as_edited(tmp_path):
     node.mkconfig.change = lambda text, _: text + named + newer if text == PLAIN else text
     grub = Grub(node.host)
     grub.install(kept(node))
-    assert grub.assess_host_protection(grub.state()).notes == ()
+    assert notes_on_menu(grub) == []
     newer = "# and a newer kernel\n"
     grub.remove()
     assert newer in (tmp_path / CFG).read_text()
@@ -219,7 +225,7 @@ def test_removal_regenerates_menu_when_no_backup_exists(tmp_path):
     grub = Grub(node.host)
     grub.install(kept(node))
     (tmp_path / COPY).unlink()
-    assert grub.assess_host_protection(grub.state()).notes == ()
+    assert notes_on_menu(grub) == []
     grub.remove()
     assert (tmp_path / CFG).read_text() == PLAIN
 

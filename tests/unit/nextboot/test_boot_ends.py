@@ -5,31 +5,16 @@ from pathlib import Path
 import pytest
 
 from tests.fakes.folder import NOON, folder_host, write
+from tests.unit.nextboot.ended_boots import LOG, PANIC, boot
 from tests.unit.report.shown import why
 from tests.unit.report.states import state
 from trialboot.cli.history import render_history_screen
 from trialboot.core.facts import Keepers
-from trialboot.core.trial.boot_end import Ends
 from trialboot.core.trial.state import Trial
-from trialboot.nextboot.boot_ends import UPTIMES, record_how_earlier_boots_ended
+from trialboot.nextboot.boot_ends import UPTIMES
 from trialboot.readers.crashes import read_crash_capture_support
 from trialboot.report.crashes import crashes_to_json
 from trialboot.report.layout import Style, render_blocks
-from trialboot.writers import store
-
-PANIC = "Kernel panic - not syncing: Fatal exception"
-LOG = f"<0>[ 9.1] {PANIC}\n"
-
-
-def boot(root: Path, name: str) -> Ends:
-    """Start a boot as trialboot-take.service does, and record the ends before it."""
-    write(root, "/proc/sys/kernel/random/boot_id", name)
-    write(root, f"{UPTIMES}/{name}.up", "7.0\n")
-    host = folder_host(root)
-    record_how_earlier_boots_ended(host, Trial())
-    ends = store.load_boot_ends(host)
-    assert ends
-    return ends
 
 
 @pytest.mark.parametrize(

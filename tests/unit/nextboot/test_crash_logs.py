@@ -7,7 +7,7 @@ from pathlib import Path
 import pytest
 
 from tests.fakes.folder import folder_host, write
-from tests.unit.nextboot.test_boot_ends import LOG, boot
+from tests.unit.nextboot.ended_boots import LOG, boot
 from trialboot.core.trial.boot_end import MAX_DUMPS, Ends
 from trialboot.writers import store
 

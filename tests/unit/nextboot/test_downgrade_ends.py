@@ -5,8 +5,8 @@ from pathlib import Path
 import pytest
 
 from tests.fakes.folder import folder_host, write
-from tests.unit.core.trial.flat import flat_trial
 from trialboot.core.facts import BootId
+from trialboot.core.trial.state import Trial
 from trialboot.nextboot.boot_ends import UPTIMES, record_how_earlier_boots_ended
 from trialboot.writers import store
 
@@ -19,5 +19,5 @@ def test_reset_counts_only_if_no_boot_went_unrecorded(
     write(tmp_path, f"{UPTIMES}/a.up", "7.0\n")
     for boot in "ab":
         write(tmp_path, "/proc/sys/kernel/random/boot_id", boot)
-        record_how_earlier_boots_ended(host, flat_trial(boot=BootId(last_seen), pinned=True))
+        record_how_earlier_boots_ended(host, Trial(boot=BootId(last_seen), cordon=True))
     assert [(end.boot, end.how) for end in store.load_boot_ends(host).ends] == ends

@@ -13,7 +13,11 @@ from trialboot.core.trial.state import Decision, Trial
 from trialboot.core.trial.values import Probation
 from trialboot.writers import store
 
-GUARDED = flat_trial(probation=Probation(blessed=GOOD, since=AT, guard=GOOD.entry))
+GUARDED = flat_trial(
+    known_good=GOOD.boot_set,
+    pinned=True,
+    probation=Probation(blessed=GOOD, since=AT, guard=GOOD.entry),
+)
 FAILED = Trial(condemned=condemned())
 
 

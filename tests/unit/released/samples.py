@@ -62,6 +62,8 @@ def states() -> Iterator[dict[str, Any]]:
     """Give states that together have each key with a value."""
     yield full_state()
     yield busy()
+    drill = Drill(failure=Failure.PANIC, at=AT, boot=BootId("b"), entry=EntryId("e"))
+    yield state(trial(Phase.STEADY, drill=drill))
     yield troubled()
     unknown = Unknown("why")
     yield state(Trial(), outlook=outlook(changes=unknown, wanted=unknown))
@@ -80,7 +82,6 @@ def busy() -> dict[str, Any]:
         refused=replace(REFUSED, obstacles=("o",)),
         judged=verdict,
         hold=Hold(at=AT, why="w"),
-        drill=Drill(failure=Failure.PANIC, at=AT, boot=boot, entry=EntryId("e")),
         drilled=Drilled(failure=Failure.PANIC, at=AT, boot=boot, survived=True, text="t"),
     )
     kernel = PackageChange(name="linux-image-6.1-new", architecture="amd64", before="", after="1")

@@ -125,7 +125,10 @@ def test_boot_set_metric_lists_the_candidate_and_failed_or_refused_kernels() -> 
         fingerprint=candidate.boot_set.fingerprint, release="6.3", objections=(), at=AT
     )
     trial = flat_trial(
-        candidate=candidate, condemned=condemned("6.2", "6.19", "6.2"), refused=refused
+        phase=Phase.ARMED,
+        candidate=candidate,
+        condemned=condemned("6.2", "6.19", "6.2"),
+        refused=refused,
     )
     assert of(samples(state(trial)), "trialboot_boot_set_info") == {
         "6.1-new/candidate": 1,

@@ -4,12 +4,12 @@ from pathlib import Path
 
 import pytest
 
-from tests.unit.core.nextboot.test_used_modules import compared, tree
+from tests.unit.core.nextboot.module_trees import compared, tree
 from tests.unit.core.trial import samples
-from tests.unit.core.trial.test_probation import AT, GUARDED, NEW, OLD, POLICY
+from tests.unit.core.trial.probations import AT, GUARDED, NEW, OLD, POLICY
 from tests.unit.core.verify.cluster_views import view
+from tests.unit.features.fleet.rules.applications import FALL, Pods, apps, broken, seen
 from tests.unit.features.fleet.rules.samples import at
-from tests.unit.features.fleet.rules.test_soak_checks import FALL, Pods, apps, broken, seen
 from tests.unit.scenarios.whole_nodes import armed_node
 from trialboot.core.nextboot.compare import list_objections
 from trialboot.core.nextboot.facts import Module

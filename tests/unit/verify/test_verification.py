@@ -212,8 +212,10 @@ def test_every_fast_check_runs_in_at_least_one_case_with_or_without_contract(
     host = debian(tmp_path)
     compared, first = ask(host, contract()), ask(host, None)
     if_promised = {CheckName.CLUSTER, CheckName.POLICY}
-    slow = {CheckName.OPERATOR, CheckName.PROOF}
-    assert {*compared, *first} == {*CheckName} - {CheckName.CONTRACT} - if_promised - slow
+    slow, features = {CheckName.OPERATOR, CheckName.PROOF}, {CheckName.LOAD}
+    assert {*compared, *first} == {*CheckName} - {
+        CheckName.CONTRACT
+    } - if_promised - slow - features
     assert {check.answer for check in compared.values()} == {CheckAnswer.PASS}
 
 

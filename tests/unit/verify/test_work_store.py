@@ -11,8 +11,8 @@ from tests.unit.core.trial.samples import choice
 from tests.unit.core.verify.cluster_views import pod, unready, view
 from tests.unit.core.verify.nodes import FLANNEL
 from tests.unit.core.verify.stories import promise
+from tests.unit.features.fleet.rules.applications import FALL, apps, broken
 from tests.unit.features.fleet.rules.samples import at
-from tests.unit.features.fleet.rules.test_soak_checks import FALL, apps, broken
 from trialboot.core.trial.events import Judgement
 from trialboot.core.trial.state import Decision
 from trialboot.core.verify.cluster_view import ClusterView

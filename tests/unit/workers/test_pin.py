@@ -917,6 +917,7 @@ def test_worker_deletes_unreferenced_boot_sets_from_vault(node: Node) -> None:
     for boot_set in (good, candidate, stranger):
         boot_sets.store_boot_set_in_vault(node.host, boot_set, node.sources("6.12.117-amd64"))
     trial = flat_trial(
+        phase=Phase.ARMED,
         known_good=good,
         previous=old.boot_set,
         candidate=Choice(entry=EntryId(SIMPLE), boot_set=candidate),

@@ -5,34 +5,18 @@ from datetime import date, timedelta
 
 import pytest
 
-from tests.unit.core.verify.samples import boot_set
-from trialboot.core.facts import Unknown
-from trialboot.core.file_tree import Tree
-from trialboot.core.nextboot.change import Change
+from tests.unit.core.nextboot.module_trees import compared, tree
 from trialboot.core.nextboot.compare import list_objections
-from trialboot.core.nextboot.facts import (
-    Dkms,
-    Driver,
-    Equipment,
-    Interface,
-    Module,
-    ModuleFile,
-    ModuleTree,
-)
-from trialboot.core.nextboot.module_changes import dkms_changes, module_changes
+from trialboot.core.nextboot.facts import Interface, Module, ModuleFile, ModuleTree
 from trialboot.core.nextboot.sentence import summarize_changes
-from trialboot.core.nextboot.snapshot import BootDetail, Snapshot
 from trialboot.core.nextboot.used_modules import (
     UsedModule,
     module_name_on_disk,
     module_names_in_use,
     update_used_modules,
 )
-from trialboot.core.packages.transaction import WHOLE
-from trialboot.core.timestamp import NEVER
 
 TODAY = date(2026, 3, 1)
-BLIND = Unknown("not read")
 NVME = Module(name="nvme_tcp", references=3, path="kernel/drivers/nvme/host/nvme-tcp.ko")
 IDLE = replace(NVME, references=0)
 NVIDIA = Module(name="nvidia", references=9, path="updates/dkms/nvidia-current.ko")
@@ -81,34 +65,6 @@ def test_module_use_is_remembered_for_seven_days(days: int, *, is_kept: bool) ->
 def test_future_usage_date_is_clamped_to_today() -> None:
     known = update_used_modules((), [NVME], date(2099, 1, 1))
     assert update_used_modules(known, [], TODAY) == update_used_modules((), [NVME], TODAY)
-
-
-def tree(
-    *names: str, builtin: tuple[str, ...] = (), aliases: dict[str, str] | None = None
-) -> ModuleTree:
-    drivers = (Driver(alias=a, modules=tuple(m.split())) for a, m in (aliases or {}).items())
-    return ModuleTree(release="6", names=names, builtin=builtin, drivers=tuple(drivers))
-
-
-def compared(
-    before: ModuleTree,
-    after: ModuleTree,
-    *loaded: Module,
-    lately: tuple[str, ...] = (),
-    built: tuple[str, ...] = (),
-    links: tuple[Interface, ...] = (),
-) -> list[Change]:
-    old = BootDetail(boot_set=boot_set(), firmware=Tree(files=()), modules=before)
-    new = replace(old, boot_set=replace(old.boot_set, release="7", modules="m"), modules=after)
-    taken = Snapshot(
-        taken_at=NEVER, kernel=BLIND, modules=loaded, firmware=BLIND, packages=BLIND,
-        condition=WHOLE, equipment=Equipment(interfaces=(), devices=()), dkms=(), settings=(),
-        boot_next="", evidence=(),
-    )  # fmt: skip
-    releases = {"old": old.boot_set.release, "new": "7"}
-    dkms = tuple(Dkms(name="vendor", version="1", release=releases[one]) for one in built)
-    taken = replace(taken, dkms=dkms, equipment=Equipment(interfaces=links, devices=()))
-    return [*module_changes(old, new, taken, lately), *dkms_changes(old, new, taken, lately)]
 
 
 def test_missing_module_is_objection_only_if_in_use() -> None:

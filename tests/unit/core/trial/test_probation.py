@@ -7,9 +7,20 @@ import pytest
 
 from tests.unit.core.trial.flat import flat_replace, flat_trial
 from tests.unit.core.trial.outlooks import OUTLOOK
+from tests.unit.core.trial.probations import (
+    AT,
+    BLESSED,
+    BOOT,
+    EARLIER,
+    GUARDED,
+    LATER,
+    NEW,
+    NEXT,
+    OLD,
+    POLICY,
+)
 from tests.unit.core.trial.samples import todo_of
-from tests.unit.core.verify.samples import boot_set
-from trialboot.core.facts import BootId, EntryId, Unknown
+from trialboot.core.facts import BootId, Unknown
 from trialboot.core.timestamp import Timestamp, add_seconds
 from trialboot.core.trial import events, loader_release
 from trialboot.core.trial.actions import BootOnce, ForgetOnce, PinKnownGood, Repair, UpdateNode
@@ -20,24 +31,11 @@ from trialboot.core.trial.outlook import Outlook
 from trialboot.core.trial.probation import why_cannot_recall_now, why_crashes_block_fleet
 from trialboot.core.trial.reboot import why_change_held_back, will_next_boot_set_differ
 from trialboot.core.trial.state import Decision, Trial, desired_loader, one_shot_for_probation
-from trialboot.core.trial.values import Choice, Drill, Failure, Policy, Probation
+from trialboot.core.trial.values import Choice, Drill, Failure, Policy
 from trialboot.core.verify.verdict import Verdict
 from trialboot.core.words import Outcome, Phase
 
-EARLIER, AT, LATER = (Timestamp(f"2026-01-{day}T00:00:00Z") for day in ("09", "10", "20"))
-POLICY = Policy(armed=True, probation_seconds=7 * 86400.0)
-OLD, NEW, NEXT = (Choice(entry=EntryId(n), boot_set=boot_set(n)) for n in ("old", "new", "next"))
-BOOT = BootId("b")
 PANIC = "Kernel panic - not syncing: Fatal exception"
-BLESSED = flat_trial(
-    boot=BOOT,
-    running=NEW,
-    known_good=NEW.boot_set,
-    previous=OLD.boot_set,
-    pinned=True,
-    probation=Probation(blessed=NEW, since=AT),
-)
-GUARDED = flat_replace(BLESSED, probation=Probation(blessed=NEW, since=AT, guard=NEW.entry))
 DISPLACED = replace(GUARDED, running=OLD)
 RECALL = events.Recalled(at=AT, fingerprint=NEW.boot_set.fingerprint, why="it loses data")
 UNKEPT = events.KeepFailed(at=AT, boot=BOOT, why="damaged")

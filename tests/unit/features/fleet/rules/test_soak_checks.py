@@ -4,33 +4,11 @@ from dataclasses import replace
 
 import pytest
 
-from tests.unit.core.verify.cluster_views import crashing, down, pod, refused, unready, view
+from tests.unit.core.verify.cluster_views import down, pod, refused, unready, view
+from tests.unit.features.fleet.rules.applications import AGENT, FALL, Pods, app, apps, broken, seen
 from tests.unit.features.fleet.rules.samples import at
-from trialboot.core.boot_set import Fingerprint
-from trialboot.core.verify.cluster_promises import Resource, Workload
-from trialboot.core.verify.cluster_view import ClusterView, NodePod, PodContainer
-from trialboot.core.verify.usual_work import learn_usual_work
+from trialboot.core.verify.cluster_view import NodePod, PodContainer
 from trialboot.features.fleet.rules.soak import SoakObservation
-from trialboot.features.fleet.rules.soak_checks import SoakBaseline, check_workloads_during_soak
-
-Pods = tuple[NodePod, ...]
-AGENT = pod("agent")
-BASELINE = SoakBaseline(
-    fingerprint=Fingerprint("f"),
-    workloads=(Workload(name=AGENT.workload, revision=AGENT.revision),),
-    resources=(Resource(name="nvidia.com/gpu", amount=2),),
-)
-
-
-def seen(found: ClusterView, *ignored: str, past: Pods | None = ()) -> SoakObservation:
-    usual = None if past is None else learn_usual_work(view(*past), at(50))
-    return check_workloads_during_soak(
-        found, BASELINE, usual=usual, ignored=ignored, soak=1800, now=at(50)
-    )
-
-
-def app(name: str, *, volumes: bool = False, minute: int = 20) -> NodePod:
-    return replace(pod(name, ""), application=name, has_volumes=volumes, bound_at=at(minute))
 
 
 def stuck(name: str, *, volumes: bool = True, minute: int = 20) -> NodePod:
@@ -41,16 +19,7 @@ def after_init(one: NodePod, init: PodContainer) -> NodePod:
     return replace(one, containers=(init, *one.containers))
 
 
-def apps(names: str, **changes: object) -> Pods:
-    return tuple(replace(app(name), **changes) for name in names)
-
-
-def broken(names: str, **changes: object) -> Pods:
-    return tuple(map(crashing, apps(names, **changes)))
-
-
 RUNNING = apps("abc")
-FALL = "applications are not ready, or keep restarting: "
 NO_VOLUMES = "pods with volumes do not start: "
 INIT = PodContainer(name="init", is_lasting=False)
 

@@ -1,0 +1,42 @@
+"""Sample applications, and what a soak sees of them."""
+
+from dataclasses import replace
+
+from tests.unit.core.verify.cluster_views import crashing, pod, view
+from tests.unit.features.fleet.rules.samples import at
+from trialboot.core.boot_set import Fingerprint
+from trialboot.core.verify.cluster_promises import Resource, Workload
+from trialboot.core.verify.cluster_view import ClusterView, NodePod
+from trialboot.core.verify.usual_work import learn_usual_work
+from trialboot.features.fleet.rules.soak import SoakObservation
+from trialboot.features.fleet.rules.soak_checks import SoakBaseline, check_workloads_during_soak
+
+Pods = tuple[NodePod, ...]
+AGENT = pod("agent")
+BASELINE = SoakBaseline(
+    fingerprint=Fingerprint("f"),
+    workloads=(Workload(name=AGENT.workload, revision=AGENT.revision),),
+    resources=(Resource(name="nvidia.com/gpu", amount=2),),
+)
+
+
+def seen(found: ClusterView, *ignored: str, past: Pods | None = ()) -> SoakObservation:
+    usual = None if past is None else learn_usual_work(view(*past), at(50))
+    return check_workloads_during_soak(
+        found, BASELINE, usual=usual, ignored=ignored, soak=1800, now=at(50)
+    )
+
+
+def app(name: str, *, volumes: bool = False, minute: int = 20) -> NodePod:
+    return replace(pod(name, ""), application=name, has_volumes=volumes, bound_at=at(minute))
+
+
+def apps(names: str, **changes: object) -> Pods:
+    return tuple(replace(app(name), **changes) for name in names)
+
+
+def broken(names: str, **changes: object) -> Pods:
+    return tuple(map(crashing, apps(names, **changes)))
+
+
+FALL = "applications are not ready, or keep restarting: "
