@@ -9,6 +9,7 @@ from tests.system import toys
 from tests.system.cluster import faults, registry
 from tests.system.cluster.reboots import Kured
 from tests.system.cluster.running import QUICK, TRYING, Cluster, is_ready
+from tests.system.packages import Installed
 from trialboot.core.verify.usual_work import START_SECONDS
 
 pytestmark = pytest.mark.long
@@ -51,12 +52,15 @@ def deployment(name: str, *, works_if: str = "[ ! -e /faults/applications ]") ->
 
 @pytest.fixture(scope="module")
 def applications(started: Cluster) -> Iterator[None]:
-    """Applications that each node has learned as its usual work."""
+    """Applications that each node has learned as its usual work, sooner than in five minutes."""
     for name in APPLICATIONS:
         status, answer = started.server.ask("POST", DEPLOYMENTS, deployment(name))
         assert status == 201, answer
-    started.sleep(START_SECONDS)
+    for node in started.nodes.values():
+        Installed(node.place).hasten("usual_work", 5.0)
     started.wait_until_settled()
+    for node in started.nodes.values():
+        Installed(node.place).hasten("usual_work", START_SECONDS)
     yield
     started.server.kubectl("delete", "deployments", *APPLICATIONS)
 
