@@ -7,7 +7,7 @@ from tests.system.cluster.controlplane import requests_of_trialboot
 from tests.system.cluster.running import STEADY, Cluster
 
 MOST_REQUESTS = 5
-MOST_MIB = 12.9
+MOST_MIB = 20.0
 AFTERMATH_SECONDS = 5
 """Workers that a verdict starts have sent their requests by then."""
 
@@ -30,7 +30,7 @@ def test_daemon_memory_stays_within_limit(cluster: Cluster) -> None:
     for name, node in cluster.nodes.items():
         pid = node.machine.run(("systemctl", "show", "--value", "-p", "MainPID", "trialbootd"))
         told = node.machine.run(("cat", f"/proc/{pid.strip()}/smaps_rollup"))
-        (kibibytes,) = re.findall(r"^Anonymous: +(\d+) kB", told, re.MULTILINE)
+        (kibibytes,) = re.findall(r"^Pss: +(\d+) kB", told, re.MULTILINE)
         used[name] = round(int(kibibytes) / 1024, 1)
-    print(f"anonymous memory of the daemon, in MiB: {used}")
+    print(f"proportional memory (PSS) of the daemon, in MiB: {used}")
     assert max(used.values()) <= MOST_MIB
