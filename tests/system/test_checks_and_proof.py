@@ -152,6 +152,7 @@ def test_every_ping_kind_works_inside_service_sandboxes(
         "from cilium_host to the gateway": True,
         "from lxc_health to the gateway": True,
         "connects": True,
+        "lxc_health": True,
         "from any pod": True,
     }
 
