@@ -2,7 +2,7 @@
 
 With names as arguments, such as `hook`, only those of the bench_*.py.
 CPU time and minima of several runs, so that who else is busy hardly counts. A peer that is not
-installed has no figure.
+installed has no figure. Only what a user would feel has a budget.
 """
 
 import importlib
@@ -20,6 +20,8 @@ def table(rows: list[dict[str, Any]]) -> list[str]:
     cells = [("what", "figure", "budget", "unit", "peer")]
     for row in rows:
         budget = "-" if row["budget"] is None else str(row["budget"])
+        if row["budget"] is not None and row["figure"] > row["budget"]:
+            budget = f"OVER {budget}"
         found = "not installed" if row["peer_figure"] is None else row["peer_figure"]
         peer = f"{found}  {row['peer']}" if row["peer"] else "-"
         cells.append((row["name"], str(row["figure"]), budget, row["unit"], peer))

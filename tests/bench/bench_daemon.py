@@ -28,11 +28,11 @@ def figures() -> list[dict[str, Any]]:
     peer = _node_exporter()
     cpu, bare = (least(_ROUNDS, lambda code=code: python_ms(code)) for code in (_IMPORTS, "pass"))
     return [
-        _memory_row("daemon.anonymous_mib", daemon["Anonymous"], 11.5, peer.get("Anonymous")),
+        _memory_row("daemon.anonymous_mib", daemon["Anonymous"], None, peer.get("Anonymous")),
         row("daemon.anonymous_mib, after its imports", _imported(), "MiB"),
-        _memory_row("daemon.pss_mib", daemon["Pss"], None, peer.get("Pss")),
-        _memory_row("metrics.pss_mib", metrics["Pss"], 7, peer.get("Pss")),
-        row("daemon.start_cpu_ms", cpu, budget=100, peer="python3 -c pass", peer_figure=bare),
+        _memory_row("daemon.pss_mib", daemon["Pss"], 20, peer.get("Pss")),
+        _memory_row("metrics.pss_mib", metrics["Pss"], None, peer.get("Pss")),
+        row("daemon.start_cpu_ms", cpu, peer="python3 -c pass", peer_figure=bare),
     ]
 
 

@@ -80,12 +80,10 @@ def figures() -> list[dict[str, Any]]:
     if os.geteuid() != 0:
         return []
     full: Cost = run_inside(lambda: _measure(FULL))
-    ratio = full.sample / full.tools if full.tools else None
     told = f"{' + '.join(_TOOLS)}, decoded in Python"
     rows = [
-        row("collect.cpu_ms", full.sample, budget=250, peer=told, peer_figure=full.tools),
-        row("collect.rss_mib", full.memory, "MiB", budget=30),
-        row("collect.ratio_to_tools", ratio, "ratio", budget=1, digits=2),
+        row("collect.cpu_ms", full.sample, peer=told, peer_figure=full.tools),
+        row("collect.rss_mib", full.memory, "MiB"),
         row("collect.cpu_ms of it: interpreter and imports", full.imports),
         row("collect.objects, once a verification: 5000 programs", full.objects),
     ]

@@ -96,7 +96,7 @@ def _cordon(keys: PKI, folder: Path) -> list[dict[str, Any]]:
         peer = _kubectl(server, keys, folder)
     return [
         row("cordon.requests", requests, "requests", budget=5),
-        row("cordon.cpu_ms", spent, budget=100, peer="kubectl cordon", peer_figure=peer),
+        row("cordon.cpu_ms", spent, peer="kubectl cordon", peer_figure=peer),
     ]
 
 

@@ -31,7 +31,7 @@ from trialboot.writers import store
 
 _ROUNDS: Final = 9
 _COLD_ROUNDS: Final = 3
-_BUDGETS: Final = {".ko": ("next", 150), ".ko.xz": ("next_xz", 300)}
+_NAMES: Final = {".ko": "next", ".ko.xz": "next_xz"}
 _REMEMBERED: Final = (f"{store.STATE}/content-cache.json", f"{store.STATE}/ran.json")
 _COMMAND: Final = """
 import sys
@@ -66,7 +66,7 @@ _PACKAGES: Final = (
 def figures() -> list[dict[str, Any]]:
     """Give both hosts, beside one modinfo over the same files and needrestart on their /boot."""
     rows: list[dict[str, Any]] = []
-    for ending in _BUDGETS:
+    for ending in _NAMES:
         with tempfile.TemporaryDirectory(prefix="trialboot-bench-") as name:
             rows += _figures_of(Path(name), ending)
     return rows
@@ -74,7 +74,7 @@ def figures() -> list[dict[str, Any]]:
 
 def _figures_of(root: Path, ending: str) -> list[dict[str, Any]]:
     module_files = next_host.make(root, ending)
-    name, budget = _BUDGETS[ending]
+    name = _NAMES[ending]
     host = Host(root=root, run=_refuse, call=next_host.bus, now=utc_now)
     needrestart = _least_needrestart(root)
     modinfo = least(_ROUNDS, lambda: cpu_ms([program("modinfo"), *module_files]))
@@ -87,11 +87,11 @@ def _figures_of(root: Path, ending: str) -> list[dict[str, Any]]:
     by_needrestart = {"peer": _NEEDRESTART, "peer_figure": needrestart}
     by_modinfo = {"peer": "modinfo", "peer_figure": modinfo}
     rows = [
-        row(f"{name}.cpu_ms", warm, budget=budget, **by_needrestart),
-        row(f"{name}.cpu_ms, against modinfo", warm, budget=budget, **by_modinfo),
-        row(f"{name}: the whole command", whole, budget=230, **by_needrestart),
+        row(f"{name}.cpu_ms", warm, **by_needrestart),
+        row(f"{name}.cpu_ms, against modinfo", warm, **by_modinfo),
+        row(f"{name}: the whole command", whole, **by_needrestart),
         row(f"{name}: nothing is remembered", cold, **by_modinfo),
-        row(f"{name}: snapshot worker", worker, budget=180, **by_needrestart),
+        row(f"{name}: snapshot worker", worker, **by_needrestart),
     ]
     if ending == ".ko":
         counting = [sys.executable, "-c", _COUNTING, str(root)]

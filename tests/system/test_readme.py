@@ -1,6 +1,6 @@
 """The README's commands install and arm a node.
 
-Of its make targets, CI runs `test`, tests/tour runs `tour`, and test_release.py runs `deb`.
+Of its make targets, CI runs `tour` and `test`, and test_release.py runs `deb`.
 """
 
 import re
