@@ -1,6 +1,6 @@
 """Defines a candidate as other nodes know it."""
 
-from dataclasses import dataclass
+from trialboot.core.dataclass import dataclass
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)

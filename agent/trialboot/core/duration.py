@@ -1,9 +1,10 @@
 """Parses durations as people write them: 2d, 1h30m, 90s."""
 
-import re
 from typing import Final
 
-_PART: Final = re.compile(r"([0-9]{1,4})([dhms])")
+from trialboot.core.regex import regex
+
+_PART: Final = regex(r"([0-9]{1,4})([dhms])")
 _SECONDS: Final = {"d": 86400, "h": 3600, "m": 60, "s": 1}
 
 

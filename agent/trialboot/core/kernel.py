@@ -1,7 +1,6 @@
 """Defines the running kernel."""
 
-from dataclasses import dataclass
-
+from trialboot.core.dataclass import dataclass
 from trialboot.core.facts import BootId
 
 

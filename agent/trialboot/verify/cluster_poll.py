@@ -6,9 +6,6 @@ from dataclasses import replace
 from math import inf
 from typing import Any, Final
 
-from trialboot.cluster.api import Api
-from trialboot.cluster.node import resolve_node_name
-from trialboot.cluster.view import read_cluster_view
 from trialboot.config import read_config_ignoring_errors
 from trialboot.core.errors import ClusterAwayError, ClusterError, StoreError, TrialbootError
 from trialboot.core.facts import Unknown
@@ -95,6 +92,10 @@ def poll_and_store_cluster_view(host: Host) -> None:
 
 def _fetch_cluster_view(host: Host) -> ClusterView:
     # Only this service needs TLS and YAML.
+    from trialboot.cluster.api import Api  # noqa: PLC0415
+    from trialboot.cluster.node import resolve_node_name  # noqa: PLC0415
+    from trialboot.cluster.view import read_cluster_view  # noqa: PLC0415
+
     config = read_config_ignoring_errors(host).node
     kept = _SERVICES.load(host)
     before = kept if isinstance(kept, ClusterView) else None

@@ -1,7 +1,8 @@
 """Defines where the path from the firmware to the host's boot menu may lead instead."""
 
-from dataclasses import dataclass
 from typing import NamedTuple
+
+from trialboot.core.dataclass import dataclass
 
 
 class MenuDiversion(NamedTuple):

@@ -1,7 +1,6 @@
 """Defines the programs that start before the kernel: shim, GRUB, systemd-boot."""
 
-from dataclasses import dataclass
-
+from trialboot.core.dataclass import dataclass
 from trialboot.core.formats.sbat import Generations
 
 

@@ -2,9 +2,10 @@
 
 from collections import Counter
 from collections.abc import Sequence
-from dataclasses import dataclass, replace
+from dataclasses import replace
 from typing import Final
 
+from trialboot.core.dataclass import dataclass
 from trialboot.core.facts import BootId
 from trialboot.core.language import Word
 from trialboot.core.timestamp import Timestamp

@@ -4,8 +4,9 @@ The times come from the API server, because a host's own clock may be wrong afte
 server was unreachable, the duration is unknown.
 """
 
-from dataclasses import dataclass, replace
+from dataclasses import replace
 
+from trialboot.core.dataclass import dataclass
 from trialboot.core.facts import BootId
 from trialboot.core.timestamp import Timestamp, seconds_between
 from trialboot.core.trial.node import DesiredState

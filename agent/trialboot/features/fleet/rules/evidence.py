@@ -5,9 +5,10 @@ waited for its word is a doubt.
 """
 
 from collections.abc import Iterable, Iterator, Sequence
-from dataclasses import dataclass, replace
+from dataclasses import replace
 from typing import Final
 
+from trialboot.core.dataclass import dataclass
 from trialboot.core.gate.board import Board, Candidate, Entry, Rules
 from trialboot.core.timestamp import Timestamp, seconds_between
 from trialboot.core.words import Said
