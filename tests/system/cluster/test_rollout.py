@@ -3,7 +3,6 @@
 import json
 import re
 import time
-from functools import partial
 
 import pytest
 
@@ -85,10 +84,10 @@ def test_control_plane_nodes_reboot_one_at_a_time_once_window_opens(
             cluster.known_good(name) == release and cluster.condition(name, "Ready")[0] == "True"
         )
 
-    def are_back(count: int) -> bool:
+    def all_are_back() -> bool:
         away = [name for name in kured.rebooted if not is_back(name)]
         assert len(away) <= 1, cluster.evidence()
-        return sum(map(is_back, TRYING)) >= count
+        return all(map(is_back, TRYING)) and not kured.lock
 
     cluster.place_dns("n1")
     with cluster.control_plane_role(*TRYING):
@@ -107,11 +106,7 @@ def test_control_plane_nodes_reboot_one_at_a_time_once_window_opens(
         cluster.set_board(gate="open")
         kured.concurrency = len(TRYING)
         kured.open_window(*TRYING)
-        for count in (1, 2, 3):
-            cluster.wait(f"{count} are back", partial(are_back, count), timeout=400)
-            for name in (kured.rebooted[count - 1], *set(TRYING) - {*kured.rebooted, *kured.lock}):
-                cluster.nodes[name].ask("fleet")  # instead of waiting a minute for a new answer
-        kured.wait_until_unlocked()
+        cluster.wait("all are back", all_are_back, timeout=900)
 
     assert [cluster.booted[name] for name in TRYING] == [[release]] * 3
     assert cluster.seconds_between(f"n1: {release} starts", "n1 takes pods") <= 120
