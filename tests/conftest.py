@@ -14,7 +14,10 @@ from hypothesis import strategies as st
 from tests.mutation.trusted import TESTS
 from tests.system.kubeserver import kube_server
 from trialboot.core.loaders.menu import GRUBS, SYSTEMD_BOOT, Menu
+from trialboot.core.record import convert
 from trialboot.core.timestamp import NEVER, Timestamp, to_timestamp
+from trialboot.core.trial.state import Trial
+from trialboot.core.trial.stored_trial import StoredTrial
 
 # pytest explains a failed assert only in tests, and in the support modules that are named here.
 pytest.register_assert_rewrite("tests.system.armed_grub", "tests.system.service_checks")
@@ -26,6 +29,7 @@ os.environ["NO_COLOR"] = "1"
 settings.register_profile("trialboot", deadline=None)
 settings.load_profile("trialboot")
 st.register_type_strategy(Timestamp, st.datetimes().map(to_timestamp) | st.just(NEVER))
+st.register_type_strategy(Trial, st.from_type(StoredTrial).map(lambda flat: convert(flat, Trial)))
 _UNIT = Path(__file__).parent / "unit"
 _PURE = (_UNIT / "core", *_UNIT.glob("features/*/rules"))
 _TRUSTED = [Path(__file__).parents[1] / place for place in TESTS]

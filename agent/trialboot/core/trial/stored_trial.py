@@ -73,8 +73,9 @@ class StoredTrial:
         if self.phase is Phase.STEADY:
             return Steady(self.drill)
         if self.phase is Phase.ARMED:
-            fingerprint = self.candidate.boot_set.fingerprint if self.candidate else ""
-            return Armed(self.candidate, self.replaced, alone=self.alone == fingerprint)
+            armed = self.candidate
+            is_alone = armed is not None and self.alone == armed.boot_set.fingerprint
+            return Armed(armed, self.replaced, alone=is_alone)
         return Started(self.phase, self.candidate)
 
     @property

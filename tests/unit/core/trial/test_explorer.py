@@ -139,7 +139,7 @@ WRONG: Final = {
         ),
         "a default that somebody else set is left alone": (
             "machine._on_known_good_damaged: not policy.armed or good is None or (not "
-            "trial.pinned) or (not event.why) -> True"
+            "event.why) -> True"
         ),
         "a change is armed over somebody's one-shot": (
             "arming._on_snapshot_at_rest: (once := find_foreign_one_shot(trial, event)) -> False"

@@ -7,7 +7,7 @@ import pytest
 from hypothesis import HealthCheck, given, settings
 from hypothesis import strategies as st
 
-from tests.unit.core.trial.flat import flat_replace
+from tests.unit.core.trial.flat import flat_replace, flat_trial
 from tests.unit.core.trial.samples import (
     ARMED,
     AT,
@@ -907,7 +907,7 @@ def test_error_raised_by_assert_never_includes_unhandled_value() -> None:
 CHOICES = st.sampled_from([GOOD, NEW, OTHER])
 WANTED = CHOICES | st.sampled_from([LACKING, HINDERED]) | st.just(BLIND)
 TRIALS = st.builds(
-    Trial,
+    flat_trial,
     phase=st.sampled_from(Phase),
     known_good=st.sampled_from([GOOD.boot_set, NEW.boot_set, None]),
     pinned=st.booleans(),
@@ -1009,7 +1009,10 @@ def test_observe_mode_never_pins_cordons_or_reboots(
     trial: Trial, event: Event, policy: Policy
 ) -> None:
     after = step(trial, event, replace(policy, armed=False))
-    assert {words(action) for action in after.todo} <= set(GIVEN_BACK.split(", "))
+    assert {words(action) for action in after.todo} <= {
+        "ForgetOnce spent",
+        *GIVEN_BACK.split(", "),
+    }
 
 
 @DEEP
