@@ -30,6 +30,7 @@ settings.register_profile("trialboot", deadline=None)
 settings.load_profile("trialboot")
 st.register_type_strategy(Timestamp, st.datetimes().map(to_timestamp) | st.just(NEVER))
 st.register_type_strategy(Trial, st.from_type(StoredTrial).map(lambda flat: convert(flat, Trial)))
+st.register_type_strategy(float, st.floats(allow_nan=False))  # JSON has none
 _UNIT = Path(__file__).parent / "unit"
 _PURE = (_UNIT / "core", *_UNIT.glob("features/*/rules"))
 _TRUSTED = [Path(__file__).parents[1] / place for place in TESTS]
