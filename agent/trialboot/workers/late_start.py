@@ -12,7 +12,6 @@ from trialboot.host.door import Host
 from trialboot.host.output import print_line
 from trialboot.readers import startup
 from trialboot.workers import service
-from trialboot.workers.standstill import UNIT
 
 LONGEST_START: Final = 1800.0
 """Seconds after which a boot without a daemon is stuck; the check of a large disk takes less."""
@@ -21,11 +20,13 @@ _LOCAL: Final = (
     "basic.target",
     "dbus.service",
     "systemd-logind.service",
+    "trialboot-load-test.service",
     "trialboot-uncover.service",
 )
 """What the daemon is ordered after because it needs it. None of these waits for a network."""
 _LOCAL_SECONDS: Final = 300.0
 """For how long after the boot they are waited for."""
+_STANDSTILL: Final = "trialboot-standstill.service"
 _TIMER: Final = "trialboot-late-start.timer"
 
 
@@ -45,7 +46,7 @@ def work(host: Host) -> None:
         print_line(f"{_DAEMON} is started now: what it waits for has not come up yet")
         host.run(["systemctl", "start", "--no-block", "--job-mode=ignore-dependencies", _DAEMON])
     elif host.uptime() >= LONGEST_START and startup.has_finished_booting(host) is False:
-        host.run(["systemctl", "start", "--no-block", UNIT])
+        host.run(["systemctl", "start", "--no-block", _STANDSTILL])
 
 
 if __name__ == "__main__":

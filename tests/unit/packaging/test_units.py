@@ -194,18 +194,19 @@ def test_shutdown_units_start_python_only_if_trial_state_requires_it(
     [
         pytest.param({"outlook": outlook(changes=())}, False, id="no change"),
         pytest.param({"outlook": outlook()}, True, id="a change"),
+        pytest.param({"outlook": outlook(), "trial": trials.LEAVING}, False, id="a rollback"),
         pytest.param({"outlook": outlook(changes=()), "outdated": "apt"}, True, id="outdated"),
         pytest.param({"outlook": outlook(changes=Unknown("no menu"))}, True, id="not known"),
         pytest.param({"outlook": None}, True, id="no snapshot yet"),
         pytest.param(None, True, id="no daemon"),
     ],
 )
-def test_before_reboot_worker_is_skipped_only_if_next_boot_is_known_to_be_unchanged(
+def test_before_reboot_worker_is_skipped_only_for_no_change_or_a_rollback(
     tmp_path: Path, view: dict[str, Any] | None, *, starts: bool
 ) -> None:
     if view:
         state = report.build_state_json(
-            report.StateSources(at=AT, mode="observe", trial=Trial(), **view)
+            report.StateSources(at=AT, mode="observe", **{"trial": Trial(), **view})
         )
         write_state_and_login_message(folder_host(tmp_path), state)
     assert _starts_python(tmp_path, "before-reboot") is starts
