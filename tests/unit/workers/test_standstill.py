@@ -198,6 +198,7 @@ def late(standing: Standing, **properties: str) -> list[str]:
         "daemon": "ActiveState trialbootd.service",
         "job": "Job trialbootd.service",
         "bus": "Job dbus.service",
+        "load": "Job trialboot-load-test.service",
         "base": "ActiveState sysinit.target",
         "finished": "FinishTimestampMonotonic",
     }
@@ -213,9 +214,10 @@ def test_daemon_blocked_by_other_units_is_started_without_its_dependencies(
 
 
 @pytest.mark.parametrize(("uptime", "done"), [(299, []), (300, [START_ANYWAY])])
-def test_bus_is_waited_for_five_minutes(standing: Standing, uptime: int, done: list[str]) -> None:
+@pytest.mark.parametrize("unit", ["bus", "load"])
+def test_local_unit_is_waited_for_five_minutes(standing, unit, uptime, done):
     standing.node.write("/proc/uptime", f"{uptime}.00 1.00\n")
-    assert late(standing, daemon="inactive", job="12", base="active", bus="7") == done
+    assert late(standing, daemon="inactive", job="12", base="active", **{unit: "7"}) == done
 
 
 def test_late_start_timer_is_stopped_once_daemon_runs(standing: Standing) -> None:
