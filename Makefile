@@ -30,7 +30,7 @@ rehearse: set-up-machines  ## a bad kernel is refused in a small virtual machine
 quick test test-host test-coverage test-deep test-oldest lint renew: export PYTHONPYCACHEPREFIX = $(CURDIR)/build/bytecode
 quick test test-host test-coverage test-deep test-oldest lint renew: export PYTHONDONTWRITEBYTECODE =
 # With several processes the rerun plugin leaves sockets open, and Python warns. Only stories need it.
-quick test test-host test-coverage test-deep test-oldest lint renew: export PYTEST_ADDOPTS = -p no:rerunfailures
+quick test test-host test-coverage test-deep test-oldest lint renew: export PYTEST_ADDOPTS += -p no:rerunfailures
 
 PLACE = tests/unit/report tests/unit/core/trial/test_machine.py
 
