@@ -11,7 +11,6 @@ from trialboot.core.errors import TrialbootError
 from trialboot.core.timestamp import Timestamp, seconds_between
 from trialboot.core.trial.may_reboot import NOT_LOOKED_AT
 from trialboot.core.words import Answer, Phase
-from trialboot.features.fleet.stored_state import read_last_fleet_answer
 from trialboot.host.door import Host
 from trialboot.report import state_file
 from trialboot.report.daemon_down import is_daemon_down
@@ -62,6 +61,8 @@ def _was_board_read_since(host: Host, since: Timestamp) -> bool:
     """Return whether the board was read at or after a time, and the state file has the result."""
     if fleet := state_file.read_state(host).get("fleet"):
         return bool((fleet["at"] or "") >= since)
+    from trialboot.features.fleet.stored_state import read_last_fleet_answer  # noqa: PLC0415  only the fleet's subcommands need it
+
     asked = read_last_fleet_answer(host)
     return asked is not None and asked.at >= since and asked.permission.answer is Answer.OFF
 
