@@ -27,10 +27,10 @@ rehearse: set-up-machines  ## a bad kernel is refused in a small virtual machine
 	@$(RUN) -m tests.vm.rehearse
 
 # Tests start hundreds of Python processes, which would otherwise each compile the program again.
-quick test test-host test-coverage test-deep test-oldest lint renew: export PYTHONPYCACHEPREFIX = $(CURDIR)/build/bytecode
-quick test test-host test-coverage test-deep test-oldest lint renew: export PYTHONDONTWRITEBYTECODE =
+quick test test-host test-coverage test-deep lint renew: export PYTHONPYCACHEPREFIX = $(CURDIR)/build/bytecode
+quick test test-host test-coverage test-deep lint renew: export PYTHONDONTWRITEBYTECODE =
 # With several processes the rerun plugin leaves sockets open, and Python warns. Only stories need it.
-quick test test-host test-coverage test-deep test-oldest lint renew: export PYTEST_ADDOPTS += -p no:rerunfailures
+quick test test-host test-coverage test-deep lint renew: export PYTEST_ADDOPTS += -p no:rerunfailures
 
 PLACE = tests/unit/report tests/unit/core/trial/test_machine.py
 

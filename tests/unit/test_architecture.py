@@ -24,8 +24,8 @@ MODULES = sorted((AGENT / "trialboot").rglob("*.py"))
 LIBRARIES = {"dbus", "systemd", "psutil", "pyroute2", "prometheus_client", "yaml", "tomli"}
 LIBRARIES |= {"tomllib"}  # Python's own since 3.11
 FORBIDDEN_NAMES = {"util", "utils", "common", "helper", "helpers", "manager", "misc"}
-MUTATION_TESTS = {"tests/unit/core/verify/test_mutations.py"}
-"""These run other tests on each mutant, so they import them."""
+RERUN_OTHERS = {"tests/unit/core/verify/test_mutations.py", "tests/unit/verify/test_both_modes.py"}
+"""These run other tests' cases on each mutant or in each mode, so they import them."""
 RUN_BY_OLDER_RELEASES = {"tests/bus/test_downgrade.py", "tests/unit/released/test_mixed_fleet.py"}
 """The scripts in these files import from the code of a release."""
 FROM_IMPORT = re.compile(r"\bfrom ((?:trialboot|tests)\b[\w.]*) import (\([^)]*|[^;\n\"'#]*)")
@@ -100,7 +100,7 @@ def test_tests_import_from_support_modules_not_from_other_tests() -> None:
         f"{path}: {name}"
         for path, (own, scripts) in imports_of_tests().items()
         for name in sorted(own | scripts)
-        if re.match(r"tests\b.*\.test_", name) and path not in MUTATION_TESTS
+        if re.match(r"tests\b.*\.test_", name) and path not in RERUN_OTHERS
     ]
     assert wrong == []
 

@@ -8,6 +8,7 @@ from pathlib import Path
 import psutil
 import pytest
 
+from tests.unit.privileges import require_sys_admin
 from trialboot.core.errors import HostError
 from trialboot.host import confined
 
@@ -83,8 +84,7 @@ def test_child_that_ignores_sigalrm_is_killed(
 
 
 def test_child_gets_its_own_network_namespace() -> None:
-    if os.geteuid() != 0:
-        pytest.skip("needs root")
+    require_sys_admin("for a network namespace")
     here = str(NETWORK.readlink())
 
     def look() -> bytes:

@@ -87,7 +87,7 @@ def _analyze(*words: str) -> subprocess.CompletedProcess[str]:
 
 
 # Where Python is to be spared the hosts that have nothing to do.
-GUARDED = re.compile(r"^/bin/sh -c '(?:test|grep|! grep) [^|]+ \|\| exec (.*)'$")
+GUARDED = re.compile(r"^/bin/sh -c '(?:(?:test|grep|! grep) [^|]+ \|\| )+exec (.*)'$")
 
 
 def test_every_service_has_a_maximum_score_for_systemd_analyze_security() -> None:

@@ -11,6 +11,7 @@ from pathlib import Path
 
 import pytest
 
+from tests.unit.privileges import require_sys_admin
 from tests.unit.report.states import state, trial
 from tests.unit.workers.debian_host import BOOT, NEXT_BOOT, OLD, Debian, debian
 from trialboot.core.errors import HostError, StoreError
@@ -224,8 +225,7 @@ def test_boot_check_waits_for_verdict_on_current_boot(
 
 
 def test_sound_boot_writes_bpf_object_manifest_even_if_empty(tmp_path: Path) -> None:
-    if os.geteuid() != 0:
-        pytest.skip("needs root: it walks the loaded programs")
+    require_sys_admin("to list the loaded programs")
     made = debian(tmp_path)
     judge(made, Outcome.SOUND)
     host = made.host

@@ -9,6 +9,7 @@ from pathlib import Path
 
 import pytest
 
+from tests.unit.privileges import require_sys_admin
 from trialboot.core.errors import HostError
 from trialboot.core.facts import Unknown
 from trialboot.features.load_test.probes import run_feature_probes
@@ -131,8 +132,7 @@ def test_bpf_error_without_verifier_log_is_unknown(tmp_path: Path, error: OSErro
 
 @pytest.fixture
 def _root() -> None:
-    if os.geteuid() != 0:
-        pytest.skip("needs root: it asks in a network namespace of its own")
+    require_sys_admin("for a network namespace")
 
 
 @pytest.mark.usefixtures("_root")
