@@ -147,7 +147,9 @@ def test_silence_under_a_watchdog_is_no_hang(protection: Any, seconds: float) ->
     assert make_booted_event(outlook).silent_seconds == seconds
 
 
-@pytest.mark.parametrize(("verdict", "pause"), [(SOUND, HOUR), (CUT_OFF, DAY), (None, DAY)])
+@pytest.mark.parametrize(
+    ("verdict", "pause"), [(SOUND, HOUR), (CUT_OFF, DAY), (UNSURE, DAY), (None, DAY)]
+)
 def test_pause_is_longer_while_the_node_is_not_sound(verdict: Any, pause: float) -> None:
     trial = replace(PAUSED, judged=verdict)
     assert second_trial_at(trial, DOUBT, DEFAULTS) == add_seconds(AT, pause)

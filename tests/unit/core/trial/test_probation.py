@@ -413,3 +413,19 @@ def test_recall_is_ignored_if_host_is_on_trial_unpinned_or_lacks_previous_known_
 def test_recall_is_undone_if_the_previous_known_good_is_damaged() -> None:
     trial = step(step(BLESSED, RECALL, POLICY).trial, UNKEPT, POLICY).trial
     assert (trial.known_good, trial.condemned, trial.wants_reboot) == (NEW.boot_set, (), "")
+
+
+def test_earlier_power_cut_does_not_excuse_a_panic_to_the_fleet() -> None:
+    power_cut = replace(old_panic(), how=Ending.UNKNOWN)
+    assert why_crashes_block_fleet(after(GUARDED, Ending.PANIC, past=(power_cut,)))
+
+
+def test_crash_of_same_kernel_with_other_firmware_does_not_count() -> None:
+    other = replace(NEW, boot_set=replace(NEW.boot_set, firmware="other"))
+    assert after(replace(BLESSED, running=other), Ending.PANIC).probation == BLESSED.probation
+
+
+def test_no_guard_is_set_while_the_loader_reads_another_menu() -> None:
+    misled = replace(BLESSED, misled="another menu")
+    snapshot = events.SnapshotTaken(at=AT, wanted=NEW, once=None)
+    assert step(misled, snapshot, POLICY) == Decision(trial=misled)

@@ -119,3 +119,10 @@ def test_permission_is_denied_after_two_reservations_lead_to_no_trial(node: Node
     assert node.may_reboot().permission.why == IN_VAIN
     assert node.slots == set()
     assert node.shut_down() is Answer.WAIT
+
+
+def test_refusal_of_the_server_outweighs_a_reservation(node: Node) -> None:
+    node.may_reboot()
+    node.slots.clear()
+    node.slots.add("another node")
+    assert node.shut_down() is Answer.WAIT

@@ -183,6 +183,7 @@ def test_server_without_an_answer_does_not_assume_that_the_others_are_up(
     control_plane: Node,
 ) -> None:
     control_plane.poll(0)
+    control_plane.at(1).path("/proc/sys/kernel/random/boot_id").write_text("the next boot")
     control_plane.server.refuse_connections()
     with pytest.raises(ClusterAwayError):
         control_plane.poll(1)

@@ -66,6 +66,7 @@ BOARDS = {
     "and one in this pool": ([doubt("a", count=2, like="gpu"), retrying("x")], FAILED),
     "a doubt narrows a wide rollout": ([*FOUR, doubt("a"), says("b", Said.TRYING)], WAIT),
     "a later success answers it": ([retrying("a"), says("b", Said.SOUND, 101)], GO),
+    "not one in another pool": ([retrying("a"), says("b", Said.SOUND, 101, like="gpu")], WAIT),
     "one accident hits a batch": ([*FOUR, doubt("a"), doubt("b", 159), retrying("x", 300)], GO),
     "two accidents": ([*FOUR, doubt("a"), doubt("b", 160)], FAILED),
     "sixteen outweigh one": ([*others(Said.SOUND), retrying("a")], GO),

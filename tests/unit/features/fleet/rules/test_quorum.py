@@ -21,7 +21,11 @@ from trialboot.features.fleet.rules.poll import (
     decide_entry_and_permission,
 )
 from trialboot.features.fleet.rules.poll_times import LocalFleetState, seconds_until_next_poll
-from trialboot.features.fleet.rules.quorum import new_quorum_turn, why_quorum_waits
+from trialboot.features.fleet.rules.quorum import (
+    keep_quorum_turn,
+    new_quorum_turn,
+    why_quorum_waits,
+)
 
 IDLE = this_node(BLESSED, claim=None, is_control_plane=True)
 WAITING = waiting_node(is_control_plane=True)
@@ -109,3 +113,8 @@ def test_server_polls_each_minute_with_the_turn_and_at_once_after_a_boot() -> No
     )
     assert seconds_until_next_poll(known, now=at(100)) == 60
     assert seconds_until_next_poll(replace(known, asked=None), now=at(100)) == 0
+
+
+def test_second_reboot_renews_the_turn_of_the_first() -> None:
+    renewed = keep_quorum_turn(board(HELD), "me", REBOOTED, at(200), is_due=True)
+    assert renewed == new_quorum_turn("me", REBOOTED, at(200))
