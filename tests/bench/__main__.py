@@ -34,10 +34,10 @@ def table(rows: list[dict[str, Any]]) -> list[str]:
 
 
 def main() -> None:
+    _RESULT.parent.mkdir(exist_ok=True)
     rows: list[dict[str, Any]] = []
     for name in sys.argv[1:] or sorted(path.stem[6:] for path in _HERE.glob("bench_*.py")):
         rows += importlib.import_module(f"tests.bench.bench_{name}").figures()
-    _RESULT.parent.mkdir(exist_ok=True)
     _RESULT.write_text(json.dumps(rows, indent=1) + "\n", encoding="utf-8")
     print("\n".join(table(rows)))
     print(f"\nkept in {_RESULT}")

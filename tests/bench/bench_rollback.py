@@ -47,7 +47,7 @@ _ARMED: Final = flat_trial(known_good=GOOD.boot_set, pinned=True, phase=Phase.AR
 
 def figures() -> list[dict[str, Any]]:
     """Give the least of a few rollbacks, beside hashing the same files by hand."""
-    with tempfile.TemporaryDirectory(dir=Path(__file__).parents[2]) as folder:
+    with tempfile.TemporaryDirectory(dir=Path(__file__).parents[2] / "build") as folder:
         root = Path(folder)
         host, wanted = make_host_to_pin(root)
         pin_all(host, wanted)

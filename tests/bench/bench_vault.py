@@ -36,7 +36,7 @@ _MEBIBYTE = 1 << 20
 
 def figures() -> list[dict[str, Any]]:
     """Keep 3,500 firmware files and 4,000 modules, on the file system of this folder."""
-    with tempfile.TemporaryDirectory(dir=Path(__file__).parents[2]) as folder:
+    with tempfile.TemporaryDirectory(dir=Path(__file__).parents[2] / "build") as folder:
         host = folder_host(Path(folder))
         made = _make(host)
         rows = [
@@ -45,7 +45,7 @@ def figures() -> list[dict[str, Any]]:
             _space(host),
             _verify(host, made),
         ]
-    with tempfile.TemporaryDirectory(dir=Path(__file__).parents[2]) as folder:
+    with tempfile.TemporaryDirectory(dir=Path(__file__).parents[2] / "build") as folder:
         return [*rows, _pin(Path(folder))]
 
 
