@@ -6,11 +6,10 @@ Every key has a default. An unknown key is an error that names it.
 import math
 from collections.abc import Iterator, Mapping
 from contextlib import suppress
-from dataclasses import field
+from dataclasses import dataclass, field
 from typing import Any, Final
 
 from trialboot.core.addresses import iter_address_setting_errors
-from trialboot.core.dataclass import dataclass
 from trialboot.core.errors import ConfigError
 from trialboot.core.facts import Unknown
 from trialboot.core.formats.settings import build_settings_dataclass, read_settings

@@ -37,8 +37,6 @@ _COMMAND: Final = """
 import sys
 from pathlib import Path
 from trialboot.cli.commands import main
-from trialboot.host.garbage_collector import reduce_garbage_collection
-reduce_garbage_collection()
 from trialboot.core.errors import HostError
 from trialboot.host.door import Host, utc_now
 def refuse(*_, **__): raise HostError("not on this host")

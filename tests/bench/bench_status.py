@@ -15,8 +15,6 @@ _COMMAND: Final = """
 import sys
 from pathlib import Path
 from trialboot.cli.commands import main
-from trialboot.host.garbage_collector import reduce_garbage_collection
-reduce_garbage_collection()
 from trialboot.host.door import Host, utc_now
 sys.exit(main(["status"], Host(root=Path(sys.argv[1]), now=utc_now)))
 """

@@ -4,7 +4,6 @@ import traceback
 from typing import Final
 
 from trialboot.cli.commands import main as run
-from trialboot.host.garbage_collector import reduce_garbage_collection
 from trialboot.host.output import print_error
 
 FAULT: Final = 70
@@ -13,7 +12,6 @@ FAULT: Final = 70
 
 def main() -> int:
     """Run the command of this process. A fault in trialboot has an exit code of its own."""
-    reduce_garbage_collection()
     try:
         return run()
     except Exception:  # noqa: BLE001  whatever it is, 1 would be an answer

@@ -1,6 +1,7 @@
 """Parses the command line, with grouped help, examples, and suggestions for typing mistakes."""
 
 import argparse
+import re
 import sys
 from collections.abc import Iterable, Mapping, Sequence
 from difflib import get_close_matches
@@ -9,7 +10,6 @@ from typing import Any, Final, NoReturn
 from trialboot import __version__
 from trialboot.cli.arguments import Option
 from trialboot.core.plain_text import escape_unprintable
-from trialboot.core.regex import regex
 from trialboot.host.output import write_and_flush
 from trialboot.report.layout import (
     Block,
@@ -22,7 +22,7 @@ from trialboot.report.layout import (
 
 _DEFAULT: Final = "status"
 _OWN_OPTIONS: Final = ("-h", "--help", "--version")
-_OPTION: Final = regex(r"--[a-z-]+")
+_OPTION: Final = re.compile(r"--[a-z-]+")
 _USAGE: Final = "trialboot [COMMAND] [OPTION]..."
 _ABOUT: Final = "Automatic rollback for kernel, firmware and boot updates."
 

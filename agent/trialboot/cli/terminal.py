@@ -5,6 +5,7 @@ so that grep finds them.
 """
 
 import os
+import re
 import sys
 from collections.abc import Callable, Iterator, Mapping, Sequence
 from contextlib import contextmanager
@@ -12,12 +13,11 @@ from typing import Any, Final, TextIO
 
 from trialboot.core.errors import HostError
 from trialboot.core.plain_text import escape_to_single_line, to_printable_json
-from trialboot.core.regex import regex
 from trialboot.host.output import write_and_flush
 from trialboot.report.layout import Block, Style, detect_terminal_style, render_blocks
 from trialboot.report.state_file import FORMAT
 
-_FOR_ROOT: Final = regex(
+_FOR_ROOT: Final = re.compile(
     r"(?<=[«(])(?=trialboot (?:allow|arm|bless|contract|disarm|drill|go-alone|history|hold|"
     r"install|observe|release|report|retry|roll-back|uninstall|verify)\b|trialboot may-reboot &&"
     r"|systemctl (?:reboot|reset-failed|restart|start|stop)\b|journalctl\b"
@@ -26,7 +26,7 @@ _FOR_ROOT: Final = regex(
 """Matches the position before a command in a message, if only root can use that command."""
 
 
-_BAD: Final = regex(r"^(?:no|trialbootd does not run)(?=[:;.]|$)")
+_BAD: Final = re.compile(r"^(?:no|trialbootd does not run)(?=[:;.]|$)")
 """Matches the start of a refusal, in an answer that is only lines."""
 _CLEAR: Final = "\x1b[H\x1b[J"
 _ERASE_LINE: Final = "\r\x1b[K"

@@ -13,6 +13,7 @@ import os
 import ssl
 from collections.abc import Iterator
 from contextlib import contextmanager, suppress
+from dataclasses import dataclass
 from email.utils import parsedate_to_datetime
 from math import inf
 from pathlib import PurePosixPath
@@ -27,7 +28,6 @@ from trialboot.cluster.credential import (
 )
 from trialboot.cluster.kubeconfig import Kubeconfig, Source
 from trialboot.cluster.plugin import with_credential_from_plugin
-from trialboot.core.dataclass import dataclass
 from trialboot.core.errors import ClusterAwayError, ClusterError, HostError, RefusedError
 from trialboot.core.timestamp import Timestamp, to_timestamp
 from trialboot.host.door import Host

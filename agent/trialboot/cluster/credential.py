@@ -7,13 +7,12 @@ written are refused.
 
 import os
 from contextlib import suppress
-from dataclasses import replace
+from dataclasses import dataclass, replace
 from math import inf
 from pathlib import PurePosixPath
 from typing import Final, TypeAlias
 
 from trialboot.cluster.kubeconfig import Kubeconfig, NoKubeconfigError, Source, parse_kubeconfig
-from trialboot.core.dataclass import dataclass
 from trialboot.core.errors import ClusterError, HostError
 from trialboot.core.formats.certificate import Certificate, parse_certificate
 from trialboot.host.door import Host

@@ -9,12 +9,12 @@ that is held up looks like the eviction of single pods, until it ends.
 """
 
 from collections.abc import Iterator, Mapping
+from dataclasses import dataclass
 from enum import Enum, auto
 from typing import Any, Final, TypeAlias
 
 from trialboot.cluster.api import Api, dict_or_empty, dicts_or_empty
 from trialboot.cluster.pod_list import pods_path, read_pod_pages
-from trialboot.core.dataclass import dataclass
 from trialboot.core.errors import ClusterError, RefusedError
 from trialboot.core.timestamp import Timestamp
 

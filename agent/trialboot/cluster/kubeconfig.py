@@ -3,6 +3,7 @@
 import base64
 import re
 from collections.abc import Mapping
+from dataclasses import dataclass
 from ipaddress import ip_address
 from pathlib import PurePosixPath
 from typing import Any, Final, TypeAlias
@@ -10,20 +11,18 @@ from urllib.parse import urlsplit
 
 import yaml
 
-from trialboot.core.dataclass import dataclass
 from trialboot.core.errors import ClusterError
-from trialboot.core.regex import regex
 
 _LOADER: Final = getattr(yaml, "CSafeLoader", yaml.SafeLoader)  # ten times as fast, if it is there
 _CONVERSION_ERRORS: Final = (ValueError, TypeError, AttributeError, OverflowError, RecursionError)
 """What PyYAML raises for dates, numbers and nesting that it cannot convert."""
 _WRONG_BLANKS: Final = {"\t": "a tab", "\N{NO-BREAK SPACE}": "a no-break space"}
-_QUOTED: Final = regex(r"'[^' ]{2,}'")
+_QUOTED: Final = re.compile(r"'[^' ]{2,}'")
 """Matches the words of the file that PyYAML repeats in a message, such as the name of a tag."""
-_LABEL: Final = regex(r"[a-z0-9_]([a-z0-9_-]{0,61}[a-z0-9_])?", re.ASCII | re.IGNORECASE)
+_LABEL: Final = re.compile(r"[a-z0-9_]([a-z0-9_-]{0,61}[a-z0-9_])?", re.ASCII | re.IGNORECASE)
 _MAX_NAME_LENGTH: Final = 253
 _PLUGIN_API_GROUP: Final = "client.authentication.k8s.io"
-_NOT_IN_ARGUMENT: Final = regex("[\0\ud800-\udfff]")
+_NOT_IN_ARGUMENT: Final = re.compile("[\0\ud800-\udfff]")
 """Matches the characters that an argument of a program cannot contain."""
 
 Source: TypeAlias = PurePosixPath | bytes

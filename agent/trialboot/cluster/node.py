@@ -6,7 +6,7 @@ GET is sent.
 
 import re
 from collections.abc import Callable, Mapping
-from dataclasses import replace
+from dataclasses import dataclass, replace
 from typing import Any, Final
 
 from trialboot.cluster import cordon
@@ -21,7 +21,6 @@ from trialboot.cluster.api import (
     raise_for_status,
 )
 from trialboot.cluster.drain import DrainProgress
-from trialboot.core.dataclass import dataclass
 from trialboot.core.errors import ClusterAwayError, ClusterError, RefusedError
 from trialboot.core.plain_text import escape_to_single_line
 from trialboot.core.trial.node import CONDITION, DesiredState, Notice

@@ -9,20 +9,19 @@ import base64
 import hashlib
 import json
 import os
+import re
 from collections.abc import Iterable, Mapping
 from contextlib import suppress
-from dataclasses import replace
+from dataclasses import dataclass, replace
 from datetime import datetime
 from pathlib import PurePosixPath
 from typing import Any, Final
 
 from trialboot.cluster.credential import Credential, require_writable_only_by_root
 from trialboot.cluster.kubeconfig import ExecPlugin, Kubeconfig
-from trialboot.core.dataclass import dataclass
 from trialboot.core.errors import ClusterAwayError, ClusterError, HostError
 from trialboot.core.formats.environment_file import parse_environment_file
 from trialboot.core.record import parse_record, to_json_value
-from trialboot.core.regex import regex
 from trialboot.host.door import Host
 from trialboot.host.files import write_durably
 
@@ -36,7 +35,7 @@ _EXPIRY_MARGIN: Final = 60.0
 """Seconds before its expiry at which a credential is no longer used."""
 _DEFAULT_LIFETIME: Final = 600.0
 """Seconds for which a credential without an expiry is used."""
-_FRACTION: Final = regex(r"\.\d+")
+_FRACTION: Final = re.compile(r"\.\d+")
 _SYSTEMD: Final = "org.freedesktop.systemd1"
 _PROPERTIES: Final = "org.freedesktop.DBus.Properties"
 _UNITS: Final = ("kubelet.service", "snap.kubelet-eks.daemon.service")

@@ -4,6 +4,7 @@ Each kubelet may read these. A poll sends three requests. The first one of a boo
 for the addresses of the Services.
 """
 
+import re
 from collections.abc import Iterator
 from dataclasses import replace
 from hashlib import sha256
@@ -13,7 +14,6 @@ from typing import Final
 from trialboot.cluster.api import Api, Body, dict_or_empty, dicts_or_empty, raise_for_status
 from trialboot.cluster.pod_list import read_pod_pages
 from trialboot.core.plain_text import escape_to_single_line
-from trialboot.core.regex import regex
 from trialboot.core.timestamp import NEVER, Timestamp, parse_rfc3339_time
 from trialboot.core.trial.node import CONTROL_PLANE_ROLES
 from trialboot.core.verify.cluster_view import Backend, ClusterView, NodePod, PodContainer, Service
@@ -26,7 +26,7 @@ _DNS_SERVICES: Final = "/api/v1/namespaces/kube-system/services?labelSelector=k8
 """kubeadm, k3s, RKE2, k0s, MicroK8s and the clouds all give their DNS Service this label."""
 _STORAGE: Final = frozenset({"persistentVolumeClaim", "ephemeral", "csi", "nfs", "iscsi", "fc"})
 """The sources of volumes that need a driver or a server."""
-_GATE: Final = regex(r"\btrialboot\W+(?:kured|may-reboot)\b")
+_GATE: Final = re.compile(r"\btrialboot\W+(?:kured|may-reboot)\b")
 _DNS_PORT: Final = 53
 _MULTIPLES: Final = {
     "": 1,

@@ -1,16 +1,16 @@
 """Validates the settings that name other hosts: active proof targets and a FleetLock server."""
 
+import re
 from collections.abc import Callable, Iterator
+from dataclasses import dataclass
 from typing import Any, Final
 from urllib.parse import urlsplit
 
-from trialboot.core.dataclass import dataclass
-from trialboot.core.regex import regex
 from trialboot.core.verify.proof import parse_target
 
 _MAX_TARGETS: Final = 16
 _PORTS: Final = {"https": 443, "http": 80}
-_GROUP: Final = regex(r"[a-zA-Z0-9.-]+")
+_GROUP: Final = re.compile(r"[a-zA-Z0-9.-]+")
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)

@@ -5,9 +5,8 @@ On any other architecture the boot is only observed, as far as that needs no val
 
 import struct
 from collections.abc import Callable, Mapping
+from dataclasses import dataclass
 from typing import Final
-
-from trialboot.core.dataclass import dataclass
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)

@@ -1,10 +1,9 @@
 """Defines what one boot loads, and the fingerprint by which two boot sets are compared."""
 
 from collections.abc import Sequence
+from dataclasses import dataclass
 from hashlib import sha256
 from typing import ClassVar, Final, NewType
-
-from trialboot.core.dataclass import dataclass
 
 Fingerprint = NewType("Fingerprint", str)
 """SHA-256 in hex over the identities of a boot set. Screens show its first 12 digits."""

@@ -1,6 +1,6 @@
 """Defines a candidate as other nodes know it."""
 
-from trialboot.core.dataclass import dataclass
+from dataclasses import dataclass
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)

@@ -1,13 +1,12 @@
 """Ranks the findings of a bad boot, so that every output leads with the same cause."""
 
+import re
 from collections.abc import Iterable
 from typing import Final
 
-from trialboot.core.regex import regex
-
-_REFUSAL: Final = regex(r"^the kernel refused |^load test: .* refuse[sd]")
+_REFUSAL: Final = re.compile(r"^the kernel refused |^load test: .* refuse[sd]")
 """Matches the reasons that quote the kernel. They explain the others."""
-_STATISTICS: Final = regex(r" \| processed \d+ insns \(limit \d+\)(?: [a-z_]+ \d+)*")
+_STATISTICS: Final = re.compile(r" \| processed \d+ insns \(limit \d+\)(?: [a-z_]+ \d+)*")
 """The last line of the eBPF verifier's log, which says nothing about a refusal."""
 
 

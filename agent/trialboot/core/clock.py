@@ -3,10 +3,8 @@
 A node may boot with a clock that is years ahead, until it is synchronised.
 """
 
-from dataclasses import replace
+from dataclasses import dataclass, replace
 from typing import Final
-
-from trialboot.core.dataclass import dataclass
 
 JUMP: Final = 60.0
 """The largest shift against the uptime, in seconds, that does not count as a jump of the clock."""

@@ -1,13 +1,13 @@
 """Reads the arguments of a kernel's command line."""
 
+import re
 from typing import Final
 
 from trialboot.core.facts import Unknown
-from trialboot.core.regex import regex
 
 # vt.handoff= is a message from Ubuntu's GRUB to Plymouth: some entries have it, some do not.
 _IGNORED_PREFIXES: Final = ("BOOT_IMAGE=", "initrd=", "vt.handoff=", "trialboot.")
-_ARGUMENT: Final = regex(r"""(?:\\["'\\]|"(?:\\.|[^"\\])*"|\S)+""")
+_ARGUMENT: Final = re.compile(r"""(?:\\["'\\]|"(?:\\.|[^"\\])*"|\S)+""")
 """Matches one argument of a command line, including spaces inside quotes."""
 
 

@@ -1,10 +1,9 @@
 """Parses durations as people write them: 2d, 1h30m, 90s."""
 
+import re
 from typing import Final
 
-from trialboot.core.regex import regex
-
-_PART: Final = regex(r"([0-9]{1,4})([dhms])")
+_PART: Final = re.compile(r"([0-9]{1,4})([dhms])")
 _SECONDS: Final = {"d": 86400, "h": 3600, "m": 60, "s": 1}
 
 

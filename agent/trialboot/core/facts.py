@@ -1,8 +1,7 @@
 """Defines the facts about a host that the daemon also needs, and `Unknown(why)`."""
 
+from dataclasses import dataclass
 from typing import NewType
-
-from trialboot.core.dataclass import dataclass
 
 BootId = NewType("BootId", str)
 """`/proc/sys/kernel/random/boot_id`: new at each kernel start, the same after a soft-reboot."""

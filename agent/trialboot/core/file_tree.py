@@ -1,9 +1,9 @@
 """Defines the files of a folder, and the hash by which two such trees are compared."""
 
 import hashlib
+from dataclasses import dataclass
 
 from trialboot.core.boot_set import ANY_NAME
-from trialboot.core.dataclass import dataclass
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)

@@ -1,6 +1,7 @@
 """Defines the running kernel."""
 
-from trialboot.core.dataclass import dataclass
+from dataclasses import dataclass
+
 from trialboot.core.facts import BootId
 
 

@@ -9,9 +9,7 @@ import json
 import re
 from typing import Any, Final
 
-from trialboot.core.regex import regex
-
-_QUOTED: Final = regex("«([^»]*)»")
+_QUOTED: Final = re.compile("«([^»]*)»")
 _MAX_REASON_LENGTH: Final = 1000
 """The maximum characters of a reason. It is shown at each login and stored with each decision."""
 _JOINERS: Final = "\N{ZERO WIDTH NON-JOINER}\N{ZERO WIDTH JOINER}"

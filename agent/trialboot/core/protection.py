@@ -1,8 +1,8 @@
 """Defines which failures of a trial a host undoes by itself."""
 
+from dataclasses import dataclass
 from typing import Final
 
-from trialboot.core.dataclass import dataclass
 from trialboot.core.facts import Unknown
 from trialboot.core.words import Level
 

@@ -1,15 +1,15 @@
 """Judges which failures of a trial a host undoes by itself, and what limits that."""
 
+import re
+from dataclasses import dataclass
 from typing import Final
 
 from trialboot.core.command_line import get_argument_value
-from trialboot.core.dataclass import dataclass
 from trialboot.core.facts import Unknown
 from trialboot.core.protection import Protection
-from trialboot.core.regex import regex
 from trialboot.core.words import Level
 
-_NUMBER: Final = regex(r"-?[0-9]+")
+_NUMBER: Final = re.compile(r"-?[0-9]+")
 ENVIRONMENT_BLOCK: Final = "GRUB's environment block"
 _WRITABLE: Final = frozenset({"ext2", "ext3", "ext4", "xfs", "vfat"})
 

@@ -6,13 +6,13 @@ Layouts and numbers: include/uapi/linux/bpf.h of the kernel.
 import ctypes
 import errno
 import os
+import re
 import struct
 from collections.abc import Callable, Iterator
 from contextlib import suppress
 from typing import Final, NamedTuple, TypeAlias
 
 from trialboot.core.architecture import BPF
-from trialboot.core.regex import regex
 from trialboot.host.c_library import LIBC, check_libc_result
 
 Attributes: TypeAlias = ctypes.Array[ctypes.c_char]
@@ -56,7 +56,7 @@ _FUNCTIONS: Final = 132
 """The offset in struct bpf_prog_info of the size, address and count of its function records."""
 _RECORD: Final = struct.Struct("=II")  # struct bpf_func_info: the first instruction, the type
 _VERIFIED: Final = 216
-_NUMBERED: Final = regex(r"_\d+$")
+_NUMBERED: Final = re.compile(r"_\d+$")
 _SYSCALL: Final = LIBC["syscall"]
 _SYSCALL.restype = ctypes.c_long
 _SYSCALL.argtypes = (ctypes.c_long, ctypes.c_int, ctypes.c_void_p, ctypes.c_uint)

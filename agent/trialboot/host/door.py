@@ -9,16 +9,15 @@ import os
 import re
 import time
 from collections.abc import Callable, Mapping
+from dataclasses import dataclass
 from datetime import datetime, timezone
 from functools import partial
 from pathlib import Path
 from typing import Any, Final
 
 from trialboot.core.architecture import Architecture, lookup_architecture
-from trialboot.core.dataclass import dataclass
 from trialboot.core.errors import HostError
 from trialboot.core.facts import BootId
-from trialboot.core.regex import regex
 from trialboot.core.timestamp import Timestamp, to_timestamp
 from trialboot.host.programs import ProgramResult, run_command, run_program_with_limits
 
@@ -52,7 +51,7 @@ def utc_now() -> datetime:
     return datetime.now(timezone.utc)
 
 
-_UPTIME: Final = regex(r"\d{1,12}\.\d{1,9}", re.ASCII)
+_UPTIME: Final = re.compile(r"\d{1,12}\.\d{1,9}", re.ASCII)
 
 
 class NotHandedInError(Exception):

@@ -2,17 +2,16 @@
 
 import re
 from collections.abc import Iterator
+from dataclasses import dataclass
 from functools import lru_cache
 from pathlib import Path
 from typing import Final
 
-from trialboot.core.dataclass import dataclass
 from trialboot.core.errors import HostError
 from trialboot.core.facts import Unknown
-from trialboot.core.regex import regex
 from trialboot.host.door import Host
 
-_MOUNT: Final = regex(
+_MOUNT: Final = re.compile(
     r"\d+ \d+ (\d{1,9}:\d{1,9}) (\S+) (\S+) [^\n]*? - (\S+) (?:(\S*) (\S+))?", re.ASCII
 )
 """Device, root, mount point, type, source, superblock options; skips other fields before `-`."""

@@ -6,9 +6,9 @@ Sockets that are opened inside stay there, and programs that are started inside 
 import os
 from collections.abc import Iterator
 from contextlib import AbstractContextManager, contextmanager
+from dataclasses import dataclass
 from typing import Final
 
-from trialboot.core.dataclass import dataclass
 from trialboot.host.c_library import LIBC, check_libc_result
 from trialboot.host.door import Host
 from trialboot.host.files import open_fd

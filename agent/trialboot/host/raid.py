@@ -6,10 +6,10 @@ Metadata 1.2 is 4 KiB after the start of a member, and the array stores nothing 
 
 from collections.abc import Iterator
 from contextlib import suppress
+from dataclasses import dataclass
 from pathlib import Path
 from typing import Final
 
-from trialboot.core.dataclass import dataclass
 from trialboot.host.door import Host
 from trialboot.host.mounts import sysfs_name_to_device_path
 from trialboot.host.sectors import read_sectors, write_sectors

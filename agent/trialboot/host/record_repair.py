@@ -5,11 +5,11 @@ Only the process that writes a record repairs it, because two writers would undo
 
 from collections.abc import Iterator
 from contextlib import suppress
+from dataclasses import dataclass
 from pathlib import Path
 from typing import Final, TypeVar
 
 from trialboot.core import places
-from trialboot.core.dataclass import dataclass
 from trialboot.core.errors import HostError, StoreError
 from trialboot.core.facts import Unknown
 from trialboot.host import records

@@ -5,18 +5,18 @@ That file has a digest and the name of the file to check. Only its form is check
 the digest differs between distributions.
 """
 
+import re
 from pathlib import Path
 from typing import Final
 
 from trialboot.core.command_line import get_argument_value, is_fips_enabled
 from trialboot.core.errors import HostError
 from trialboot.core.facts import Unknown
-from trialboot.core.regex import regex
 from trialboot.host.door import Host
 from trialboot.loaders.boot_files import has_dracut
 from trialboot.loaders.menu_files import menu_path_to_host_path
 
-_LINE: Final = regex(r"([0-9a-fA-F]{64,128})([ \t]+\S+)?\s*")
+_LINE: Final = re.compile(r"([0-9a-fA-F]{64,128})([ \t]+\S+)?\s*")
 """SUSE's file has the digest alone."""
 _CHECKER: Final = "/usr/bin/sha512hmac"
 """The program that the module `fips` copies into the initrd. Debian's dracut comes without it."""

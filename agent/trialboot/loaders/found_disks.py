@@ -11,7 +11,6 @@ from typing import Final
 from trialboot.core.facts import Unknown
 from trialboot.core.loaders.grub_start import LABEL, PARTITION, UUID, MenuLocation
 from trialboot.core.loaders.menu import Menu, MenuEntry
-from trialboot.core.regex import regex
 from trialboot.host.door import Host
 from trialboot.host.mounts import (
     Mount,
@@ -27,11 +26,11 @@ from trialboot.loaders.boot_files import read_mounts_or_empty
 _PARTITIONS: Final = "/sys/class/block"
 _NO_DISKS: Final = ("loop", "nbd", "rbd")
 """Devices that GRUB does not see. Disk images of other machines may be attached as these."""
-_PARTITION: Final = regex(r"(hd\d+),(?:gpt|msdos)?(\d+)", re.ASCII)
+_PARTITION: Final = re.compile(r"(hd\d+),(?:gpt|msdos)?(\d+)", re.ASCII)
 """GRUB treats `hd0,2` and `hd0,gpt2` as the same partition."""
 _WITH_ID: Final = ("(lvm", "(mduuid/", "(cryptouuid/")
 """GRUB's names for volumes and arrays: they do not depend on the order of the disks."""
-_ENCODED: Final = regex(rb"\\x([0-9a-f]{2})")
+_ENCODED: Final = re.compile(rb"\\x([0-9a-f]{2})")
 
 
 def find_mount_for_grub_location(

@@ -5,11 +5,10 @@ import os
 import re
 from collections.abc import Iterator, Mapping
 from contextlib import contextmanager
+from dataclasses import dataclass
 from typing import Final, TypeAlias
 
-from trialboot.core.dataclass import dataclass
 from trialboot.core.errors import HostError, LoaderError
-from trialboot.core.regex import regex
 from trialboot.host.door import Host
 from trialboot.host.files import sync_folder
 from trialboot.host.journals import checkpoint_file_system_journal
@@ -26,7 +25,7 @@ _LOCALE_NAMES: Final = ("LC_ALL", "LC_MESSAGES", "LANG")
 """The variables that gettext checks for the locale of messages, in order."""
 _LANGUAGE: Final = "LANGUAGE"
 """The languages that gettext prefers to the locale's, unless the locale is C."""
-_LOCALE_LINE: Final = regex(
+_LOCALE_LINE: Final = re.compile(
     r"""\s*(?:export\s+)?(LC_ALL|LC_MESSAGES|LANG|LANGUAGE)=(["']?)([\w.@:-]*)\2\s*(?:#.*)?""",
     re.ASCII,
 )

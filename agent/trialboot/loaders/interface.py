@@ -2,9 +2,9 @@
 
 from abc import ABC, abstractmethod
 from collections.abc import Iterable
+from dataclasses import dataclass
 from typing import ClassVar
 
-from trialboot.core.dataclass import dataclass
 from trialboot.core.errors import LoaderError
 from trialboot.core.facts import EntryId
 from trialboot.core.loaders.kept_boot import KeptBoot

@@ -28,7 +28,6 @@ from trialboot.core.loaders.own_entry import (
     describe_changed_bls_keys,
     find_foreign_commands,
 )
-from trialboot.core.regex import regex
 from trialboot.host.door import Host
 from trialboot.loaders.boot_files import ENTRIES, GRUB_CFG
 from trialboot.loaders.known_good_file import KNOWN_GOOD_FILE
@@ -36,7 +35,7 @@ from trialboot.loaders.menu_files import menu_path_to_host_path
 from trialboot.loaders.systemd_boot_files import boot_partition_mount_point
 
 _ENTRY: Final = "its boot entry now"
-_ASSIGNMENT: Final = regex(r"(\w+)=(.*)", re.ASCII)
+_ASSIGNMENT: Final = re.compile(r"(\w+)=(.*)", re.ASCII)
 
 
 class _ExpectedEntry(NamedTuple):

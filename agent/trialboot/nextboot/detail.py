@@ -1,11 +1,10 @@
 """Reads one boot set in detail: from the files of a menu entry, or from the vault."""
 
 from collections.abc import Iterable
-from dataclasses import field, replace
+from dataclasses import dataclass, field, replace
 
 from trialboot.core.boot_set import BootSet, combine_initrd_hashes
 from trialboot.core.command_line import normalize_command_line
-from trialboot.core.dataclass import dataclass
 from trialboot.core.facts import Unknown
 from trialboot.core.file_tree import Tree, hash_file_tree
 from trialboot.core.kernel import Kernel

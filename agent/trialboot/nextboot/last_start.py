@@ -1,7 +1,8 @@
 """Reads how the last boot went: what the boot loader started, and what was needed."""
 
+from dataclasses import dataclass
+
 from trialboot.core.command_line import get_argument_value
-from trialboot.core.dataclass import dataclass
 from trialboot.core.facts import Unknown
 from trialboot.core.kernel import Kernel
 from trialboot.core.loaders.menu import INSTEAD_WORD, Menu

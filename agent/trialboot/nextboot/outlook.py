@@ -1,13 +1,13 @@
 """Builds the outlook: what runs, what would boot next, and what that changes."""
 
 from collections.abc import Callable
+from dataclasses import dataclass
 from typing import TypeAlias
 
 from trialboot.config import read_config
 from trialboot.core.boot_set import UNREAD, BootSet, Fingerprint
 from trialboot.core.candidate import Candidate
 from trialboot.core.command_line import get_argument_value
-from trialboot.core.dataclass import dataclass
 from trialboot.core.errors import ConfigError, HostError
 from trialboot.core.facts import Unknown
 from trialboot.core.kernel import Kernel

@@ -5,6 +5,7 @@ Layouts: linux/bpf.h.
 """
 
 import os
+import re
 import struct
 from collections import Counter
 from collections.abc import Iterable, Iterator
@@ -14,7 +15,6 @@ from pathlib import Path
 from typing import Final
 
 from trialboot.core.facts import ProgramSize, Unknown
-from trialboot.core.regex import regex
 from trialboot.core.verify.cni import classify_pod_link
 from trialboot.core.verify.facts import BpfObjects
 from trialboot.host import bpf
@@ -23,8 +23,8 @@ from trialboot.host.door import Host
 MAX_PINS: Final = 10_000
 _MAX_PROGRAMS: Final = 10
 _PINS: Final = "/sys/fs/bpf"
-_WORD: Final = regex(r"[0-9A-Za-z]+")
-_NUMBER: Final = regex(r"[0-9a-f]{8,}|[0-9]+")
+_WORD: Final = re.compile(r"[0-9A-Za-z]+")
+_NUMBER: Final = re.compile(r"[0-9a-f]{8,}|[0-9]+")
 _LINK_TYPES: Final = (
     "unspecified", "raw_tracepoint", "tracing", "cgroup", "iter", "netns", "xdp", "perf_event",
     "kprobe_multi", "struct_ops", "netfilter", "tcx", "uprobe_multi", "netkit", "sockmap",

@@ -12,7 +12,6 @@ from typing import Final, TypeVar
 
 from trialboot.core.errors import HostError
 from trialboot.core.facts import Unknown
-from trialboot.core.regex import regex
 from trialboot.core.verify.host_facts import (
     BootMount,
     BusDevice,
@@ -42,9 +41,11 @@ _UNIT_FOLDERS: Final = (
 )
 """In systemd's order of precedence. Its generator has made a unit of each line of /etc/fstab."""
 _ENABLING_FOLDERS: Final = _UNIT_FOLDERS[:2]
-_OCTAL: Final = regex(r"\\([0-3][0-7]{2})")
+_OCTAL: Final = re.compile(r"\\([0-3][0-7]{2})")
 _MDADM_FILES: Final = ("mdadm.conf", "mdadm/mdadm.conf")
-_ARRAY_UUID: Final = regex(r"^[^#<\n]*\bUUID=[\"']?([0-9a-f:.-]+)", re.IGNORECASE | re.MULTILINE)
+_ARRAY_UUID: Final = re.compile(
+    r"^[^#<\n]*\bUUID=[\"']?([0-9a-f:.-]+)", re.IGNORECASE | re.MULTILINE
+)
 """The UUID of a line that is neither a comment nor that of an array to `<ignore>`."""
 _UUID_DIGITS: Final = 32
 _ATTACHED_DISKS: Final = ("loop", "nbd", "rbd", "drbd", "ublk")

@@ -9,7 +9,6 @@ from trialboot.core.errors import HostError
 from trialboot.core.facts import BootId, Unknown
 from trialboot.core.formats.elf import parse_build_id
 from trialboot.core.kernel import Kernel
-from trialboot.core.regex import regex
 from trialboot.host.door import Host
 
 _MAX_TEXT: Final = 16 << 10
@@ -24,13 +23,13 @@ _BY_KEXEC: Final = b"linux,booted-from-kexec"
 """What kexec_file_load(2) adds to the device tree outside x86 (Linux, drivers/of/kexec.c)."""
 _MAX_DEVICE_TREE: Final = 2 << 20
 """The maximum size of a device tree that the arm64 kernel maps, in bytes (MAX_FDT_SIZE)."""
-_LOADER: Final = regex(rb"(\d{1,9})\s*")
+_LOADER: Final = re.compile(rb"(\d{1,9})\s*")
 """Only x86 has this file. The lowest four bits are the loader's version, the others its type
 (Documentation/admin-guide/sysctl/kernel.rst)."""
 
-_RELEASE: Final = regex(r"^Linux version ([^\s/\0]{1,64}) ")
+_RELEASE: Final = re.compile(r"^Linux version ([^\s/\0]{1,64}) ")
 """A release has 64 characters at most (UTS_LEN) and is used as the name of a folder."""
-_BUILD: Final = regex(r"(?:^|\s)(#\d.*)")
+_BUILD: Final = re.compile(r"(?:^|\s)(#\d.*)")
 
 
 def read_running_kernel_info(host: Host) -> Kernel | Unknown:

@@ -22,7 +22,6 @@ from trialboot.core.formats import elf
 from trialboot.core.nextboot.facts import Driver, Module, ModuleFile, ModuleTree
 from trialboot.core.nextboot.used_modules import IN_TREE
 from trialboot.core.record import parse_record
-from trialboot.core.regex import regex
 from trialboot.host import kmod
 from trialboot.host.door import Host
 from trialboot.host.files import open_fd, reraise_oserror_as
@@ -56,7 +55,7 @@ interfaces are not listed, because FCoE disks appear below them."""
 _NO_DEVICE_IN: Final = frozenset({"system/memory", "system/node"})  # thousands on large machines
 _WENT_AWAY: Final = (errno.ENOENT, errno.ENODEV, errno.ENXIO, errno.ENOTDIR)
 _NOT_THERE: Final = Unknown(os.strerror(errno.ENOENT))
-_COUNT: Final = regex(r"\d{1,9}", re.ASCII)  # a C int
+_COUNT: Final = re.compile(r"\d{1,9}", re.ASCII)  # a C int
 
 
 def read_loaded_modules(

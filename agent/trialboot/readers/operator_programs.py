@@ -3,10 +3,10 @@
 import os
 import stat
 from collections.abc import Callable
+from dataclasses import dataclass
 from pathlib import Path
 from typing import Final
 
-from trialboot.core.dataclass import dataclass
 from trialboot.core.errors import HostError
 from trialboot.core.verify.operator_checks import CheckLevel, sanitize_output
 from trialboot.host.door import Host

@@ -5,10 +5,10 @@ It starts no process and takes no lock.
 
 import os
 import time
+from dataclasses import dataclass
 from datetime import datetime, timezone
 from typing import Final
 
-from trialboot.core.dataclass import dataclass
 from trialboot.core.facts import Package, Unknown
 from trialboot.core.packages.transaction import Condition, HalfDone, HistoryRecord
 from trialboot.core.timestamp import NEVER, Timestamp, to_timestamp

@@ -7,14 +7,13 @@ import re
 import socket
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 from contextlib import suppress
+from dataclasses import dataclass
 from ipaddress import IPv4Address, IPv4Network, IPv6Address, ip_address
 from itertools import islice
 from typing import Final, TypeAlias
 
-from trialboot.core.dataclass import dataclass
 from trialboot.core.errors import HostError
 from trialboot.core.facts import Unknown
-from trialboot.core.regex import regex
 from trialboot.core.verify.cni import NODE_DEVICES, classify_pod_link
 from trialboot.core.verify.proof import Means, Way
 from trialboot.host.door import Host
@@ -39,8 +38,8 @@ _MAX_PROCESSES: Final = 16  # per namespace, whose names are read
 _HOLDER: Final = "pause"
 _REJECT: Final = 0x200  # RTF_REJECT
 _UNPROVEN: Final = 0x08 | 0x40  # IFA_F_DADFAILED, IFA_F_TENTATIVE
-_LOCAL: Final = regex(r"\|-- (\S+)\n(?: +/.*\n)*? +/32 host LOCAL")
-_NAMED: Final = regex(r"^(\d+)\t(\S+?) *:", re.MULTILINE)
+_LOCAL: Final = re.compile(r"\|-- (\S+)\n(?: +/.*\n)*? +/32 host LOCAL")
+_NAMED: Final = re.compile(r"^(\d+)\t(\S+?) *:", re.MULTILINE)
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)

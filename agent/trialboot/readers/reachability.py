@@ -11,10 +11,10 @@ import socket
 import struct
 from collections.abc import Callable, Iterator, Sequence
 from contextlib import ExitStack
+from dataclasses import dataclass
 from itertools import chain
 from typing import Final
 
-from trialboot.core.dataclass import dataclass
 from trialboot.core.formats.dns import build_ptr_query, check_dns_response
 from trialboot.core.verify.proof import Means, Way
 from trialboot.host.door import Host

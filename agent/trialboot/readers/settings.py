@@ -14,7 +14,6 @@ from typing import Final
 from trialboot.core.errors import HostError
 from trialboot.core.facts import Unknown
 from trialboot.core.nextboot.facts import Setting
-from trialboot.core.regex import regex
 from trialboot.host.door import Host
 from trialboot.host.files import reraise_oserror_as
 from trialboot.host.hashes import file_sha256
@@ -36,7 +35,7 @@ _HASHED: Final = (
 """Files that are compared by their hash, and folders of such files."""
 
 _NETWORKD_CLEANUP: Final = ("ManageForeignRoutes", "ManageForeignRoutingPolicyRules")
-_LOADS_NOTHING: Final = regex(r"(?:\S*/)?(?:false|true)")
+_LOADS_NOTHING: Final = re.compile(r"(?:\S*/)?(?:false|true)")
 _SWAPPED: Final = str.maketrans("./", "/.")
 
 

@@ -9,13 +9,12 @@ import re
 from collections import defaultdict
 from collections.abc import Iterable
 from contextlib import suppress
+from dataclasses import dataclass
 from datetime import datetime, timezone
 from pathlib import Path
 from typing import Final
 
-from trialboot.core.dataclass import dataclass
 from trialboot.core.packages.note import HookNote, Leader
-from trialboot.core.regex import regex
 from trialboot.core.timestamp import NEVER, Timestamp, to_timestamp
 from trialboot.host.door import Host
 from trialboot.host.file_locks import is_file_locked
@@ -26,8 +25,8 @@ _MAX_NOTE_BYTES: Final = 65536
 _MAX_DRAFT_AGE: Final = 60.0
 """Seconds that a hook may take to write its note; it normally takes milliseconds."""
 _LAST_LINE: Final = b"\nend\n"
-_SECONDS: Final = regex(r"\d{1,12}(?:\.\d{1,9})?", re.ASCII)
-_NUMBER: Final = regex(r"\d{1,10}", re.ASCII)
+_SECONDS: Final = re.compile(r"\d{1,12}(?:\.\d{1,9})?", re.ASCII)
+_NUMBER: Final = re.compile(r"\d{1,10}", re.ASCII)
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)

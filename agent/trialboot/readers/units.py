@@ -3,6 +3,7 @@
 systemd does not know agents that a container runtime started.
 """
 
+import re
 from collections import Counter
 from collections.abc import Sequence
 from dataclasses import replace
@@ -10,7 +11,6 @@ from typing import Any, Final
 
 from trialboot.core.errors import HostError
 from trialboot.core.facts import Unknown
-from trialboot.core.regex import regex
 from trialboot.core.verify.cni import KUBELET_UNITS
 from trialboot.core.verify.facts import Agent, Cni, Process, Unit, UnitState, empty_if_unknown
 from trialboot.core.verify.refusals import extract_refusal_quote, select_refusal_quotes
@@ -21,12 +21,12 @@ from trialboot.host.reading import sanitize_line
 from trialboot.host.systemd import read_unit_property
 
 _ERRORS: Final = (
-    regex(
+    re.compile(
         r"level=fatal msg=(.+)|^F\d{4} .*?\] (.+)|^(panic: .+)|^Error: (.+)"
         r'|("(?:command failed|Failed to (?:run kubelet|start ContainerManager))".*)'
     ),
-    regex(r"level=error msg=(.+)|^E\d{4} .*?\] (.+)"),
-    regex(r"(\S.*)"),
+    re.compile(r"level=error msg=(.+)|^E\d{4} .*?\] (.+)"),
+    re.compile(r"(\S.*)"),
 )
 """How logrus, klog and Go write why a program ends; then their other errors; then any line."""
 

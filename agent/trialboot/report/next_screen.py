@@ -5,7 +5,6 @@ from collections import Counter
 from collections.abc import Iterator, Mapping, Sequence
 from typing import Any, Final, NamedTuple
 
-from trialboot.core.regex import regex
 from trialboot.core.words import KNOWN_GOOD, Area, Phase, Risk
 from trialboot.report.layout import (
     Block,
@@ -58,11 +57,11 @@ _USUAL: Final = frozenset(
     }
 )
 """What a thing was before a change, where that says nothing."""
-_HASH: Final = regex(r"[0-9a-f]{12}")
-_NOT_LISTED: Final = regex(r"([0-9]+) more")
+_HASH: Final = re.compile(r"[0-9a-f]{12}")
+_NOT_LISTED: Final = re.compile(r"([0-9]+) more")
 """The subject of the row that stands for the rest of very many changes."""
-_ARGUMENT: Final = regex(r'(?:"[^"]*"?|[^\s"])+')
-_MODALIAS: Final = regex(
+_ARGUMENT: Final = re.compile(r'(?:"[^"]*"?|[^\s"])+')
+_MODALIAS: Final = re.compile(
     r"(pci|usb):v(?:0000)?([0-9A-F]{4})[dp](?:0000)?([0-9A-F]{4})(?=sv|d)", re.ASCII
 )
 """The kernel's alias of a device, with vendor and device id (its scripts/mod/file2alias.c)."""

@@ -4,13 +4,12 @@ The JSON has a format number. Format 1 has all keys that `trialboot(1)` lists.
 """
 
 from collections.abc import Mapping
-from dataclasses import field, replace
+from dataclasses import dataclass, field, replace
 from typing import Any, Final
 
 from trialboot import __version__
 from trialboot.core.boot_set import BootSet
 from trialboot.core.cause import sort_cause_first
-from trialboot.core.dataclass import dataclass
 from trialboot.core.facts import Unknown
 from trialboot.core.gate.board import Asked
 from trialboot.core.nextboot.change import Change

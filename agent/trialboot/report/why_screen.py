@@ -4,7 +4,6 @@ import re
 from collections.abc import Iterator, Mapping
 from typing import Any, Final
 
-from trialboot.core.regex import regex
 from trialboot.core.timestamp import format_short_time
 from trialboot.core.words import SAME_FAULT, Control, Outcome, Phase
 from trialboot.report.blame import (
@@ -84,7 +83,7 @@ _STEPS: Final[Mapping[str, Cell]] = {
     "drill": "drill",
 }
 """The word in the timeline for each prefix of a moment."""
-_NOISE: Final = regex(r"^The next boot |^verdict worse: |\.? \([0-9a-f]{12}\)$", re.DOTALL)
+_NOISE: Final = re.compile(r"^The next boot |^verdict worse: |\.? \([0-9a-f]{12}\)$", re.DOTALL)
 """What is past by now, repeats the step, or only `status --verbose` needs."""
 _COMPARED: Final[Mapping[str | None, str]] = {
     Control.DOUBTED: "the fault may lie elsewhere; the known-good will show that",

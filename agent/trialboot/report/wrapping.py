@@ -1,15 +1,14 @@
 """Wraps a text between words. The daemon needs this for its notice, and no other layout."""
 
+import re
 import textwrap
 from typing import Final
 
-from trialboot.core.regex import regex
-
 WIDTH: Final = 80
 """The width of the console, and of a terminal that does not report its own."""
-_UNBREAKABLE: Final = regex(r"«[^»]*»|→ ")
+_UNBREAKABLE: Final = re.compile(r"«[^»]*»|→ ")
 """Text that is never broken: a command, so that it can be copied, and an arrow with its target."""
-_FINGERPRINT_IN_PATH: Final = regex(r"(?<=/)([0-9a-f]{12})[0-9a-f]{52}(?=/)")
+_FINGERPRINT_IN_PATH: Final = re.compile(r"(?<=/)([0-9a-f]{12})[0-9a-f]{52}(?=/)")
 """A boot set's fingerprint in a path, which is shortened to a glob: its first digits and `*`."""
 _NO_BREAK_SPACE: Final = "\N{NO-BREAK SPACE}"
 

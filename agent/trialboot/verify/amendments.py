@@ -3,6 +3,7 @@
 They are not in the configuration file, because the daemon reads that file and does not need them.
 """
 
+import re
 from typing import Final
 
 from trialboot.core.errors import ConfigError
@@ -13,14 +14,13 @@ from trialboot.core.formats.toml_file import (
     parse_document,
     raise_first_config_error,
 )
-from trialboot.core.regex import regex
 from trialboot.core.verify.contract import Amendments, parse_promise_line
 from trialboot.host.door import Host
 from trialboot.host.files import reraise_oserror_as
 
 PATH: Final = "/etc/trialboot/contract.toml"
 KEYS: Final = ("add", "ignore", "pin")
-_KIND: Final = regex(r"([A-Za-z ]+?) *: *")
+_KIND: Final = re.compile(r"([A-Za-z ]+?) *: *")
 """What a line begins with, as people type it: `Link:usb*` is `link: usb*`."""
 
 

@@ -4,9 +4,9 @@ systemd starts the service in that namespace, so that our code need not enter a 
 """
 
 from collections.abc import Sequence
+from dataclasses import dataclass
 from typing import BinaryIO, Final
 
-from trialboot.core.dataclass import dataclass
 from trialboot.core.errors import HostError
 from trialboot.core.facts import Unknown
 from trialboot.core.verify.proof import Way

@@ -1,11 +1,10 @@
 """Verifies a boot: samples the node until there is a verdict."""
 
 from collections.abc import Callable
-from dataclasses import replace
+from dataclasses import dataclass, replace
 from typing import NamedTuple
 
 from trialboot.config import Config, VerifyConfig
-from trialboot.core.dataclass import dataclass
 from trialboot.core.facts import ApiServer, Unknown
 from trialboot.core.trial.control import last_candidate_faults
 from trialboot.core.trial.events import Judgement

@@ -1,11 +1,10 @@
 """Remembers what this node runs in service, and which pods do not get ready under the cordon."""
 
 from contextlib import suppress
-from dataclasses import replace
+from dataclasses import dataclass, replace
 from typing import Final
 
 from trialboot.core.boot_set import Fingerprint
-from trialboot.core.dataclass import dataclass
 from trialboot.core.errors import StoreError
 from trialboot.core.facts import Unknown
 from trialboot.core.trial.events import Judgement

@@ -5,14 +5,13 @@ there is no board: this worker reserves a slot for `may-reboot`, and gives slots
 """
 
 import sys
-from dataclasses import replace
+from dataclasses import dataclass, replace
 from typing import Final
 
 from trialboot.cluster.api import Api
 from trialboot.cluster.node import resolve_node_name
 from trialboot.cluster.view import has_control_plane_role, read_node_and_pods
 from trialboot.config import Config, is_armed, read_config
-from trialboot.core.dataclass import dataclass
 from trialboot.core.errors import ClusterAwayError, ClusterError, HostError
 from trialboot.core.facts import Unknown
 from trialboot.core.gate.armed import (

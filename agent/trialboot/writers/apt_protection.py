@@ -11,21 +11,20 @@ from pathlib import Path
 from typing import Final
 
 from trialboot.core.errors import HostError
-from trialboot.core.regex import regex
 from trialboot.host.door import Host
 from trialboot.host.files import remove_durably, reraise_oserror_as, write_durably
 
 FOLDER: Final = "/etc/apt/apt.conf.d"
 FILE: Final = f"{FOLDER}/02trialboot-known-good"
 """apt reads it at each start, and ignores drafts, whose names begin with a dot (apt.conf(5))."""
-_RELEASE: Final = regex(r"[A-Za-z0-9][A-Za-z0-9.+~_-]{0,99}", re.ASCII)
+_RELEASE: Final = re.compile(r"[A-Za-z0-9][A-Za-z0-9.+~_-]{0,99}", re.ASCII)
 """A kernel release in the name of a Debian package. It comes from a kernel image, so it must have
 no character with a meaning in apt.conf(5), or in regex(7) once dots and plus signs are escaped."""
 _SIGNED: Final = "(-(un)?signed)?"
 """The suffixes that Debian and Proxmox add after the release in kernel package names."""
 _PACKAGE_LISTS: Final = "/var/lib/dpkg/info"
 """One list of files for each package."""
-_PACKAGE: Final = regex(r"[a-z0-9][a-z0-9+.-]*", re.ASCII)
+_PACKAGE: Final = re.compile(r"[a-z0-9][a-z0-9+.-]*", re.ASCII)
 
 
 def protect_kernel_packages(host: Host, release: str) -> None:

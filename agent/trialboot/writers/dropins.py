@@ -4,9 +4,9 @@ Each file begins with `MARK`. A file without it is not ours, and is neither repl
 """
 
 from collections.abc import Mapping
+from dataclasses import dataclass
 from typing import Final
 
-from trialboot.core.dataclass import dataclass
 from trialboot.core.errors import HostError
 from trialboot.core.language import Word
 from trialboot.host.door import Host

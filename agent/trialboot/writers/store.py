@@ -4,17 +4,16 @@ How a record is written and read is in `host.records`. A file that cannot be rea
 it is renamed, with the time in its new name.
 """
 
+import re
 from contextlib import suppress
-from dataclasses import replace
+from dataclasses import dataclass, replace
 from typing import ClassVar, Final
 
 from trialboot.core import places
-from trialboot.core.dataclass import dataclass
 from trialboot.core.errors import StoreError
 from trialboot.core.facts import ApiServer, BootId, Package, Unknown
 from trialboot.core.gate.board import Asked, Membership, Waiting
 from trialboot.core.packages.transaction import Transaction
-from trialboot.core.regex import regex
 from trialboot.core.trial.after_downgrade import (
     is_placeholder_record,
     restore_pre_downgrade_decision,
@@ -92,7 +91,7 @@ DESIRED: Final = Record(f"{STATE}/wish.json", DesiredState)
 NOTICES_REMEMBERED: Final = 64
 _SET_ASIDE_AS: Final = "set aside as"
 """Precedes a file's name in `Trial.report_only`. Older releases write it, so it is a format."""
-_SET_ASIDE: Final = regex(rf"{_SET_ASIDE_AS} (\S+)")
+_SET_ASIDE: Final = re.compile(rf"{_SET_ASIDE_AS} (\S+)")
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)

@@ -3,13 +3,11 @@
 import binascii
 import re
 from collections.abc import Iterator
+from dataclasses import dataclass
 from datetime import datetime, timezone
 from typing import Final
 
-from trialboot.core.dataclass import dataclass
-from trialboot.core.regex import regex
-
-_PEM: Final = regex(rb"-----BEGIN CERTIFICATE-----(.*?)-----END CERTIFICATE-----", re.DOTALL)
+_PEM: Final = re.compile(rb"-----BEGIN CERTIFICATE-----(.*?)-----END CERTIFICATE-----", re.DOTALL)
 _VERSION: Final = 0xA0
 """The tag of the only optional field before the subject."""
 _LONG_FORM: Final = 0x80

@@ -1,10 +1,9 @@
 """Parses the settings of kdump and systemd-pstore that decide where the log of a panic goes."""
 
+import re
 from typing import Final
 
-from trialboot.core.regex import regex
-
-_SETTING: Final = regex(r"""(?m)^[ \t]*(\w+)[ \t=]+["']?([^\s"'#]*)""")
+_SETTING: Final = re.compile(r"""(?m)^[ \t]*(\w+)[ \t=]+["']?([^\s"'#]*)""")
 _TARGETS: Final = ("SSH", "NFS", "FTP", "ssh", "nfs", "raw", "virtiofs", "ext4", "xfs", "btrfs")
 """A server or a device of its own: in capitals for Debian's kdump-tools, else for kdump.conf."""
 _FOLDERS: Final = ("KDUMP_COREDIR", "KDUMP_SAVEDIR", "path")

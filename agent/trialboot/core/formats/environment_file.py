@@ -3,11 +3,9 @@
 import re
 from typing import Final
 
-from trialboot.core.regex import regex
-
-_JOINED: Final = regex(r"(?<!\\)((?:\\\\)*)\\\n")
-_SETTING: Final = regex(r"\s*([A-Za-z_][A-Za-z0-9_]*)[ \t]*=[ \t]*", re.ASCII)
-_QUOTED: Final = regex(
+_JOINED: Final = re.compile(r"(?<!\\)((?:\\\\)*)\\\n")
+_SETTING: Final = re.compile(r"\s*([A-Za-z_][A-Za-z0-9_]*)[ \t]*=[ \t]*", re.ASCII)
+_QUOTED: Final = re.compile(
     r"""
     (?: '(?P<single>[^']*)'
       | "(?P<double>(?:[^"\\]|\\.)*)"
@@ -15,8 +13,8 @@ _QUOTED: Final = regex(
     """,
     re.VERBOSE | re.DOTALL,
 )
-_ESCAPED: Final = regex(r"\\(.)", re.DOTALL)
-_ESCAPED_IN_QUOTES: Final = regex(r'\\(["\\$`])')
+_ESCAPED: Final = re.compile(r"\\(.)", re.DOTALL)
+_ESCAPED_IN_QUOTES: Final = re.compile(r'\\(["\\$`])')
 
 
 def parse_environment_file(text: str) -> dict[str, str]:

@@ -5,11 +5,11 @@ searched, and may be packed: with gzip as a whole, or inside a self-extracting U
 zboot). Either may be a section of a UEFI stub.
 """
 
+import re
 from typing import Final, NamedTuple
 
 from trialboot.core.facts import Unknown
 from trialboot.core.formats.pe import parse_headers
-from trialboot.core.regex import regex
 
 HEAD: Final = 0x20000
 """The x86 banner is within this many bytes of the start: a 16-bit offset plus 0x200."""
@@ -17,8 +17,10 @@ HEAD: Final = 0x20000
 _BANNER_POINTER: Final = 0x20E
 _LONGEST_BANNER: Final = 512
 """In bytes. Release, build, and the builder's name and host are each about 64 at most."""
-_BANNER: Final = regex(r"[^\s/\0]{1,64}(\s|$)")
-_IN_IMAGE: Final = regex(rb"Linux version ([^\s/\0]{1,64} [^\n\0]{1,400}? #[0-9][^\n\0]{0,99})")
+_BANNER: Final = re.compile(r"[^\s/\0]{1,64}(\s|$)")
+_IN_IMAGE: Final = re.compile(
+    rb"Linux version ([^\s/\0]{1,64} [^\n\0]{1,400}? #[0-9][^\n\0]{0,99})"
+)
 """The text of /proc/version. Newer kernels have it twice, the first time without their build."""
 
 _GZIP: Final = b"\x1f\x8b"

@@ -3,12 +3,12 @@
 Format: Documentation/driver-api/early-userspace/buffer-format.rst of the kernel.
 """
 
+import re
 from collections.abc import Mapping
+from dataclasses import dataclass
 from typing import Final
 
-from trialboot.core.dataclass import dataclass
 from trialboot.core.facts import Unknown
-from trialboot.core.regex import regex
 
 HEADER: Final = 110
 """The size of the header before a member's name, in bytes."""
@@ -19,7 +19,7 @@ TRAILER: Final = "TRAILER!!!"
 """The name of an archive's last member."""
 
 _MAGICS: Final = (b"070701", b"070702")
-_FIELDS: Final = regex(rb"[0-9A-Fa-f]{104}")
+_FIELDS: Final = re.compile(rb"[0-9A-Fa-f]{104}")
 _FOLDER: Final = 0o040755
 _FILE: Final = 0o100000
 _FOREIGN_TOPS: Final = ("usr", "var")

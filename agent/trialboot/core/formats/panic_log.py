@@ -1,21 +1,20 @@
 """Parses the log that a kernel has saved at a crash."""
 
+import re
 from typing import Final
-
-from trialboot.core.regex import regex
 
 PANIC: Final = "Kernel panic - not syncing"
 MAX_LINES: Final = 6
 _MAX_LENGTH: Final = 200
 _BEFORE_PANIC: Final = 150
 """How many lines before a panic may belong to the oops that caused it."""
-_PREFIX: Final = regex(r"^(?:<\d+>)?(?:\[[^\]]*\])* ?")
-_HEADLINE: Final = regex(
+_PREFIX: Final = re.compile(r"^(?:<\d+>)?(?:\[[^\]]*\])* ?")
+_HEADLINE: Final = re.compile(
     rf"{PANIC}|BUG[: ]|Oops|general protection fault|Unable to handle|Internal error"
     r"|RIP: 0010|^pc : |CPU: \d+ .*Comm: |sysrq: Trigger a crash"
 )
-_RELEASE: Final = regex(r"CPU: \d+ .*Comm: .* (\d+\.\d+\S*) #\d")
-_ADDRESS: Final = regex(r"\bffff[0-9a-f]{12}\b")
+_RELEASE: Final = re.compile(r"CPU: \d+ .*Comm: .* (\d+\.\d+\S*) #\d")
+_ADDRESS: Final = re.compile(r"\bffff[0-9a-f]{12}\b")
 
 
 def extract_panic_lines(log: str) -> tuple[str, ...]:

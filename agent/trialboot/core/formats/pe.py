@@ -6,9 +6,8 @@ Microsoft's «PE Format», sections «COFF File Header», «Optional Header» an
 import re
 import struct
 from collections.abc import Mapping
+from dataclasses import dataclass
 from typing import Final, NamedTuple
-
-from trialboot.core.dataclass import dataclass
 
 HEAD: Final = 64 << 10
 """All headers are within this many bytes of the start; GRUB's and shim's use one KiB."""

@@ -9,8 +9,6 @@ import re
 import struct
 from typing import Final, TypeAlias
 
-from trialboot.core.regex import regex
-
 Generations: TypeAlias = tuple[tuple[str, int], ...]
 """Component -> generation."""
 
@@ -22,9 +20,9 @@ _MAX_VERSION_LENGTH: Final = 64
 """The maximum length of a version, in characters; a longer one is ignored."""
 _OFFSETS: Final = struct.Struct("<II")
 """The format version of `.sbatlevel`, and the automatic level's offset from that field's end."""
-_ROW: Final = regex(r"([^,]+),([0-9]{1,5})(?:,|$)")
+_ROW: Final = re.compile(r"([^,]+),([0-9]{1,5})(?:,|$)")
 """Component and generation, the first two columns."""
-_DATE: Final = regex(r"sbat,1,(\d{10})(?=[\n,]|\Z)", re.ASCII)
+_DATE: Final = re.compile(r"sbat,1,(\d{10})(?=[\n,]|\Z)", re.ASCII)
 
 
 def parse_sbat_generations(text: str) -> Generations:

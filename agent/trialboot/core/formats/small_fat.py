@@ -5,9 +5,8 @@ Fields and their order: "FAT: General Overview of On-Disk Format", version 1.03,
 """
 
 import struct
+from dataclasses import dataclass
 from typing import Final
-
-from trialboot.core.dataclass import dataclass
 
 SIZE: Final = 4096
 """The size of the file system, in bytes."""

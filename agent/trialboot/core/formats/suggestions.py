@@ -7,11 +7,11 @@ from collections.abc import Iterable, Iterator
 from difflib import get_close_matches
 from typing import Any, Final
 
-from trialboot.core.regex import regex
-
 _QUOTES: Final = str.maketrans(dict.fromkeys("“”„‟«»″", '"') | dict.fromkeys("‘’‚‛′", "'"))
-_HEADER: Final = regex(r"\s*\[+\s*([\w.-]+)\W*", re.ASCII)
-_SETTING: Final = regex(r"\s*([\w.-]+)\s*[:=]+\s*(.*?)[\s;,]*(?:\s#.*)?", re.ASCII | re.DOTALL)
+_HEADER: Final = re.compile(r"\s*\[+\s*([\w.-]+)\W*", re.ASCII)
+_SETTING: Final = re.compile(
+    r"\s*([\w.-]+)\s*[:=]+\s*(.*?)[\s;,]*(?:\s#.*)?", re.ASCII | re.DOTALL
+)
 _MAX_LINE_LENGTH: Final = 200
 """A longer line is not a typo, and would not help in a message."""
 _MAX_BITS: Final = 64
@@ -19,7 +19,7 @@ _BOOLEANS: Final = {
     **dict.fromkeys(("true", "yes", "on", "1"), True),
     **dict.fromkeys(("false", "no", "off", "0"), False),
 }
-_TIME: Final = regex(r"([0-9]+(?:\.[0-9]+)?)\s*([a-z]*)")
+_TIME: Final = re.compile(r"([0-9]+(?:\.[0-9]+)?)\s*([a-z]*)")
 _UNITS: Final = {
     **dict.fromkeys(("", "s", "sec", "second", "seconds"), 1),
     **dict.fromkeys(("m", "min", "minute", "minutes"), 60),

@@ -8,14 +8,12 @@ import re
 import sys
 from bisect import bisect_left
 from collections.abc import Iterator, Mapping, Sequence
-from dataclasses import field
+from dataclasses import dataclass, field
 from functools import cached_property
 from typing import Any, Final, TypeAlias
 
-from trialboot.core.dataclass import dataclass
 from trialboot.core.errors import ConfigError
 from trialboot.core.formats.suggestions import suggest_corrected_lines
-from trialboot.core.regex import regex
 
 if sys.version_info >= (3, 11):
     import tomllib
@@ -31,7 +29,7 @@ _MAX_MISTAKES: Final = 20
 """The search stops at this many, because each syntax error costs another parse of the file."""
 _MAX_BYTES: Final = 128 * 1024
 """The maximum file size: no hand-written file is larger, and each mistake takes several parses."""
-_TOKEN: Final = regex(
+_TOKEN: Final = re.compile(
     r'"""(?:[^\\]|\\.)*?"{3,5}'
     r"|'''.*?'{3,5}"
     r'|"(?:[^"\\\n]|\\.)*"'
@@ -40,9 +38,9 @@ _TOKEN: Final = regex(
     r"|[\[\]{}\n]",
     re.DOTALL,
 )
-_PLACE: Final = regex(r" \(at (?:line (\d+), column \d+|end of document)\)$")
+_PLACE: Final = re.compile(r" \(at (?:line (\d+), column \d+|end of document)\)$")
 """The position of a mistake, at the end of a `tomllib` error message."""
-_INVALID_BYTE: Final = regex("[\udc80-\udcff]")
+_INVALID_BYTE: Final = re.compile("[\udc80-\udcff]")
 """The surrogate that `decode` produces for a byte that is not valid UTF-8."""
 
 

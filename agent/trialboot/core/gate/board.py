@@ -6,12 +6,11 @@ that tries a candidate or has a result.
 
 from __future__ import annotations  # Python 3.10 resolves no name in quotes within tuple[...]
 
-from dataclasses import replace
+from dataclasses import dataclass, replace
 from typing import ClassVar, Final
 
 from trialboot.core.boot_set import Fingerprint
 from trialboot.core.candidate import Candidate as Candidate  # noqa: PLC0414  one place for all types
-from trialboot.core.dataclass import dataclass
 from trialboot.core.facts import EntryId, Unknown
 from trialboot.core.language import Word
 from trialboot.core.timestamp import NEVER, Timestamp, seconds_between

@@ -1,6 +1,7 @@
 """Decides whether the pin worker sets a one-shot at once, lets it wait, or leaves another's."""
 
-from trialboot.core.dataclass import dataclass
+from dataclasses import dataclass
+
 from trialboot.core.facts import EntryId, Unknown
 from trialboot.core.gate.board import Membership, Waiting
 from trialboot.core.loaders.menu import Menu, ResolvedEntry, resolve_next_boot_entry

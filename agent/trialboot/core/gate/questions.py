@@ -1,8 +1,8 @@
 """Distinguishes a `may-reboot` that is polled from one that a reboot follows."""
 
+from dataclasses import dataclass
 from typing import Final
 
-from trialboot.core.dataclass import dataclass
 from trialboot.core.timestamp import NEVER, Timestamp, seconds_between
 
 LONGEST_GAP: Final = 150.0

@@ -5,8 +5,9 @@ boot loader has no one-shot for it, so any reset boots the known-good. On every 
 also waits if the next boot is needed for other work, such as an offline update.
 """
 
+from dataclasses import dataclass
+
 from trialboot.core.boot_set import Fingerprint
-from trialboot.core.dataclass import dataclass
 from trialboot.core.facts import EntryId, Unknown
 from trialboot.core.gate.armed import armed_candidate_if_pinned
 from trialboot.core.gate.board import Asked

@@ -7,24 +7,23 @@ GRUB reads the same files differently: `blscfg.py`.
 
 import re
 from collections.abc import Iterator, Sequence
+from dataclasses import dataclass
 from functools import cmp_to_key, partial
 from typing import Final
 
-from trialboot.core.dataclass import dataclass
 from trialboot.core.facts import Unknown
 from trialboot.core.formats.quotes import strip_quotes
 from trialboot.core.loaders.uki import UnifiedImage
-from trialboot.core.regex import regex
 
 FILE_LIMIT: Final = 64 * 1024
 """The maximum size of a file, in bytes. A larger one is refused with a reason."""
 COUNT_LIMIT: Final = 1000
 """The maximum number of entries that are read."""
 
-_PIECES: Final = regex(r"[~^.-]|[0-9]+|[A-Za-z]+|[^~^.0-9A-Za-z-]+")
-_SKIPPED: Final = regex(r"[^~^.0-9A-Za-z-]")
+_PIECES: Final = re.compile(r"[~^.-]|[0-9]+|[A-Za-z]+|[^~^.0-9A-Za-z-]+")
+_SKIPPED: Final = re.compile(r"[^~^.0-9A-Za-z-]")
 _MARKS: Final = ("~", "", "-", "^", ".")
-_COUNTERS: Final = regex(r"\+([0-9]{1,9})(?:-[0-9]{1,9})?(?=\.(?:conf|efi)$)", re.IGNORECASE)
+_COUNTERS: Final = re.compile(r"\+([0-9]{1,9})(?:-[0-9]{1,9})?(?=\.(?:conf|efi)$)", re.IGNORECASE)
 _IMAGES: Final = ("linux", "efi", "uki", "uki-url")
 
 

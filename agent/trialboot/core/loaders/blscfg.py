@@ -6,22 +6,20 @@ file name with rpm's comparison, and the first line of each key counts.
 
 import re
 from collections.abc import Mapping, Sequence
-from dataclasses import field, replace
+from dataclasses import dataclass, field, replace
 from itertools import groupby
 from typing import Final
 
-from trialboot.core.dataclass import dataclass
 from trialboot.core.facts import EntryId, Unknown
 from trialboot.core.loaders.bls import EntryFile
 from trialboot.core.loaders.grub_lexer import VARIABLE, split_commands, to_kernel_command_line
 from trialboot.core.loaders.menu import MenuEntry
-from trialboot.core.regex import regex
 
-_FILE: Final = regex(r"([^.].*)\.conf", re.DOTALL)
-_PIECES: Final = regex(r"[~+]|[0-9]+|[A-Za-z]+")
+_FILE: Final = re.compile(r"([^.].*)\.conf", re.DOTALL)
+_PIECES: Final = re.compile(r"[~+]|[0-9]+|[A-Za-z]+")
 _LOWEST_FIRST: Final = ("~", "", "+")
 """Signs that sort below letters and numbers; the empty one is the end."""
-_REFERENCE: Final = regex(r"(\\?)\$(\w*) ?", re.ASCII)
+_REFERENCE: Final = re.compile(r"(\\?)\$(\w*) ?", re.ASCII)
 _ALLOCATION_UNIT: Final = 16
 """GRUB's heap hands out multiples of this many bytes; of twice as many on 64-bit platforms."""
 _ROOT: Final = "(${root})"

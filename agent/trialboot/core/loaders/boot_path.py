@@ -1,8 +1,7 @@
 """Defines where the path from the firmware to the host's boot menu may lead instead."""
 
+from dataclasses import dataclass
 from typing import NamedTuple
-
-from trialboot.core.dataclass import dataclass
 
 
 class MenuDiversion(NamedTuple):

@@ -14,9 +14,8 @@ from trialboot.core.loaders.menu import (
     TWICE,
     Menu,
 )
-from trialboot.core.regex import regex
 
-_DOUBLED: Final = regex(r"\\\\(?=x[0-9A-Fa-f]{2})")
+_DOUBLED: Final = re.compile(r"\\\\(?=x[0-9A-Fa-f]{2})")
 """The backslash of `\\xHH`: GRUB 2.06 doubles it, newer ones do not (grub-core/lib/cmdline.c)."""
 _IMAGE: Final = "BOOT_IMAGE="
 _OURS: Final = "trialboot."

@@ -6,10 +6,8 @@ only, later settings replace earlier ones, and `os_prefix` is prepended to all f
 
 import re
 from collections.abc import Mapping
+from dataclasses import dataclass
 from typing import Final
-
-from trialboot.core.dataclass import dataclass
-from trialboot.core.regex import regex
 
 _MODELS: Final[Mapping[str, frozenset[str]]] = {
     "500": frozenset({"pi5", "pi500"}),
@@ -30,7 +28,7 @@ _MODELS: Final[Mapping[str, frozenset[str]]] = {
 
 These boards run 64-bit kernels.
 """
-_MODEL_SECTION: Final = regex(r"(?:pi[0-9]+w?|cm[0-9]+s?)\+?")
+_MODEL_SECTION: Final = re.compile(r"(?:pi[0-9]+w?|cm[0-9]+s?)\+?")
 _NEVER: Final = frozenset({"none", "tryboot"})
 _BOOT_SETTINGS: Final = frozenset({
     *("kernel", "initramfs", "ramfsfile", "cmdline"),

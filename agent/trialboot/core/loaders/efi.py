@@ -5,14 +5,14 @@ variables) and 10.3 (device paths). A value with another layout is Unknown: it i
 not changed.
 """
 
+import re
 import struct
 from collections.abc import Iterable, Iterator, Mapping, Sequence
+from dataclasses import dataclass
 from typing import Final
 from uuid import UUID
 
-from trialboot.core.dataclass import dataclass
 from trialboot.core.facts import Unknown
-from trialboot.core.regex import regex
 
 ACTIVE: Final = 1
 """LOAD_OPTION_ACTIVE: the firmware may start it."""
@@ -22,7 +22,7 @@ TRIAL_ENTRY: Final = "trialboot trial"
 TRIAL_FOLDER: Final = "EFI/trialboot"
 """The folder of our entry's files on the ESP."""
 
-_NAME: Final = regex(r"Boot([0-9A-Fa-f]{4})")
+_NAME: Final = re.compile(r"Boot([0-9A-Fa-f]{4})")
 _NUMBER_COUNT: Final = 0x10000
 _NUMBER: Final = struct.Struct("<H")
 _OPTION: Final = struct.Struct("<IH")

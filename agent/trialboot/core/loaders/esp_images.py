@@ -2,10 +2,10 @@
 
 import re
 from collections.abc import Mapping, Sequence
+from dataclasses import dataclass
 from typing import Final
 
 from trialboot.core.architecture import Architecture
-from trialboot.core.dataclass import dataclass
 from trialboot.core.facts import Unknown
 from trialboot.core.loaders.efi import (
     TRIAL_FOLDER,
@@ -13,14 +13,13 @@ from trialboot.core.loaders.efi import (
     Partition,
     is_trialboot_load_option,
 )
-from trialboot.core.regex import regex
 
 _LOADERS: Final = ("shim", "grub", "boot")
 _STARTED_BY_SHIM: Final = ("grub", "mm")
 """The programs that shim starts from its own folder: GRUB, and MokManager for the owner's keys."""
-_MBR_ID: Final = regex(r"([0-9a-f]{8})-[0-9a-f]{2}")
-_GUID: Final = regex(r"([0-9a-f]{8})-([0-9a-f]{4})-([0-9a-f]{4})-([0-9a-f]{4}-[0-9a-f]{12})")
-_NUMBER: Final = regex(r"[0-9]{1,18}", re.ASCII)
+_MBR_ID: Final = re.compile(r"([0-9a-f]{8})-[0-9a-f]{2}")
+_GUID: Final = re.compile(r"([0-9a-f]{8})-([0-9a-f]{4})-([0-9a-f]{4})-([0-9a-f]{4}-[0-9a-f]{12})")
+_NUMBER: Final = re.compile(r"[0-9]{1,18}", re.ASCII)
 _SECTOR: Final = 512
 """udev's unit for offsets and sizes, in bytes, regardless of the disk's block size."""
 

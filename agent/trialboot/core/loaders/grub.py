@@ -6,11 +6,10 @@ is `Unknown`, never a guess.
 
 import re
 from collections.abc import Iterator, Mapping, Sequence
-from dataclasses import replace
+from dataclasses import dataclass, replace
 from functools import lru_cache, partial
 from typing import Final, NamedTuple
 
-from trialboot.core.dataclass import dataclass
 from trialboot.core.errors import LoaderError
 from trialboot.core.facts import EntryId, Unknown
 from trialboot.core.loaders.bls import EntryFile
@@ -38,7 +37,6 @@ from trialboot.core.loaders.menu import (
     known_good_fingerprint,
 )
 from trialboot.core.loaders.saved_entry import ONCE, with_one_shot
-from trialboot.core.regex import regex
 
 BLOCK_SIZE: Final = 1024
 """The size of an environment block, in bytes.
@@ -48,7 +46,7 @@ GRUB_ENVBLK_DEFAULT_SIZE in grub-core/lib/envblk.c.
 _HEADER: Final = b"# GRUB Environment Block\n"
 _FOLDER_CARRIERS: Final = frozenset({BOOT_NEXT, OWN_BLOCK, KEXEC})
 """The carriers that name a folder."""
-_SECONDS: Final = regex(r"\s*\d", re.ASCII)
+_SECONDS: Final = re.compile(r"\s*\d", re.ASCII)
 """A timeout. GRUB reads the leading number, and waits for a key without one, as with `-1`."""
 _SAVED_ENTRY: Final = "saved_entry"
 _MARK: Final = "\x01"
@@ -56,8 +54,8 @@ _MARK: Final = "\x01"
 _CARRIER: Final = "trialboot_carrier"
 _SOURCED: Final = ("custom.cfg", "user.cfg")
 """Files next to the menu that distributions source; missing unless the caller passes them."""
-_SOURCE: Final = regex(r"(?:^|[\s;])(?:source|configfile|\.)[ \t]+([^\s;]+)", re.MULTILINE)
-_MENU_FOLDER: Final = regex(r"^\$\{?(?:prefix|config_directory)\}?/")
+_SOURCE: Final = re.compile(r"(?:^|[\s;])(?:source|configfile|\.)[ \t]+([^\s;]+)", re.MULTILINE)
+_MENU_FOLDER: Final = re.compile(r"^\$\{?(?:prefix|config_directory)\}?/")
 
 
 @dataclass(frozen=True, slots=True)

@@ -10,12 +10,11 @@ from collections.abc import Callable, Mapping, Sequence
 from typing import Final
 
 from trialboot.core.loaders.grub_lexer import VARIABLE
-from trialboot.core.regex import regex
 
 FileCheck = Callable[[str, str], bool | None]
 """An option of `[` and a file -> whether it holds."""
 
-_LEADING_NUMBER: Final = regex(
+_LEADING_NUMBER: Final = re.compile(
     r"(-?)\s*(?:0[xX]([0-9a-fA-F]{1,15})|(0[0-7]{1,18})|([0-9]{1,18}))", re.ASCII
 )
 _TEXT: Final[Mapping[str, Callable[[str, str], bool]]] = {

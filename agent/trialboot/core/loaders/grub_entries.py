@@ -2,11 +2,10 @@
 
 import re
 from collections.abc import Callable, Iterator, Mapping, Sequence
-from dataclasses import field, replace
+from dataclasses import dataclass, field, replace
 from functools import partial
 from typing import Final, NamedTuple, TypeAlias
 
-from trialboot.core.dataclass import dataclass
 from trialboot.core.facts import EntryId
 from trialboot.core.loaders.bls import EntryFile
 from trialboot.core.loaders.blscfg import build_blscfg_entries
@@ -27,16 +26,15 @@ from trialboot.core.loaders.grub_interpreter import (
 )
 from trialboot.core.loaders.grub_lexer import VARIABLE, to_kernel_command_line
 from trialboot.core.loaders.menu import KNOWN_GOOD, TWICE, MenuEntry
-from trialboot.core.regex import regex
 
 _BLS_FOLDERS: Final = frozenset({"", "/loader/entries", "/boot/loader/entries"})
 _UNRESTRICTED: Final = "--unrestricted"
 _USERS: Final = "--users"
 _OPTIONS: Final = frozenset({"--class", "--hotkey", "--id", "--source", _USERS, _UNRESTRICTED})
-_REFUSED: Final = regex("-[hu]+|--(?:help|usage)(?:=.*)?|--unrestricted=.*", re.DOTALL)
+_REFUSED: Final = re.compile("-[hu]+|--(?:help|usage)(?:=.*)?|--unrestricted=.*", re.DOTALL)
 _REST: Final = "${rest}"
 """The value of `default` inside an entry or submenu: the part that follows its own name."""
-_SECONDS: Final = regex(r"\s*[0-9]", re.ASCII)
+_SECONDS: Final = re.compile(r"\s*[0-9]", re.ASCII)
 """A timeout. GRUB waits for a key if the value does not start with a digit, as with `-1`."""
 _HARMLESS: Final = frozenset({"${vt_handoff}", "${trialboot_instead}"})
 """Variables whose values neither change the boot set nor identify a boot."""

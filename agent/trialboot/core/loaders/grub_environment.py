@@ -3,9 +3,9 @@
 import json
 import re
 from collections.abc import Mapping
+from dataclasses import dataclass
 from typing import Final
 
-from trialboot.core.dataclass import dataclass
 from trialboot.core.facts import Unknown
 from trialboot.core.loaders.grub import (
     BLOCK_SIZE,
@@ -23,13 +23,12 @@ from trialboot.core.loaders.saved_entry import (
     SAVED,
     without_trialboot_settings,
 )
-from trialboot.core.regex import regex
 
 SECOND_BLOCK: Final = "env_block"
 """The variable of grubenv that gives the location of GRUB's second block."""
-_SECTORS: Final = regex(r"(\d{1,12})\+(\d{1,2})", re.ASCII)
+_SECTORS: Final = re.compile(r"(\d{1,12})\+(\d{1,2})", re.ASCII)
 _SECTOR: Final = 512
-_LINE: Final = regex(r"(?:\\[\s\S]|[^\\\n])*\n")
+_LINE: Final = re.compile(r"(?:\\[\s\S]|[^\\\n])*\n")
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)

@@ -6,14 +6,12 @@ between them afterwards is unknown, and appears as `${name}` in values that use 
 
 import re
 from collections.abc import Callable, Iterator, Mapping, Sequence
-from dataclasses import field, replace
+from dataclasses import dataclass, field, replace
 from typing import Final, NamedTuple, TypeAlias
 
-from trialboot.core.dataclass import dataclass
 from trialboot.core.loaders.grub_conditions import is_word_known_before_boot
 from trialboot.core.loaders.grub_lexer import GlobText, Variable, Words
 from trialboot.core.loaders.grub_script import Block, IfStatement, ScriptLoop, SimpleCommand
-from trialboot.core.regex import regex
 
 BOOT_ENTRIES: Final = "blscfg"
 SUBMENU: Final = "submenu"
@@ -36,12 +34,12 @@ _MAX_STEPS: Final = 20_000
 """The maximum number of commands in a run, without its entries; a generated menu has hundreds."""
 _MAX_CALL_DEPTH: Final = 40
 _SET_OPTIONS: Final = ("--set", "-s")
-_NO_BLANKS: Final = regex(r"[^ \t\n\r\f\v]+")
+_NO_BLANKS: Final = re.compile(r"[^ \t\n\r\f\v]+")
 _BLOCK: Final = "${block}"
 """Placeholder for a block that is passed to a command other than the menu commands."""
 _FILES: Final = "${files}"
 """Placeholder for the files that match a pattern."""
-_IS_PATTERN: Final = regex(r"[/(].*[*?]", re.DOTALL)
+_IS_PATTERN: Final = re.compile(r"[/(].*[*?]", re.DOTALL)
 _STATUS: Final[Mapping[bool | None, str]] = {True: "0", False: "1", None: "${status}"}
 
 

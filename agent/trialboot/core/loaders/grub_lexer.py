@@ -8,12 +8,11 @@ from collections.abc import Iterator
 from typing import Final, NamedTuple, TypeAlias
 
 from trialboot.core.facts import Unknown
-from trialboot.core.regex import regex
 
 Command = tuple[str, ...]
 """The words of one command. A brace is a command of its own; a variable stays `${name}`."""
 
-VARIABLE: Final = regex(r"\$\{\w+\}")
+VARIABLE: Final = re.compile(r"\$\{\w+\}")
 
 
 class Variable(NamedTuple):
@@ -46,7 +45,7 @@ class Token(NamedTuple):
 
 _NAME: Final = r"(?:[A-Za-z_]\w*(?!\w)|[0-9]+(?![0-9])|[?*@\#])"
 _VARIABLE: Final = rf"\$(?:\{{{_NAME}\}}|{_NAME})"
-_TOKEN: Final = regex(
+_TOKEN: Final = re.compile(
     rf"""
       (?P<blank>[ \t]+|\#.*)
     | (?P<word>(?:[^{{}}|&$;<> \t\n'"\\] | \\[\s\S] | '[^']*' | {_VARIABLE}
@@ -55,7 +54,7 @@ _TOKEN: Final = regex(
     """,
     re.VERBOSE | re.ASCII,
 )
-_PART: Final = regex(
+_PART: Final = re.compile(
     rf"""
       '(?P<single>[^']*)'
     | "(?P<double>(?:[^"\\] | \\[\s\S])*)"
@@ -65,14 +64,14 @@ _PART: Final = regex(
     """,
     re.VERBOSE | re.ASCII,
 )
-_IN_DOUBLE: Final = regex(rf"""\\([$"\\]|\n)|\$(?:\{{({_NAME})\}}|({_NAME}))""", re.ASCII)
-_WILD: Final = regex("[*?]")
+_IN_DOUBLE: Final = re.compile(rf"""\\([$"\\]|\n)|\$(?:\{{({_NAME})\}}|({_NAME}))""", re.ASCII)
+_WILD: Final = re.compile("[*?]")
 _ENDS: Final = frozenset({";", "\n"})
-_UNSAFE: Final = regex(r"[^\w@%+=:,./-]", re.ASCII)
-_UNSAFE_IN_DOUBLE: Final = regex(r'["$\\]')
-_ESCAPED: Final = regex(r"[\\'\"]")
-_PASSED_WORD: Final = regex(r'"(?:\\.|[^"\\])*"|(?:\\[^ ]|[^ "\\])+')
-_UNESCAPED: Final = regex(r"\\([\\'\"])")
+_UNSAFE: Final = re.compile(r"[^\w@%+=:,./-]", re.ASCII)
+_UNSAFE_IN_DOUBLE: Final = re.compile(r'["$\\]')
+_ESCAPED: Final = re.compile(r"[\\'\"]")
+_PASSED_WORD: Final = re.compile(r'"(?:\\.|[^"\\])*"|(?:\\[^ ]|[^ "\\])+')
+_UNESCAPED: Final = re.compile(r"\\([\\'\"])")
 
 
 def split_commands(text: str) -> list[Command]:

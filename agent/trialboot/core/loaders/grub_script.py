@@ -5,13 +5,12 @@ here: see `grub_interpreter.py`.
 """
 
 import re
+from dataclasses import dataclass
 from functools import lru_cache
 from typing import Final, NamedTuple, TypeAlias
 
-from trialboot.core.dataclass import dataclass
 from trialboot.core.errors import LoaderError
 from trialboot.core.loaders.grub_lexer import Token, Words, format_word, tokenize
-from trialboot.core.regex import regex
 
 DEEPEST: Final = 60
 """The maximum nesting depth of blocks; a generated menu reaches five."""
@@ -25,7 +24,7 @@ _SIGNS: Final = frozenset({"[[", "]]"})
 _END: Final = "\0"
 """The sign after the last token."""
 _SHOWN: Final = {"\n": "the end of the line", _END: "the end of the file"}
-_NAME: Final = regex(r"[A-Za-z_]\w*", re.ASCII)
+_NAME: Final = re.compile(r"[A-Za-z_]\w*", re.ASCII)
 
 
 class SimpleCommand(NamedTuple):

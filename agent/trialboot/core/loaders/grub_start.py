@@ -6,11 +6,10 @@ result of a search is represented by its search key, because only the host knows
 
 import re
 from collections.abc import Callable, Mapping, Sequence
-from dataclasses import field
+from dataclasses import dataclass, field
 from functools import partial
 from typing import Final, NamedTuple, TypeAlias
 
-from trialboot.core.dataclass import dataclass
 from trialboot.core.errors import LoaderError
 from trialboot.core.facts import Unknown
 from trialboot.core.loaders.grub_commands import COMMANDS, parse_search_arguments
@@ -23,7 +22,6 @@ from trialboot.core.loaders.grub_interpreter import (
     initial_script_state,
 )
 from trialboot.core.loaders.grub_script import parse_script
-from trialboot.core.regex import regex
 
 MENU: Final = "grub.cfg"
 STARTED_FROM: Final = "started-from"
@@ -37,9 +35,9 @@ PARTITION: Final = "partition"
 _MEMDISK: Final = "(memdisk)"
 _MEMDISK_SCRIPT: Final = f"normal {_MEMDISK}"
 """The first command of Debian's signed images; its script searches the ESP for a menu."""
-_ON_DEVICE: Final = regex(r"\(([^()]*)\)(.*)", re.DOTALL)
-_SAME_DISK: Final = regex(r",(?:gpt|msdos)?([0-9]{1,4})", re.ASCII)
-_FOUND: Final = regex(r"found([0-9]+)", re.ASCII)
+_ON_DEVICE: Final = re.compile(r"\(([^()]*)\)(.*)", re.DOTALL)
+_SAME_DISK: Final = re.compile(r",(?:gpt|msdos)?([0-9]{1,4})", re.ASCII)
+_FOUND: Final = re.compile(r"found([0-9]+)", re.ASCII)
 """Placeholder for the result of a search, by its number."""
 _KINDS: Final[Mapping[str, str]] = {
     **dict.fromkeys(("--fs-uuid", "-u"), UUID),

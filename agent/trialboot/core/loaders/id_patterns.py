@@ -3,20 +3,18 @@
 import re
 from typing import Final
 
-from trialboot.core.regex import regex
-
 _Ranges = tuple[tuple[str, str], ...]
 """One character of a pattern: the lowest and the highest character of each matching range."""
 Pattern = list[list[_Ranges]]
 """The parts of a pattern between its `*`."""
 _ANY: Final[_Ranges] = (("\0", "\U0010ffff"),)
-_TOKEN: Final = regex(
+_TOKEN: Final = re.compile(
     r"\\(?P<escaped>.)|(?P<any>\?)|(?P<star>\*)|\[(?P<set>\]?(?:\\.|[^\]\\])*)\]|(?P<plain>[^\\\[])",
     re.DOTALL,
 )
-_SPECIAL: Final = regex(r"[\\\[*?]")
+_SPECIAL: Final = re.compile(r"[\\\[*?]")
 _ESCAPED: Final = r"\\\g<0>"
-_RANGE: Final = regex(r"\\?(.)(?:-\\?(.))?", re.DOTALL)
+_RANGE: Final = re.compile(r"\\?(.)(?:-\\?(.))?", re.DOTALL)
 
 
 def escape_glob(text: str) -> str:

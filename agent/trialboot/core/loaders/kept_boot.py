@@ -1,7 +1,8 @@
 """Defines a kept boot set as boot loaders see it."""
 
+from dataclasses import dataclass
+
 from trialboot.core.boot_set import BootSet
-from trialboot.core.dataclass import dataclass
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)

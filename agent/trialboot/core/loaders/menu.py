@@ -6,16 +6,14 @@ and RHEL patch it) or systemd-boot (`systemd_boot.py`).
 
 import re
 from collections.abc import Iterator, Sequence
-from dataclasses import replace
+from dataclasses import dataclass, replace
 from typing import Final
 
 from trialboot.core import words
 from trialboot.core.boot_set import Fingerprint
 from trialboot.core.command_line import get_argument_value
-from trialboot.core.dataclass import dataclass
 from trialboot.core.facts import EntryId, Unknown
 from trialboot.core.loaders.uki import UnifiedImage
-from trialboot.core.regex import regex
 
 KNOWN_GOOD: Final = EntryId(words.KNOWN_GOOD)
 """Our entry. It is the first of the menu: GRUB boots it when it has lost all settings."""
@@ -61,9 +59,9 @@ NEEDS_INITRD: Final = (
 )
 _TOO_MANY_DIGITS: Final = 10
 """No index has this many digits. The limit exists because int() fails on several thousand."""
-_PARTS: Final = regex(r"(?:>>|[^>])+")
-_FIRST_PART: Final = regex(r"(?:>>|[^>])*")
-_ODD_NUMBER: Final = regex(r"(?!(?:0|[1-9][0-9]*)\Z)\s*[0-9]", re.ASCII)
+_PARTS: Final = re.compile(r"(?:>>|[^>])+")
+_FIRST_PART: Final = re.compile(r"(?:>>|[^>])*")
+_ODD_NUMBER: Final = re.compile(r"(?!(?:0|[1-9][0-9]*)\Z)\s*[0-9]", re.ASCII)
 """Text that GRUB parses as a number in its own way: leading blanks, `010`, `0x2`, `2x`."""
 
 

@@ -21,7 +21,6 @@ from trialboot.core.loaders.grub_script import (
     parse_script,
 )
 from trialboot.core.loaders.menu import GRUB_BLS, KNOWN_GOOD
-from trialboot.core.regex import regex
 
 _COMMANDS: Final = frozenset({
     *("load_video", "insmod", "set", "search", "cryptomount", "[", "true", "echo"),
@@ -33,11 +32,11 @@ _FOR_GRUB: Final = {"grub_users": "$grub_users"}
 _FOR_SYSTEMD_BOOT: Final = {"sort-key": "00-trialboot", "devicetree-overlay": ""}
 _WORD: Final = r"(?:trialboot\.[a-z]+=|initrd=\\trialboot\\)"
 """The start of a known-good argument. systemd-boot adds an `initrd=` for each loaded initrd."""
-_COPIED: Final = regex(rf"[ \t]{_WORD}[^ \t\r\n]*")
-_ANYWHERE: Final = regex(rf"(?:^|(?<=[\s\"'])){_WORD}")
-_OPTIONS: Final = regex(r"^[ \t]*options[ \t].*\n?", re.MULTILINE)
-_KEPT_KERNEL: Final = regex(r"^[ \t]*linux[ \t].*/trialboot/", re.MULTILINE)
-_NOTE: Final = regex(r"^[ \t]*#.*", re.MULTILINE)
+_COPIED: Final = re.compile(rf"[ \t]{_WORD}[^ \t\r\n]*")
+_ANYWHERE: Final = re.compile(rf"(?:^|(?<=[\s\"'])){_WORD}")
+_OPTIONS: Final = re.compile(r"^[ \t]*options[ \t].*\n?", re.MULTILINE)
+_KEPT_KERNEL: Final = re.compile(r"^[ \t]*linux[ \t].*/trialboot/", re.MULTILINE)
+_NOTE: Final = re.compile(r"^[ \t]*#.*", re.MULTILINE)
 
 
 def describe_argument_changes(found: str, written: str) -> str:

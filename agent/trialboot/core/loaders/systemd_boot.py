@@ -8,11 +8,10 @@ import json
 import re
 from collections import Counter
 from collections.abc import Sequence
-from dataclasses import asdict, replace
+from dataclasses import asdict, dataclass, replace
 from typing import Final
 
 from trialboot.core.architecture import X86_64
-from trialboot.core.dataclass import dataclass
 from trialboot.core.facts import EntryId, Unknown
 from trialboot.core.loaders.bls import (
     BootEntry,
@@ -32,7 +31,6 @@ from trialboot.core.loaders.menu import (
     known_good_fingerprint,
 )
 from trialboot.core.loaders.uki import ImageFile
-from trialboot.core.regex import regex
 
 LOADER_VENDOR: Final = "4a67b082-0a4c-41cf-b6c7-440b29bb8c4f"
 """The vendor GUID of the EFI variables (https://systemd.io/BOOT_LOADER_INTERFACE/)."""
@@ -49,12 +47,12 @@ LoaderEntryPreferred exists since version 260, and takes precedence over the def
 """
 
 _SAVED: Final = "@saved"
-_TIMEOUT: Final = regex(r"menu-(?:force|hidden|disabled)|[0-9]{1,10}", re.ASCII)
+_TIMEOUT: Final = re.compile(r"menu-(?:force|hidden|disabled)|[0-9]{1,10}", re.ASCII)
 _WAIT_FOREVER: Final = frozenset({"menu-force", "4294967295"})
 """The timeouts that make the menu wait for a key; bootctl writes the number."""
 _AUTOMATIC: Final = "auto-"
 """The id prefix of entries that systemd-boot detects: Windows, a shell, firmware settings."""
-_VERSION: Final = regex(r"systemd-boot (\d{1,4})", re.ASCII)
+_VERSION: Final = re.compile(r"systemd-boot (\d{1,4})", re.ASCII)
 _COUNTED_UNTIL, _PLAIN_SINCE = 256, 259
 """The last version whose ids contain boot counters, and the first whose ids never do.
 

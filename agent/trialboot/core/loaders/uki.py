@@ -8,14 +8,13 @@ that may change the boot and is not read here is Unknown.
 
 import re
 from collections.abc import Collection, Mapping, Sequence
+from dataclasses import dataclass
 from typing import Final, NamedTuple
 
 from trialboot.core.architecture import Architecture
-from trialboot.core.dataclass import dataclass
 from trialboot.core.facts import Unknown
 from trialboot.core.formats.pe import SectionHeader, parse_headers
 from trialboot.core.formats.quotes import strip_quotes
-from trialboot.core.regex import regex
 
 TEXT_LIMIT: Final = 64 * 1024
 """The maximum size of a text section, in bytes."""
@@ -30,9 +29,9 @@ _UNSUPPORTED: Final[Mapping[str, str]] = {
     ".pcrsig": "what it signs for a TPM would not fit a kept copy of its parts",
 }
 """Sections that change the boot, and why an image with such a section is refused."""
-_CONTROL: Final = regex(r"[\x00-\x1f\x7f]")
-_RELEASE: Final = regex(r"[A-Za-z0-9][A-Za-z0-9.+~_-]{0,63}", re.ASCII)
-_OS_KEY: Final = regex(r"[A-Z0-9_]+", re.ASCII)
+_CONTROL: Final = re.compile(r"[\x00-\x1f\x7f]")
+_RELEASE: Final = re.compile(r"[A-Za-z0-9][A-Za-z0-9.+~_-]{0,63}", re.ASCII)
+_OS_KEY: Final = re.compile(r"[A-Z0-9_]+", re.ASCII)
 _BLANKS: Final = " \t\v\f"
 
 

@@ -1,6 +1,7 @@
 """Defines the programs that start before the kernel: shim, GRUB, systemd-boot."""
 
-from trialboot.core.dataclass import dataclass
+from dataclasses import dataclass
+
 from trialboot.core.formats.sbat import Generations
 
 

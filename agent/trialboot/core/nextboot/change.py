@@ -1,9 +1,9 @@
 """Defines a change of the next boot."""
 
 from collections import Counter
+from dataclasses import dataclass
 from typing import Final
 
-from trialboot.core.dataclass import dataclass
 from trialboot.core.language import Word
 from trialboot.core.words import Area, Risk
 

@@ -1,8 +1,8 @@
 """Defines the facts about a host that its next boot can change: modules, devices, settings."""
 
+from dataclasses import dataclass
 from typing import Final
 
-from trialboot.core.dataclass import dataclass
 from trialboot.core.facts import Unknown
 
 _NOT_LOOKED_UP: Final = Unknown("drivers were not looked up")

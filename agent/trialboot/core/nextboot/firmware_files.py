@@ -1,18 +1,18 @@
 """Finds the firmware files that a kernel reads for the names that its modules ask for."""
 
 import posixpath
+import re
 from collections.abc import Sequence
 from fnmatch import filter as matching
 from typing import Final
 
 from trialboot.core.file_tree import Tree
-from trialboot.core.regex import regex
 
 _MAX_LINKS: Final = 40
 """The kernel's own limit (MAXSYMLINKS)."""
 _ROOTS: Final = ("/lib/firmware/", "/usr/lib/firmware/")
 _PACKED: Final = (".zst", ".xz")
-_WILDCARD: Final = regex(r"[*?[]")
+_WILDCARD: Final = re.compile(r"[*?[]")
 
 
 def has_wildcard(name: str) -> bool:

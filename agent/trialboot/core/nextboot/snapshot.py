@@ -1,9 +1,9 @@
 """Defines a snapshot of a host, and the facts in it that are compared to find changes."""
 
+from dataclasses import dataclass
 from typing import ClassVar, Final
 
 from trialboot.core.boot_set import BootSet
-from trialboot.core.dataclass import dataclass
 from trialboot.core.facts import BootId, EntryId, Package, Unknown
 from trialboot.core.file_tree import Tree
 from trialboot.core.kernel import Kernel

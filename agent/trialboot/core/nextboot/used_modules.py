@@ -4,18 +4,18 @@ A drain takes the users of such modules away, and after a reboot nothing loads t
 are back. So a use counts for some days. The network's modules are in `network_modules.py`.
 """
 
+import re
 from collections.abc import Iterable
+from dataclasses import dataclass
 from datetime import date
 from typing import Final
 
-from trialboot.core.dataclass import dataclass
 from trialboot.core.nextboot.facts import Module
-from trialboot.core.regex import regex
 
 KEPT_DAYS: Final = 7
 IN_TREE: Final = "kernel/"
 """The folder of the modules that came with the kernel. DKMS and others install beside it."""
-_GENERAL: Final = regex(
+_GENERAL: Final = re.compile(
     r"kernel/(?:arch|block|crypto|drivers|kernel|lib|mm|net|samples|security|sound|virt)/"
 )
 """Folders whose modules count only if they match `_FOR_WORK`.
@@ -24,7 +24,7 @@ Consoles, radios, sensors and sound cards are held open on hosts that do not nee
 algorithms have other providers in the next kernel. File systems always count, and so does what a
 distribution adds, such as Ubuntu's `kernel/zfs`.
 """
-_FOR_WORK: Final = regex(
+_FOR_WORK: Final = re.compile(
     r"kernel/(?:arch/\w+/kvm|net/(?:9p|ceph|sunrpc)|drivers/(?:"
     r"ata|block|md|message|mmc|nvdimm|nvme|scsi|target|ufs|usb/storage"
     r"|accel|gpu/drm/(?:amd/amdgpu|i915|nouveau|xe)|infiniband|vfio|vhost))/"

@@ -1,11 +1,11 @@
 """Compares two states of the package database, and finds the packages that a boot is made of."""
 
+import re
 from collections.abc import Iterable
+from dataclasses import dataclass
 from typing import Final
 
-from trialboot.core.dataclass import dataclass
 from trialboot.core.facts import Package, Unknown
-from trialboot.core.regex import regex
 
 
 @dataclass(frozen=True, slots=True, kw_only=True, order=True)
@@ -100,7 +100,7 @@ BOOT_PACKAGES: Final = (
 """Names of the packages that a boot is made of, in Debian, Ubuntu and Fedora: kernels, modules,
 firmware, microcode, builders of initrds, boot loaders, DKMS. They are extended regular expressions
 with the same meaning in Python and POSIX awk: `make renew` copies them to the hook of dpkg."""
-_BOOT_PACKAGES: Final = regex(f"^({'|'.join(BOOT_PACKAGES)})$")
+_BOOT_PACKAGES: Final = re.compile(f"^({'|'.join(BOOT_PACKAGES)})$")
 
 
 def has_boot_package(names: Iterable[str]) -> bool:

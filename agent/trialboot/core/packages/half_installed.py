@@ -1,9 +1,9 @@
 """Names the packages that are only half installed, and the command that finishes them."""
 
 from collections.abc import Iterable, Iterator
+from dataclasses import dataclass
 from typing import Final
 
-from trialboot.core.dataclass import dataclass
 from trialboot.core.packages.transaction import Condition, HalfDone
 
 _MAX_NAMES: Final = 3

@@ -1,10 +1,10 @@
 """Defines the note that a package manager's hook writes, and finds the leader of its run."""
 
 from collections.abc import Mapping
+from dataclasses import dataclass
 from itertools import dropwhile, takewhile
 from typing import Final
 
-from trialboot.core.dataclass import dataclass
 from trialboot.core.timestamp import NEVER, Timestamp
 
 

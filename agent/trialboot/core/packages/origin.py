@@ -6,30 +6,29 @@ kernel's metapackage is never removed or held. tests/system/test_undo_advice.py 
 
 import re
 from collections.abc import Sequence
+from dataclasses import dataclass
 from typing import Final
 
-from trialboot.core.dataclass import dataclass
 from trialboot.core.facts import Unknown
 from trialboot.core.packages.change import PackageChange, has_boot_package, merge_package_changes
 from trialboot.core.packages.transaction import Journal, Transaction
-from trialboot.core.regex import regex
 from trialboot.core.timestamp import Timestamp
 
-_KERNEL_PART: Final = regex(
+_KERNEL_PART: Final = re.compile(
     r"linux-(image|modules|binary|base)\b.*|(proxmox|pve)-kernel-\d.*|kernel([-\d].*)?"
 )
 """The boot packages that are released with each kernel, metapackages included."""
-_METAPACKAGE: Final = regex(
+_METAPACKAGE: Final = re.compile(
     r"linux-image-(?!unsigned-\d|uc-\d|.*-(dbg|dbgsym|template)$)[a-z].*"
     r"|linux-image-\d+\.\d+-[a-z][a-z0-9-]*(?<!-dbg)|(proxmox|pve)-kernel-\d+\.\d+"
 )
 _RPM_ARCHITECTURES: Final = frozenset({"aarch64", "i686", "noarch", "x86_64"})
 """Architecture names that rpm uses and dpkg does not."""
-_WITH_KERNEL: Final = regex(
+_WITH_KERNEL: Final = re.compile(
     r"linux-(headers|kbuild|tools|libc-dev|generic|virtual).*|kernel[\d.]*-.*"
 )
 """Packages that follow the kernel's version, and that a node does not run."""
-_NODE_PACKAGES: Final = regex(
+_NODE_PACKAGES: Final = re.compile(
     r"(lib)?([ixe]p?b?tables|nftables|nftnl|ipset|iproute|conntrack|containerd|runc|crun|cri-o"
     r"|docker|kube|k3s|rke2|cni|containernetworking|systemd|udev|netplan|network-?manager|ifupdown"
     r"|apparmor|seccomp|selinux|container-selinux|firewalld|ufw|util-linux|open-iscsi|nfs).*",

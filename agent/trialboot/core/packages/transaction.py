@@ -1,8 +1,8 @@
 """Defines a package transaction, and describes one in a line."""
 
+from dataclasses import dataclass
 from typing import Final
 
-from trialboot.core.dataclass import dataclass
 from trialboot.core.facts import BootId, Unknown
 from trialboot.core.language import Word
 from trialboot.core.packages.change import PackageChange

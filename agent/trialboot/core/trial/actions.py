@@ -1,9 +1,9 @@
 """Defines the actions of a decision as data. Each of them may be performed twice."""
 
+from dataclasses import dataclass
 from typing import ClassVar, TypeAlias
 
 from trialboot.core.boot_set import BootSet
-from trialboot.core.dataclass import dataclass
 from trialboot.core.facts import BootId, EntryId
 from trialboot.core.trial.node import DesiredState
 

@@ -1,9 +1,9 @@
 """Tracks since when this node has had an update that it does not run, and why."""
 
 from collections.abc import Iterator
+from dataclasses import dataclass
 from typing import ClassVar
 
-from trialboot.core.dataclass import dataclass
 from trialboot.core.facts import Unknown
 from trialboot.core.language import Word
 from trialboot.core.timestamp import Timestamp

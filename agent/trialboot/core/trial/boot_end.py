@@ -2,10 +2,9 @@
 
 from collections import Counter
 from collections.abc import Sequence
-from dataclasses import replace
+from dataclasses import dataclass, replace
 from typing import Final
 
-from trialboot.core.dataclass import dataclass
 from trialboot.core.facts import BootId
 from trialboot.core.language import Word
 from trialboot.core.timestamp import Timestamp

@@ -4,9 +4,8 @@ The times come from the API server, because a host's own clock may be wrong afte
 server was unreachable, the duration is unknown.
 """
 
-from dataclasses import replace
+from dataclasses import dataclass, replace
 
-from trialboot.core.dataclass import dataclass
 from trialboot.core.facts import BootId
 from trialboot.core.timestamp import Timestamp, seconds_between
 from trialboot.core.trial.node import DesiredState

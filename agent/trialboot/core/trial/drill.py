@@ -8,12 +8,11 @@ fleet is not asked.
 A boot without a network keeps running until its verdict triggers a reboot, as a candidate would.
 """
 
-from dataclasses import replace
+from dataclasses import dataclass, replace
 from datetime import datetime
 from typing import Final
 
 from trialboot.core.boot_set import BootSet
-from trialboot.core.dataclass import dataclass
 from trialboot.core.facts import BootId, EntryId
 from trialboot.core.timestamp import NEVER, Timestamp
 from trialboot.core.trial.actions import Reboot, Repair

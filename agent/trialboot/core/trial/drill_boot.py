@@ -1,8 +1,9 @@
 """Decides whether the running boot is the one that a drill must make fail."""
 
+from dataclasses import dataclass
+
 from trialboot.core.boot_set import BootSet
 from trialboot.core.command_line import normalize_command_line
-from trialboot.core.dataclass import dataclass
 from trialboot.core.facts import Unknown
 from trialboot.core.kernel import Kernel
 from trialboot.core.loaders.booted_entry import was_booted_from_known_good_entry

@@ -1,9 +1,9 @@
 """Defines the events that change a trial: what a boot or a snapshot shows, verdicts, requests."""
 
+from dataclasses import dataclass
 from typing import ClassVar, Final, TypeAlias
 
 from trialboot.core.boot_set import Fingerprint
-from trialboot.core.dataclass import dataclass
 from trialboot.core.facts import BootId, Unknown
 from trialboot.core.timestamp import NEVER, Timestamp
 from trialboot.core.trial.boot_end import BootEnd

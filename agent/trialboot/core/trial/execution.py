@@ -1,9 +1,8 @@
 """Decides how the actions of a decision are performed, and what follows if one of them fails."""
 
 from collections.abc import Sequence
-from dataclasses import replace
+from dataclasses import dataclass, replace
 
-from trialboot.core.dataclass import dataclass
 from trialboot.core.errors import NotGivenBackError, StoreError, TrialbootError, VaultError
 from trialboot.core.facts import BootId
 from trialboot.core.trial.actions import (

@@ -2,14 +2,12 @@
 
 import re
 from collections.abc import Sequence
+from dataclasses import dataclass
 from typing import Final
-
-from trialboot.core.dataclass import dataclass
-from trialboot.core.regex import regex
 
 PATIENCE: Final = 900.0
 """The longest time that a rollback waits, in seconds, except for package and firmware updates."""
-_NEVER_CUT_OFF: Final = regex(
+_NEVER_CUT_OFF: Final = re.compile(
     r"(?:\S*/)?(?:lib)?(?:apt|dpkg|dnf|rpm|packagekit|zypp|fwupd)", re.IGNORECASE
 )
 """Matches the start of the names under which package and firmware updates take their locks.

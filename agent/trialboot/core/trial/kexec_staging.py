@@ -4,7 +4,8 @@ When in doubt, the reboot is ordinary: it boots the known-good, which is the boo
 and the one-shot stays pending.
 """
 
-from trialboot.core.dataclass import dataclass
+from dataclasses import dataclass
+
 from trialboot.core.facts import EntryId, Unknown
 from trialboot.core.loaders.menu import (
     KEXEC,

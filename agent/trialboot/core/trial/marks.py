@@ -10,10 +10,10 @@ but nothing can have changed them either, so a restart boots what the shutdown r
 """
 
 from collections.abc import Collection, Sequence
+from dataclasses import dataclass
 
 from trialboot.core.boot_set import BootSet, Fingerprint
 from trialboot.core.command_line import get_argument_value, normalize_command_line
-from trialboot.core.dataclass import dataclass
 from trialboot.core.facts import BootId, EntryId, Unknown
 from trialboot.core.loaders.booted_entry import (
     boot_image_path,

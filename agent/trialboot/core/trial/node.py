@@ -3,10 +3,9 @@
 It is not a queue of requests: the worker updates the object until it matches.
 """
 
-from dataclasses import replace
+from dataclasses import dataclass, replace
 from typing import ClassVar, Final
 
-from trialboot.core.dataclass import dataclass
 from trialboot.core.timestamp import NEVER, Timestamp
 
 TRIAL_BEGINS: Final = "TrialRunning"

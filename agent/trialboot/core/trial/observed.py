@@ -3,11 +3,10 @@
 The state machine decides that, on a trial that is never stored and whose actions are dropped.
 """
 
-from dataclasses import replace
+from dataclasses import dataclass, replace
 from typing import ClassVar, Final
 
 from trialboot.core.boot_set import BootSet
-from trialboot.core.dataclass import dataclass
 from trialboot.core.facts import BootId, Unknown
 from trialboot.core.language import Word
 from trialboot.core.timestamp import Timestamp

@@ -1,9 +1,9 @@
 """Defines the outlook: the summary of the next boot on which the daemon bases its decisions."""
 
+from dataclasses import dataclass
 from typing import ClassVar
 
 from trialboot.core.boot_set import Fingerprint
-from trialboot.core.dataclass import dataclass
 from trialboot.core.facts import BootId, EntryId, Unknown
 from trialboot.core.nextboot.change import Change
 from trialboot.core.packages.change import PackageChange

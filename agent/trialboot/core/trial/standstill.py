@@ -10,6 +10,7 @@ leads to the known-good. The host is never rebooted out of the known-good, nor o
 entry, which a person must have picked.
 """
 
+from dataclasses import dataclass
 from typing import Final
 
 from trialboot.core.boot_set import BootSet
@@ -18,7 +19,6 @@ from trialboot.core.command_line import (
     normalize_command_line,
     without_argument,
 )
-from trialboot.core.dataclass import dataclass
 from trialboot.core.facts import Unknown
 from trialboot.core.kernel import Kernel
 from trialboot.core.loaders.booted_entry import (

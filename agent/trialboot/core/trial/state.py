@@ -1,11 +1,10 @@
 """Defines the state of a trial, the decision that changes it, and queries on both."""
 
-from dataclasses import field, replace
+from dataclasses import dataclass, field, replace
 from typing import ClassVar
 
 from trialboot.core.boot_set import BootSet, Fingerprint
 from trialboot.core.cause import sort_cause_first
-from trialboot.core.dataclass import dataclass
 from trialboot.core.facts import BootId
 from trialboot.core.timestamp import NEVER, Timestamp
 from trialboot.core.trial.actions import Action

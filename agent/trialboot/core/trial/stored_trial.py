@@ -1,9 +1,9 @@
 """Defines the flat form in which all releases store a trial."""
 
+from dataclasses import dataclass
 from typing import ClassVar
 
 from trialboot.core.boot_set import BootSet, Fingerprint
-from trialboot.core.dataclass import dataclass
 from trialboot.core.facts import BootId
 from trialboot.core.timestamp import NEVER, Timestamp
 from trialboot.core.trial.values import (

@@ -1,9 +1,9 @@
 """Defines the values of which the state of a trial is made."""
 
+from dataclasses import dataclass
 from typing import ClassVar, Final, Literal, TypeAlias
 
 from trialboot.core.boot_set import BootSet, Fingerprint
-from trialboot.core.dataclass import dataclass
 from trialboot.core.facts import BootId, EntryId
 from trialboot.core.language import Word
 from trialboot.core.timestamp import NEVER, Timestamp

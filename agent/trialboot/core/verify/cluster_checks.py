@@ -5,13 +5,13 @@ trial, or the known-good's boot that follows it. At rest a loss is a note, and t
 longer has its line.
 """
 
+import re
 from collections import Counter
 from collections.abc import Iterator, Sequence
 from dataclasses import replace
 from typing import Final
 
 from trialboot.core.facts import Unknown
-from trialboot.core.regex import regex
 from trialboot.core.verify.check_name import CheckName
 from trialboot.core.verify.cluster_promises import (
     NodeReady,
@@ -39,7 +39,7 @@ _LACKS_IMAGE: Final = frozenset(
     {"ErrImagePull", "ImagePullBackOff", "ErrImageNeverPull", "RegistryUnavailable"}
 )
 """The kubelet's reasons for a container whose image cannot be pulled."""
-_LACKS_OBJECT: Final = regex(r'^(?:configmap|secret) ".*" not found| find key \S+ in ')
+_LACKS_OBJECT: Final = re.compile(r'^(?:configmap|secret) ".*" not found| find key \S+ in ')
 """The kubelet's messages for a container whose ConfigMap or Secret is gone or incomplete."""
 RUNTIME_REFUSES: Final = frozenset({"StartError", "RunContainerError", "ContainerCannotRun"})
 """The kubelet's reasons for a container whose program was never started."""

@@ -1,9 +1,9 @@
 """Defines what a node promises to its cluster, and learns it from the API server's view."""
 
 from collections.abc import Mapping
+from dataclasses import dataclass
 from typing import ClassVar, Final
 
-from trialboot.core.dataclass import dataclass
 from trialboot.core.facts import Unknown
 from trialboot.core.verify.cluster_view import ClusterView, NodePod
 from trialboot.core.verify.promises import Promise

@@ -1,8 +1,8 @@
 """Defines what the API server reports about this node: its state, its pods, and two Services."""
 
+from dataclasses import dataclass
 from typing import ClassVar
 
-from trialboot.core.dataclass import dataclass
 from trialboot.core.timestamp import NEVER, Timestamp
 
 

@@ -7,11 +7,9 @@ work without. Sources: the CNIs' own code, as cited in each profile.
 
 import re
 from collections.abc import Callable, Iterable
+from dataclasses import dataclass
 from functools import lru_cache
 from typing import Final, TypeAlias
-
-from trialboot.core.dataclass import dataclass
-from trialboot.core.regex import regex
 
 PodClass: TypeAlias = Callable[[str], str | None]
 """Returns the class of pods that a link's name belongs to; None for a link of the node."""
@@ -68,7 +66,7 @@ class CniProfile:
 
 
 def _pod_link_pattern(pattern: str, name: str) -> PodLinkPattern:
-    return PodLinkPattern(pattern=regex(pattern), name=name)
+    return PodLinkPattern(pattern=re.compile(pattern), name=name)
 
 
 _VETH: Final = _pod_link_pattern(r"veth[0-9a-f]{8}", "veth*")
@@ -106,7 +104,7 @@ PROFILES: Final = (
         plugins=("calico",),
         containers=(("calico-node", "calico-node"),),
         pods=(_pod_link_pattern(r"cali[0-9a-z]+", "cali*"),),
-        temporary=regex(r"testTcxb?|cali_nk_probe"),
+        temporary=re.compile(r"testTcxb?|cali_nk_probe"),
         prefixes=("cali_", "calico_"),
         programs=(
             "cali_tc_preamble", "cali_xdp_preamble", "calico_connect_v4", "calico_connect_v46",
@@ -135,7 +133,7 @@ PROFILES: Final = (
         prefixes=("handle_ingress", "handle_egress"),
         programs=("handle_ingress", "handle_egress"),
         partial=True,
-        peers=regex(r"vlan\.eth\.\d+"),  # of a pod with a security group of its own
+        peers=re.compile(r"vlan\.eth\.\d+"),  # of a pod with a security group of its own
         attaches_nics=True,
         sets_macs=True,
     ),
@@ -152,7 +150,7 @@ PROFILES: Final = (
         name="kube-router",
         containers=(("kube-router", "kube-router"),),
         pods=(_VETH,),
-        peers=regex(r"tun-[0-9a-z]{1,11}"),
+        peers=re.compile(r"tun-[0-9a-z]{1,11}"),
         sees_bridged=True,
     ),
     CniProfile(
@@ -169,9 +167,9 @@ PROFILES: Final = (
 
 SERVICE_PROXIES: Final = ("kube-proxy",)
 """Agents that belong to no profile. With most CNIs they make Services reachable."""
-_BANDWIDTH_DEVICE: Final = regex(r"bw(?:p|cali)[0-9a-z]+")
+_BANDWIDTH_DEVICE: Final = re.compile(r"bw(?:p|cali)[0-9a-z]+")
 """Devices that limit one pod's bandwidth: containernetworking/plugins meta/bandwidth, Calico."""
-_TO_OTHER_NODES: Final = regex(r"wireguard\.cali|wg-v6\.cali|antrea-wg0")
+_TO_OTHER_NODES: Final = re.compile(r"wireguard\.cali|wg-v6\.cali|antrea-wg0")
 """Devices over which a CNI routes each other node's pods without a gateway.
 
 projectcalico/calico felix/wireguard; antrea-io/antrea pkg/agent/wireguard
@@ -199,7 +197,7 @@ AGENT_OF: Final = dict(
 )
 """The agent that runs in a container of this name."""
 
-NAMESPACES: Final = regex(
+NAMESPACES: Final = re.compile(
     r"kube-[-a-z0-9]+|(?:cilium|calico|tigera|openshift|ovn|flannel)(?:-[-a-z0-9]+)?"
 )
 """Namespaces that an agent's pod may be in.
@@ -222,16 +220,16 @@ _OF_RULES: Final = (
     r"|Kernel and userspace incompatible|set type not supported"
 )
 """Messages of iptables, nft and ipset, which agents pass on."""
-PROGRAM_REFUSED: Final = regex(_OF_PROGRAMS)
+PROGRAM_REFUSED: Final = re.compile(_OF_PROGRAMS)
 """The decisive refusals that are about an eBPF program."""
-DECISIVE: Final = regex(f"{_OF_PROGRAMS}|{_OF_RULES}")
+DECISIVE: Final = re.compile(f"{_OF_PROGRAMS}|{_OF_RULES}")
 """Refusals that are fatal: no agent logs these for an optional feature and then continues."""
-REFUSAL: Final = regex(
+REFUSAL: Final = re.compile(
     f"{_OF_PROGRAMS}|{_OF_RULES}|Verifier error|load program:|failed to probe"
     "|Argument list too long|missing kernel module|bpf_set_retval(?:#| is not)"
 )
 """What CNIs and their agents log when the kernel refused something."""
-SPLAT: Final = regex(
+SPLAT: Final = re.compile(
     r"verifier bug|REG INVARIANTS VIOLATION|BPF program is too large|BUG: .*bpf|WARNING: .*bpf"
 )
 """What a kernel logs when its eBPF verifier or runtime is broken."""
@@ -280,7 +278,7 @@ def detect_cni_profiles(
 
 KERNEL_KEEPS: Final = 15
 """The characters of a program's name that the kernel keeps (BPF_OBJ_NAME_LEN less the NUL)."""
-_SECTION: Final = regex(r"\[(from|to)-(\w+)\]")
+_SECTION: Final = re.compile(r"\[(from|to)-(\w+)\]")
 """Cilium before 1.13 calls a filter `bpf_lxc.o:[from-container]`."""
 _OLD_PREFIX: Final = "cil_"
 """Cilium before 1.12 had no prefix: `sock4_connect`."""

@@ -6,11 +6,10 @@ such lines. `pin` lists what must stay even if the CNI changed, `ignore` what ma
 """
 
 from collections.abc import Iterable, Iterator
-from dataclasses import fields, replace
+from dataclasses import dataclass, fields, replace
 from fnmatch import fnmatchcase
 from typing import Any, ClassVar, Final
 
-from trialboot.core.dataclass import dataclass
 from trialboot.core.facts import Unknown
 from trialboot.core.timestamp import Timestamp
 from trialboot.core.verify.check_name import CheckName

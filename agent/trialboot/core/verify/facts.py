@@ -1,8 +1,8 @@
 """Defines the facts that a verdict is made from: the network, and the CNI that sets it up."""
 
+from dataclasses import dataclass
 from typing import ClassVar, Final, TypeVar
 
-from trialboot.core.dataclass import dataclass
 from trialboot.core.facts import ProgramSize, Unknown
 from trialboot.core.language import Word
 from trialboot.core.verify.cluster_view import ClusterView

@@ -1,8 +1,8 @@
 """Defines what a verdict sees of the host itself: devices, mounts, RAIDs and the kernel."""
 
+from dataclasses import dataclass
 from typing import ClassVar
 
-from trialboot.core.dataclass import dataclass
 from trialboot.core.facts import Unknown
 
 

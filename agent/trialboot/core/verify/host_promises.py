@@ -6,17 +6,18 @@ arrays, and whatever pods or people have set up since the boot.
 
 import re
 from collections import defaultdict
+from dataclasses import dataclass
 from typing import ClassVar, Final, NamedTuple
 
-from trialboot.core.dataclass import dataclass
 from trialboot.core.facts import Unknown
-from trialboot.core.regex import regex
 from trialboot.core.verify.host_facts import BusDevice, HostState, MountedFileSystem
 from trialboot.core.verify.promises import Promise
 
 # --- devices ------------------------------------------------------------------------------------
 
-_PCI_ALIAS: Final = regex(r"pci:v0000(\w{4})d0000(\w{4})sv\w{8}sd\w{8}bc(\w\w)sc(\w\w)", re.ASCII)
+_PCI_ALIAS: Final = re.compile(
+    r"pci:v0000(\w{4})d0000(\w{4})sv\w{8}sd\w{8}bc(\w\w)sc(\w\w)", re.ASCII
+)
 _PCI_KINDS: Final = (
     ("01", "", "storage"),
     ("0280", "15b3", "network"),  # Mellanox; the rest of this class is Wi-Fi
@@ -121,7 +122,7 @@ _NEVER_PROMISED: Final = frozenset({"autofs", "squashfs", "fuse.snapfuse"})
 """The trigger of an automount, and snaps, whose paths change with each refresh."""
 _REMOTE: Final = ("nfs", "cifs", "smb", "ceph", "lustre", "glusterfs", "fuse.")
 """The starts of the types of file systems that depend on a server."""
-_OF_CONTAINERS: Final = regex(
+_OF_CONTAINERS: Final = re.compile(
     r"^/(?:run|tmp|media)/|/(?:kubelet|containerd|containers|docker|lxd|incus)/|/\.zfs/"
 )
 """Where container runtimes, the kubelet and ZFS itself mount datasets for a while."""

@@ -1,10 +1,9 @@
 """Turns a series of samples into a verdict, once the node has had time to settle."""
 
 from collections.abc import Callable, Collection, Sequence
-from dataclasses import replace
+from dataclasses import dataclass, replace
 from typing import Final
 
-from trialboot.core.dataclass import dataclass
 from trialboot.core.verify.check_name import CheckName
 from trialboot.core.verify.verdict import (
     NOT_TRIED,

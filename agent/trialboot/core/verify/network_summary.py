@@ -6,9 +6,9 @@ Unknown; the other parts are not affected.
 
 from collections import Counter
 from collections.abc import Callable, Iterable, Iterator
+from dataclasses import dataclass
 from typing import Final, TypeVar
 
-from trialboot.core.dataclass import dataclass
 from trialboot.core.facts import Unknown
 from trialboot.core.verify import route_summary
 from trialboot.core.verify.cni import (

@@ -5,10 +5,9 @@ One that came with a boot is never old: each node that reboots next may get it t
 """
 
 from collections.abc import Collection
-from dataclasses import replace
+from dataclasses import dataclass, replace
 from typing import Final
 
-from trialboot.core.dataclass import dataclass
 from trialboot.core.verify.comparison import ComparisonContext
 from trialboot.core.verify.contract import promise_matches_any_pattern
 from trialboot.core.verify.pings import Group, subjects_for_ping_groups

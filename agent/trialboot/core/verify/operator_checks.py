@@ -4,9 +4,9 @@ The folders follow greenboot, and the exit codes follow monitoring plugins (Nagi
 """
 
 from collections.abc import Iterable
+from dataclasses import dataclass
 from typing import Final
 
-from trialboot.core.dataclass import dataclass
 from trialboot.core.facts import Unknown
 from trialboot.core.language import Word
 from trialboot.core.verify.check_name import CheckName

@@ -1,10 +1,10 @@
 """Finds in a node's links and routes where its pings can go, and from which addresses."""
 
 from collections.abc import Iterable
+from dataclasses import dataclass
 from ipaddress import ip_address, ip_interface, ip_network
 from typing import Final
 
-from trialboot.core.dataclass import dataclass
 from trialboot.core.verify.cni import classify_pod_link
 from trialboot.core.verify.facts import (
     INET,

@@ -4,10 +4,9 @@ Each address comes from the cluster, or from the node's own files and routes.
 """
 
 from collections.abc import Iterable, Iterator, Mapping, Sequence
-from dataclasses import replace
+from dataclasses import dataclass, replace
 from typing import Final
 
-from trialboot.core.dataclass import dataclass
 from trialboot.core.facts import Unknown
 from trialboot.core.verify.cluster_view import ClusterView, Service
 from trialboot.core.verify.contract import line_matches_any_pattern

@@ -5,18 +5,18 @@ A ping is any packet that asks for an answer: an ICMP echo, a TCP connection or 
 of its members answers, although known ones did before.
 """
 
+import re
 from collections.abc import Iterable, Iterator
+from dataclasses import dataclass
 from typing import Final, NamedTuple
 
-from trialboot.core.dataclass import dataclass
 from trialboot.core.facts import Unknown
 from trialboot.core.language import Word
-from trialboot.core.regex import regex
 
 _PREFIX: Final = "ping "
 """The prefix that distinguishes a stored ping from a stored target of the active proof."""
 FAMILIES: Final = ("IPv4", "IPv6")
-_ADDRESS: Final = regex(r"[0-9.]+|.*:.*")
+_ADDRESS: Final = re.compile(r"[0-9.]+|.*:.*")
 _MAX_NAMES: Final = 4
 """How many members a sentence names."""
 

@@ -1,8 +1,8 @@
 """Defines what a network promises: a class for each kind, without ids that a reboot changes."""
 
+from dataclasses import dataclass
 from typing import ClassVar, Final
 
-from trialboot.core.dataclass import dataclass
 from trialboot.core.verify.facts import INET
 
 NOT_LEARNED: Final = ("not learned",)

@@ -4,14 +4,13 @@ The other checks see what is attached, not whether packets arrive. Only this one
 that computes wrong VXLAN checksums, or drops packets from a pod to another node.
 """
 
-from dataclasses import replace
+import re
+from dataclasses import dataclass, replace
 from ipaddress import ip_address
 from typing import Final
 
-from trialboot.core.dataclass import dataclass
 from trialboot.core.facts import Unknown
 from trialboot.core.language import Word
-from trialboot.core.regex import regex
 from trialboot.core.verify.check_name import CheckName
 from trialboot.core.verify.pings import (
     Ping,
@@ -23,7 +22,7 @@ from trialboot.core.verify.pings import (
 )
 from trialboot.core.verify.verdict import NOT_TRIED, Check, CheckAnswer, make_check
 
-_WAY: Final = regex(r"(tcp|ping)://(?:\[([0-9a-f:.]+)\]|([0-9.]+))(?::([0-9]{1,5}))?")
+_WAY: Final = re.compile(r"(tcp|ping)://(?:\[([0-9a-f:.]+)\]|([0-9.]+))(?::([0-9]{1,5}))?")
 _MAX_PORT: Final = 65535
 TARGETS: Final = "targets from inside pods"
 """The kind of traffic that goes to the operator's targets. The other kinds are pings."""

@@ -3,12 +3,12 @@
 Lines are matched whole and cut afterwards, because agents log their cause behind long fields.
 """
 
+import re
 from collections import defaultdict
 from collections.abc import Iterable
+from dataclasses import dataclass
 from typing import Final
 
-from trialboot.core.dataclass import dataclass
-from trialboot.core.regex import regex
 from trialboot.core.verify.cni import DECISIVE, REFUSAL
 
 MAX_QUOTES: Final = 3
@@ -20,11 +20,11 @@ _MAX_STREAKS: Final = 16
 _LONGEST: Final = 300
 _LEAD: Final = 100
 """How many characters before a refusal are searched for the beginning of its sentence."""
-_SUBJECT: Final = regex(
+_SUBJECT: Final = re.compile(
     r"\bprog(?:ram)? '?\w+'?: |\bip(?:6?tables[-a-z]*|set) v[\d.]+(?: \(\w+\))?: "
 )
 """The refused program, or the tool that was refused."""
-_QUOTE_MARK: Final = regex(r'(?<!\\)"')
+_QUOTE_MARK: Final = re.compile(r'(?<!\\)"')
 
 
 @dataclass(frozen=True, slots=True, kw_only=True, order=True)

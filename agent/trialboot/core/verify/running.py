@@ -1,11 +1,11 @@
 """Checks that the network's services and processes, and the CNI's own agents, are running."""
 
+import re
 from collections.abc import Iterable, Sequence
 from dataclasses import replace
 from typing import Final
 
 from trialboot.core.facts import Unknown
-from trialboot.core.regex import regex
 from trialboot.core.verify.check_name import CheckName
 from trialboot.core.verify.cni import (
     DECISIVE,
@@ -36,7 +36,7 @@ from trialboot.core.verify.refusals import (
 )
 from trialboot.core.verify.verdict import Check, CheckAnswer, Finding, make_check
 
-_REFUSED: Final = regex(r"\bprog(?:ram)? '?(\w+)'?: ")
+_REFUSED: Final = re.compile(r"\bprog(?:ram)? '?(\w+)'?: ")
 """The program that a refusal names, as Cilium's loader and libbpf write it."""
 _EXITS: Final = " exits again and again"
 RESTARTS_THAT_PROVE: Final = 3

@@ -1,6 +1,6 @@
 """Why a node has no contract yet. A separate module, so the daemon need not load the rest."""
 
-from trialboot.core.dataclass import dataclass
+from dataclasses import dataclass
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)

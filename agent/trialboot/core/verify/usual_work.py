@@ -1,10 +1,9 @@
 """Sums up how the applications on a node fare. The soak compares that with the node's past."""
 
 from collections.abc import Iterable
-from dataclasses import replace
+from dataclasses import dataclass, replace
 from typing import Final
 
-from trialboot.core.dataclass import dataclass
 from trialboot.core.timestamp import Timestamp, seconds_between
 from trialboot.core.verify.cluster_promises import Workload
 from trialboot.core.verify.cluster_view import ClusterView, NodePod

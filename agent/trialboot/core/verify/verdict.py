@@ -1,9 +1,9 @@
 """Defines checks and the verdict (sound, worse or unsure) that is made from them."""
 
 from collections.abc import Iterable, Sequence
+from dataclasses import dataclass
 from typing import ClassVar, Final, NamedTuple
 
-from trialboot.core.dataclass import dataclass
 from trialboot.core.facts import ProgramSize
 from trialboot.core.language import Word
 from trialboot.core.verify.check_name import CheckName

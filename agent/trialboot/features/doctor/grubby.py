@@ -10,16 +10,15 @@ from collections.abc import Callable, Iterable
 from typing import Final
 
 from trialboot.core.errors import HostError
-from trialboot.core.regex import regex
 from trialboot.host.door import Host
 from trialboot.host.files import reraise_oserror_as, write_durably
 
 _PROGRAMS: Final = ("/usr/sbin/grubby", "/usr/bin/grubby")
 _LINES: Final = {
-    "/etc/default/grub": regex(
+    "/etc/default/grub": re.compile(
         r"""^GRUB_CMDLINE_LINUX=(?P<quote>["'])(?P<line>.*?)(?P=quote)""", re.MULTILINE
     ),
-    "/etc/kernel/cmdline": regex(r"\A(?P<line>.*\S)", re.DOTALL),
+    "/etc/kernel/cmdline": re.compile(r"\A(?P<line>.*\S)", re.DOTALL),
 }
 """Where each file has its command line. The order matters: if /etc/kernel/cmdline is the older
 file, 20-grub.install runs grub2-mkconfig."""

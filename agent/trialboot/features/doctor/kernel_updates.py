@@ -5,18 +5,17 @@ from typing import Final
 
 from trialboot.core.errors import HostError
 from trialboot.core.facts import Package, Unknown
-from trialboot.core.regex import regex
 from trialboot.features.doctor.rules.facts import AptKernels, DnfKernels
 from trialboot.host.door import Host
 
 _STATUS: Final = "/var/lib/dpkg/status"
 _DNF_CONF: Final = "/etc/dnf/dnf.conf"
-_KERNEL: Final = regex(
+_KERNEL: Final = re.compile(
     r"^Package: ((?:linux-image|proxmox-kernel|pve-kernel)-\S+)\n((?:.+\n?)*)", re.MULTILINE
 )
-_FIELD: Final = regex(r"^(Status|Version|Architecture): (.*)", re.MULTILINE)
-_MAIN: Final = regex(r"^\[main\]$(.*?)(?=^\[|\Z)", re.MULTILINE | re.DOTALL)
-_EXCLUDE: Final = regex(r"^exclude(?:pkgs)?[ \t]*=(.*)", re.MULTILINE)
+_FIELD: Final = re.compile(r"^(Status|Version|Architecture): (.*)", re.MULTILINE)
+_MAIN: Final = re.compile(r"^\[main\]$(.*?)(?=^\[|\Z)", re.MULTILINE | re.DOTALL)
+_EXCLUDE: Final = re.compile(r"^exclude(?:pkgs)?[ \t]*=(.*)", re.MULTILINE)
 
 
 def read_kernel_packages(host: Host, *, is_rpm: bool) -> AptKernels | DnfKernels | Unknown | None:

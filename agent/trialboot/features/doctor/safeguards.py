@@ -12,7 +12,6 @@ from typing import Final
 
 from trialboot.core.errors import HostError
 from trialboot.core.facts import Unknown
-from trialboot.core.regex import regex
 from trialboot.features.doctor.rules.cluster import METRICS_SOCKET
 from trialboot.features.doctor.rules.facts import DiskSpace, GrubConfigFacts, MetricsSocket
 from trialboot.host import efi_variables
@@ -33,19 +32,19 @@ _RESCUE: Final = (
     "sysinit.target.wants/trialboot-late-start.timer",
 )
 _UNIT_FOLDERS: Final = (_UNITS, "/run/systemd/system", "/usr/lib/systemd/system")
-_INSTALL: Final = regex(r"^(WantedBy|RequiredBy)=(\S+)", re.MULTILINE)
+_INSTALL: Final = re.compile(r"^(WantedBy|RequiredBy)=(\S+)", re.MULTILINE)
 _GATE: Final = "boot-complete.target.requires/trialboot-boot-check.service"
 _LOCKUPS: Final = ("softlockup_panic", "hung_task_panic")
-_SECTION: Final = regex(r"^### (BEGIN|END) (\S+) ###$", re.MULTILINE)
+_SECTION: Final = re.compile(r"^### (BEGIN|END) (\S+) ###$", re.MULTILINE)
 """The markers that grub-mkconfig writes around the output of each script."""
-_ENTRY: Final = regex(r"^[ \t]*(?:menuentry|submenu)\b", re.MULTILINE)
-_WAITS: Final = regex(r"^[ \t]*set timeout=-1$", re.MULTILINE)
-_PASSWORD: Final = regex(r"^[ \t]*set superusers=[\"']?[^\"'\s]", re.MULTILINE)
-_LINUX_ENTRY: Final = regex(r"^[ \t]*menuentry\b.*--class gnu-linux\b.*$", re.MULTILINE)
-_SETS_DEFAULT: Final = regex(
+_ENTRY: Final = re.compile(r"^[ \t]*(?:menuentry|submenu)\b", re.MULTILINE)
+_WAITS: Final = re.compile(r"^[ \t]*set timeout=-1$", re.MULTILINE)
+_PASSWORD: Final = re.compile(r"^[ \t]*set superusers=[\"']?[^\"'\s]", re.MULTILINE)
+_LINUX_ENTRY: Final = re.compile(r"^[ \t]*menuentry\b.*--class gnu-linux\b.*$", re.MULTILINE)
+_SETS_DEFAULT: Final = re.compile(
     r"^[ \t]*(?:export[ \t]+)?(?:GRUB_DEFAULT=|GRUB_SAVEDEFAULT=[\"']?true\b)", re.MULTILINE
 )
-_KEPT_BY_APT: Final = regex(r'"(?:\^linux-\.\*)?-(\S+?)(?:\(-\(un\)\?signed\)\?)?\$"')
+_KEPT_BY_APT: Final = re.compile(r'"(?:\^linux-\.\*)?-(\S+?)(?:\(-\(un\)\?signed\)\?)?\$"')
 """The pattern for the packages of a release, also as releases before 0.2.0 wrote it."""
 
 

@@ -1,10 +1,10 @@
 """Formats the board's reports on a change, for `trialboot fleet` and `kubectl trialboot`."""
 
+import re
 from collections.abc import Iterable, Mapping
 from types import MappingProxyType
 from typing import Any, Final
 
-from trialboot.core.regex import regex
 from trialboot.core.timestamp import format_short_time
 from trialboot.core.words import Said
 from trialboot.report.layout import (
@@ -37,7 +37,7 @@ _SPECIAL: Final[Mapping[str, ColoredText]] = MappingProxyType(
     }
 )
 """The words for the flags of a report. Older state files lack these keys."""
-_MANY: Final = regex(r"(\w+) x(\d+) [0-9a-f]+")
+_MANY: Final = re.compile(r"(\w+) x(\d+) [0-9a-f]+")
 """Matches the summary that `rules/identity.py` writes if an entry has too many parts."""
 _WITH_DIGEST: Final = ("kernel ", "firmware ", "initrd ", "modules ")
 """Parts whose text after the name only distinguishes builds."""

@@ -6,10 +6,10 @@ The list of these files is stored before the first of them is written.
 import hashlib
 from collections.abc import Iterable, Iterator, Mapping
 from contextlib import contextmanager, suppress
+from dataclasses import dataclass
 from pathlib import Path
 from typing import Final
 
-from trialboot.core.dataclass import dataclass
 from trialboot.core.errors import HostError, StoreError
 from trialboot.core.facts import Unknown
 from trialboot.features.install.rules.layout import (

@@ -9,14 +9,13 @@ import re
 import stat
 from collections.abc import Iterator
 from contextlib import contextmanager, suppress
+from dataclasses import dataclass
 from fnmatch import fnmatchcase
 from itertools import islice
 from pathlib import Path
 from typing import Final
 
-from trialboot.core.dataclass import dataclass
 from trialboot.core.errors import HostError
-from trialboot.core.regex import regex
 from trialboot.core.verify.cni import PROFILES
 from trialboot.host.door import Host
 from trialboot.host.processes import find_pids_by_name
@@ -27,7 +26,7 @@ MAX_FILES: Final = 512  # Calico's image has up to 384, in the order of their na
 _MAX_NAMES: Final = 10_000  # of one folder
 _FOLDER: Final = os.O_RDONLY | os.O_DIRECTORY | os.O_NOFOLLOW | os.O_CLOEXEC
 _FILE: Final = os.O_RDONLY | os.O_NOFOLLOW | os.O_NONBLOCK | os.O_CLOEXEC
-_CAPABILITIES: Final = regex(rb"^CapEff:\s*([0-9a-f]+)$", re.MULTILINE)
+_CAPABILITIES: Final = re.compile(rb"^CapEff:\s*([0-9a-f]+)$", re.MULTILINE)
 _SYS_ADMIN: Final = 1 << 21  # CAP_SYS_ADMIN in CapEff
 _WILD: Final = frozenset("*?[")
 

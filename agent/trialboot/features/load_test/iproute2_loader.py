@@ -14,7 +14,6 @@ from contextlib import ExitStack, suppress
 from typing import Final, TypeAlias
 
 from trialboot.core.facts import Unknown
-from trialboot.core.regex import regex
 from trialboot.features.load_test.rules.in_use import XDP, XDP_OBJECT
 from trialboot.features.load_test.rules.iproute2_object import (
     READ_ONLY,
@@ -44,7 +43,7 @@ ENTRIES: Final = 1024
 """The maximum entries of a table: its size costs memory, and the verifier does not check it."""
 
 _SCHED_CLS: Final = 3
-_TAIL_CALL: Final = regex(r"\d+/.*", re.ASCII)
+_TAIL_CALL: Final = re.compile(r"\d+/.*", re.ASCII)
 _MAPS_OF_MAPS: Final = frozenset({12, 13})  # array and hash of maps
 _ANY_INNER: Final = BpfMapSpec(kind=2, key=4, value=1 << 19, entries=1)
 """The inner map if the object defines none: Cilium's agent creates these maps beforehand."""

@@ -7,14 +7,13 @@ against the kernel, no other failure.
 import json
 import re
 from collections.abc import Callable, Iterable
+from dataclasses import dataclass
 from typing import Final, TypeAlias
 
-from trialboot.core.dataclass import dataclass
 from trialboot.core.errors import HostError
 from trialboot.core.facts import Unknown
 from trialboot.core.kernel import Kernel
 from trialboot.core.record import parse_record, to_json_value
-from trialboot.core.regex import regex
 from trialboot.core.verify.verdict import Check
 from trialboot.features.load_test import libbpf, object_store
 from trialboot.features.load_test.loaded_programs import read_loaded_programs
@@ -48,7 +47,7 @@ Load: TypeAlias = Callable[[bytes, str, frozenset[str]], Result]
 _SECONDS_PER_OBJECT: Final = 20.0
 _MEMORY: Final = 2 << 30  # address space of the process that loads
 _MIN_AVAILABLE_MIB: Final = 512
-_MEM_AVAILABLE: Final = regex(r"^MemAvailable: +(\d+) kB$", re.MULTILINE)
+_MEM_AVAILABLE: Final = re.compile(r"^MemAvailable: +(\d+) kB$", re.MULTILINE)
 
 
 def _read_loaded_programs_or_raise() -> tuple[LoadedProgram, ...]:

@@ -5,10 +5,10 @@ The daemon adds files and the notify worker removes them, so neither changes wha
 
 from collections.abc import Iterable
 from contextlib import suppress
+from dataclasses import dataclass
 from pathlib import Path
 from typing import Final
 
-from trialboot.core.dataclass import dataclass
 from trialboot.core.errors import StoreError
 from trialboot.core.facts import Unknown
 from trialboot.features.notify.rules.notification import Delivery

@@ -1,10 +1,10 @@
 """Carries one-shots in GRUB's own environment block, which also holds its default."""
 
 from collections.abc import Mapping
+from dataclasses import dataclass
 from pathlib import Path
 from typing import Final
 
-from trialboot.core.dataclass import dataclass
 from trialboot.core.errors import HostError, LoaderError
 from trialboot.core.facts import EntryId, Unknown
 from trialboot.core.loaders.grub_environment import (

@@ -9,16 +9,15 @@ some drivers fail then: the operator must allow it (`boot.by_kexec`).
 
 import re
 from contextlib import suppress
+from dataclasses import dataclass
 from typing import ClassVar, Final
 
 from trialboot.config import read_config
 from trialboot.core.command_line import get_argument_value
-from trialboot.core.dataclass import dataclass
 from trialboot.core.errors import ConfigError, HostError, LoaderError
 from trialboot.core.facts import Unknown
 from trialboot.core.kernel import Kernel
 from trialboot.core.loaders.menu import KEXEC, KEXEC_WORD
-from trialboot.core.regex import regex
 from trialboot.host.door import Host
 from trialboot.host.mounts import find_mount_for_path
 from trialboot.loaders.boot_files import GRUB_FOLDER
@@ -32,8 +31,10 @@ _DISABLED: Final = "/proc/sys/kernel/kexec_load_disabled"
 _TOOLS: Final = "/etc/default/kexec"
 _TOOLS_DROP_INS: Final = "/etc/default/kexec.d"
 _TOOLS_PROGRAM: Final = "/sbin/kexec"
-_TOOLS_LOAD: Final = regex(r"^[ \t]*(?:export[ \t]+)?LOAD_KEXEC=[\"']?([^\s\"';#]*)", re.MULTILINE)
-_SNIPPET: Final = regex(r"[A-Za-z0-9_-]+")
+_TOOLS_LOAD: Final = re.compile(
+    r"^[ \t]*(?:export[ \t]+)?LOAD_KEXEC=[\"']?([^\s\"';#]*)", re.MULTILINE
+)
+_SNIPPET: Final = re.compile(r"[A-Za-z0-9_-]+")
 """The names that run-parts(8) accepts."""
 _STARTED_BY: Final = "/proc/sys/kernel/bootloader_type"
 

@@ -7,7 +7,6 @@ from typing import ClassVar, Final
 from trialboot.core.errors import LoaderError
 from trialboot.core.facts import Unknown
 from trialboot.core.loaders.menu import OWN_BLOCK
-from trialboot.core.regex import regex
 from trialboot.host.door import Host
 from trialboot.host.mounts import (
     Mount,
@@ -21,7 +20,7 @@ from trialboot.loaders.one_shots.trial_block import TrialEnvCarrier
 
 _WRITABLE: Final = frozenset({"vfat", "ext2", "ext3", "ext4"})
 """Not xfs: GRUB does not replay its log, and would write to the file's old place."""
-_UUID: Final = regex(r"[0-9A-Fa-f-]{4,40}", re.ASCII)
+_UUID: Final = re.compile(r"[0-9A-Fa-f-]{4,40}", re.ASCII)
 
 
 class PartitionCarrier(TrialEnvCarrier):

@@ -6,15 +6,14 @@ can use a file system of that size there like a plain partition (ADR 17).
 
 import re
 from collections.abc import Mapping
+from dataclasses import dataclass
 from typing import ClassVar, Final
 
-from trialboot.core.dataclass import dataclass
 from trialboot.core.facts import Unknown
 from trialboot.core.formats.small_fat import SmallFat, build_small_fat_image, parse_small_fat_image
 from trialboot.core.loaders.grub import format_environment
 from trialboot.core.loaders.grub_environment import parse_variables_or_empty
 from trialboot.core.loaders.menu import RAID_MEMBER
-from trialboot.core.regex import regex
 from trialboot.host.door import Host
 from trialboot.host.mounts import find_mount_for_path, read_disk_block_size, read_udev_properties
 from trialboot.host.raid import (
@@ -30,7 +29,7 @@ from trialboot.loaders.one_shots.trial_block import TrialEnvCarrier
 
 _METADATA: Final = "1.2"
 _BLOCK: Final = 512
-_UUID: Final = regex(r"([0-9A-F]{4})([0-9A-F]{4})-", re.ASCII)
+_UUID: Final = re.compile(r"([0-9A-F]{4})([0-9A-F]{4})-", re.ASCII)
 _REMEDY: Final = "«Old bytes in a RAID member» in one-shots.md"
 """The instructions for emptying the sectors. A boot loader in the partition would need them."""
 

@@ -6,9 +6,9 @@ GRUB reads the entry there, clears it, checks that it is cleared, and only then 
 
 from abc import ABC, abstractmethod
 from collections.abc import Iterable, Mapping
+from dataclasses import dataclass
 from typing import ClassVar, Final
 
-from trialboot.core.dataclass import dataclass
 from trialboot.core.errors import LoaderError
 from trialboot.core.facts import EntryId, Unknown
 from trialboot.core.loaders.grub import format_environment

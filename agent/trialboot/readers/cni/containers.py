@@ -1,20 +1,20 @@
 """Reads which pod, container or service a process belongs to, and which image it runs."""
 
 import json
+import re
 from contextlib import suppress
+from dataclasses import dataclass
 from typing import Any, Final
 
-from trialboot.core.dataclass import dataclass
-from trialboot.core.regex import regex
 from trialboot.host.door import Host
 from trialboot.host.reading import read_with_size_limit, sanitize_line
 
-_POD: Final = regex(
+_POD: Final = re.compile(
     r"pod([0-9a-f]{8}(?:[-_][0-9a-f]{4}){3}[-_][0-9a-f]{12}|[0-9a-f]{32})(?![0-9a-f])"
 )
 """`pod` and the UID. Slices have `_` for `-`; the UID of a static pod is the hash of its file."""
-_CONTAINER: Final = regex(r"(?<![0-9a-f])[0-9a-f]{64}(?![0-9a-f])")
-_UNIT: Final = regex(r"/([^/]+\.service)(?=/|$)")
+_CONTAINER: Final = re.compile(r"(?<![0-9a-f])[0-9a-f]{64}(?![0-9a-f])")
+_UNIT: Final = re.compile(r"/([^/]+\.service)(?=/|$)")
 _TASKS: Final = "io.containerd.runtime.v2.task/k8s.io"
 _SPECIFICATIONS: Final = (
     f"/run/containerd/{_TASKS}/{{}}/config.json",
@@ -31,7 +31,7 @@ _IMAGES: Final = (
     "io.kubernetes.cri-o.ImageRef",
     "Image",
 )
-_NAME: Final = regex(r"[a-z0-9](?:[-a-z0-9]{0,61}[a-z0-9])?")
+_NAME: Final = re.compile(r"[a-z0-9](?:[-a-z0-9]{0,61}[a-z0-9])?")
 """A container's name that Kubernetes allows (RFC 1123); it is never a path."""
 _MAX_BYTES: Final = 1 << 20
 

@@ -10,7 +10,6 @@ from pathlib import Path
 from typing import Final
 
 from trialboot.core.errors import HostError
-from trialboot.core.regex import regex
 from trialboot.core.verify.cni import REFUSAL, SPLAT
 from trialboot.core.verify.refusals import (
     MAX_QUOTES,
@@ -25,9 +24,9 @@ from trialboot.readers.cni.pods import BootTimeSpan, ContainerLog
 
 _NEWEST: Final = 2
 _TAIL: Final = 256 << 10
-_DOCKER: Final = regex(r"(?:/(?!\.\.?/)[^/]+)+/containers/([0-9a-f]{64})/\1-json\.log")
-_CRI: Final = regex(r"(\S+) std(?:out|err) \S+ (.*)")
-_TIMESTAMP: Final = regex(
+_DOCKER: Final = re.compile(r"(?:/(?!\.\.?/)[^/]+)+/containers/([0-9a-f]{64})/\1-json\.log")
+_CRI: Final = re.compile(r"(\S+) std(?:out|err) \S+ (.*)")
+_TIMESTAMP: Final = re.compile(
     r"(\d{4}-\d\d-\d\dT\d\d:\d\d:\d\d)(?:\.\d+)?(?:Z|([-+]\d\d:\d\d))", re.ASCII
 )
 

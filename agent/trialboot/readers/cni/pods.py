@@ -7,14 +7,14 @@ files until the pod is deleted (kubernetes/kubernetes#121180), so they can be co
 """
 
 import os
+import re
 from collections.abc import Collection
 from contextlib import suppress
+from dataclasses import dataclass
 from itertools import islice
 from typing import Final
 
-from trialboot.core.dataclass import dataclass
 from trialboot.core.facts import Unknown
-from trialboot.core.regex import regex
 from trialboot.host.door import Host
 from trialboot.host.reading import read_with_size_limit
 
@@ -28,8 +28,8 @@ _POD_FOLDERS: Final = (
 _IN_HOST_NETWORK: Final = b"# Kubernetes-managed hosts file (host network)."
 """The start of a host-network pod's /etc/hosts (kubernetes/kubernetes,
 pkg/kubelet/kubelet_pods.go)."""
-_FOLDER: Final = regex(r"([-a-z0-9]+)_[-.a-z0-9]+_([-0-9a-f]{32,36})")
-_LOG: Final = regex(r"(\d{1,9})\.log")
+_FOLDER: Final = re.compile(r"([-a-z0-9]+)_[-.a-z0-9]+_([-0-9a-f]{32,36})")
+_LOG: Final = re.compile(r"(\d{1,9})\.log")
 _MAX_PODS: Final = 4096
 _MAX_LOGS: Final = 1000
 _MAX_STARTS: Final = 10_000

@@ -7,13 +7,11 @@ the next start of a device.
 
 import re
 from collections.abc import Iterator
-from dataclasses import field
+from dataclasses import dataclass, field
 from typing import Final
 
-from trialboot.core.dataclass import dataclass
 from trialboot.core.errors import HostError
 from trialboot.core.nextboot.facts import Device
-from trialboot.core.regex import regex
 from trialboot.host.door import Host
 
 _DMI: Final = "/sys/class/dmi/id"
@@ -24,11 +22,11 @@ _LISTED: Final = (
 )
 """Kind, folder of the devices, and the subfolder and file with each device's version."""
 _NVIDIA: Final = "/proc/driver/nvidia/gpus"
-_CARD: Final = regex(r"card\d+", re.ASCII)
-_MICROCODE: Final = regex(r"^microcode[ \t]*:[ \t]*(\w+)[ \t]*$", re.ASCII | re.MULTILINE)
-_NVIDIA_LINE: Final = regex(r"^(Model|Video BIOS|GPU Firmware):(.*)$", re.MULTILINE)
+_CARD: Final = re.compile(r"card\d+", re.ASCII)
+_MICROCODE: Final = re.compile(r"^microcode[ \t]*:[ \t]*(\w+)[ \t]*$", re.ASCII | re.MULTILINE)
+_NVIDIA_LINE: Final = re.compile(r"^(Model|Video BIOS|GPU Firmware):(.*)$", re.MULTILINE)
 _MAX_LENGTH: Final = 200
-_NO_VERSION: Final = regex(r"(?:0x)?0*|N/A|\?[?.]*", re.IGNORECASE)
+_NO_VERSION: Final = re.compile(r"(?:0x)?0*|N/A|\?[?.]*", re.IGNORECASE)
 """The version of a device that has none: zeros, N/A, or `??.??.??.??.??`."""
 
 

@@ -15,7 +15,6 @@ from typing import Final
 from trialboot.core.errors import HostError
 from trialboot.core.facts import Unknown
 from trialboot.core.nextboot.facts import Interface
-from trialboot.core.regex import regex
 from trialboot.host.door import Host
 from trialboot.host.sockets import open_socket
 
@@ -36,12 +35,12 @@ _UP: Final = 0x1
 _REJECT: Final = 0x200
 """RTF_UP, and RTF_REJECT of an unreachable route (linux/route.h)."""
 
-_IPV4: Final = regex(
+_IPV4: Final = re.compile(
     r"^(?P<name>[^\s/\0]+)[ \t]+0{8}[ \t]+[0-9A-F]{8}[ \t]+(?P<flags>[0-9A-F]{4,8})"
     r"[ \t]+\d+[ \t]+\d+[ \t]+-?\d+[ \t]+0{8}[ \t]",
     re.ASCII | re.MULTILINE,
 )
-_IPV6: Final = regex(
+_IPV6: Final = re.compile(
     r"^0{32} 00 0{32} 00 [0-9a-f]{32} [0-9a-f]{8} [0-9a-f]{8} [0-9a-f]{8} (?P<flags>[0-9a-f]{8})"
     r"[ \t]+(?P<name>[^\s/\0]+)[ \t]*$",
     re.ASCII | re.MULTILINE,

@@ -2,11 +2,11 @@
 
 import shutil
 from contextlib import suppress
+from dataclasses import dataclass
 from pathlib import Path
 from typing import Final
 
 from trialboot.core.boot_set import BootSet, Fingerprint
-from trialboot.core.dataclass import dataclass
 from trialboot.core.errors import HostError, VaultError
 from trialboot.core.facts import Unknown
 from trialboot.core.loaders.menu import Menu

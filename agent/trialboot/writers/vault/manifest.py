@@ -1,13 +1,12 @@
 """Reads and writes the manifest of a kept boot set, which is written after its other files."""
 
 import json
-from dataclasses import asdict
+from dataclasses import asdict, dataclass
 from datetime import datetime
 from pathlib import Path
 from typing import Final
 
 from trialboot.core.boot_set import BootSet
-from trialboot.core.dataclass import dataclass
 from trialboot.host.files import write_durably
 
 NAME: Final = "manifest.json"

@@ -5,10 +5,10 @@ is also a row, with a remedy.
 """
 
 from collections.abc import Callable, Mapping
+from dataclasses import dataclass
 from functools import partial
 from typing import Final
 
-from trialboot.core.dataclass import dataclass
 from trialboot.core.facts import Unknown
 from trialboot.core.protection import Protection
 from trialboot.core.trial.observed import ObservedBoot, Would

@@ -1,11 +1,11 @@
 """Defines the facts that `doctor` reads, and the rows that it derives from them."""
 
+from dataclasses import dataclass
 from functools import partial
 from typing import Final, NamedTuple
 
 from trialboot.core.architecture import X86_64, Architecture
 from trialboot.core.boot_set import Fingerprint
-from trialboot.core.dataclass import dataclass
 from trialboot.core.facts import Keepers, Package, Unknown
 from trialboot.core.language import Word
 from trialboot.core.loaders.boot_path import BootOrder, MenuDiversion

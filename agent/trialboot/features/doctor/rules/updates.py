@@ -3,12 +3,12 @@
 A host with a self-built or a vendor's kernel is not judged: its updates come in other ways.
 """
 
+import re
 from fnmatch import fnmatchcase
 from typing import Final
 
 from trialboot.core.facts import Unknown
 from trialboot.core.packages.origin import is_metapackage
-from trialboot.core.regex import regex
 from trialboot.features.doctor.rules.facts import (
     AptKernels,
     DnfKernels,
@@ -19,16 +19,18 @@ from trialboot.features.doctor.rules.facts import (
     warning,
 )
 
-_DEBIAN_OR_UBUNTU: Final = regex(
+_DEBIAN_OR_UBUNTU: Final = re.compile(
     # 6.1.0-56, 6.1.0-0.deb11.5, 6.12.48+deb13; not 6.9.0-060900, one of Ubuntu's mainline builds.
     r"\d+\.\d+\.(?:0-(?:\d{1,4}|0\.(?:deb|bpo)[\d.]+)|\d+\+(?:deb|bpo)[\d.+]*)-"
     r"(?P<flavor>(?:cloud-|rt-)?(?:amd64|arm64)|riscv64|generic(?:-64k)?|lowlatency"
     r"|aws|azure|gcp|gke|ibm|kvm|oracle|raspi)"
 )
-_IMAGE: Final = regex(r"linux-image-(?:unsigned-)?(?P<release>\d.*?)(?:-unsigned|-dbg|-dbgsym)?")
-_HWE: Final = regex(r"~(\d\d\.\d\d)")
+_IMAGE: Final = re.compile(
+    r"linux-image-(?:unsigned-)?(?P<release>\d.*?)(?:-unsigned|-dbg|-dbgsym)?"
+)
+_HWE: Final = re.compile(r"~(\d\d\.\d\d)")
 """In the version of a kernel that Ubuntu has backported: the release that it is for."""
-_RED_HAT: Final = regex(r".*\.(?:el|fc|amzn)\d+(?:_\d+)*\.(?:x86_64|aarch64)")
+_RED_HAT: Final = re.compile(r".*\.(?:el|fc|amzn)\d+(?:_\d+)*\.(?:x86_64|aarch64)")
 """A release of Fedora, RHEL or Amazon Linux; not ….el9.elrepo.x86_64 or ….el9uek.x86_64."""
 _NONE: Final = "none will come"
 

@@ -2,9 +2,9 @@
 
 import json
 from collections.abc import Mapping
+from dataclasses import dataclass
 from typing import Any
 
-from trialboot.core.dataclass import dataclass
 from trialboot.core.errors import ClusterError
 from trialboot.core.gate.board import Board
 from trialboot.features.fleet.rules.cluster_nodes import ClusterNode, parse_node

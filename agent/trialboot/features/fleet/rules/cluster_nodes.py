@@ -1,9 +1,9 @@
 """Parses Node objects as an administrator lists them."""
 
 from collections.abc import Mapping
+from dataclasses import dataclass
 from typing import Any
 
-from trialboot.core.dataclass import dataclass
 from trialboot.core.trial.node import CONDITION, CONTROL_PLANE_ROLES
 from trialboot.features.fleet.rules.summary import RETRY, SUMMARY, NodeSummary, parse_summary
 

@@ -5,10 +5,9 @@ waited for its word is a doubt.
 """
 
 from collections.abc import Iterable, Iterator, Sequence
-from dataclasses import replace
+from dataclasses import dataclass, replace
 from typing import Final
 
-from trialboot.core.dataclass import dataclass
 from trialboot.core.gate.board import Board, Candidate, Entry, Rules
 from trialboot.core.timestamp import Timestamp, seconds_between
 from trialboot.core.words import Said

@@ -5,11 +5,11 @@ A node asks for a slot before it reboots, and releases it when it is healthy aga
 
 import hmac
 import json
+import re
 from typing import Any, Final
 
 from trialboot.core.facts import Unknown
 from trialboot.core.gate.board import Permission
-from trialboot.core.regex import regex
 from trialboot.core.words import Answer
 
 HEADERS: Final = {
@@ -18,7 +18,7 @@ HEADERS: Final = {
     "User-Agent": "trialboot",
 }
 
-_MACHINE_ID: Final = regex(r"[0-9a-f]{32}")
+_MACHINE_ID: Final = re.compile(r"[0-9a-f]{32}")
 _ZINCATI: Final = bytes.fromhex("de35106b6ec24688b63afddaa156679b")
 """Zincati's application id. With our own, a host that runs both would count as two holders."""
 _OK: Final = 200

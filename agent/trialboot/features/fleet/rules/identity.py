@@ -5,6 +5,7 @@ itself, and the UUID of its root file system.
 """
 
 import hashlib
+import re
 from collections.abc import Iterable, Mapping
 from typing import Final
 
@@ -12,7 +13,6 @@ from trialboot.core.facts import Package, Unknown
 from trialboot.core.nextboot.change import Change, Kind
 from trialboot.core.nextboot.facts import Interface
 from trialboot.core.nextboot.snapshot import BootDetail
-from trialboot.core.regex import regex
 from trialboot.core.verify.contract import CniPromise, Contract
 from trialboot.core.words import SHOWN_DIGITS
 from trialboot.features.fleet.rules.messages import json_size, replace_unprintable
@@ -25,7 +25,7 @@ ROOM: Final[Mapping[str, int]] = {"kernel": 300, "firmware": 1200, "module": 600
 _FIRMWARE: Final = frozenset({Kind.FIRMWARE_USED, Kind.FIRMWARE_NOT_KNOWN})
 _FOREIGN: Final = ("updates/", "extra/", "weak-updates/")
 """Folders of a module tree whose modules do not come with the kernel."""
-_MAKES_INITRDS: Final = regex(
+_MAKES_INITRDS: Final = re.compile(
     r"firmware-.*|linux-firmware.*|.*-microcode|microcode_ctl|initramfs-tools.*|dracut.*"
     r"|udev|systemd(-udev)?|kmod|mdadm|lvm2|cryptsetup(-.*)?|busybox(-.*)?|klibc-utils|libklibc"
 )

@@ -5,11 +5,10 @@ the node applies itself, so it is as current as the board.
 """
 
 from collections.abc import Iterator, Sequence
-from dataclasses import replace
+from dataclasses import dataclass, replace
 from functools import partial
 from typing import Final
 
-from trialboot.core.dataclass import dataclass
 from trialboot.core.gate.board import (
     Board,
     Entry,

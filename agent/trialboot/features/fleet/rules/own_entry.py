@@ -6,10 +6,9 @@ successes last.
 """
 
 from collections.abc import Iterable, Iterator, Sequence
-from dataclasses import replace
+from dataclasses import dataclass, replace
 from typing import Final
 
-from trialboot.core.dataclass import dataclass
 from trialboot.core.facts import Unknown
 from trialboot.core.gate.armed import candidate_if_armed, wanted_boot_set_as_fleet_candidate
 from trialboot.core.gate.board import ENOUGH, Board, Candidate, Claim, Entry, Gate

@@ -4,11 +4,10 @@ Between two polls, `has_own_entry_changed` returns whether this node has anythin
 """
 
 from collections.abc import Callable, Sequence
-from dataclasses import replace
+from dataclasses import dataclass, replace
 from functools import partial
 from typing import ClassVar, Final
 
-from trialboot.core.dataclass import dataclass
 from trialboot.core.facts import BootId, Unknown
 from trialboot.core.gate.armed import candidate_if_armed
 from trialboot.core.gate.board import Board, Candidate, Claim, Entry, Permission, Rules

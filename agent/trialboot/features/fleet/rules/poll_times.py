@@ -6,10 +6,10 @@ the change may be recalled.
 """
 
 from collections.abc import Iterator
+from dataclasses import dataclass
 from hashlib import sha256
 from typing import Final
 
-from trialboot.core.dataclass import dataclass
 from trialboot.core.facts import BootId, Unknown
 from trialboot.core.gate.armed import candidate_if_armed, has_fleet_answer_for_candidate
 from trialboot.core.gate.board import Asked, Candidate, Claim, Entry, Membership, Rules

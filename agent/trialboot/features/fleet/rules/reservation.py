@@ -5,11 +5,10 @@ no answer then. It reserves its turn beforehand, and the shutdown relies on that
 whose last reboot did not try the change, on a board or with a FleetLock server.
 """
 
-from dataclasses import replace
+from dataclasses import dataclass, replace
 from typing import Final
 
 from trialboot.core.boot_set import Fingerprint
-from trialboot.core.dataclass import dataclass
 from trialboot.core.facts import BootId
 from trialboot.core.gate.armed import IN_VAIN, candidate_if_armed, time_when_candidate_was_armed
 from trialboot.core.timestamp import NEVER, Timestamp, seconds_between

@@ -1,5 +1,6 @@
 """Parses the operator's settings on the board. A mistake is reported, and read conservatively."""
 
+import re
 from collections.abc import Mapping
 from fnmatch import fnmatchcase
 from typing import Final
@@ -7,26 +8,25 @@ from typing import Final
 from trialboot.core.duration import parse_duration
 from trialboot.core.facts import Unknown
 from trialboot.core.gate.board import Gate, Rules
-from trialboot.core.regex import regex
 
 _DEFAULT: Final = Rules()
 _SETTINGS: Final = ("gate", "soak", "failures", "first", "recall")
-_SOAK_OF_ONE_UNIT: Final = regex(r"([0-9]{1,6}) ?([smhd])")
+_SOAK_OF_ONE_UNIT: Final = re.compile(r"([0-9]{1,6}) ?([smhd])")
 """The form of releases up to 0.3.0, which allows a space and more digits."""
 _CAREFUL_SOAK: Final = 86400.0
 """Seconds used for an unreadable soak: longer than any useful one, but the rollout continues."""
-_FAILURES: Final = regex(r"[1-9][0-9]{0,5}")
+_FAILURES: Final = re.compile(r"[1-9][0-9]{0,5}")
 _KINDS: Final = "kernel|firmware|modules?|argument|initrd|no module|no argument"
 _NAME: Final = r"[\w.+~*?-]+"
-_PART: Final = regex(rf"kernel {_NAME}( [0-9a-f]{{6,}}| #[0-9].*)?|(?!kernel)({_KINDS}) \S.*")
-_RELEASE: Final = regex(rf"[0-9]+\.[0-9*]({_NAME})?")
-_SEPARATOR: Final = regex(rf"\n|[,;](?=\s|$|(?:{_KINDS}) )")
+_PART: Final = re.compile(rf"kernel {_NAME}( [0-9a-f]{{6,}}| #[0-9].*)?|(?!kernel)({_KINDS}) \S.*")
+_RELEASE: Final = re.compile(rf"[0-9]+\.[0-9*]({_NAME})?")
+_SEPARATOR: Final = re.compile(rf"\n|[,;](?=\s|$|(?:{_KINDS}) )")
 """Separates recalled parts. Another comma may belong to a kernel argument."""
-_COMMENT: Final = regex(r"(?m)(^|[ \t])#(?![0-9]\S* (SMP|PREEMPT)).*$")
+_COMMENT: Final = re.compile(r"(?m)(^|[ \t])#(?![0-9]\S* (SMP|PREEMPT)).*$")
 """Matches a comment, but not the banner of a kernel's build."""
-_BETWEEN_WORDS: Final = regex(r"""[\s,;"']+""")
-_NODE_PATTERN: Final = regex(r"([a-z0-9.*?-]|\[!?[a-z0-9.-]+\])+")
-_LIST: Final = regex(r"(?s)\[((?:[^\[\]]|\[[^\[\]]*\])*)\]")
+_BETWEEN_WORDS: Final = re.compile(r"""[\s,;"']+""")
+_NODE_PATTERN: Final = re.compile(r"([a-z0-9.*?-]|\[!?[a-z0-9.-]+\])+")
+_LIST: Final = re.compile(r"(?s)\[((?:[^\[\]]|\[[^\[\]]*\])*)\]")
 _LONGEST_QUOTE: Final = 40
 
 

@@ -4,11 +4,10 @@ The soak runs in one boot, from the first poll at which the node is in service. 
 confirms nothing, so its silence holds the fleet. After its confirmation a node keeps watching.
 """
 
-from dataclasses import replace
+from dataclasses import dataclass, replace
 from hashlib import sha256
 from typing import Final
 
-from trialboot.core.dataclass import dataclass
 from trialboot.core.gate.board import Board, Entry, Rules
 from trialboot.core.timestamp import Timestamp, add_seconds, seconds_between
 from trialboot.core.trial.state import Trial, is_known_good

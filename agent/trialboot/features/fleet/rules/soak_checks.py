@@ -4,10 +4,10 @@ It relies on the kubelet's reports alone: at the end of a soak they are those of
 """
 
 from collections.abc import Collection, Iterable, Iterator, Mapping
+from dataclasses import dataclass
 from typing import Final
 
 from trialboot.core.boot_set import Fingerprint
-from trialboot.core.dataclass import dataclass
 from trialboot.core.timestamp import Timestamp
 from trialboot.core.verify.cluster_checks import (
     NOT_CREATED,

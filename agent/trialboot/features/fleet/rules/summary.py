@@ -6,16 +6,15 @@ reads a summary.
 """
 
 import json
+import re
 from collections.abc import Mapping
-from dataclasses import asdict, fields, replace
+from dataclasses import asdict, dataclass, fields, replace
 from hashlib import sha256
 from typing import Any, Final
 
 from trialboot.core.candidate import Candidate
-from trialboot.core.dataclass import dataclass
 from trialboot.core.facts import Unknown
 from trialboot.core.gate.armed import candidate_if_armed, time_when_candidate_was_armed
-from trialboot.core.regex import regex
 from trialboot.core.timestamp import NEVER, Timestamp, parse_rfc3339_time
 from trialboot.core.trial.behind import Behind
 from trialboot.core.trial.outlook import Outlook
@@ -32,7 +31,7 @@ SUMMARY: Final = "trialboot.io/summary"
 RETRY: Final = "trialboot.io/retry"
 """The annotation with which an operator requests a retry. Its value is `NodeSummary.token`."""
 
-_NOT_IN_LABEL: Final = regex(r"[^-A-Za-z0-9_.]")
+_NOT_IN_LABEL: Final = re.compile(r"[^-A-Za-z0-9_.]")
 _LONGEST_LABEL: Final = 63
 _LONGEST_REASON: Final = 300
 

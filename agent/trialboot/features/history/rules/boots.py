@@ -5,10 +5,9 @@ written, because of a full disk or a power cut, the next event therefore makes u
 """
 
 from collections.abc import Sequence
-from dataclasses import replace
+from dataclasses import dataclass, replace
 from typing import Final, TypeAlias
 
-from trialboot.core.dataclass import dataclass
 from trialboot.core.facts import BootId, Unknown
 from trialboot.core.language import Word
 from trialboot.core.nextboot.change import Change

@@ -1,9 +1,9 @@
 """Finds the boots of one trial in the history, and says in one sentence how it went."""
 
 from collections.abc import Sequence
+from dataclasses import dataclass
 
 from trialboot.core.cause import summarize_cause
-from trialboot.core.dataclass import dataclass
 from trialboot.core.trial.observed import ObservedBoot, Would
 from trialboot.core.trial.values import TimelineEntry
 from trialboot.core.verify.verdict import Verdict

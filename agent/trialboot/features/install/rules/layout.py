@@ -4,9 +4,9 @@ The wheel contains these files under the same paths as the repository.
 """
 
 from collections.abc import Iterable, Mapping
+from dataclasses import dataclass
 from typing import Final, TypeAlias
 
-from trialboot.core.dataclass import dataclass
 from trialboot.core.facts import Unknown
 
 Digests: TypeAlias = Mapping[str, frozenset[str]]

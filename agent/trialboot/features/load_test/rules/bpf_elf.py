@@ -2,9 +2,9 @@
 
 import struct
 from collections.abc import Iterator
+from dataclasses import dataclass
 from typing import Final
 
-from trialboot.core.dataclass import dataclass
 from trialboot.core.formats.elf import NO_BITS, read_section_table
 
 SYMBOLS, RELOCATIONS = 2, 9  # SHT_SYMTAB, SHT_REL

@@ -2,9 +2,8 @@
 
 import struct
 from collections.abc import Iterator
+from dataclasses import dataclass
 from typing import Final
-
-from trialboot.core.dataclass import dataclass
 
 POINTER, ARRAY, STRUCT, VARIABLE = 2, 3, 4, 14
 

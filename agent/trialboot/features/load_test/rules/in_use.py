@@ -7,9 +7,9 @@ has no time to load them all.
 """
 
 from collections.abc import Collection, Iterable, Sequence
+from dataclasses import dataclass
 from typing import Final
 
-from trialboot.core.dataclass import dataclass
 from trialboot.core.verify.cni import PROGRAMS, bpf_program_owner
 from trialboot.features.load_test.rules.result import Accepted, KeptObject
 

@@ -9,12 +9,10 @@ are parsed, too, unless they need the kernel's types.
 
 import re
 import struct
-from dataclasses import replace
+from dataclasses import dataclass, replace
 from typing import Final
 
-from trialboot.core.dataclass import dataclass
 from trialboot.core.formats.elf import NO_BITS
-from trialboot.core.regex import regex
 from trialboot.features.load_test.rules import bpf_elf, btf
 
 ARRAY: Final = 2  # BPF_MAP_TYPE_ARRAY
@@ -22,7 +20,7 @@ READ_ONLY: Final = 1 << 7  # BPF_F_RDONLY_PROG
 
 _OLD_MAPS, _MAPS, _BTF_EXT = "maps", ".maps", ".BTF.ext"
 _BTF_EXT_HEADER: Final = struct.Struct("<HBBIIIIIII")  # struct btf_ext_header
-_TAIL_CALL: Final = regex(r"\d+/(0x[0-9a-f]+|\d+)", re.ASCII)
+_TAIL_CALL: Final = re.compile(r"\d+/(0x[0-9a-f]+|\d+)", re.ASCII)
 _CONSTANTS: Final = (".data", ".bss", ".rodata.config")
 """Sections whose values Cilium's loader may put into the instructions."""
 _VALUES: Final = (".data", ".bss", ".rodata")

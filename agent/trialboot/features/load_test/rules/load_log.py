@@ -1,10 +1,10 @@
 """Reads from libbpf's log why an object was not loaded: refused by the kernel, or unknown."""
 
+import re
 from collections.abc import Mapping, Sequence
 from typing import Final
 
 from trialboot.core.facts import Unknown
-from trialboot.core.regex import regex
 from trialboot.features.load_test.rules.result import RefusedProgram
 
 LINES_KEPT: Final = 6
@@ -17,11 +17,11 @@ REFUSALS: Final = frozenset(
 
 # libbpf 1, then 0.5; from 1.6 on it writes the errno itself.
 _FAILED: Final = (
-    regex(r"libbpf: prog '(?P<program>.*)': BPF program load failed: (?P<error>.+)"),
-    regex(r"libbpf: load bpf program failed: (?P<error>.+)"),
+    re.compile(r"libbpf: prog '(?P<program>.*)': BPF program load failed: (?P<error>.+)"),
+    re.compile(r"libbpf: load bpf program failed: (?P<error>.+)"),
 )
-_PROGRAM: Final = regex(r"libbpf: failed to load program '(?P<program>.*)'")
-_PER_FUNCTION: Final = regex(r"subprog \d+ \(.*\) \w+ insns_self ")
+_PROGRAM: Final = re.compile(r"libbpf: failed to load program '(?P<program>.*)'")
+_PER_FUNCTION: Final = re.compile(r"subprog \d+ \(.*\) \w+ insns_self ")
 """Statistics of Linux 7.3: one line for each function, all after the reason."""
 _UNRESOLVED: Final = "<invalid CO-RE relocation>"
 _MAX_LINE_LENGTH: Final = 400

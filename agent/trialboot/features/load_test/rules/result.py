@@ -7,10 +7,9 @@ only a program that the kernel's verifier refuses counts as refused. Any other f
 
 import re
 from collections.abc import Collection, Iterable, Iterator
-from dataclasses import replace
+from dataclasses import dataclass, replace
 from typing import ClassVar, Final, TypeAlias
 
-from trialboot.core.dataclass import dataclass
 from trialboot.core.facts import BootId, Unknown
 from trialboot.core.verify.check_name import CheckName
 from trialboot.core.verify.verdict import Check, CheckAnswer

@@ -1,8 +1,8 @@
 """Defines the notification that the operator's programs receive, and its JSON document."""
 
+from dataclasses import dataclass
 from typing import Any, ClassVar, Final
 
-from trialboot.core.dataclass import dataclass
 from trialboot.core.language import Word
 from trialboot.core.plain_text import escape_to_single_line
 from trialboot.core.timestamp import Timestamp

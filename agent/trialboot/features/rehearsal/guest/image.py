@@ -2,9 +2,9 @@
 
 import json
 from collections.abc import Mapping
+from dataclasses import dataclass
 from typing import Final
 
-from trialboot.core.dataclass import dataclass
 from trialboot.core.errors import StoreError
 from trialboot.core.record import to_json_value
 from trialboot.features.load_test import libbpf

@@ -1,9 +1,9 @@
 """Adds a kernel's modules to an initramfs, where modprobe looks for them."""
 
 from collections.abc import Iterable
+from dataclasses import dataclass
 from typing import Final
 
-from trialboot.core.dataclass import dataclass
 from trialboot.core.nextboot.used_modules import module_name_from_path
 from trialboot.features.rehearsal.guest.files import InitramfsBuilder
 from trialboot.host.door import Host

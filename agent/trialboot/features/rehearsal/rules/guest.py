@@ -1,14 +1,14 @@
 """Defines the small virtual machine of a rehearsal: what QEMU boots, and what it reports."""
 
 import json
+import re
 from collections.abc import Iterable
+from dataclasses import dataclass
 from typing import Final
 
 from trialboot.core.architecture import X86_64, Architecture
-from trialboot.core.dataclass import dataclass
 from trialboot.core.facts import Unknown
 from trialboot.core.record import parse_record
-from trialboot.core.regex import regex
 from trialboot.features.load_test.rules.result import LoadTest
 from trialboot.features.rehearsal.rules.root_disk import CONTROLLERS
 
@@ -136,7 +136,7 @@ def parse_guest_report(text: str, nonce: str) -> Report | Unknown:
 
 _MAX_LINE_LENGTH: Final = 300
 _FAILURE_MESSAGES: Final = ("Kernel panic", "Initramfs unpacking failed", "Out of memory")
-_TIME: Final = regex(r"(?m)^(?:\[[^]]*\])+ ")
+_TIME: Final = re.compile(r"(?m)^(?:\[[^]]*\])+ ")
 """A line begins with `[ 1.234567] `; some kernels add the caller after that: `[ T1]`."""
 
 

@@ -1,9 +1,9 @@
 """Determines from a kernel's messages whether it can use its own initrd."""
 
+import re
+from dataclasses import dataclass
 from typing import Final
 
-from trialboot.core.dataclass import dataclass
-from trialboot.core.regex import regex
 from trialboot.features.rehearsal.rules.root_disk import RootDisk
 
 ARRIVED: Final = "/arrived"
@@ -17,10 +17,10 @@ and panics."""
 _ENDED: Final = f"exitcode=0x{ARRIVED_CODE << 8:08x}"
 _UNPACKED: Final = "Unable to mount root fs"
 """A kernel whose initrd has no program to start goes on to this panic."""
-_UNPACKING: Final = regex(r"Initramfs unpacking failed: (.+)")
-_OUT_OF_MEMORY: Final = regex(r"write error|.*memory.*")
+_UNPACKING: Final = re.compile(r"Initramfs unpacking failed: (.+)")
+_OUT_OF_MEMORY: Final = re.compile(r"write error|.*memory.*")
 """The guest ran out of memory, which says nothing about the initrd."""
-_NO_ROOT: Final = regex(r"(?:ALERT!|Warning:) +(\S+ does not exist)")
+_NO_ROOT: Final = re.compile(r"(?:ALERT!|Warning:) +(\S+ does not exist)")
 """The messages of initramfs-tools and of dracut."""
 
 

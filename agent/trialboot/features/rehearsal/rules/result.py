@@ -7,15 +7,13 @@ loss.
 
 import re
 from collections.abc import Collection, Iterator, Mapping
-from dataclasses import replace
+from dataclasses import dataclass, replace
 from typing import ClassVar, Final
 
 from trialboot.core.boot_set import Fingerprint
-from trialboot.core.dataclass import dataclass
 from trialboot.core.facts import Unknown
 from trialboot.core.nextboot.change import Change, Kind, make_change
 from trialboot.core.nextboot.sentence import format_count, format_truncated_name_list
-from trialboot.core.regex import regex
 from trialboot.core.timestamp import Timestamp, seconds_between
 from trialboot.core.words import Risk
 from trialboot.features.load_test.rules.result import (
@@ -266,8 +264,8 @@ _MIN_FREE_BYTES: Final = 1 << 30
 _MAX_PRESSURE: Final = 10.0
 """The pressure limit: the percentage of the last minute in which some task was stalled."""
 
-_AVAILABLE: Final = regex(r"^MemAvailable: +(\d+) kB$", re.MULTILINE)
-_SOME: Final = regex(r"^some .*avg60=(\d+\.\d+)", re.MULTILINE)
+_AVAILABLE: Final = re.compile(r"^MemAvailable: +(\d+) kB$", re.MULTILINE)
+_SOME: Final = re.compile(r"^some .*avg60=(\d+\.\d+)", re.MULTILINE)
 
 
 def why_rehearsal_must_wait(meminfo: str, pressure: Mapping[str, str], room: int) -> str:

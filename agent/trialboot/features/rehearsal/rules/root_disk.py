@@ -1,11 +1,11 @@
 """Chooses the disk with which a rehearsal tests whether an initrd finds the root file system."""
 
 from collections.abc import Mapping
+from dataclasses import dataclass
 from types import MappingProxyType
 from typing import Final
 
 from trialboot.core.command_line import get_argument_value
-from trialboot.core.dataclass import dataclass
 from trialboot.core.facts import Unknown
 
 CONTROLLERS: Final = MappingProxyType(

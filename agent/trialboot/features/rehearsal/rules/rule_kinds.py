@@ -8,13 +8,11 @@ import re
 from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from typing import Final, TypeAlias
 
-from trialboot.core.regex import regex
-
 Chains: TypeAlias = Mapping[str, Sequence[str]]
 """Rules by the name of their chain."""
 
-_WORD: Final = regex(r'"(?:[^"\\]|\\.)*"|[^\s"]+')
-_VALUE: Final = regex(r'(?!-|ip6$|icmpv6$|l[34]proto$).*[\d"]|.*[/:@].*')
+_WORD: Final = re.compile(r'"(?:[^"\\]|\\.)*"|[^\s"]+')
+_VALUE: Final = re.compile(r'(?!-|ip6$|icmpv6$|l[34]proto$).*[\d"]|.*[/:@].*')
 """Matches values, as opposed to keywords: addresses, ports, marks, names with a number."""
 _NAMES: Final = frozenset({"--comment", "--name", "--match-set", "--log-prefix", "comment"})
 """The word after one of these is a name, even without a number."""
@@ -87,8 +85,8 @@ _JUMPS: Final = frozenset({"-j", "-g", "jump", "goto"})
 # --- iptables ------------------------------------------------------------------------------------
 
 # These options name something that a guest does not have: a cgroup, a pinned program.
-_NODE_ONLY: Final = regex(r" --(?:path|object-pinned) ")
-_SET: Final = regex(r" --(?:match|add|del|map)-set (\S+)")
+_NODE_ONLY: Final = re.compile(r" --(?:path|object-pinned) ")
+_SET: Final = re.compile(r" --(?:match|add|del|map)-set (\S+)")
 
 
 def shorten_iptables_tables(text: str, sets: frozenset[str]) -> dict[str, str]:
@@ -138,11 +136,11 @@ def _shorten_iptables_table(table: str, lines: list[str], sets: frozenset[str]) 
 
 # --- nftables ------------------------------------------------------------------------------------
 
-_TABLE: Final = regex(r"^table (\S+) (\S+) \{.*?^\}", re.MULTILINE | re.DOTALL)
-_BLOCK: Final = regex(r"^\t(\w[^\n{]*) \{\n(.*?)^\t\}\n?", re.MULTILINE | re.DOTALL)
+_TABLE: Final = re.compile(r"^table (\S+) (\S+) \{.*?^\}", re.MULTILINE | re.DOTALL)
+_BLOCK: Final = re.compile(r"^\t(\w[^\n{]*) \{\n(.*?)^\t\}\n?", re.MULTILINE | re.DOTALL)
 _DEVICES: Final = (
-    (regex(r'\b((?:iif|oif)(?: !=)?|device) (?:"[^"]*"|\{[^}]*\})'), r'\1 "lo"'),
-    (regex(r"\bdevices = \{[^}]*\}"), 'devices = { "lo" }'),
+    (re.compile(r'\b((?:iif|oif)(?: !=)?|device) (?:"[^"]*"|\{[^}]*\})'), r'\1 "lo"'),
+    (re.compile(r"\bdevices = \{[^}]*\}"), 'devices = { "lo" }'),
 )
 """These expressions need an existing link, and the guest has only `lo`."""
 _BASE: Final = "type "
@@ -160,7 +158,7 @@ def shorten_nft_tables(text: str) -> dict[str, str]:
     }
 
 
-_XTABLES: Final = regex(r"\bxt (?:match|target|watcher) |unsupported xtables")
+_XTABLES: Final = re.compile(r"\bxt (?:match|target|watcher) |unsupported xtables")
 
 
 def _shorten_nft_table(table: str) -> str:
