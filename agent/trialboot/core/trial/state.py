@@ -5,36 +5,28 @@ from typing import ClassVar
 
 from trialboot.core.boot_set import BootSet, Fingerprint
 from trialboot.core.cause import sort_cause_first
-from trialboot.core.facts import BootId
-from trialboot.core.timestamp import NEVER, Timestamp
+from trialboot.core.timestamp import Timestamp
 from trialboot.core.trial.actions import Action
-from trialboot.core.trial.stored_trial import StoredTrial
+from trialboot.core.trial.stored_trial import StoredTrial, TrialFields
 from trialboot.core.trial.values import (
     MAX_TIMELINE,
-    NO_BOOT,
     Armed,
     Choice,
-    CniRetry,
-    Condemned,
     Drill,
-    Drilled,
-    Hold,
     LostOneShots,
     Pinned,
     Probation,
-    Refused,
     Stage,
     Steady,
     TimelineEntry,
     Unpinned,
-    VaultShortage,
 )
 from trialboot.core.verify.verdict import Verdict
 from trialboot.core.words import Control, Phase
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
-class Trial:
+class Trial(TrialFields):
     """The state of a trial, and of the boot sets before it."""
 
     STORED_FORM: ClassVar[type] = StoredTrial
@@ -42,36 +34,6 @@ class Trial:
     stage: Stage = field(default_factory=Steady)
     pin: Pinned | Unpinned = field(default_factory=Unpinned)
     lost: LostOneShots | None = None
-    cordon: bool = False
-    """The last desired state for the Node object was to cordon it."""
-    boot: BootId = NO_BOOT
-    """The boot of the last `Booted` event."""
-    running: Choice | None = None
-    """What this boot loaded; None while that is not known."""
-    condemned: tuple[Condemned, ...] = ()
-    forgiven_at: Timestamp = NEVER
-    """When the operator last ran «retry». Failures reported to the fleet before are withdrawn."""
-    forgiven: tuple[Condemned, ...] = ()
-    """Boot sets that have failed here, and may be tried again."""
-    cures: tuple[CniRetry, ...] = ()
-    """The most recent boot sets that get one more trial, or had it and did not fail."""
-    refused: Refused | None = None
-    """The wanted boot set, if it is not tried."""
-    allowed: tuple[Fingerprint, ...] = ()
-    """Boot sets that the operator wants to try although a pre-check failed."""
-    judged: Verdict | None = None
-    """The verdict on `boot`; None until there is one."""
-    story: tuple[TimelineEntry, ...] = ()
-    report_only: str = ""
-    """Why trialboot may only report, for example because a record could not be read."""
-    hold: Hold | None = None
-    next_unknown: str = ""
-    """Why the wanted boot set is unknown; empty if it is known, and in observe mode."""
-    drilled: Drilled | None = None
-    misled: str = ""
-    """Evidence from this boot that the boot loader reads another menu; empty without any."""
-    lack: VaultShortage | None = None
-    """The last candidate that did not fit in the vault; None once a candidate is armed."""
 
     @property
     def phase(self) -> Phase:

@@ -31,8 +31,44 @@ from trialboot.core.words import Phase
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
-class StoredTrial:
-    """The fields of `Trial`, with those of its stage, pin and lost one-shots among them."""
+class TrialFields:
+    """The fields of `Trial` that are stored as they are."""
+
+    cordon: bool = False
+    """The last desired state for the Node object was to cordon it."""
+    boot: BootId = NO_BOOT
+    """The boot of the last `Booted` event."""
+    running: Choice | None = None
+    """What this boot loaded; None while that is not known."""
+    condemned: tuple[Condemned, ...] = ()
+    forgiven_at: Timestamp = NEVER
+    """When the operator last ran «retry». Failures reported to the fleet before are withdrawn."""
+    forgiven: tuple[Condemned, ...] = ()
+    """Boot sets that have failed here, and may be tried again."""
+    cures: tuple[CniRetry, ...] = ()
+    """The most recent boot sets that get one more trial, or had it and did not fail."""
+    refused: Refused | None = None
+    """The wanted boot set, if it is not tried."""
+    allowed: tuple[Fingerprint, ...] = ()
+    """Boot sets that the operator wants to try although a pre-check failed."""
+    judged: Verdict | None = None
+    """The verdict on `boot`; None until there is one."""
+    story: tuple[TimelineEntry, ...] = ()
+    report_only: str = ""
+    """Why trialboot may only report, for example because a record could not be read."""
+    hold: Hold | None = None
+    next_unknown: str = ""
+    """Why the wanted boot set is unknown; empty if it is known, and in observe mode."""
+    drilled: Drilled | None = None
+    misled: str = ""
+    """Evidence from this boot that the boot loader reads another menu; empty without any."""
+    lack: VaultShortage | None = None
+    """The last candidate that did not fit in the vault; None once a candidate is armed."""
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class StoredTrial(TrialFields):
+    """A `Trial` with the fields of its stage, pin and lost one-shots among its own."""
 
     STORED_AS: ClassVar[str] = "Trial"
     LEFT_OUT: ClassVar[frozenset[str]] = frozenset({"probation", "wants_reboot"})
@@ -41,29 +77,12 @@ class StoredTrial:
     known_good: BootSet | None = None
     pinned: bool = False
     previous: BootSet | None = None
-    cordon: bool = False
     candidate: Choice | None = None
     replaced: Choice | None = None
-    boot: BootId = NO_BOOT
-    running: Choice | None = None
-    condemned: tuple[Condemned, ...] = ()
-    forgiven_at: Timestamp = NEVER
-    forgiven: tuple[Condemned, ...] = ()
-    cures: tuple[CniRetry, ...] = ()
-    refused: Refused | None = None
-    allowed: tuple[Fingerprint, ...] = ()
-    judged: Verdict | None = None
-    story: tuple[TimelineEntry, ...] = ()
-    report_only: str = ""
-    hold: Hold | None = None
     alone: Fingerprint | None = None
-    next_unknown: str = ""
     drill: Drill | None = None
-    drilled: Drilled | None = None
     once_lost: bool = False
     loses_once: str = ""
-    misled: str = ""
-    lack: VaultShortage | None = None
     probation: Probation | None = None
     wants_reboot: str = ""
 
