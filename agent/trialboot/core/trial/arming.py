@@ -127,7 +127,7 @@ def _record_objections(trial: Trial, event: SnapshotTaken) -> Trial:
         return trial
     # Obstacles only prevent trials, and there are none in observe mode.
     wanted = replace(event.wanted, obstacles=())
-    if _has_obstacle_or_objection(trial, wanted):
+    if obstacles_and_objections(trial, wanted):
         return _refuse_boot_set(trial, event.at, wanted)
     return replace(trial, refused=None)
 
@@ -143,7 +143,7 @@ def _on_snapshot_at_rest(
         return trial
     if trial.hold or is_failed_boot_set(trial, wanted.boot_set):
         return replace(trial, refused=None)
-    if _has_obstacle_or_objection(trial, wanted):
+    if obstacles_and_objections(trial, wanted):
         return _refuse_boot_set(trial, event.at, wanted)
     if once := find_foreign_one_shot(trial, event):
         # Arm nothing now: the first snapshot after that boot arms the change.
@@ -168,7 +168,7 @@ def _on_snapshot_while_armed(
     if trial.hold:
         words = "no longer armed: the operator holds changes"
         return with_timeline_entry(disarmed, at, words)
-    if _has_obstacle_or_objection(trial, wanted):
+    if obstacles_and_objections(trial, wanted):
         # This can happen to an armed candidate: a module may have come into use since.
         return _refuse_boot_set(disarmed, at, wanted)
     if armed and armed.entry == wanted.entry and armed.boot_set.fingerprint == fingerprint:
@@ -180,10 +180,6 @@ def _on_snapshot_while_armed(
     else:
         return _arm_candidate(trial, at, wanted)
     return with_timeline_entry(disarmed, at, words)
-
-
-def _has_obstacle_or_objection(trial: Trial, wanted: Choice) -> bool:
-    return bool(obstacles_and_objections(trial, wanted))
 
 
 def _describe_foreign_one_shot(once: Choice) -> str:

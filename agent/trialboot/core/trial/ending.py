@@ -21,6 +21,7 @@ from trialboot.core.trial.state import (
     last_failure_reason,
     one_shot_for_probation,
     summarize_verdict_reasons,
+    usable_previous_known_good,
     with_previous_as_known_good,
     with_timeline_entry,
     without_candidate,
@@ -29,7 +30,6 @@ from trialboot.core.trial.state import (
 from trialboot.core.trial.values import (
     AT_REST,
     Armed,
-    Choice,
     Comparison,
     Condemned,
     Pinned,
@@ -143,17 +143,13 @@ def bless_candidate(trial: Trial, at: Timestamp, why: str, policy: Policy) -> De
 def _roll_back(trial: Trial, event: Judgement) -> Decision:
     words = f"verdict {event.verdict.outcome}: {summarize_verdict_reasons(event.verdict)}"
     reasons = (*event.verdict.reasons, *event.verdict.evidence)
-    programs, comparison = (
-        event.verdict.refused_programs,
-        control.start_comparison_with_known_good(event.verdict),
-    )
     decision = end_trial_as_failed(
         trial,
         event.at,
         words,
         reasons,
-        programs,
-        comparison=comparison,
+        event.verdict.refused_programs,
+        comparison=control.start_comparison_with_known_good(event.verdict),
         in_doubt=doubt.is_doubtful(event.verdict),
     )
     return with_reboot(decision, words)
@@ -279,10 +275,6 @@ def on_vault_failure(trial: Trial, event: KeepFailed, policy: Policy) -> Decisio
         return guard.on_guard_setup_failed(trial, event)
     if trial.probation and trial.drill and trial.drill.entry is None:  # the guard's end has failed
         trial = replace(trial, stage=Steady())
-    return _on_vault_failure_without_guard(trial, event, policy)
-
-
-def _on_vault_failure_without_guard(trial: Trial, event: KeepFailed, policy: Policy) -> Decision:
     if is_network_drill_active(trial):
         return drill.on_known_good_damaged(trial, event.at, event.why)
     if trial.drill:
@@ -317,43 +309,30 @@ def _disarm_after_vault_failure(trial: Trial, event: KeepFailed) -> Decision:
     hash and write in vain.
     """
     words = f"the change could not be kept, so it is not tried: {event.why}"
-    rest = replace(trial, stage=Armed(None))
-    # After a power cut an earlier one-shot may have booted it: `Booted` decides that.
-    if event.boot == trial.boot:
-        refused = _refusal_for_vault_failure(trial.candidate, event)
-        rest = replace(
-            rest,
-            stage=Steady(),
-            refused=refused,
-            lack=_make_record_if_vault_full(refused, event),
+    trial = with_timeline_entry(trial, event.at, words)
+    if event.boot != trial.boot:
+        # After a power cut an earlier one-shot may have booted it: `Booted` decides that.
+        return Decision(trial=replace(trial, stage=Armed(None)))
+    refused = lack = None
+    if trial.candidate:
+        fingerprint = trial.candidate.boot_set.fingerprint
+        refused = Refused(
+            fingerprint=fingerprint,
+            release=trial.candidate.boot_set.release,
+            objections=(),
+            at=event.at,
+            obstacles=(event.why,),
         )
-    return Decision(trial=with_timeline_entry(rest, event.at, words))
-
-
-def _refusal_for_vault_failure(candidate: Choice | None, event: KeepFailed) -> Refused | None:
-    if candidate is None:
-        return None
-    boot_set = candidate.boot_set
-    return Refused(
-        fingerprint=boot_set.fingerprint,
-        release=boot_set.release,
-        objections=(),
-        at=event.at,
-        obstacles=(event.why,),
-    )
-
-
-def _make_record_if_vault_full(refused: Refused | None, event: KeepFailed) -> VaultShortage | None:
-    if refused is None or not event.place:
-        return None
-    return VaultShortage(
-        fingerprint=refused.fingerprint, why=event.why, place=event.place, enough=event.enough
-    )
+        if event.place:
+            lack = VaultShortage(
+                fingerprint=fingerprint, why=event.why, place=event.place, enough=event.enough
+            )
+    return Decision(trial=replace(trial, stage=Steady(), refused=refused, lack=lack))
 
 
 def _fall_back_to_previous_known_good(trial: Trial, event: KeepFailed, policy: Policy) -> Decision:
     """Fall back to the previous known-good, because a reboot must not lead to damaged files."""
-    good, before = trial.known_good, trial.previous
+    good, before = trial.known_good, usable_previous_known_good(trial)
     words = f"the known-good {good.release if good else ''} is damaged: {event.why}"
     running = trial.running if event.boot == trial.boot else None
     if not policy.armed or running is None:
@@ -363,7 +342,7 @@ def _fall_back_to_previous_known_good(trial: Trial, event: KeepFailed, policy: P
         # the pin are still due: the cluster has not been told of the failure.
         rest = end_trial_as_failed(trial, event.at, last_failure_reason(trial)).todo
         return Decision(trial=with_timeline_entry(trial, event.at, words), todo=rest)
-    if before is None or is_failed_boot_set(trial, before):
+    if before is None:
         return mark_stranded(trial, event.at, f"{words}; no further reboot will be made")
     words = f"{before.release} is the known-good again, because {words}"
     back = with_timeline_entry(with_previous_as_known_good(trial), event.at, words)

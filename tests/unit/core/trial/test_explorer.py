@@ -117,7 +117,7 @@ WRONG: Final = {
             "wanted.boot_set) -> trial.hold"
         ),
         "what this host cannot try is tried": (
-            "arming._on_snapshot_at_rest: _has_obstacle_or_objection(trial, wanted) -> False"
+            "arming._on_snapshot_at_rest: obstacles_and_objections(trial, wanted) -> False"
         ),
         "a verdict on another boot counts": "ending.on_verdict: event.boot != trial.boot -> False",
         "the generation before the known-good is given up while a trial is on": (
@@ -213,10 +213,10 @@ WRONG: Final = {
     },
     Family.UNLEARNED: {
         "a change is tried although there is no contract": (
-            "arming._on_snapshot_at_rest: _has_obstacle_or_objection(trial, wanted) -> False"
+            "arming._on_snapshot_at_rest: obstacles_and_objections(trial, wanted) -> False"
         ),
         "a candidate stays armed although the contract is lost": (
-            "arming._on_snapshot_while_armed: _has_obstacle_or_objection(trial, wanted) -> False"
+            "arming._on_snapshot_while_armed: obstacles_and_objections(trial, wanted) -> False"
         ),
     },
     Family.PERSON: {
