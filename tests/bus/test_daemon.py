@@ -49,12 +49,11 @@ from trialboot.core.trial.actions import (
     SecureRollback,
 )
 from trialboot.core.trial.events import BootPartitionFull, Judgement
-from trialboot.core.trial.may_reboot import NOT_LOOKED_AT
 from trialboot.core.trial.node import DesiredState
 from trialboot.core.trial.state import Decision, Trial
 from trialboot.core.trial.values import Condemned
 from trialboot.core.verify.unlearned import Unlearned
-from trialboot.core.words import Area, Outcome, Phase
+from trialboot.core.words import NOT_LOOKED_AT, Area, Outcome, Phase
 from trialboot.daemon.verifications import SHORTEST_PAUSE
 from trialboot.features.notify import queue
 from trialboot.writers import store

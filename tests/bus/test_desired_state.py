@@ -9,10 +9,9 @@ from tests.bus.conftest import AT, GOOD, NEW, OLDER, PIN, Machine, judgement, ou
 from tests.bus.trial_steps import EARNED, on_trial, todo
 from tests.unit.core.trial.flat import flat_replace
 from trialboot.core.errors import HostError
-from trialboot.core.trial.may_reboot import NOT_LOOKED_AT
 from trialboot.core.trial.state import Decision
 from trialboot.core.trial.values import Condemned, Hold
-from trialboot.core.words import Outcome
+from trialboot.core.words import NOT_LOOKED_AT, Outcome
 from trialboot.writers.store import RETRY_REQUEST
 
 pytestmark = pytest.mark.bus

@@ -9,10 +9,10 @@ from tests.fleet.node import POLICY
 from tests.fleet.rebooters import PACKAGING, kured_values
 from tests.fleet.year import behind_alert_after
 from trialboot.core.duration import parse_duration
-from trialboot.core.gate.armed import IN_VAIN
 from trialboot.core.gate.board import Rules
 from trialboot.core.trial.behind import Wait
 from trialboot.core.trial.doubt import UNWELL_PAUSE
+from trialboot.core.words import IN_VAIN
 from trialboot.features.fleet.rules.decision import NEXT_LASTS
 from trialboot.features.fleet.rules.evidence import PAUSE, RETRY_LASTS
 from trialboot.features.fleet.rules.waits import FleetWait

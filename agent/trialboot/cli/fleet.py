@@ -1,14 +1,22 @@
 """Implements `trialboot fleet`: what other nodes report about the change that waits here."""
 
 from contextlib import suppress
+from typing import Final
 
-from trialboot.cli.refresh import force_board_poll
+from trialboot.cli.daemon import call_daemon
+from trialboot.cli.refresh import PAUSE
 from trialboot.cli.terminal import print_json, print_screen
 from trialboot.config import read_config
-from trialboot.core.errors import ConfigError
+from trialboot.core.errors import ConfigError, TrialbootError
+from trialboot.core.timestamp import Timestamp
+from trialboot.core.words import Answer
 from trialboot.features.fleet.screen import render_fleet_screen
+from trialboot.features.fleet.stored_state import read_last_fleet_answer
 from trialboot.host.door import Host
 from trialboot.report import state_file
+
+BOARD_PATIENCE: Final = 10.0
+"""Seconds to wait for a poll of the board: the API server may be unreachable."""
 
 
 def fleet_command(host: Host, *, as_json: bool) -> int:
@@ -18,7 +26,7 @@ def fleet_command(host: Host, *, as_json: bool) -> int:
         config = read_config(host)
         server, uses_board = config.fleet.lock, config.node.enabled and not config.fleet.lock
     if uses_board:
-        force_board_poll(host)
+        _poll_board(host)
     state = state_file.read_state(host)
     answer = state.get("fleet")  # an older version's state file has none
     if as_json:
@@ -35,3 +43,24 @@ def fleet_command(host: Host, *, as_json: bool) -> int:
         ]
     )
     return 0
+
+
+def _poll_board(host: Host) -> None:
+    """Make the daemon read the rollout board now, even if it has seen none, and wait for that.
+
+    It never raises. Without root, a daemon or an answer in time, the records stay as they were.
+    """
+    began = host.timestamp()
+    with suppress(TrialbootError):
+        call_daemon(host, "LookAtBoard")
+        until = host.monotonic() + BOARD_PATIENCE
+        while not _was_board_read_since(host, began) and host.monotonic() < until:
+            host.sleep(PAUSE)
+
+
+def _was_board_read_since(host: Host, since: Timestamp) -> bool:
+    """Return whether the board was read at or after a time, and the state file has the result."""
+    if fleet := state_file.read_state(host).get("fleet"):
+        return bool((fleet["at"] or "") >= since)
+    asked = read_last_fleet_answer(host)
+    return asked is not None and asked.at >= since and asked.permission.answer is Answer.OFF

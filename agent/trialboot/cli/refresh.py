@@ -1,7 +1,6 @@
 """Reads the state, and first asks the daemon to refresh the parts that are too old."""
 
 from collections.abc import Callable, Mapping
-from contextlib import suppress
 from functools import partial
 from typing import Any, Final
 
@@ -9,8 +8,7 @@ from trialboot.cli.daemon import call_daemon
 from trialboot.cli.terminal import print_message_to_stderr
 from trialboot.core.errors import TrialbootError
 from trialboot.core.timestamp import Timestamp, seconds_between
-from trialboot.core.trial.may_reboot import NOT_LOOKED_AT
-from trialboot.core.words import Answer, Phase
+from trialboot.core.words import NOT_LOOKED_AT, Phase
 from trialboot.host.door import Host
 from trialboot.report import state_file
 from trialboot.report.daemon_down import is_daemon_down
@@ -20,11 +18,9 @@ FRESH: Final = 60.0
 """Seconds for which a poll of the cluster is not repeated."""
 PATIENCE: Final = 5.0
 """Seconds to wait for such a poll: the API server may be unreachable."""
-BOARD_PATIENCE: Final = 10.0
-"""The same, for a command whose subject is the board."""
 SNAPSHOT_PATIENCE: Final = 60.0
 """Seconds to wait for a snapshot. It takes a few, and more on a busy host."""
-_PAUSE: Final = 0.1
+PAUSE: Final = 0.1
 
 
 def read_state_after_cluster_poll(host: Host) -> dict[str, Any]:
@@ -42,29 +38,6 @@ def read_latest_state(host: Host) -> dict[str, Any]:
 def read_state_after_board_poll(host: Host, read: Callable[[], dict[str, Any]]) -> dict[str, Any]:
     """Return the state with the fleet's current answer for a waiting candidate."""
     return _read_state_after_poll(host, "LookAtBoard", read, _last_board_poll_time_if_waiting)
-
-
-def force_board_poll(host: Host) -> None:
-    """Make the daemon read the rollout board now, even if it has seen none, and wait for that.
-
-    It never raises. Without root, a daemon or an answer in time, the records stay as they were.
-    """
-    began = host.timestamp()
-    with suppress(TrialbootError):
-        call_daemon(host, "LookAtBoard")
-        until = host.monotonic() + BOARD_PATIENCE
-        while not _was_board_read_since(host, began) and host.monotonic() < until:
-            host.sleep(_PAUSE)
-
-
-def _was_board_read_since(host: Host, since: Timestamp) -> bool:
-    """Return whether the board was read at or after a time, and the state file has the result."""
-    if fleet := state_file.read_state(host).get("fleet"):
-        return bool((fleet["at"] or "") >= since)
-    from trialboot.features.fleet.stored_state import read_last_fleet_answer  # noqa: PLC0415  only the fleet's subcommands need it
-
-    asked = read_last_fleet_answer(host)
-    return asked is not None and asked.at >= since and asked.permission.answer is Answer.OFF
 
 
 def _read_state_after_poll(
@@ -87,7 +60,7 @@ def _read_state_after_poll(
         return state  # only root may call it, and the daemon may be down
     until = host.monotonic() + PATIENCE
     while seen_at(state) == before and host.monotonic() < until:
-        host.sleep(_PAUSE)
+        host.sleep(PAUSE)
         state = read()
     return state
 
@@ -122,4 +95,4 @@ def _read_state_after_snapshot(host: Host) -> dict[str, Any]:
         if not is_announced:
             print_message_to_stderr("waiting: the next boot is being looked at")
         is_announced = True
-        host.sleep(_PAUSE)
+        host.sleep(PAUSE)

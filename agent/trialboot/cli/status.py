@@ -23,6 +23,7 @@ from trialboot.report.rows import boot_set_if_last_trial_failed
 from trialboot.report.situation import NEEDS_YOU, WAITING, WATCH, Situation, most_urgent_situation
 from trialboot.report.status_screen import build_status_screen
 from trialboot.report.summary import NOT_KNOWN, format_one_line_status, monitoring_exit_code
+from trialboot.report.why_screen import build_why_screen
 
 _UNKNOWN_CHANGE: Final = 2
 _HINT: Final = Command(WATCH, "More:")
@@ -123,8 +124,6 @@ def next_command(
 
 def why_command(host: Host, *, as_json: bool, verbose: bool = False) -> int:
     """Print the last trial: its cause, its result and its timeline."""
-    from trialboot.report.why_screen import build_why_screen  # noqa: PLC0415  only this subcommand needs it
-
     state = state_file.read_state(host)
     if as_json:
         keys = ("phase", "story", "condemned", "verdict")

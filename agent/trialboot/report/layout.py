@@ -13,8 +13,7 @@ Color only repeats what a word says. All text is sanitized here, so callers pass
 Text in «these quotes» is never broken, and is printed in plain quotes.
 
 The kubectl plugin contains this module, so it imports only the standard library, `core.plain_text`
-and `wrapping`. The library rich would do the same, but importing its console and table takes
-46 ms (rich 15.0), and `trialboot status` takes 65 ms in all.
+and `wrapping`.
 """
 
 import os

@@ -6,10 +6,8 @@ Both come from one `Situation`, so that the state word and the advice cannot dis
 from collections.abc import Callable, Iterator, Mapping
 from typing import Any, Final, NamedTuple
 
-from trialboot.core.gate.armed import IN_VAIN
 from trialboot.core.protection import FIRST_REBOOT
-from trialboot.core.trial.may_reboot import NOT_LOOKED_AT
-from trialboot.core.words import Answer, Control, Outcome, Phase, Said
+from trialboot.core.words import IN_VAIN, NOT_LOOKED_AT, Answer, Control, Outcome, Phase, Said
 from trialboot.report.blame import is_change_to_blame, shared_fault_status_of_last_failure
 from trialboot.report.layout import Block, ColoredText, Command, Headline, Tone, success_text
 from trialboot.report.next_boot import (

@@ -16,8 +16,7 @@ from trialboot.cli.refresh import PATIENCE
 from trialboot.core.errors import HostError
 from trialboot.core.gate.board import Asked, Permission
 from trialboot.core.nextboot.change import Change
-from trialboot.core.trial.may_reboot import NOT_LOOKED_AT
-from trialboot.core.words import Answer, Area, Phase
+from trialboot.core.words import NOT_LOOKED_AT, Answer, Area, Phase
 from trialboot.report import state_file
 from trialboot.writers.store import Delivered
 

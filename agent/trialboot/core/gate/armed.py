@@ -1,7 +1,5 @@
 """Determines which candidate is armed on this node, and whether the fleet lets a reboot try it."""
 
-from typing import Final
-
 from trialboot.core.facts import Unknown
 from trialboot.core.gate.board import Asked, Candidate, Membership, Waiting
 from trialboot.core.timestamp import NEVER, Timestamp
@@ -10,11 +8,6 @@ from trialboot.core.trial.outlook import Outlook
 from trialboot.core.trial.state import Decision, Trial, is_exempt_from_permission
 from trialboot.core.trial.values import Choice
 from trialboot.core.words import Phase, short_fingerprint
-
-IN_VAIN: Final = (
-    "two reboots had their turn and did not try it, so no further one is requested: "
-    "«journalctl -b -1 -t trialboot-take» says why"
-)
 
 
 def armed_candidate_if_pinned(decision: Decision) -> Choice | None:

@@ -7,7 +7,6 @@ reboot, whatever holds the change back: see `reboot.why_change_held_back`. The s
 
 from collections.abc import Iterator
 from dataclasses import replace
-from typing import Final
 
 from trialboot.core.facts import Unknown
 from trialboot.core.packages.half_installed import HalfInstalled, list_half_installed_packages
@@ -23,9 +22,7 @@ from trialboot.core.trial.state import (
     summarize_verdict_reasons,
 )
 from trialboot.core.trial.values import AT_REST, Choice
-from trialboot.core.words import Area, Outcome, Phase, Risk
-
-NOT_LOOKED_AT: Final = "what changed last was not looked at yet: ask again in a moment"
+from trialboot.core.words import NOT_LOOKED_AT, Area, Outcome, Phase, Risk
 
 
 def reboot_obstacles(

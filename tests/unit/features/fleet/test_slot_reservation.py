@@ -13,11 +13,10 @@ from tests.unit.core.trial.outlooks import OUTLOOK
 from tests.unit.features.fleet.rules.nodes import BLESSED, WAITING
 from tests.unit.features.fleet.rules.samples import NEW, at
 from trialboot.core.facts import BootId
-from trialboot.core.gate.armed import IN_VAIN
 from trialboot.core.gate.board import Asked
 from trialboot.core.trial.state import Decision
 from trialboot.core.trial.values import TimelineEntry
-from trialboot.core.words import Answer
+from trialboot.core.words import IN_VAIN, Answer
 from trialboot.features.fleet.stored_state import read_last_fleet_answer
 from trialboot.host.door import Host
 from trialboot.workers import ask_fleet as ask_worker

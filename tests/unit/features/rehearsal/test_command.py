@@ -13,7 +13,7 @@ from tests.unit.report.shown import lines_of
 from trialboot.cli.rehearse import code_of, render_rehearsal_screen
 from trialboot.core.boot_set import Fingerprint
 from trialboot.core.errors import HostError
-from trialboot.core.trial.may_reboot import NOT_LOOKED_AT
+from trialboot.core.words import NOT_LOOKED_AT
 from trialboot.features.rehearsal.rules.result import Rehearsal
 
 

@@ -10,12 +10,12 @@ from typing import Final
 
 from trialboot.core.boot_set import Fingerprint
 from trialboot.core.facts import BootId
-from trialboot.core.gate.armed import IN_VAIN, candidate_if_armed, time_when_candidate_was_armed
+from trialboot.core.gate.armed import candidate_if_armed, time_when_candidate_was_armed
 from trialboot.core.timestamp import NEVER, Timestamp, seconds_between
 from trialboot.core.trial.doubt import first_doubt
 from trialboot.core.trial.state import Trial
 from trialboot.core.trial.values import Choice
-from trialboot.core.words import Phase
+from trialboot.core.words import IN_VAIN, Phase
 
 RESERVATION_LASTS: Final = 3600.0
 """Seconds from `may-reboot` to the shutdown, which include a drain."""

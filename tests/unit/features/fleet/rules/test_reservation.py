@@ -7,10 +7,9 @@ from tests.unit.core.trial.flat import flat_replace
 from tests.unit.features.fleet.rules.nodes import BLESSED, CLAIM, WAITING, waiting_node
 from tests.unit.features.fleet.rules.samples import NEW, at, board, says
 from trialboot.core.facts import BootId
-from trialboot.core.gate.armed import IN_VAIN
 from trialboot.core.gate.board import Gate, Rules
 from trialboot.core.trial.values import TimelineEntry
-from trialboot.core.words import Phase, Said
+from trialboot.core.words import IN_VAIN, Phase, Said
 from trialboot.features.fleet.rules.decision import decide_permission
 from trialboot.features.fleet.rules.poll import decide_entry_and_permission
 from trialboot.features.fleet.rules.reservation import (
