@@ -4,7 +4,8 @@ import argparse
 from collections.abc import Iterator
 from pathlib import Path
 
-from trialboot.cli.commands import build_command_parser
+from trialboot.cli.commands import GROUPS
+from trialboot.cli.parser import build_parser
 
 FOLDER = Path(__file__).parents[2] / "packaging/completion"
 HEAD = "# Made by tests/unit/completions.py from the command's own parser: do not edit.\n"
@@ -12,7 +13,7 @@ HEAD = "# Made by tests/unit/completions.py from the command's own parser: do no
 
 def commands() -> dict[str, argparse.ArgumentParser]:
     """Return the parser of each command and of each alias."""
-    parser = build_command_parser()
+    parser = build_parser(GROUPS)[0]
     (verbs,) = (a for a in parser._actions if isinstance(a, argparse._SubParsersAction))
     return dict(verbs.choices)
 

@@ -15,6 +15,7 @@ import pytest
 from tests.unit.recorded import compare_block
 from trialboot import __version__
 from trialboot.cli import commands as cli
+from trialboot.cli.parser import build_parser
 from trialboot.config import Config
 from trialboot.core import errors
 from trialboot.core.errors import TrialbootError
@@ -118,7 +119,7 @@ def test_shipped_config_lists_every_key_with_default() -> None:
 def test_man_page_lists_every_command_and_option() -> None:
     text = section(page("docs/man/trialboot.1.md"), "COMMANDS")
     told = re.findall(r"^\*\*([\w-]+)\*\*", text, re.MULTILINE)
-    actions = cli.build_command_parser()._actions
+    actions = build_parser(cli.GROUPS)[0]._actions
     verbs = next(a for a in actions if isinstance(a, argparse._SubParsersAction))
     assert told == list(verbs.choices)
     for parser in verbs.choices.values():
@@ -195,7 +196,7 @@ def test_readme_names_real_targets_and_this_version() -> None:
 
 
 def test_documented_commands_and_options_exist() -> None:
-    actions = cli.build_command_parser()._actions
+    actions = build_parser(cli.GROUPS)[0]._actions
     verbs = next(a for a in actions if isinstance(a, argparse._SubParsersAction)).choices
     for document in PAGES:
         for text in literals(document):

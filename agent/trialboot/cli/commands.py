@@ -5,7 +5,6 @@ the daemon over D-Bus. Errors have their own exit codes (`core.errors`); those o
 `may-reboot` and `--exit-code` are the answer.
 """
 
-import argparse
 import io
 import sys
 from collections.abc import Sequence
@@ -24,7 +23,7 @@ from trialboot.cli.arguments import (
     parse_port,
     parse_seconds,
 )
-from trialboot.cli.parser import Subcommand, build_parser, parse_command_line
+from trialboot.cli.parser import Subcommand, parse_command_line
 from trialboot.cli.terminal import print_message_to_stderr
 from trialboot.core.errors import HostError, TrialbootError
 from trialboot.core.plain_text import sanitize_user_reason
@@ -316,8 +315,3 @@ def main(argv: Sequence[str] | None = None, host: Host | None = None) -> int:
         return HostError.exit_code
     except KeyboardInterrupt:
         return 130
-
-
-def build_command_parser(word: str = "") -> argparse.ArgumentParser:
-    """Return the parser of the command `word`, or of all commands if there is no such one."""
-    return build_parser(GROUPS, word)[0]

@@ -74,14 +74,13 @@ class _Parser(argparse.ArgumentParser):
         return "".join(f"{line}\n" for line in render_blocks(blocks, style))
 
 
-def build_parser(groups: Groups, word: str) -> tuple[_Parser, Mapping[str, _Parser]]:
-    """Return the parser of the command `word`, or of all commands if there is no such one."""
+def build_parser(groups: Groups) -> tuple[_Parser, Mapping[str, _Parser]]:
+    """Return the parser of the command line, and that of each command by its name."""
     parser = _Parser(prog="trialboot", usage=_USAGE)
     parser.groups = groups
     parser.add_argument("--version", action="version", version=f"trialboot {__version__}")
     adding = parser.add_subparsers(required=True, metavar="COMMAND", prog="trialboot")
-    commands = [command for group in groups.values() for command in group]
-    for command in [each for each in commands if each.names[0] == word] or commands:
+    for command in (command for group in groups.values() for command in group):
         name, *aliases = command.names
         one = adding.add_parser(name, aliases=aliases, description=command.text)
         one.example = command.example
@@ -94,7 +93,7 @@ def build_parser(groups: Groups, word: str) -> tuple[_Parser, Mapping[str, _Pars
 def parse_command_line(groups: Groups, words: Sequence[str]) -> dict[str, Any]:
     """Return the function and the options of a command line. Exits with 2 if it is wrong."""
     words = _normalize_argv(words)
-    parser, commands = build_parser(groups, words[0])
+    parser, commands = build_parser(groups)
     if words[0] not in commands and not words[0].startswith("-"):
         _exit_with_suggestion(parser, "no such command:", words[0], [*commands, "help", "version"])
     options, unknown = parser.parse_known_args(words)

@@ -1,15 +1,11 @@
-"""Implements the commands that do their work without the daemon: verify, contract, run.
-
-They are in a module of their own because their imports take time, and the other commands are fast.
-"""
+"""Implements the commands that work without the daemon: verify, contract, run, next --now."""
 
 import os
 import socket
 from collections.abc import Mapping
-from typing import Final
+from typing import Any, Final
 
 from trialboot.cli.daemon import require_root
-from trialboot.cli.state_now import build_state_from_outlook
 from trialboot.cli.terminal import (
     open_progress_line,
     print_json,
@@ -18,15 +14,18 @@ from trialboot.cli.terminal import (
     print_screen,
 )
 from trialboot.cli.verdict_report import format_contract_lines, render_verdict_screen
-from trialboot.config import Mode, read_config
+from trialboot.config import Mode, read_config, read_config_ignoring_errors
 from trialboot.core.errors import HostError, TrialbootError
 from trialboot.core.facts import Unknown
 from trialboot.core.trial.events import Judgement
+from trialboot.core.trial.may_reboot import reboot_obstacles
+from trialboot.core.trial.outlook import Outlook
 from trialboot.core.trial.state import Trial
 from trialboot.core.verify.facts import empty_if_unknown
 from trialboot.core.verify.pings import contract_lines_for_ping_baseline
 from trialboot.core.verify.verdict import Verdict
 from trialboot.core.words import Outcome
+from trialboot.features.fleet.stored_state import read_why_candidate_lacks_permission
 from trialboot.features.load_test.verdict import (
     add_notes_on_bpf_verifier_limit,
     verify_with_load_test,
@@ -35,6 +34,7 @@ from trialboot.features.rehearsal.outlook import take_snapshot_and_read_outlook
 from trialboot.host import record_repair
 from trialboot.host.door import Host
 from trialboot.readers.ebpf_objects import read_bpf_objects
+from trialboot.report import state as report
 from trialboot.report.metrics import render_metrics_page
 from trialboot.report.metrics_server import serve_metrics_forever
 from trialboot.report.next_screen import build_next_boot_screen
@@ -42,6 +42,7 @@ from trialboot.report.rows import format_mm_ss
 from trialboot.report.state_file import to_json_without_type_tags
 from trialboot.verify import contract_store, proof, verification
 from trialboot.verify.amendments import read_contract_amendments
+from trialboot.writers import store
 from trialboot.writers.contracts import CONTRACTS
 
 OUTCOME_CODES: Final[Mapping[Outcome, int]] = {
@@ -131,14 +132,14 @@ def run_command(host: Host, *, port: int, once: bool) -> int:
         print_message_to_stderr(f"what the next boot changes is not known: {error}")
     print_screen(
         build_next_boot_screen(
-            build_state_from_outlook(host, Mode.OBSERVE, Trial(), outlook)
+            _build_state_from_outlook(host, Mode.OBSERVE, Trial(), outlook)
         ).to_blocks()
     )
     judgement = _judge_running_boot(host)
     print_lines(["", "verdict on this boot:"])
     print_screen(render_verdict_screen(judgement.verdict))
     trial = Trial(boot=judgement.boot, judged=judgement.verdict)
-    state = build_state_from_outlook(host, Mode.OBSERVE, trial, outlook)
+    state = _build_state_from_outlook(host, Mode.OBSERVE, trial, outlook)
     if not once:
         try:
             listener = socket.create_server(("127.0.0.1", port))
@@ -148,3 +149,37 @@ def run_command(host: Host, *, port: int, once: bool) -> int:
         print_message_to_stderr(f"metrics at http://127.0.0.1:{chosen}/metrics (end with Ctrl-C)")
         serve_metrics_forever(listener, lambda: render_metrics_page(state, host.now().timestamp()))
     return 0
+
+
+def compute_state_without_daemon(host: Host) -> dict[str, Any]:
+    """Return the state as it is now, read in this process. Nothing is stored."""
+    trial = store.read_trial(host)
+    outlook = take_snapshot_and_read_outlook(host, trial)
+    config = read_config(host)
+    # A FleetLock server is only asked at shutdown.
+    no_permission = "" if config.fleet.lock else read_why_candidate_lacks_permission(host, trial)
+    return _build_state_from_outlook(host, str(config.mode), trial, outlook, no_permission)
+
+
+def _build_state_from_outlook(
+    host: Host, mode: str, trial: Trial, outlook: Outlook | None, no_permission: str = ""
+) -> dict[str, Any]:
+    """Return the state with this outlook, as if no package manager ran."""
+    return report.build_state_json(
+        report.StateSources(
+            at=host.timestamp(),
+            mode=mode,
+            trial=trial,
+            outlook=outlook,
+            against_reboot=reboot_obstacles(
+                trial,
+                outlook,
+                package_run="",
+                unfinished=False,
+                stale=False,
+                no_permission=no_permission,
+                without_change=read_config_ignoring_errors(host).may_reboot.without_change,
+            ),
+            no_permission=no_permission,
+        )
+    )

@@ -102,11 +102,11 @@ def next_command(
 ) -> int:
     """Print what the next boot changes."""
     if now:
-        from trialboot.cli import state_now  # noqa: PLC0415  it loads all readers
+        from trialboot.cli import standalone  # noqa: PLC0415  it loads all readers
 
         if os.geteuid() != 0:
             print_message_to_stderr("only root can read all that --now needs: run it with sudo")
-        state = state_now.compute_state_without_daemon(host)
+        state = standalone.compute_state_without_daemon(host)
     else:
         try:
             state = refresh.read_latest_state(host)

@@ -21,7 +21,6 @@ from collections.abc import Callable, Mapping, Sequence
 from dataclasses import MISSING, fields, is_dataclass
 from enum import Enum
 from functools import cache
-from operator import length_hint
 from typing import Any, Final, TypeAlias, TypeVar, Union, get_args, get_origin, get_type_hints
 
 _T = TypeVar("_T")
@@ -168,11 +167,7 @@ def _make_variadic_tuple_reader(kind: Any) -> _Reader:
             raise _wrong_type_error("list", value)
         if exact.issuperset(map(type, value)):
             return tuple(value)
-        rest = iter(value)
-        try:
-            return tuple(map(inner, rest))
-        except _TypeMismatchError as error:
-            raise error.with_path_prefix(_format_index_of_failed_item(value, rest)) from error
+        return tuple(_read_item(index, inner, item) for index, item in enumerate(value))
 
     return read
 
@@ -190,18 +185,16 @@ def _make_fixed_tuple_reader(kinds: tuple[Any, ...]) -> _Reader:
             return tuple(value)
         if len(value) != len(inner):
             raise _TypeMismatchError(f"{len(inner)} items expected, found {len(value)}")
-        rest = iter(value)
-        try:
-            return tuple(reader(item) for reader, item in zip(inner, rest, strict=True))
-        except _TypeMismatchError as error:
-            raise error.with_path_prefix(_format_index_of_failed_item(value, rest)) from error
+        return tuple(_read_item(index, inner[index], item) for index, item in enumerate(value))
 
     return read
 
 
-def _format_index_of_failed_item(whole: list[Any], rest: Any) -> str:
-    """Return the index of the item that the iterator `rest` over a list returned last."""
-    return f"[{len(whole) - length_hint(rest) - 1}]"
+def _read_item(index: int, reader: _Reader, item: Any) -> Any:
+    try:
+        return reader(item)
+    except _TypeMismatchError as error:
+        raise error.with_path_prefix(f"[{index}]") from error
 
 
 def convert(value: object, kind: type[_T]) -> _T:

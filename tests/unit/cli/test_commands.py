@@ -385,11 +385,6 @@ def test_keyboard_interrupt_exits_130(shell: Shell) -> None:
 # --- words --------------------------------------------------------------------------------------
 
 
-def test_single_command_parser_has_same_help_as_full_parser() -> None:
-    whole = verbs_of(cli.build_command_parser())
-    assert {name: verbs_of(cli.build_command_parser(name))[name] for name in whole} == whole
-
-
 @pytest.mark.parametrize("command", cli.COMMANDS, ids=lambda command: command.names[0])
 def test_command_handler_parameters_match_cli_options(command: Any) -> None:
     module, _, name = command.function.rpartition(".")

@@ -28,7 +28,8 @@ from tests.unit.cli.shell import Shell
 from tests.unit.released import samples
 from tests.unit.report.states import outlook, state
 from trialboot.cli import rehearse as rehearsal
-from trialboot.cli.commands import build_command_parser as parser_of
+from trialboot.cli.commands import GROUPS
+from trialboot.cli.parser import build_parser
 from trialboot.cli.standalone import OUTCOME_CODES
 from trialboot.cluster import node
 from trialboot.cluster.drain import PodsSeen
@@ -93,7 +94,7 @@ _JSON: Final = {str: "text", bool: "truth", int: "number", float: "number", type
 def collect() -> dict[str, list[str]]:
     """List each interface under its name; sorted, so that two lists can be compared."""
     found = {
-        "command line": _command_line(parser_of()),
+        "command line": _command_line(build_parser(GROUPS)[0]),
         "exit codes": _exit_codes(),
         "state file": _filled(samples.states()),
         "doctor --json": _keys(json_of(samples.DIAGNOSIS)),
