@@ -217,7 +217,7 @@ GROUPS: Final = {
             "trialboot contract | grep route",
             JSON,
             make_flag(
-                "--forget", "set the contract aside; the next sound verdict learns a new one"
+                "--forget", "set the baseline aside; the next sound verdict learns a new one"
             ),
         ),
         Subcommand(

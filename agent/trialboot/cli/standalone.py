@@ -113,7 +113,7 @@ def _forget_contract(host: Host) -> int:
     record_repair.delete_note_about_lost_record(host, CONTRACTS)
     proof.clear_reached_targets(host)
     print_message_to_stderr(
-        f"set aside as {aside}; the next sound verdict outside a trial learns a new contract"
+        f"set aside as {aside}; the next sound verdict outside a trial learns a new baseline"
     )
     return 0
 

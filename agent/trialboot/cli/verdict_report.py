@@ -20,13 +20,7 @@ from trialboot.core.verify.pings import contract_lines_for_ping_baseline
 from trialboot.core.verify.verdict import Check, CheckAnswer, Verdict, is_check_idle
 from trialboot.core.words import Outcome
 from trialboot.report.layout import Block, Headline, Table, Tone, dimmed_text
-from trialboot.report.rows import (
-    ANSWERS,
-    Row,
-    check_label,
-    labeled_rows,
-    truncate_value_list,
-)
+from trialboot.report.rows import ANSWERS, Row, check_label, labeled_rows, truncate_value_list
 
 NO_PERMISSION: Final = os.strerror(errno.EACCES)
 _OUTCOMES: Final = {
@@ -90,12 +84,12 @@ def format_contract_lines(
     `reached` is what answered the node's packets on the last sound boot.
     """
     if contract is None:
-        return ["Nothing was learned yet: a contract is learned from the first sound verdict."]
+        return ["Nothing was learned yet: a baseline is learned from the first sound verdict."]
     if isinstance(contract, Unknown):
         if NO_PERMISSION in contract.why:
-            return ["Only root may read the contract: run it with sudo."]
+            return ["Only root may read the baseline: run it with sudo."]
         return [
-            f"The contract cannot be read: {contract.why}.",
+            f"The baseline cannot be read: {contract.why}.",
             "«trialboot contract --forget» sets it aside; the next sound verdict learns another.",
         ]
     cni = contract.cni

@@ -72,7 +72,7 @@ def detect_previous_set_crowded_out(
     has_good, has_before = (try_read(folder.exists) for folder in folders)
     why = try_read(lambda: room.why_old_boot_set_takes_needed_space(*folders))
     if has_good is True and has_before is False:
-        why = "its files are gone from the vault"
+        why = "its kept files are gone"
     if isinstance(why, Unknown) or not why:
         return None
     return BootPartitionFull(at=context.snapshot.taken_at, fingerprint=before.fingerprint, why=why)

@@ -44,7 +44,7 @@ SETTLED: Final = Record(f"{store.STATE}/settled.json", float)
 """The seconds that the last sound trial needed for its verdict."""
 _NOT_READY: Final = "the cluster says that this node is not Ready"
 LOST: Final = (
-    "what this node's network promises is lost, and there is no copy ({why}): no boot is found "
+    "this node's baseline is lost, and there is no copy ({why}): no boot is found "
     "sound and nothing is learned, because a broken network would look healthy. End a trial with "
     "«trialboot bless REASON» or «trialboot roll-back REASON»; then, while the network is as it "
     "should be, «trialboot contract --forget»: the next sound verdict learns a new one"

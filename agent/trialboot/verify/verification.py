@@ -339,9 +339,9 @@ def _check_network_without_contract(baseline: Baseline, seen: Observation) -> Ch
     because nothing shows whether the network is complete.
     """
     if isinstance(baseline.contract, Unknown):
-        why = f"what this node's network promises cannot be read: {baseline.contract.why}"
+        why = f"this node's baseline cannot be read: {baseline.contract.why}"
     elif baseline.is_candidate and has_pod_network(seen.cni):
-        why = "nothing was learned before this trial of what this node's network promises"
+        why = "no baseline was learned before this trial"
     else:
         return check_basic_network_health(seen.network)
     return make_check(CheckName.CONTRACT, undecided=[why])

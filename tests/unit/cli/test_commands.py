@@ -396,12 +396,6 @@ def test_command_handler_parameters_match_cli_options(command: Any) -> None:
     assert wanted == {action.dest for action in parser._actions}
 
 
-def verbs_of(parser: argparse.ArgumentParser) -> dict[str, str]:
-    """Return the help of each command that a parser knows."""
-    (verbs,) = (a for a in parser._actions if isinstance(a, argparse._SubParsersAction))
-    return {name: verb.format_help() for name, verb in verbs.choices.items()}
-
-
 @pytest.mark.parametrize("argv", [["explode"], ["status", "--colour"]])
 def test_invalid_command_line_prints_usage_on_stderr(shell: Shell, argv: list[str]) -> None:
     with pytest.raises(SystemExit) as left:

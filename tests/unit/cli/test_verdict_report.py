@@ -74,8 +74,8 @@ def test_missing_or_unreadable_contract_is_explained() -> None:
     assert format_contract_lines(None, Amendments())[0].startswith("Nothing was learned yet")
     locked = Unknown("contracts.json: [Errno 13] Permission denied: 'contracts.json'")
     assert format_contract_lines(locked, Amendments()) == [
-        "Only root may read the contract: run it with sudo."
+        "Only root may read the baseline: run it with sudo."
     ]
     told = format_contract_lines(Unknown("contracts.json: not JSON"), Amendments())
-    assert told[0] == "The contract cannot be read: contracts.json: not JSON."
+    assert told[0] == "The baseline cannot be read: contracts.json: not JSON."
     assert "--forget" in told[1]

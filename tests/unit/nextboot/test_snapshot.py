@@ -638,7 +638,7 @@ def test_previous_boot_set_deleted_from_vault_is_flagged_as_gone(
     assert found is not None
     assert (found.fingerprint, found.why) == (
         before.fingerprint,
-        "its files are gone from the vault",
+        "its kept files are gone",
     )
     boot_sets.delete_boot_set(host.host, good.fingerprint)
     assert look(host, trial).crowded is None  # its partition may not be mounted

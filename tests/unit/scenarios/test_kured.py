@@ -13,7 +13,7 @@ from tests.fakes import kured, module_files
 from tests.unit.scenarios.node import NEW
 from tests.unit.scenarios.whole_nodes import armed_for_a_trial, rolled_back_and_still_wanted
 from tests.unit.workers.debian_host import NEXT_BOOT
-from trialboot.cli import state_now
+from trialboot.cli import standalone
 from trialboot.core.facts import BootId
 from trialboot.core.gate.board import Membership
 from trialboot.core.loaders.grub import format_environment
@@ -75,7 +75,7 @@ def play(sentinel, node, reboot):
     lay_program(programs, "trialboot", ON_FILES.replace("NODE", str(node.root)), sys.executable)
     rebooted = []
     for period in range(PERIODS):
-        state = state_now.compute_state_without_daemon(node.host)
+        state = standalone.compute_state_without_daemon(node.host)
         state_file.write_state_and_login_message(node.host, state)
         (node.root / "answer.json").write_text(json.dumps(state))
         if run(sentinel, programs) == 0:

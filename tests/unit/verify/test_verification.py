@@ -222,7 +222,7 @@ def test_every_fast_check_runs_in_at_least_one_case_with_or_without_contract(
 def test_unreadable_contract_gives_no_verdict(tmp_path: Path) -> None:
     checks = ask(debian(tmp_path), Unknown("not JSON"))
     assert checks["contract"].answer is CheckAnswer.NO_VERDICT
-    why = "what this node's network promises cannot be read: not JSON"
+    why = "this node's baseline cannot be read: not JSON"
     assert checks["contract"].reasons == (why,)
 
 
@@ -367,7 +367,7 @@ def test_missing_contract_prevents_verdict_only_for_a_candidate(
     assert (first.name == "healthy") is judged
     if not judged:
         assert first.answer is CheckAnswer.NO_VERDICT
-        assert first.reasons[0].startswith("nothing was learned before this trial")
+        assert first.reasons[0].startswith("no baseline was learned before this trial")
     without_pods, _ = verification.run_checks_on_sample(host, Config(), promise, SEEN)
     assert without_pods[0].name == "healthy"
 
@@ -749,7 +749,7 @@ def test_unreadable_contract_gives_unsure_verdict_in_any_phase(
 
     verdict = watching(tmp_path, flow).verdict
     assert verdict.outcome is Outcome.UNSURE
-    assert verdict.reasons[0].startswith("what this node's network promises cannot be read: ")
+    assert verdict.reasons[0].startswith("this node's baseline cannot be read: ")
 
 
 @pytest.mark.host

@@ -242,9 +242,8 @@ def test_keep_action_deletes_older_boot_set_when_disk_is_full(
     assert boot_sets.list_kept_fingerprints(node.host) == (wanted.fingerprint,)
     assert disk.asked > 1
     assert capsys.readouterr().err == (
-        "the vault needs 1 MiB, /boot has 0 MiB free: remove old kernels, or what else fills its "
-        "file system; "
-        f"deleting the boot set {older.fingerprint[:12]}\n"
+        "the kept files need 1 MiB, /boot has 0 MiB free: remove old kernels, or what else fills "
+        f"its file system; deleting the boot set {older.fingerprint[:12]}\n"
     )
 
 
@@ -256,7 +255,7 @@ def test_keep_action_on_full_disk_fails_cleanly_without_deleting_known_good(
     pin.perform_action(node.host, Grub(node.host), PinKnownGood(good), {})
     full_disk(node, monkeypatch, good.fingerprint)
     with pytest.raises(
-        VaultRoomError, match="the vault needs 1 MiB, /boot has 0 MiB free"
+        VaultRoomError, match="the kept files need 1 MiB, /boot has 0 MiB free"
     ) as full:
         pin.perform_action(
             node.host, Grub(node.host), Keep(node.boot_set(NEW), EntryId(SIMPLE)), {}
@@ -530,7 +529,7 @@ def test_repair_changes_nothing_if_no_space_can_be_freed(
     left = kept_files(node, wanted.boot_set)
     full_disk(node, monkeypatch, wanted.boot_set.fingerprint)
     loader = Recorder(node)
-    with pytest.raises(VaultRoomError, match="the vault needs 1 MiB, /boot has 0 MiB free"):
+    with pytest.raises(VaultRoomError, match="the kept files need 1 MiB, /boot has 0 MiB free"):
         pin.perform_action(node.host, loader, Repair(wanted.boot_set), {})
     assert (loader.done, kept_files(node, wanted.boot_set)) == ([], left)
 

@@ -136,14 +136,14 @@ def test_free_space_is_checked_before_copying_initrds(
     monkeypatch.setattr(os, "statvfs", lambda _: status)
     own_files.break_hard_links_of_initrds(node.host, fingerprint)
     new = node.boot_set("6.12.117-amd64")
-    with pytest.raises(VaultRoomError, match="the vault needs 3 MiB, /boot has 2 MiB free"):
+    with pytest.raises(VaultRoomError, match="the kept files need 3 MiB, /boot has 2 MiB free"):
         boot_sets.store_boot_set_in_vault(node.host, new, node.sources("6.12.117-amd64"))
     node.host.path("/usr/bin/dracut").unlink()
     monkeypatch.undo()
     boot_sets.store_boot_set_in_vault(node.host, new, node.sources("6.12.117-amd64"))
     node.write("usr/bin/dracut", "")
     monkeypatch.setattr(os, "statvfs", lambda _: status)
-    with pytest.raises(VaultRoomError, match="the vault needs 3 MiB"):
+    with pytest.raises(VaultRoomError, match="the kept files need 3 MiB"):
         own_files.break_hard_links_of_initrds(node.host, new.fingerprint)
     boot_sets.verify_kept_boot_set(node.host, new.fingerprint)
 
@@ -277,7 +277,7 @@ def test_file_on_other_filesystem_is_copied_if_space_allows(
     os.truncate(node.host.path(node.sources().kernel), 20 << 20)
     ten_mebibytes = os.statvfs_result((4096, 1 << 20, 99, 10, 10, 0, 0, 0, 0, 255))
     monkeypatch.setattr(os, "statvfs", lambda _: ten_mebibytes)
-    with pytest.raises(VaultError, match="the vault needs 22 MiB, /boot has 10 MiB free"):
+    with pytest.raises(VaultError, match="the kept files need 22 MiB, /boot has 10 MiB free"):
         kept(node)
     assert leftovers(node) == []
 
@@ -293,7 +293,7 @@ def test_vault_size_excludes_files_shared_with_host(node: Node) -> None:
 def test_copies_over_vault_size_limit_are_refused(tmp_path: Path) -> None:
     host = make_node(tmp_path).host
     room.check_vault_size_limit(host, room.MAX_BYTES)
-    with pytest.raises(VaultRoomError, match=r"may take 4096 MiB: it has 0 MiB, and 4097 MiB"):
+    with pytest.raises(VaultRoomError, match=r"they have 0 MiB, and copies would add 4097 MiB"):
         room.check_vault_size_limit(host, room.MAX_BYTES + 1)
 
 

@@ -10,12 +10,7 @@ import pytest
 
 from tests.unit.answers import why_not
 from tests.unit.loaders.disk import make_unreadable
-from tests.unit.loaders.host_folder import (
-    install,
-    kept,
-    make_node,
-    refuse_links,
-)
+from tests.unit.loaders.host_folder import install, kept, make_node, refuse_links
 from tests.unit.writers.kept_sets import (
     RELEASE,
     TREE,
@@ -294,7 +289,7 @@ def test_vault_over_size_limit_allows_hard_links_but_not_copies(node, monkeypatc
     kept(node)
     monkeypatch.setattr(room, "MAX_BYTES", 1)
     room.check_free_space(node.host, KEPT_FIRMWARE, 0)
-    with pytest.raises(VaultRoomError, match="the vault may take"):
+    with pytest.raises(VaultRoomError, match="the kept files may take"):
         room.check_free_space(node.host, KEPT_FIRMWARE, 1)
 
 

@@ -275,6 +275,10 @@ def on_vault_failure(trial: Trial, event: KeepFailed, policy: Policy) -> Decisio
         return guard.on_guard_setup_failed(trial, event)
     if trial.probation and trial.drill and trial.drill.entry is None:  # the guard's end has failed
         trial = replace(trial, stage=Steady())
+    return _on_vault_failure_without_guard(trial, event, policy)
+
+
+def _on_vault_failure_without_guard(trial: Trial, event: KeepFailed, policy: Policy) -> Decision:
     if is_network_drill_active(trial):
         return drill.on_known_good_damaged(trial, event.at, event.why)
     if trial.drill:

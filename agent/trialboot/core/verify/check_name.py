@@ -10,7 +10,7 @@ class CheckName(Word):
     """
 
     HEALTHY = "healthy", "A network to learn from"
-    CONTRACT = "contract", "What this network promises"
+    CONTRACT = "contract", "The baseline"
     ROLES = "roles", "eBPF programs of the node", "roles"
     PODS = "pods", "eBPF programs of pods", "pod_roles"
     LINKS = "links", "Links", "links", "mac_origins", "pod_ports"

@@ -110,7 +110,7 @@ def _mark_idle_or_untried(check: Check, case: ComparisonContext) -> Check:
         return replace(check, idle=UNPROMISED)
     if any(can_check_promise_now(promise, case) for promise in promises):
         return check
-    why = "nothing is there now of what the contract promises"
+    why = "nothing is there now of what the baseline has"
     if check.name == CheckName.PODS:  # otherwise it waits, and reports the missing pods
         why = "none of the pod network is bound to this node"
     return replace(check, untried=(f"{NOT_TRIED}{check.name}: {why}",))

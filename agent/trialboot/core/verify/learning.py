@@ -45,7 +45,7 @@ def why_trial_awaits_contract(
     `contracts` are sorted newest first. A host without a pod network does not wait.
     """
     if isinstance(contracts, Unknown):
-        return f"what this node's network promises is lost ({contracts.why}): {_FORGET}"
+        return f"this node's baseline is lost ({contracts.why}): {_FORGET}"
     if contracts:
         if not _is_contract_for_different_cni(contracts[0], configuration):
             return ""
@@ -60,7 +60,7 @@ def why_trial_awaits_contract(
         return (
             f"{WAITS_FOR_CONTRACT} until {unlearned.until} at least: {lack}, for {unlearned.why}"
         )
-    return f"a trial needs a contract of this node, and {lack}: {unlearned.why}"
+    return f"a trial needs a baseline of this node, and {lack}: {unlearned.why}"
 
 
 def is_cni_replaced(contract: Contract, cni: Cni) -> bool:

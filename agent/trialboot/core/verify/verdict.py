@@ -13,7 +13,7 @@ MAX_REASONS: Final = 12
 """The maximum number of sentences shown for one check; the rest are only counted."""
 NOT_TRIED: Final = "not tried: "
 """The prefix of a reason that does not count against the boot."""
-UNPROMISED: Final = "the contract promises nothing of the kind"
+UNPROMISED: Final = "the baseline has nothing of the kind"
 """Why a check of the contract is idle."""
 
 

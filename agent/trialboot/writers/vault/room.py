@@ -30,9 +30,8 @@ def check_free_space(host: Host, place: str, needed: int) -> None:
     where = place if place == KEPT_FIRMWARE else place.rpartition("/")[0]
     if wanted > free:
         raise VaultRoomError(
-            f"the vault needs {_to_mib_rounded_up(wanted)} MiB, {where} has {free // MEBIBYTE} "
-            "MiB free: "
-            "remove old kernels, or what else fills its file system",
+            f"the kept files need {_to_mib_rounded_up(wanted)} MiB, {where} has "
+            f"{free // MEBIBYTE} MiB free: remove old kernels, or what else fills its file system",
             place,
             wanted - free,
         )
@@ -44,9 +43,8 @@ def check_vault_size_limit(host: Host, needed: int) -> None:
     has = count_bytes_used_only_by_vault(host) if needed else 0
     if has + needed > MAX_BYTES:
         raise VaultRoomError(
-            f"the vault may take {MAX_BYTES // MEBIBYTE} MiB: it has {_to_mib_rounded_up(has)} "
-            "MiB, and "
-            f"{_to_mib_rounded_up(needed)} MiB would be added by copies"
+            f"the kept files may take {MAX_BYTES // MEBIBYTE} MiB: they have "
+            f"{_to_mib_rounded_up(has)} MiB, and copies would add {_to_mib_rounded_up(needed)} MiB"
         )
 
 

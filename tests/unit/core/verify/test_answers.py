@@ -54,7 +54,7 @@ def test_check_without_contract_lines_is_idle_not_passed() -> None:
     assert passed == f"{len(verdict.checks) - len(answers(verdict))} checks passed, none failed"
     assert idle.startswith(f"{len(answers(verdict))} had nothing to look at: neighbours, gateway")
     assert all(is_check_idle(check) for check in verdict.checks if check.name in answers(verdict))
-    assert {*verdict.notes} == {"the contract promises nothing of the kind"}
+    assert {*verdict.notes} == {"the baseline has nothing of the kind"}
 
 
 def test_absent_pods_are_reported_as_not_tried_instead_of_passed() -> None:
@@ -78,7 +78,7 @@ def test_unprobed_gateway_is_reported_as_not_tried() -> None:
     assert "gateway" not in answers(judged(asked, asked))
     found = judged(NETWORK, asked)
     assert found.reasons[1] == (
-        "not tried: gateway: nothing is there now of what the contract promises"
+        "not tried: gateway: nothing is there now of what the baseline has"
     )
     silent = replace(asked, gateways=(Gateway(link="eth0", address="10.0.0.1", answers=False),))
     assert answers(judged(silent, silent))["gateway"] is CheckAnswer.NO_VERDICT

@@ -373,7 +373,7 @@ def test_host_checks_are_idle_with_contract_from_older_release() -> None:
     checks = build_host_checks(EMPTY, BROKEN, on_trial=True, pinned=())
     assert [check.name for check in checks] == ["devices", "mounts", "raids", "kernel"]
     assert {(check.answer, check.idle) for check in checks} == {
-        (CheckAnswer.PASS, "the contract promises nothing of the kind")
+        (CheckAnswer.PASS, "the baseline has nothing of the kind")
     }
 
 

@@ -25,9 +25,9 @@ BROKEN = Unknown("it is not JSON")
 YOUNG = Unlearned(why="too young", seconds=9.0, until="12:05 UTC")
 NEXT = f"{WAITS_FOR_CONTRACT}: there is none yet, and the next sound verdict learns one"
 UNTIL = f"{WAITS_FOR_CONTRACT} until 12:05 UTC at least: "
-NEEDS_ONE = "a trial needs a contract of this node, and there is none yet: "
+NEEDS_ONE = "a trial needs a baseline of this node, and there is none yet: "
 LOST = (
-    "what this node's network promises is lost (damaged): «trialboot contract --forget» has the "
+    "this node's baseline is lost (damaged): «trialboot contract --forget» has the "
     "next sound verdict learn it again"
 )
 

@@ -399,9 +399,7 @@ def test_contract_lines_are_kept_while_api_server_is_unavailable(
 def test_checks_without_contract_lines_are_idle() -> None:
     for seen in (HEALTHY, AWAY):
         checks = build_cluster_checks(promise(CILIUM), seen, on_trial=True)
-        assert [check.idle for check in checks] == [
-            "the contract promises nothing of the kind"
-        ] * 3
+        assert [check.idle for check in checks] == ["the baseline has nothing of the kind"] * 3
 
 
 def test_cluster_checks_with_contract_lines_are_not_idle() -> None:

@@ -233,7 +233,7 @@ def check_apt_autoremove(host: DoctorFacts) -> DoctorRow | None:
         return unknown(host.autoremove.why)
     if host.autoremove == kept.release:
         return fine(f"apt keeps the packages of {kept.release}")
-    text = f"apt may remove the packages of {kept.release}; the vault has its files"
+    text = f"apt may remove the packages of {kept.release}; trialboot keeps its files"
     return lowers(text, "systemctl restart trialbootd")
 
 
