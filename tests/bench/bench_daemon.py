@@ -4,6 +4,7 @@ The daemon runs on a private bus, on a host that is a folder, until it has judge
 memory does not depend on neighbours that share pages; PSS does, and is what a node pays in all.
 """
 
+import os
 import socket
 import subprocess
 import sys
@@ -11,14 +12,14 @@ from collections.abc import Iterator
 from contextlib import contextmanager
 from pathlib import Path
 from typing import Any, Final
+from unittest.mock import patch
 
 from tests.bench.cost import as_installed, least, python_ms, row
 from tests.bus.conftest import new_machine, private_bus, short_folder, wait_for
 
 _ROUNDS: Final = 7
 _PEER: Final = "prometheus-node-exporter"
-_IMPORTS: Final = "import trialboot.daemon.process, systemd.journal"
-_MEMORY: Final = f"{_IMPORTS}; print(open('/proc/self/smaps_rollup').read(), end='')"
+_IMPORTS: Final = "import trialboot.daemon.process"
 _REQUEST: Final = b"GET /metrics HTTP/1.0\r\n\r\n"
 
 
@@ -29,7 +30,6 @@ def figures() -> list[dict[str, Any]]:
     cpu, bare = (least(_ROUNDS, lambda code=code: python_ms(code)) for code in (_IMPORTS, "pass"))
     return [
         _memory_row("daemon.anonymous_mib", daemon["Anonymous"], None, peer.get("Anonymous")),
-        row("daemon.anonymous_mib, after its imports", _imported(), "MiB"),
         _memory_row("daemon.pss_mib", daemon["Pss"], 20, peer.get("Pss")),
         _memory_row("metrics.pss_mib", metrics["Pss"], None, peer.get("Pss")),
         row("daemon.start_cpu_ms", cpu, peer="python3 -c pass", peer_figure=bare),
@@ -53,19 +53,11 @@ def _parts(text: str) -> dict[str, float]:
     return {line.partition(":")[0]: int(line.split()[1]) / 1024 for line in lines}
 
 
-def _imported() -> float:
-    """Start the daemon's imports twice: the first start may compile them."""
-    argv = [sys.executable, "-c", _MEMORY]
-    texts = [
-        subprocess.run(argv, env=as_installed(), capture_output=True, text=True, check=True).stdout
-        for _ in range(2)
-    ]
-    return min(_parts(text)["Anonymous"] for text in texts)
-
-
 def _running_daemon() -> dict[str, float]:
     with short_folder() as folder, private_bus(folder) as bus, new_machine(folder, bus) as machine:
-        return _memory(machine.runs().pid)
+        python_ms(_IMPORTS)  # a daemon that has to compile its modules keeps some of that memory
+        with patch.dict(os.environ, as_installed()):
+            return _memory(machine.runs().pid)
 
 
 def _metrics_responder() -> dict[str, float]:

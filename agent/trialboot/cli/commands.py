@@ -292,7 +292,6 @@ GROUPS: Final = {
     ),
 }
 """All commands, as `--help` lists them."""
-COMMANDS: Final = tuple(command for group in GROUPS.values() for command in group)
 
 
 def main(argv: Sequence[str] | None = None, host: Host | None = None) -> int:

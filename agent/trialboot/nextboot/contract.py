@@ -5,8 +5,8 @@ from trialboot.core.verify.learning import why_trial_awaits_contract
 from trialboot.host.door import Host
 from trialboot.readers.cni.configuration import read_cni_configuration
 from trialboot.writers import store
-from trialboot.writers.cluster_refusal import CLUSTER_REFUSAL
 from trialboot.writers.contracts import CONTRACTS
+from trialboot.writers.store import CLUSTER_REFUSAL
 
 
 def why_trial_must_wait_for_contract(host: Host) -> str:

@@ -18,7 +18,7 @@ from trialboot.readers.cni.runs import with_container_age_and_restarts
 from trialboot.verify.sub_workers import run_sub_worker
 from trialboot.verify.work_store import load_known_work
 from trialboot.writers import store
-from trialboot.writers.cluster_refusal import CLUSTER_REFUSAL
+from trialboot.writers.store import CLUSTER_REFUSAL
 
 WORKER: Final = "view-cluster"
 _VIEW_OR_WHY_NOT: Final[Any] = ClusterView | Unknown

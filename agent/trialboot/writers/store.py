@@ -50,6 +50,8 @@ BOOT_DURATION: Final = Record(f"{RUN}/boot-duration.json", float)
 """Seconds from power-on to the first verdict on this boot."""
 API_SERVER: Final = Record(f"{RUN}/api-server.json", ApiServer)
 """Whether the API server has answered in this boot."""
+CLUSTER_REFUSAL: Final = Record(f"{RUN}/cluster-refusal.json", str)
+"""An error of the API server that waiting does not cure. A poll that succeeds deletes it."""
 ABSENCE: Final = Record(f"{STATE}/absence.json", Absence)
 """How long the last trial has kept this node out of service."""
 ORDERED: Final = Record(f"{RUN}/ordered.json", float)

@@ -6,6 +6,7 @@ import json
 from collections.abc import Callable
 from dataclasses import replace
 from importlib import import_module
+from itertools import chain
 from pathlib import Path
 from typing import Any, Final
 
@@ -385,7 +386,9 @@ def test_keyboard_interrupt_exits_130(shell: Shell) -> None:
 # --- words --------------------------------------------------------------------------------------
 
 
-@pytest.mark.parametrize("command", cli.COMMANDS, ids=lambda command: command.names[0])
+@pytest.mark.parametrize(
+    "command", [*chain(*cli.GROUPS.values())], ids=lambda command: command.names[0]
+)
 def test_command_handler_parameters_match_cli_options(command: Any) -> None:
     module, _, name = command.function.rpartition(".")
     function = getattr(import_module(f"trialboot.{module}"), name)

@@ -1,6 +1,7 @@
 """Tests the help, the default command, and the answers to typing mistakes."""
 
 import shlex
+from itertools import chain
 from pathlib import Path
 
 import pytest
@@ -8,7 +9,7 @@ import pytest
 from tests.unit import recorded
 from tests.unit.cli.shell import Shell
 from trialboot import __version__
-from trialboot.cli.commands import COMMANDS, GROUPS
+from trialboot.cli.commands import GROUPS
 from trialboot.cli.parser import Subcommand, parse_command_line
 
 
@@ -30,7 +31,9 @@ def test_help_lists_the_commands_in_groups(shell: Shell, word: str) -> None:
     assert max(map(len, shell.out.splitlines())) <= 80
 
 
-@pytest.mark.parametrize("command", COMMANDS, ids=lambda command: command.names[0])
+@pytest.mark.parametrize(
+    "command", [*chain(*GROUPS.values())], ids=lambda command: command.names[0]
+)
 def test_command_help_includes_valid_example(shell: Shell, command: Subcommand) -> None:
     assert exit_code_of(shell, "help", command.names[0]) == 0
     assert shell.out.startswith(f"usage: trialboot {command.names[0]} ")
