@@ -1,7 +1,5 @@
 """Runs the verification of this boot's network, and passes each verdict on to the trial."""
 
-import ctypes
-from contextlib import suppress
 from typing import Final
 
 from trialboot.core.errors import TrialbootError
@@ -99,9 +97,6 @@ class VerdictHandler:
             or not self._runner.is_running_boot_set_known
         ):
             self._snapshots.start()
-        with suppress(AttributeError):  # the C library is not glibc
-            # malloc holds on to freed memory (malloc_trim(3)), most of it left from startup.
-            ctypes.CDLL(None).malloc_trim(0)
 
     def on_api_server_result(self, *, answered: bool) -> None:
         """Verify again if the API server is back, and this boot was not sound without it."""

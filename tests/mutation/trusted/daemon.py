@@ -19,10 +19,6 @@ TESTS = (
     *(f"tests/unit/core/trial/test_{name}.py" for name in ("execution", "judging", "mode")),
 )
 EQUIVALENT = {
-    (
-        "daemon.judging.VerdictHandler.on_verification_ended: "
-        "ctypes.CDLL(None).malloc_trim(0) -> pass"
-    ): ("it only returns freed memory to the kernel"),
     "daemon.reboots.RollbackRebooter._is_cancelled_by_disarm: return False -> pass": (
         "None is false, too"
     ),
