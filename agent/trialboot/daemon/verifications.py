@@ -131,7 +131,7 @@ class VerificationScheduler:
 
     def _start_after_network_jobs(self) -> None:
         """Start what `request_after_network_jobs` has requested, not too soon after the last."""
-        if self._is_first_run_delayed():
+        if not self._any_begun:  # the first one follows the snapshot that shows what runs
             return
         pause = self._last_end + SHORTEST_PAUSE - self._host.monotonic()
         if self._is_running():

@@ -88,6 +88,14 @@ def test_network_restart_before_first_verification_adds_no_extra_run(
     assert desk.starts == [1040.0]
 
 
+def test_network_restart_starts_no_verification_before_first_snapshot(desk: VerifyDesk) -> None:
+    desk.hear(NETWORKD)
+    desk.later(30)
+    assert desk.starts == []
+    desk.verifications.start_first_verification()
+    assert desk.starts == [1030.0]
+
+
 def test_several_requests_during_a_verification_cause_only_one_more(desk: VerifyDesk) -> None:
     desk.verifications.start()
     for _ in range(3):
