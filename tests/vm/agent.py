@@ -23,6 +23,7 @@ from tests.vm.errors import AgentGone, CommandFailed
 _DELIMITER = b"\xff"
 # Under TCG a busy guest takes seconds for an answer; one that takes longer is not there.
 _ANSWER_SECONDS = 20.0
+_CHUNK = 1 << 16
 
 
 @dataclass(frozen=True)
@@ -35,7 +36,7 @@ class Completed:
 
 
 class Agent:
-    """The guest agent behind a socket: runs commands and shuts down."""
+    """The guest agent behind a socket: runs commands, reads files and shuts down."""
 
     def __init__(self, path: Path) -> None:
         self._path = path
@@ -70,6 +71,16 @@ class Agent:
         )
         # A shell says 128 + N of a child that died by signal N; say it of the shell, too.
         return Completed(out, err, status.get("exitcode", 128 + status.get("signal", 0)))
+
+    def read(self, path: str) -> bytes:
+        """Read a file without starting a process, which would slow an emulated guest down."""
+        with self._conversation() as talk:
+            handle = _ask(talk, "guest-file-open", path=path)
+            parts = [_ask(talk, "guest-file-read", handle=handle, count=_CHUNK)]
+            while parts[-1]["count"] == _CHUNK:
+                parts.append(_ask(talk, "guest-file-read", handle=handle, count=_CHUNK))
+            _ask(talk, "guest-file-close", handle=handle)
+        return b"".join(base64.b64decode(part["buf-b64"]) for part in parts)
 
     @contextmanager
     def _conversation(self, patience: float = _ANSWER_SECONDS) -> Iterator[BufferedRWPair]:

@@ -268,11 +268,11 @@ class Machine:
 
     def release(self) -> str:
         """The release of the kernel that runs."""
-        return self.exec("uname -r").stdout.strip()
+        return self.read("/proc/sys/kernel/osrelease").strip()
 
     def read(self, path: str) -> str:
         """The text of a file in the guest."""
-        return self.exec(f"cat -- {shlex.quote(path)}").stdout
+        return self._agent.read(path).decode(errors="replace")
 
     def write(self, path: str, content: bytes | str, mode: int = 0o644) -> None:
         """Write a file in the guest, its folders made where they are missing."""
