@@ -167,6 +167,7 @@ def test_verification_scheduled_by_service_restart_is_dropped_if_another_starts(
 def test_continuous_service_restarts_do_not_postpone_verification_forever(
     desk: VerifyDesk,
 ) -> None:
+    desk.judge()
     for _ in range(int(LONGEST_BURST) + 1):
         desk.hear(NETWORKD)
         desk.later(1)
@@ -178,6 +179,7 @@ def test_continuous_service_restarts_do_not_postpone_verification_forever(
 def test_crash_looping_service_triggers_at_most_one_verification_per_minute(
     desk: VerifyDesk, every: int
 ) -> None:
+    desk.judge()
     took = 30
     for second in range(3600):
         if second % every == 0:
