@@ -84,7 +84,7 @@ complete -c trialboot -n '__fish_seen_subcommand_from rehearse' -l help -d 'show
 complete -c trialboot -n '__fish_seen_subcommand_from rehearse' -l json -d 'JSON, with a format number'
 complete -c trialboot -n '__fish_seen_subcommand_from contract' -l help -d 'show this help message and exit'
 complete -c trialboot -n '__fish_seen_subcommand_from contract' -l json -d 'JSON, with a format number'
-complete -c trialboot -n '__fish_seen_subcommand_from contract' -l forget -d 'set the contract aside; the next sound verdict learns a new one'
+complete -c trialboot -n '__fish_seen_subcommand_from contract' -l forget -d 'set the baseline aside; the next sound verdict learns a new one'
 complete -c trialboot -n '__fish_seen_subcommand_from drill' -a 'panic hang network'
 complete -c trialboot -n '__fish_seen_subcommand_from drill' -l help -d 'show this help message and exit'
 complete -c trialboot -n '__fish_seen_subcommand_from drill' -l yes -d 'do not ask'
