@@ -95,7 +95,5 @@ def test_only_one_node_tries_update_when_all_reboot_at_once(keys, tmp_path):
 
 def test_simulation_detects_injected_bug_that_allows_concurrent_trials():
     mutants = {mutant.name: mutant for mutant in mutants_of(decision)}
-    with mutants[
-        "decision._does_entry_hold_rollout_turn: return entry.is_under_way -> return ()"
-    ].alive():
+    with mutants["decision._holds_turn: return entry.is_under_way -> return ()"].alive():
         assert play(replace(BAD, rebooter=Rebooter.NIGHTLY, days=2)).tried > 1

@@ -53,7 +53,7 @@ from trialboot.daemon import performing
 from trialboot.daemon.history import HistoryRecorder
 from trialboot.daemon.package_runs import PackageRuns
 from trialboot.daemon.requests import convert_request_to_event
-from trialboot.features.fleet.rules.evidence import is_entry_about_any_change_part
+from trialboot.features.fleet.rules.evidence import shares_part
 from trialboot.features.fleet.rules.own_entry import ThisNode
 from trialboot.features.fleet.rules.poll import decide_entry_and_permission
 from trialboot.features.history.history_file import read_last_sound_boot_time_if_needed
@@ -281,11 +281,7 @@ class Life(Node):
             permission=decide_entry_and_permission(self.board, member, now=now).permission,
             fingerprint=trial.candidate.boot_set.fingerprint if trial.candidate else None,
             candidate=wanted,
-            entries=tuple(
-                entry
-                for entry in self.board.entries
-                if is_entry_about_any_change_part(entry, parts)
-            ),
+            entries=tuple(entry for entry in self.board.entries if shares_part(entry, parts)),
         )
 
     # --- the daemon -----------------------------------------------------------------------------

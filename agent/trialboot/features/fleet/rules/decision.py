@@ -30,8 +30,8 @@ from trialboot.features.fleet.rules.evidence import (
     find_soak_to_recheck,
     gather_evidence,
     is_confirmed_success,
-    is_entry_about_any_change_part,
     is_same_cohort,
+    shares_part,
     will_retry,
 )
 from trialboot.features.fleet.rules.quorum import why_quorum_waits
@@ -86,11 +86,7 @@ def decide_permission(
             for e in evidence.others
             if control_plane or not (e.control_plane and e.said is Said.NEXT)
         )
-        busy = [
-            e
-            for e in rivals
-            if _does_entry_hold_rollout_turn(e, board, now, calls=calls and not has_doubt)
-        ]
+        busy = [e for e in rivals if _holds_turn(e, board, now, calls=calls and not has_doubt)]
         yield from _wait_for_turn(board, candidate, evidence, busy, now)
         if not has_doubt:
             yield from _wait_for_first_nodes(
@@ -134,7 +130,7 @@ def find_recalled_change_part(rules: Rules, parts: Iterable[str]) -> str:
 
 def _answer_forced_by_board_settings(rules: Rules, candidate: Candidate) -> Permission | None:
     if part := find_recalled_change_part(rules, candidate.parts):
-        return _make_change_blocked_answer(f"the operator has recalled {part}")
+        return _failed(f"the operator has recalled {part}")
     match gate := rules.gate:
         case Unknown():
             return FleetWait.GATE_UNKNOWN.answer(why=gate.why)
@@ -146,7 +142,7 @@ def _answer_forced_by_board_settings(rules: Rules, candidate: Candidate) -> Perm
             return None
 
 
-def _make_change_blocked_answer(why: str) -> Permission:
+def _failed(why: str) -> Permission:
     return Permission(answer=Answer.FAILED, why=why)
 
 
@@ -159,16 +155,12 @@ def _stop_for_trouble(
     """Yield the answer for failures, and for soaks in which a node does not do its work."""
     for own in board.reports_by(node):
         if own.said is Said.WORSE and own.doubts != 1 and own.candidate.parts == candidate.parts:
-            yield _make_change_blocked_answer(
-                f"{_describe_failure(own, 'this node')}; «trialboot retry» forgives it"
-            )
+            yield _failed(f"{_describe_failure(own, 'this node')}; «trialboot retry» forgives it")
     limit = board.rules.failures if evidence.loaded >= ENOUGH else 1
     failures = find_failures(evidence, candidate, now)
     if (count := count_distinct_nodes(failures)) >= limit:
         more = f", and on {count - 1} more" if count > 1 else ""
-        yield _make_change_blocked_answer(
-            f"{_describe_failure(failures[0], failures[0].node)}{more}"
-        )
+        yield _failed(f"{_describe_failure(failures[0], failures[0].node)}{more}")
     stalled = [each for each in evidence.against if each.is_stalled]
     if count_distinct_nodes(stalled) >= limit:
         yield FleetWait.STALLED.answer(stalled[0].node, stalled[0].why)
@@ -203,9 +195,7 @@ def is_unexpired_reboot_request(entry: Entry, now: Timestamp) -> bool:
     return entry.said is Said.NEXT and seconds_between(entry.at, now) < NEXT_LASTS
 
 
-def _does_entry_hold_rollout_turn(
-    entry: Entry, board: Board, now: Timestamp, *, calls: bool
-) -> bool:
+def _holds_turn(entry: Entry, board: Board, now: Timestamp, *, calls: bool) -> bool:
     match entry.said:
         case Said.TRYING:
             return entry.is_under_way
@@ -228,7 +218,7 @@ def _wait_for_turn(
     settled = [each for each in evidence.others if is_confirmed_success(each, board.rules, now)]
     widening = [] if _find_open_doubts(evidence) else [each for each in settled if not each.idle]
     for part in candidate.parts:
-        trying = [each for each in busy if is_entry_about_any_change_part(each, (part,))]
+        trying = [each for each in busy if shares_part(each, (part,))]
         proofs = [each for each in widening if part in each.candidate.parts]
         width = sum({e.node: GROWTH ** min(e.days, MAX_DAYS) for e in proofs}.values())
         alike = [each for each in trying if is_same_cohort(each, candidate)]

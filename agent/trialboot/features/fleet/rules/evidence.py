@@ -164,7 +164,7 @@ def is_confirmed_success(entry: Entry, rules: Rules, now: Timestamp) -> bool:
     return is_confirmed and seconds_between(entry.at, now) >= rules.soak
 
 
-def is_entry_about_any_change_part(entry: Entry, parts: Sequence[str]) -> bool:
+def shares_part(entry: Entry, parts: Sequence[str]) -> bool:
     """Return whether an entry is about one of these parts; one without parts is about any."""
     own = entry.candidate.parts
     return not own or not {*own}.isdisjoint(parts)

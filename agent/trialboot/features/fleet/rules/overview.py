@@ -31,8 +31,8 @@ from trialboot.features.fleet.rules.decision import (
 )
 from trialboot.features.fleet.rules.evidence import (
     is_confirmed_success,
-    is_entry_about_any_change_part,
     reports_for_change_parts,
+    shares_part,
 )
 from trialboot.features.fleet.rules.messages import NOTE
 from trialboot.features.fleet.rules.quorum import is_quorum_turn
@@ -127,7 +127,7 @@ def derive_node_statuses(
         turns = (
             e for e in (board.reports_by(name) if board else ()) if e.is_under_way or e.soaking
         )
-        if report := next((e for e in turns if is_entry_about_any_change_part(e, wanted)), None):
+        if report := next((e for e in turns if shares_part(e, wanted)), None):
             gone, parts = ClusterNode(name=name), report.candidate.parts
             found.append(
                 NodeRolloutStatus(node=gone, stage=RolloutStage.GONE, parts=parts, why=_GONE)
@@ -156,11 +156,7 @@ def _with_permissions(
             yield each
             continue
         own = (
-            (
-                e
-                for e in board.reports_by(node.name)
-                if is_entry_about_any_change_part(e, summary.parts)
-            )
+            (e for e in board.reports_by(node.name) if shares_part(e, summary.parts))
             if board
             else iter(())
         )

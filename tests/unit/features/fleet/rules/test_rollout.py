@@ -122,7 +122,7 @@ BAD_TWICE = {
         "node -> node"
     ),
     "nobody waits for a node that tries it": (
-        "decision._does_entry_hold_rollout_turn: return entry.is_under_way -> return ()"
+        "decision._holds_turn: return entry.is_under_way -> return ()"
     ),
     "a failure is forgotten when its node tries a newer kernel": (
         "own_entry.select_still_valid_reports: yield (each if replace(report, at=each.at, "
@@ -139,7 +139,7 @@ STUCK = {
         "claim, now) -> True"
     ),
     "a success counts as trying for ever": (
-        "decision._does_entry_hold_rollout_turn: return not is_confirmed_success(entry, "
+        "decision._holds_turn: return not is_confirmed_success(entry, "
         "board.rules, now) -> return True"
     ),
     "nobody is ever late enough": (
