@@ -123,7 +123,8 @@ def _is_one_shot_left_over(before: Trial, after: Trial, event: Event) -> bool:
         is_left = event.once_pending and is_over and not desired_loader(after).one_shot
     else:
         is_left = old is not None and not is_own_one_shot(after, old)
-    return is_left and not all(find_foreign_one_shot(each, event) for each in (before, after))
+    foreign = find_foreign_one_shot(before, event)
+    return is_left and (foreign is None or is_failed_boot_set(after, foreign.boot_set))
 
 
 def _is_one_shot_spent(before: Trial, after: Trial, event: Event) -> bool:

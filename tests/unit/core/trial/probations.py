@@ -1,10 +1,17 @@
-"""Sample trials on probation."""
+"""Sample trials on probation, and the events that move them."""
+
+from dataclasses import replace
+from typing import Any
 
 from tests.unit.core.trial.flat import flat_replace, flat_trial
 from tests.unit.core.verify.samples import boot_set
-from trialboot.core.facts import BootId, EntryId
-from trialboot.core.timestamp import Timestamp
-from trialboot.core.trial.values import Choice, Policy, Probation
+from trialboot.core.facts import BootId, EntryId, Unknown
+from trialboot.core.timestamp import Timestamp, add_seconds
+from trialboot.core.trial import events
+from trialboot.core.trial.boot_end import BootEnd, Ending
+from trialboot.core.trial.machine import step
+from trialboot.core.trial.state import Decision, Trial
+from trialboot.core.trial.values import Choice, Drill, Failure, Policy, Probation
 
 EARLIER, AT, LATER = (Timestamp(f"2026-01-{day}T00:00:00Z") for day in ("09", "10", "20"))
 POLICY = Policy(armed=True, probation_seconds=7 * 86400.0)
@@ -19,3 +26,50 @@ BLESSED = flat_trial(
     probation=Probation(blessed=NEW, since=AT),
 )
 GUARDED = flat_replace(BLESSED, probation=Probation(blessed=NEW, since=AT, guard=NEW.entry))
+PANIC = "Kernel panic - not syncing: Fatal exception"
+DISPLACED = replace(GUARDED, running=OLD)
+RECALL = events.Recalled(at=AT, fingerprint=NEW.boot_set.fingerprint, why="it loses data")
+UNKEPT = events.KeepFailed(at=AT, boot=BOOT, why="damaged")
+RESET = BootEnd(
+    boot=BOOT,
+    found_in=BOOT,
+    at=add_seconds(AT, 120),
+    release=NEW.boot_set.release,
+    how=Ending.UNKNOWN,
+)
+DRILL = Drill(failure=Failure.PANIC, at=AT, boot=BOOT)
+
+
+def seen(
+    wanted: Choice | Unknown = NEW, once: Choice | None = NEW, **more: Any
+) -> events.SnapshotTaken:
+    return replace(events.SnapshotTaken(at=AT, wanted=wanted, once=once), **more)
+
+
+def ended(trial: Trial, how: Ending, runs: Choice | Unknown = NEW, **more: Any) -> Decision:
+    """End the running boot in this way, and return the decision on the next one."""
+    assert trial.running
+    boot = BootId(f"{trial.boot}+")
+    end = BootEnd(
+        boot=more.pop("ended_boot", trial.boot),
+        found_in=boot,
+        at=AT,
+        release=trial.running.boot_set.release,
+        how=how,
+        lines=more.pop("lines", ("BUG: null pointer", PANIC)),
+    )
+    ends = (*more.pop("past", ()), end)
+    event = events.Booted(at=AT, boot=boot, running=runs, once_pending=False, ends=ends)
+    return step(trial, replace(event, **more), POLICY)
+
+
+def after(trial: Trial, *hows: Ending, **more: Any) -> Trial:
+    for how in hows:
+        trial = ended(trial, how, **more).trial
+    return trial
+
+
+def old_panic(at: Timestamp = EARLIER, release: str = OLD.boot_set.release) -> BootEnd:
+    return BootEnd(
+        boot=BootId("x"), found_in=BootId("y"), at=at, release=release, how=Ending.PANIC
+    )

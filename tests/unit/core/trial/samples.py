@@ -158,3 +158,7 @@ class Case(NamedTuple):
 
 ON_TRIAL = Decision(trial=TRYING)
 BLESSING = step(TRYING, judged(SOUND), ARMED)
+
+
+def with_other_firmware(same_kernel: Choice) -> Choice:
+    return replace(same_kernel, boot_set=replace(same_kernel.boot_set, firmware="other"))
