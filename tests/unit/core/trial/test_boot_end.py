@@ -2,6 +2,8 @@
 
 from typing import Any
 
+import pytest
+
 from trialboot.core.facts import BootId
 from trialboot.core.formats.panic_log import MAX_LINES, crashed_kernel_release, extract_panic_lines
 from trialboot.core.timestamp import NEVER
@@ -9,6 +11,7 @@ from trialboot.core.trial.boot_end import (
     Crashes,
     Dump,
     EndedBoot,
+    Ending,
     Ends,
     Evidence,
     is_unrecorded_boot,
@@ -88,3 +91,30 @@ def test_boot_is_unrecorded_if_nothing_names_it() -> None:
     record = record_boot_ends(EMPTY, Evidence(boots=(DOWN,), dumps=(DUMP,)), BootId("last"), NEVER)
     boots = map(BootId, ("down", "last", "up", "other", ""))
     assert [boot for boot in boots if is_unrecorded_boot(boot, record, ["up"])] == ["other", ""]
+
+
+def test_watchdog_is_blamed_for_the_last_of_several_ends() -> None:
+    boots = (
+        EndedBoot(boot="a", release="6.1", shut_down=True),
+        EndedBoot(boot="b", release="6.2", shut_down=False),
+    )
+    record = record_boot_ends(None, Evidence(boots=boots, by_watchdog=True), "c", NEVER)
+    assert [(end.boot, end.how) for end in record.ends] == [
+        ("a", Ending.ORDERLY),
+        ("b", Ending.WATCHDOG),
+    ]
+    assert record_boot_ends(record, Evidence(by_watchdog=True), "c", NEVER) == record
+
+
+@pytest.mark.parametrize(("release", "blamed"), [("6.1", "a"), ("", "b"), ("7.0", "")])
+def test_split_log_is_one_panic_of_the_kernel_that_any_part_names(release, blamed) -> None:
+    boots = (
+        EndedBoot(boot="a", release="6.1", shut_down=False),
+        EndedBoot(boot="b", release="6.2", shut_down=False),
+    )
+    dumps = (
+        Dump(identity="1", release=release, lines=("BUG", "Call Trace")),
+        Dump(identity="2", release="", lines=("rest",)),
+    )
+    record = record_boot_ends(Ends(boot="b"), Evidence(boots=boots, dumps=dumps), "c", NEVER)
+    assert [(end.boot, end.cause) for end in record.ends if end.is_crash] == [(blamed, "BUG")]

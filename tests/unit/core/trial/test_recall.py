@@ -1,0 +1,130 @@
+"""What a recall changes on one node."""
+
+from dataclasses import replace
+from typing import Any
+
+import pytest
+
+from tests.unit.core.trial.flat import flat_replace
+from tests.unit.core.trial.probations import (
+    AT,
+    BLESSED,
+    BOOT,
+    DISPLACED,
+    DRILL,
+    GUARDED,
+    NEW,
+    NEXT,
+    OLD,
+    POLICY,
+    RECALL,
+    UNKEPT,
+    after,
+)
+from tests.unit.core.trial.samples import condemned, todo_of
+from trialboot.core.facts import Unknown
+from trialboot.core.trial.boot_end import Ending
+from trialboot.core.trial.machine import step
+from trialboot.core.trial.outlook import Outlook
+from trialboot.core.trial.probation import why_cannot_recall_now
+from trialboot.core.trial.reboot import why_change_held_back, will_next_boot_set_differ
+from trialboot.core.trial.state import Decision, Trial, desired_loader
+from trialboot.core.trial.values import Pinned, Steady
+from trialboot.core.words import Phase
+
+WHY = f"{NEW.boot_set.release} is recalled: it loses data"
+OLDER_RECALL = replace(condemned(NEXT), recalled=True)
+
+
+@pytest.mark.parametrize(
+    ("trial", "pin"),
+    [
+        (GUARDED, Pinned(OLD.boot_set, NEW.boot_set, wants_reboot=WHY)),
+        (DISPLACED, Pinned(OLD.boot_set)),
+        (replace(BLESSED, running=OLD), Pinned(OLD.boot_set, NEW.boot_set)),
+    ],
+)
+def test_recall_pins_the_previous_known_good_and_keeps_cordon_and_failures(trial, pin):
+    trial = step(replace(trial, cordon=True, condemned=(OLDER_RECALL,)), RECALL, POLICY).trial
+    recalled = replace(condemned(NEW), why=WHY, at=AT, recalled=True)
+    assert (trial.pin, trial.cordon, trial.condemned) == (pin, True, (OLDER_RECALL, recalled))
+
+
+@pytest.mark.parametrize(
+    "trial",
+    [
+        flat_replace(BLESSED, known_good=NEXT.boot_set),
+        replace(BLESSED, stage=Steady(DRILL)),
+        replace(BLESSED, running=None),
+        replace(BLESSED, report_only="a lost record"),
+        Trial(),
+    ],
+)
+def test_recall_leaves_a_node_alone_that_cannot_follow_it(trial):
+    assert step(trial, RECALL, POLICY) == Decision(trial=trial)
+
+
+def test_damaged_fallback_undoes_only_this_recall():
+    trial = step(replace(BLESSED, condemned=(OLDER_RECALL,)), RECALL, POLICY).trial
+    trial = step(trial, UNKEPT, POLICY).trial
+    assert (trial.pin, trial.condemned) == (Pinned(NEW.boot_set), (OLDER_RECALL,))
+
+
+@pytest.mark.parametrize(
+    ("trial", "todo"),
+    [
+        (GUARDED, "ForgetOnce, uncordon"),
+        (flat_replace(BLESSED, probation=None), "PinKnownGood old, uncordon"),
+        (
+            flat_replace(BLESSED, phase=Phase.ARMED, candidate=NEXT),
+            "ForgetOnce, PinKnownGood old, uncordon",
+        ),
+    ],
+)
+def test_recall_restores_previous_default_and_requests_one_reboot(trial: Trial, todo: str) -> None:
+    decision = step(trial, RECALL, POLICY)
+    trial = decision.trial
+    assert (todo_of(decision), desired_loader(trial).default, trial.cordon) == (
+        todo,
+        OLD.boot_set,
+        False,
+    )
+    assert trial.condemned[0].recalled
+    assert "it loses data" in trial.wants_reboot
+    assert step(trial, RECALL, POLICY) == Decision(trial=trial)
+    assert not after(trial, Ending.ORDERLY).wants_reboot
+
+
+def test_reboot_after_a_recall_is_not_held_back() -> None:
+    trial = step(GUARDED, RECALL, POLICY).trial
+    unread = Unknown("unread")
+    outlook = Outlook(
+        taken_at=AT,
+        boot=BOOT,
+        running=NEW,
+        wanted=NEW,
+        next_entry=unread,
+        once_pending=False,
+        changes=unread,
+        sentence="",
+        protection=unread,
+    )
+    assert (why_change_held_back(trial, outlook), will_next_boot_set_differ(trial, outlook)) == (
+        "",
+        True,
+    )
+    assert "is recalled" in why_change_held_back(after(trial, Ending.ORDERLY, runs=OLD), outlook)
+
+
+@pytest.mark.parametrize("change", [{"previous": None}, {"phase": Phase.TRIAL}, {"pinned": False}])
+def test_recall_is_ignored_if_host_is_on_trial_unpinned_or_lacks_previous_known_good(
+    change: dict[str, Any],
+) -> None:
+    trial = flat_replace(BLESSED, probation=None, **change)
+    assert why_cannot_recall_now(trial, RECALL.fingerprint)
+    assert step(trial, RECALL, POLICY) == Decision(trial=trial)
+
+
+def test_recall_is_undone_if_the_previous_known_good_is_damaged() -> None:
+    trial = step(step(BLESSED, RECALL, POLICY).trial, UNKEPT, POLICY).trial
+    assert (trial.known_good, trial.condemned, trial.wants_reboot) == (NEW.boot_set, (), "")
