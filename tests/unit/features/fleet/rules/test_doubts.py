@@ -10,7 +10,7 @@ from tests.unit.core.verify.cluster_views import pod, view
 from tests.unit.features.fleet.rules.nodes import BLESSED, CLAIM, CRASHED, this_node, waiting_node
 from tests.unit.features.fleet.rules.own_entries import TRYING, mine, others
 from tests.unit.features.fleet.rules.samples import FIRMWARE, KERNEL, NEW, at, board, says
-from trialboot.core.gate.board import Candidate, Entry, NodeFacts
+from trialboot.core.gate.board import ENOUGH, Candidate, Entry, NodeFacts
 from trialboot.core.trial.state import Trial
 from trialboot.core.trial.values import Comparison, Hold
 from trialboot.core.verify.cluster_checks import find_resource_shortfalls
@@ -33,6 +33,7 @@ PAUSED = replace(trials.RECOVERED, condemned=(FIRST,))
 AGAIN = replace(trials.WAITING, forgiven=(FIRST,))
 DOUBT = replace(mine(Said.WORSE, 15), why="bad", doubts=1, retries=True)
 FOUR = others(Said.SOUND, 4)
+IDLE = [replace(each, idle=True, rechecked=True) for each in others(Said.SOUND)]
 
 
 def doubt(node: str, minute: int = 100, *, count: int = 1, like: str = "ice") -> Entry:
@@ -70,6 +71,16 @@ BOARDS = {
     "one accident hits a batch": ([*FOUR, doubt("a"), doubt("b", 159), retrying("x", 300)], GO),
     "two accidents": ([*FOUR, doubt("a"), doubt("b", 160)], FAILED),
     "sixteen outweigh one": ([*others(Said.SOUND), retrying("a")], GO),
+    "four do not": ([*FOUR, retrying("a")], WAIT),
+    "nor sixteen without load": ([*IDLE, retrying("a")], WAIT),
+    "without load there is no batch": ([*IDLE, doubt("a"), doubt("b", 101)], FAILED),
+    "the last success counts": ([*FOUR, retrying("a"), says("b", Said.SOUND, 101)], GO),
+    "a clock that was ahead makes no long pause": ([doubt("a", 700)], GO),
+    "two about a DaemonSet of this pool": ([replace(doubt("a", count=2), local=True)], FAILED),
+    "a second trial is running": (
+        [*FOUR, doubt("a"), replace(says("b", Said.TRYING, 300), doubts=1)],
+        WAIT,
+    ),
     "but not two": ([*others(Said.SOUND), retrying("a"), retrying("b")], WAIT),
 }
 
@@ -176,3 +187,54 @@ def test_doubt_is_local_if_a_daemonset_or_a_resource_caused_it() -> None:
 def test_node_that_crashed_on_probation_keeps_its_fleetlock_slot() -> None:
     found = [why_keep_fleetlock_slot(t, CLAIM, now=NOW, uptime=9000) for t in (BLESSED, CRASHED)]
     assert found == ["", f"{FIRST.release} has crashed once on probation"]
+
+
+@pytest.mark.parametrize(
+    "trial",
+    [
+        replace(PAUSED, refused=trials.REFUSED),
+        flat_replace(PAUSED, phase=Phase.STEADY),
+        flat_replace(PAUSED, phase=Phase.ARMED, candidate=trials.with_other_firmware(trials.NEW)),
+    ],
+)
+def test_node_that_has_moved_on_leaves_the_second_trial_to_others(trial: Trial) -> None:
+    assert build_own_entry(board(DOUBT), this_node(trial), now=NOW) == replace(
+        DOUBT, retries=False
+    )
+
+
+def test_doubt_outlasts_the_claim_and_the_record_of_its_trial() -> None:
+    assert build_own_entry(board(DOUBT), this_node(AGAIN, claim=None), now=NOW) == DOUBT
+    assert build_own_entry(board(DOUBT), this_node(trials.STEADY, claim=None), now=NOW) == replace(
+        DOUBT, retries=False
+    )
+
+
+def test_second_permission_holds_the_turn_until_its_reboot() -> None:
+    this = this_node(AGAIN, claim=replace(CLAIM, at=at(599)))
+    assert build_own_entry(board(DOUBT), this, now=NOW) == replace(
+        mine(Said.TRYING, 599), doubts=1
+    )
+
+
+def test_first_doubt_about_an_outage_ends_the_turn() -> None:
+    trial = replace(
+        PAUSED, condemned=(replace(FIRST, comparison=Comparison(result=Control.ELSEWHERE)),)
+    )
+    assert build_own_entry(board(TRYING), this_node(trial), now=NOW) == replace(DOUBT, shared=True)
+
+
+def test_proof_is_reported_however_many_doubts_there_are() -> None:
+    full = board(*(doubt(str(number)) for number in range(ENOUGH)))
+    assert build_own_entry(full, this_node(trials.RECOVERED), now=NOW) == replace(
+        mine(Said.WORSE), why="bad"
+    )
+
+
+def test_slot_stays_after_a_doubt_even_if_the_outage_is_over() -> None:
+    over = replace(FIRST, comparison=Comparison(result=Control.OVER))
+    trial = replace(PAUSED, condemned=(over,), judged=trials.SOUND)
+    assert (
+        why_keep_fleetlock_slot(trial, CLAIM, now=NOW, uptime=86400)
+        == f"{over.release} is not proven here: bad"
+    )

@@ -8,17 +8,19 @@ import pytest
 from tests.unit.core.trial import samples as trials
 from tests.unit.core.trial.flat import flat_replace
 from tests.unit.features.fleet.rules.answers import GO, NO
-from tests.unit.features.fleet.rules.own_entries import BLESSED, CLAIM
-from tests.unit.features.fleet.rules.samples import NEW, at
-from trialboot.core.gate.board import Claim, Membership, Permission
+from tests.unit.features.fleet.rules.nodes import RECALLED
+from tests.unit.features.fleet.rules.own_entries import BLESSED, CLAIM, SOUND, soaking
+from tests.unit.features.fleet.rules.samples import NEW, at, says
+from trialboot.core.gate.board import Claim, Entry, Membership, Permission
 from trialboot.core.trial.state import Trial
 from trialboot.core.trial.values import Choice
 from trialboot.core.verify.verdict import Verdict
-from trialboot.core.words import Answer, Phase
+from trialboot.core.words import Answer, Phase, Said
 from trialboot.features.fleet.rules.poll import Looked
 from trialboot.features.fleet.rules.poll_times import (
     DAY,
     RARELY,
+    SHORTEST,
     SOON,
     LocalFleetState,
     jitter_fraction,
@@ -27,6 +29,7 @@ from trialboot.features.fleet.rules.poll_times import (
     why_keep_fleetlock_slot,
 )
 from trialboot.features.fleet.rules.reservation import Reservation
+from trialboot.features.fleet.rules.soak import boot_digest
 
 SEEN = Membership(seen=True, looked_at=at(60))
 IDLE = LocalFleetState(
@@ -185,3 +188,40 @@ def test_slot_is_kept_without_a_sound_verdict(verdict: Verdict | None) -> None:
 @pytest.mark.parametrize("running", [None, trials.GOOD])
 def test_slot_is_kept_while_known_good_is_not_running(running: Choice | None) -> None:
     assert why(replace(BLESSED, running=running)) == "what runs is not the known-good"
+
+
+def pause_with(report: Entry, soak: float, now: str) -> float:
+    """Return the pause after a poll of a node that has accepted the change."""
+    report = replace(report, boot=boot_digest(BLESSED))
+    last = Looked(boot=BLESSED.boot, entry=report, soak=soak)
+    membership = Membership(seen=True, looked_at=now, claim=CLAIM)
+    return seconds_until_next_poll(
+        replace(IDLE, trial=BLESSED, membership=membership, last=last), now=now
+    )
+
+
+@pytest.mark.parametrize(
+    ("report", "soak", "now", "pause"),
+    [
+        (soaking(20), 1800, at(45), 300),
+        (soaking(20), 1800, at(50), SHORTEST),
+        (soaking(20), 1800, at(54), 240),
+        (replace(SOUND, idle=True), 300, at(25), 100),
+        (replace(SOUND, idle=True), 300, at(70), 300),
+        (replace(SOUND, idle=True), 300, at(600), SOON),
+        (SOUND, 1800, "2026-01-07T12:00:00Z", RARELY),
+        (replace(SOUND, idle=True, rechecked=True), 1800, "2026-02-01T12:00:00Z", DAY),
+    ],
+)
+def test_polls_thin_out_after_the_end_of_a_soak(
+    report: Entry, soak: float, now: str, pause: float
+) -> None:
+    assert pause_with(report, soak, now) == pause
+
+
+def test_refusal_of_a_rehearsal_and_a_recall_are_news() -> None:
+    for known in (
+        replace(IDLE, refused=says("", Said.REFUSED)),
+        replace(IDLE, trial=RECALLED, asked=GO),
+    ):
+        assert seconds_until_next_poll(known, now=at(60)) == 0

@@ -67,7 +67,9 @@ def test_second_server_gets_no_yes_and_no_flag(first: ThisNode, start: Board) ->
         (replace(REBOOTED, judged=trials.WORSE), 999, HELD),
         (flat_replace(REBOOTED, phase=Phase.CONDEMNED), 999, HELD),
         (replace(REBOOTED, judged=trials.WORSE, forgiven_at=at(200)), 999, None),
+        (replace(REBOOTED, judged=trials.UNSURE), 999, HELD),
         (REBOOTED, 101, None),
+        (replace(REBOOTED, running=None), 101, None),
     ],
 )
 def test_turn_is_given_back_if_unused_or_once_sound(
@@ -118,3 +120,34 @@ def test_server_polls_each_minute_with_the_turn_and_at_once_after_a_boot() -> No
 def test_second_reboot_renews_the_turn_of_the_first() -> None:
     renewed = keep_quorum_turn(board(HELD), "me", REBOOTED, at(200), is_due=True)
     assert renewed == new_quorum_turn("me", REBOOTED, at(200))
+
+
+@pytest.mark.parametrize(("draining", "minutes"), [(False, 3), (True, 60)])
+def test_unused_turn_lasts_longer_during_a_drain(*, draining: bool, minutes: int) -> None:
+    held = new_quorum_turn("me", BLESSED, at(0))
+    found = replace(board(held), nodes=NodeFacts(is_draining=draining))
+    kept = [
+        keep_quorum_turn(found, "me", BLESSED, at(minute), is_due=False)
+        for minute in (minutes - 1, minutes)
+    ]
+    assert kept == [held, None]
+
+
+def test_server_that_waits_for_its_reboot_does_not_write_its_turn_again() -> None:
+    assert keep_quorum_turn(board(HELD), "me", BLESSED, at(200), is_due=True) == HELD
+
+
+@pytest.mark.parametrize("going", ["flag", "recall"])
+def test_turn_of_a_server_that_nobody_reboots_expires_even_with_an_open_gate(going: str) -> None:
+    start, this = board(rules=Rules(gate=Gate.OPEN)), GOING[going]
+    result = decide_entry_and_permission(start, this, now=at(100))
+    assert [each.said for each in result.entry.all_reports] == [Said.NEXT, Said.TRYING]
+    assert build_state_for_next_poll(
+        start, this, result, boot=BLESSED.boot, now=at(100)
+    ).has_quorum_turn
+    assert (
+        decide_entry_and_permission(
+            start.with_entry("me", result.entry), this, now="2026-01-04T00:00:00Z"
+        ).entry
+        is None
+    )

@@ -2,11 +2,13 @@
 
 from dataclasses import replace
 
+import pytest
+
 from tests.unit.core.trial import samples as trials
 from tests.unit.core.trial.flat import flat_replace
 from tests.unit.core.trial.outlooks import OUTLOOK
 from tests.unit.features.fleet.rules.nodes import BLESSED, CLAIM, RECALLED, this_node
-from tests.unit.features.fleet.rules.samples import KERNEL, NEW, at, board
+from tests.unit.features.fleet.rules.samples import KERNEL, NEW, at, board, says
 from trialboot.core.gate.armed import why_no_permission
 from trialboot.core.gate.board import ENOUGH, Asked, Entry, Gate, Membership, Recall, Rules
 from trialboot.core.trial.may_reboot import reboot_obstacles
@@ -19,6 +21,7 @@ from trialboot.features.fleet.rules.poll_times import (
     LocalFleetState,
     seconds_until_next_poll,
 )
+from trialboot.features.fleet.rules.quorum import new_quorum_turn
 from trialboot.features.fleet.rules.recall import find_recall_of_known_good, why_recall_impossible
 
 RUNNING = f"kernel {trials.NEW.boot_set.release}"
@@ -131,3 +134,41 @@ def test_recalled_node_polls_immediately_and_then_frequently() -> None:
     assert seconds_until_next_poll(known, now=at(60)) == 0
     assert seconds_until_next_poll(replace(known, asked=asked_of(poll("b"))), now=at(60)) == SOON
     assert seconds_until_next_poll(replace(known, trial=trials.RECOVERED), now=at(60)) == 0
+
+
+@pytest.mark.parametrize(
+    "trial",
+    [
+        RECALLED,
+        replace(BACK, judged=trials.WORSE),
+        replace(BACK, judged=trials.UNSURE),
+        replace(BACK, running=None),
+    ],
+)
+def test_turn_to_go_back_lasts_until_the_node_is_back_and_sound(trial: Trial) -> None:
+    assert poll("a", going("a"), trial=trial, now=at(90)).entry == going("a")
+
+
+def test_return_is_dated_once_and_counts_for_a_week() -> None:
+    back = replace(going("a"), said=Said.SOUND, at=at(90))
+    assert poll("a", going("a"), trial=BACK, now=at(90)).entry == back
+    assert poll("a", back, trial=BACK, now="2026-01-08T00:00:00Z").entry == back
+    assert poll("a", back, trial=BACK, now="2026-01-09T00:00:00Z").entry is None
+
+
+@pytest.mark.parametrize("own", [says("a", Said.NEXT), replace(going("a"), said=Said.SOUND)])
+def test_neither_a_request_nor_an_earlier_return_is_a_turn_to_go_back(own: Entry) -> None:
+    assert not may_go(poll("a", own, going("b")))
+
+
+@pytest.mark.parametrize("other", [says("b", Said.NEXT), new_quorum_turn("b", BLESSED, at(50))])
+def test_worker_goes_back_whatever_other_reboots_are_due(other: Entry) -> None:
+    assert may_go(poll("a", other))
+
+
+def test_node_without_previous_known_good_says_why_it_stays() -> None:
+    recall = Recall(fingerprint=CLAIM.fingerprint, part=RUNNING)
+    assert (
+        why_recall_impossible(flat_replace(BLESSED, previous=None), recall)
+        == "no boot set from before it is kept"
+    )

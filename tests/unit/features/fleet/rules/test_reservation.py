@@ -100,3 +100,17 @@ def test_candidate_still_armed_from_earlier_boot_counts_as_skipped_by_reboot() -
         False,
     ]
     assert not has_reboot_skipped_candidate(flat_replace(armed, phase=Phase.TRIAL), at(10), 5)
+
+
+def test_renewed_reservation_counts_from_now_and_in_this_boot() -> None:
+    renewed = renew_reservation(
+        reservation_for_this_boot(HELD, SECOND), SECOND, trials.NEW, at(30)
+    )
+    assert renewed == replace(HELD, boot=SECOND.boot, at=at(30), missed=1)
+    assert reservation_for_this_boot(renewed, trials.TRYING) is None
+
+
+def test_unanswered_shutdown_is_no_missed_turn() -> None:
+    assert increment_unanswered_shutdowns(HELD, WAITING, trials.NEW, at(90)) == replace(
+        HELD, at=at(90), is_held=False, unanswered=1
+    )

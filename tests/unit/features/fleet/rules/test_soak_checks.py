@@ -5,10 +5,20 @@ from dataclasses import replace
 import pytest
 
 from tests.unit.core.verify.cluster_views import down, pod, refused, unready, view
-from tests.unit.features.fleet.rules.applications import AGENT, FALL, Pods, app, apps, broken, seen
+from tests.unit.features.fleet.rules.applications import (
+    AGENT,
+    BASELINE,
+    FALL,
+    Pods,
+    app,
+    apps,
+    broken,
+    seen,
+)
 from tests.unit.features.fleet.rules.samples import at
 from trialboot.core.verify.cluster_view import NodePod, PodContainer
 from trialboot.features.fleet.rules.soak import SoakObservation
+from trialboot.features.fleet.rules.soak_checks import check_workloads_during_soak
 
 
 def stuck(name: str, *, volumes: bool = True, minute: int = 20) -> NodePod:
@@ -113,3 +123,18 @@ def test_faults_of_applications_hold_nothing(past: Pods, pods: Pods) -> None:
 )
 def test_soak_says_which_usual_work_is_missing(past: Pods | None, pods: Pods, words: str) -> None:
     assert seen(view(*pods, gpus=2), past=past) == SoakObservation(missing_work=words)
+
+
+def test_short_soak_gives_pods_half_of_its_time_to_start() -> None:
+    found = view(AGENT, stuck("db", minute=49), stuck("q", minute=49), gpus=2)
+    troubles = [
+        check_workloads_during_soak(found, BASELINE, ignored=(), soak=soak, now=at(50)).trouble
+        for soak in (100, 1800)
+    ]
+    assert troubles == [f"{NO_VOLUMES}db, q", ""]
+
+
+def test_pods_of_one_release_count_apart_only_if_none_was_started() -> None:
+    never = tuple(replace(stuck(name, volumes=False), release="shop") for name in "xy")
+    assert seen(view(AGENT, *never, gpus=2)).trouble == f"{FALL}x, y"
+    assert seen(view(AGENT, *never, *broken("xy", release="shop"), gpus=2)).trouble == ""

@@ -1,0 +1,88 @@
+"""Each step of a soak, and of the watch after it, with the whole report that follows."""
+
+from dataclasses import replace
+
+import pytest
+
+from tests.unit.core.trial import samples as trials
+from tests.unit.features.fleet.rules.nodes import BLESSED, CLAIM, this_node
+from tests.unit.features.fleet.rules.own_entries import BROKEN, SOUND, TRYING, soaking
+from tests.unit.features.fleet.rules.samples import FIRMWARE, NEW, at, board
+from trialboot.core.facts import BootId
+from trialboot.core.gate.board import Rules
+from trialboot.features.fleet.rules.own_entry import build_own_entry, is_soaking
+from trialboot.features.fleet.rules.soak import (
+    SoakObservation,
+    advance_soak,
+    boot_digest,
+    watch_success,
+)
+
+REBOOTED = replace(BLESSED, boot=BootId("another"))
+WELL, STUCK = SoakObservation(), SoakObservation(trouble="stuck")
+CORDONED = SoakObservation(out_of_service="cordoned")
+BEGUN = replace(soaking(20), boot=boot_digest(BLESSED))
+CONFIRMED = replace(BEGUN, soaking=False)
+STALLED = replace(BEGUN, why="stuck")
+NOW = at(100)
+BEGUN_AGAIN = replace(soaking(100), boot=boot_digest(REBOOTED))
+STEPS = {
+    "it is confirmed": (BEGUN, BLESSED, WELL, CONFIRMED),
+    "a cordon stops it": (BEGUN, BLESSED, CORDONED, replace(soaking(100), why="cordoned")),
+    "the cordon lasts": (soaking(20), BLESSED, CORDONED, replace(soaking(20), why="cordoned")),
+    "a longer soak finds a cordon": (
+        replace(SOUND, days=2),
+        BLESSED,
+        CORDONED,
+        replace(soaking(100), why="cordoned"),
+    ),
+    "a longer soak finds another boot": (replace(CONFIRMED, days=2), REBOOTED, WELL, BEGUN_AGAIN),
+    "trouble is not idleness": (BEGUN, BLESSED, replace(STUCK, missing_work="none"), STALLED),
+    "the trouble lasts": (STALLED, BLESSED, STUCK, STALLED),
+    "the trouble is over": (STALLED, BLESSED, WELL, replace(CONFIRMED, at=at(70))),
+}
+WATCHES = {
+    "trouble takes it back": (
+        replace(CONFIRMED, days=2),
+        REBOOTED,
+        STUCK,
+        replace(BEGUN_AGAIN, at=at(70), why="stuck"),
+    ),
+    "not on another kernel": (CONFIRMED, replace(REBOOTED, running=trials.GOOD), STUCK, CONFIRMED),
+    "nor if it never soaked": (SOUND, BLESSED, STUCK, SOUND),
+    "load arrives": (replace(CONFIRMED, idle=True, rechecked=True), REBOOTED, WELL, BEGUN_AGAIN),
+}
+
+
+@pytest.mark.parametrize(("before", "trial", "seen", "after"), STEPS.values(), ids=STEPS)
+def test_step_of_a_soak(before, trial, seen, after):
+    assert advance_soak(before, trial, seen, Rules(), NOW) == after
+
+
+@pytest.mark.parametrize(("before", "trial", "seen", "after"), WATCHES.values(), ids=WATCHES)
+def test_step_of_a_watch(before, trial, seen, after):
+    assert watch_success(board(), before, trial, seen, NOW) == after
+
+
+def test_soak_of_zero_ends_stall_and_watch():
+    rules = Rules(soak=0)
+    assert advance_soak(replace(STALLED, idle=True), BLESSED, STUCK, rules, NOW) == CONFIRMED
+    assert watch_success(board(rules=rules), CONFIRMED, BLESSED, STUCK, NOW) == CONFIRMED
+
+
+def test_days_under_load_are_counted_up_to_six():
+    assert watch_success(board(), CONFIRMED, BLESSED, WELL, "2026-01-11T00:00:00Z") == replace(
+        CONFIRMED, days=6
+    )
+
+
+def test_fault_after_the_watch_is_not_blamed_on_an_idle_success():
+    idle = replace(CONFIRMED, idle=True, rechecked=True)
+    assert build_own_entry(board(idle), this_node(BROKEN), now="2026-02-01T00:00:00Z") == idle
+
+
+@pytest.mark.parametrize(
+    "own", [TRYING, replace(BEGUN, candidate=replace(NEW, parts=(FIRMWARE,)))]
+)
+def test_only_a_success_with_the_last_change_soaks(own):
+    assert not is_soaking(board(own), "me", CLAIM, NOW)
