@@ -5,6 +5,7 @@ from dataclasses import replace
 import pytest
 
 from tests.unit.core.trial.flat import flat_replace
+from tests.unit.core.trial.outlooks import OUTLOOK
 from tests.unit.core.trial.samples import (
     ARMED,
     AT,
@@ -41,12 +42,15 @@ from tests.unit.core.trial.samples import (
     outcome,
     seen,
 )
+from trialboot.core.record import parse_record, to_json_value
 from trialboot.core.timestamp import add_seconds
 from trialboot.core.trial.doubt import second_trial_at
 from trialboot.core.trial.events import FALLBACK, Blessed, GoesAlone, RolledBack
 from trialboot.core.trial.machine import step
+from trialboot.core.trial.outlook import make_booted_event
 from trialboot.core.trial.state import (
     Decision,
+    Trial,
     is_last_failure_a_shared_fault,
     last_failure_reason,
     unpinned,
@@ -59,6 +63,7 @@ from trialboot.core.trial.values import (
     LostOneShots,
     Pinned,
     Probation,
+    Started,
     Steady,
     Unpinned,
 )
@@ -191,3 +196,20 @@ def test_operator_blesses_what_runs_and_only_a_trial_gets_a_probation(trial, pro
         Pinned(NEW.boot_set, GOOD.boot_set, probation),
         (),
     )
+
+
+@pytest.mark.parametrize(
+    "trial",
+    [
+        replace(WAITING, stage=Armed(NEW, OTHER, alone=True), lost=LostOneShots()),
+        replace(unpinned(BLESSED), lost=LostOneShots("twice")),
+        flat_replace(BLESSED, probation=Probation(blessed=NEW, since=AT), wants_reboot="recalled"),
+    ],
+)
+def test_stored_trial_is_read_back_whole(trial):
+    assert parse_record(Trial, to_json_value(trial)) == trial
+
+
+def test_boot_learns_of_a_one_shot_that_somebody_has_set():
+    event = make_booted_event(replace(OUTLOOK, once_pending=True, once=OTHER))
+    assert after(WAITING, event).stage == Started(Phase.CONDEMNED, NEW)

@@ -5,6 +5,7 @@ from dataclasses import replace
 import pytest
 
 from tests.unit.core.trial.flat import flat_replace
+from tests.unit.core.trial.outlooks import OUTLOOK
 from tests.unit.core.trial.samples import (
     ARMED,
     AT,
@@ -28,16 +29,18 @@ from tests.unit.core.trial.samples import (
 from trialboot.core.trial.actions import BootOnce, Keep, PinKnownGood
 from trialboot.core.trial.events import Recalled
 from trialboot.core.trial.machine import step
+from trialboot.core.trial.reboot import why_change_held_back, will_next_boot_set_differ
 from trialboot.core.trial.values import (
     Armed,
     Drill,
     Failure,
+    Hold,
     LostOneShots,
     Pinned,
     Started,
     Steady,
 )
-from trialboot.core.words import Phase
+from trialboot.core.words import KNOWN_GOOD, Phase
 
 UPDATE = with_other_firmware(GOOD)
 MENDED = with_other_firmware(NEW)
@@ -95,3 +98,25 @@ def test_recall_of_firmware_asks_for_a_reboot():
 def test_doubt_about_a_kernel_does_not_use_up_the_trials_of_its_next_firmware():
     trial = flat_replace(TRYING, candidate=MENDED, running=MENDED, forgiven=(DOUBT,))
     assert step(trial, judged(IN_DOUBT), DEFAULTS).trial.condemned[-1].in_doubt
+
+
+@pytest.mark.parametrize(
+    ("trial", "wanted", "why"),
+    [
+        (
+            replace(STEADY, hold=Hold(at=AT, why="freeze")),
+            UPDATE,
+            "the operator holds it (freeze)",
+        ),
+        (STEADY, UPDATE, "it is not armed yet"),
+        (WAITING, MENDED, "it is not armed yet"),
+        (RECOVERED, MENDED, "it is not armed yet"),
+    ],
+)
+def test_other_firmware_is_held_back_for_a_reason_of_its_own(trial, wanted, why):
+    outlook = replace(OUTLOOK, wanted=wanted, next_entry=KNOWN_GOOD)
+    assert why_change_held_back(trial, outlook, no_permission="wait", is_current=True) == why
+
+
+def test_reboot_out_of_a_trial_of_firmware_changes_what_runs():
+    assert will_next_boot_set_differ(UPDATE_RUNS, replace(OUTLOOK, wanted=UPDATE)) is True
