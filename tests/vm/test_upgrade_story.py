@@ -83,8 +83,11 @@ def _known(node: Node) -> dict[str, Any]:
 
 
 def _contract(node: Node) -> dict[str, Any]:
-    """Return what the node promises, but for the boot that it was last learned from."""
+    """Return what the node promises, but for what changes if a later boot learns it again."""
     contract: dict[str, Any] = json.loads(node.trialboot("contract --json"))["contract"]
+    for link in contract["links"]:
+        if link["kind"] == "vxlan":  # the CNI gives it another address in each boot
+            del link["mac"]
     return {name: part for name, part in contract.items() if name not in {"learned_at", "boot"}}
 
 
