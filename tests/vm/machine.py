@@ -44,6 +44,12 @@ _VARIABLES = "variables.fd"
 _FREE_SLOTS = 0x10
 # Without a check whether the timer ticks: on a busy machine it may not have done so in time.
 _DIRECT = "net.ifnames=0 mitigations=off norandmaps panic=5 no_timer_check"
+# TCG empties its caches at each switch of processes, and 7.x switches every 0.7 ms, which halves
+# the speed of a busy guest. A kernel that is older than 6.6 or locked down ignores this.
+_LONG_TIME_SLICES = (
+    "unshare --mount sh -c 'mount -t debugfs none /mnt && cd /mnt/sched"
+    " && echo 20000000 > base_slice_ns && echo NO_HRTICK > features'"
+)
 # CSI and OSC sequences, then the rest of what moves a cursor.
 _ESCAPES = re.compile(
     r"\x1b\[[0-9;?]*[ -/]*[@-~]|\x1b\][^\x07]*\x07|\x1b[=>()][0-9A-B]?|\x1b[a-zA-Z]",
@@ -223,6 +229,12 @@ class Machine:
         """Wait until the guest's agent answers."""
         if not self.wait_until(self._agent.present, timeout):
             raise InfrastructureError(f"no agent after {timeout:.0f} s\n{self._tail()}")
+        self._lengthen_time_slices()
+
+    def _lengthen_time_slices(self) -> None:
+        if self.image.accelerator() == "tcg":
+            with contextlib.suppress(AgentGone, CommandFailed):  # this boot may be ending
+                self.exec(_LONG_TIME_SLICES, check=False)
 
     def wait_serial(self, text: str, timeout: float) -> None:
         """Wait until the serial console has said something."""
@@ -241,6 +253,7 @@ class Machine:
             return "" if now == old_boot_id else now
 
         if found := self.wait_until(another, timeout):
+            self._lengthen_time_slices()
             return found
         raise InfrastructureError(f"no new boot after {timeout:.0f} s\n{self._tail()}")
 
