@@ -140,7 +140,7 @@ def choose_once(node: Node, release: str) -> None:
 
 def fall_back(node: Node, trial_boot: str) -> None:
     """Wait until the node has gone back by itself."""
-    node.wait_release(node.good, trial_boot, timeout=420)
+    node.wait_release(node.good, trial_boot, timeout=720)  # a start, the deadline, a reboot
     assert "trialboot.boot=" in node.command_line()
     node.say(f"the node has rebooted by itself: {node.good} is up, from the known-good entry")
 
