@@ -32,6 +32,14 @@ quick test test-host test-coverage test-deep lint renew: export PYTHONDONTWRITEB
 # With several processes the rerun plugin leaves sockets open, and Python warns. Only stories need it.
 quick test test-host test-coverage test-deep lint renew: export PYTEST_ADDOPTS += -p no:rerunfailures
 
+# The program syncs each file that it writes, which is free in memory. A container's /dev/shm is too
+# small, and runs no programs. «make test-oldest» runs the same tests on a disk.
+IN_MEMORY := $(shell findmnt -nfb -d backward -o AVAIL,OPTIONS /dev/shm | awk '$$1 > 2^30 && !/noexec/ {print "/dev/shm"}')
+ifneq ($(IN_MEMORY),)
+quick test test-coverage test-deep: export PYTEST_DEBUG_TEMPROOT = $(IN_MEMORY)
+quick test test-coverage test-deep: export PYTEST_ADDOPTS += -o tmp_path_retention_policy=failed
+endif
+
 PLACE = tests/unit/report tests/unit/core/trial/test_machine.py
 
 quick: set-up  ## the fast tests of one place: PLACE=tests/unit/report
