@@ -20,7 +20,7 @@ from tests.vm.node import CONFIG, Node
 from tests.vm.releases import TRIXIE
 from tests.vm.stories import TOYNIC_FIRMWARE
 
-pytestmark = pytest.mark.vm
+pytestmark = [pytest.mark.vm, pytest.mark.long]
 
 HOST = HOSTS["rented"]
 TIMES = "/etc/trialboot/trialboot.d/10-times.toml"
@@ -70,7 +70,6 @@ def test_update_with_bad_firmware_is_rolled_back_then_blessed_once_fixed(
     assert not fresh.exec("find /boot/efi -iname '*trial*'").stdout
 
 
-@pytest.mark.long
 def test_rollback_does_not_hang_on_unreachable_network_volume(fresh: Node, package: Path) -> None:
     update_without_reboot(fresh)
     install_and_arm(fresh, package)
