@@ -5,6 +5,7 @@ from pathlib import Path
 
 import pytest
 
+from tests.unit.file_systems import other_file_system
 from tests.unit.host.file_trees import make_tree
 from trialboot.host.hashes import file_sha256, hash_tree
 from trialboot.host.trees import hard_link_file, hard_link_tree, remove_tree
@@ -58,11 +59,8 @@ def test_cached_hash_is_dropped_for_file_modified_before_linking(tmp_path: Path)
     )
 
 
-@pytest.mark.skipif(not Path("/dev/shm").is_dir(), reason="no second file system at hand")
 def test_files_that_cannot_be_hard_linked_across_file_systems_are_returned(tmp_path: Path) -> None:
-    far = Path(f"/dev/shm/trialboot-content-{os.getpid()}")
-    if far.parent.stat().st_dev == tmp_path.stat().st_dev:
-        pytest.skip("no second file system at hand")
+    far = other_file_system(tmp_path) / f"trialboot-content-{os.getpid()}"
     make_tree(far)
     try:
         refused = hard_link_tree(far, tmp_path / "to")

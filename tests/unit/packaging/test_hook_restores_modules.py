@@ -6,6 +6,7 @@ from pathlib import Path
 
 import pytest
 
+from tests.unit.file_systems import other_file_system
 from tests.unit.packaging.scripts import DASH, SILENT, Hook, run, write_program
 
 RELEASE = "6.12.117+deb12-cloud-amd64"
@@ -249,11 +250,8 @@ def test_restore_leaves_no_temp_tree_if_disk_is_full(purged: Place, fails: str) 
     assert len(list(purged.spool.glob("*.ev"))) == 1
 
 
-@pytest.mark.skipif(not Path("/dev/shm").is_dir(), reason="no second file system at hand")
 def test_restore_falls_back_to_copying_across_file_systems(place: Place) -> None:
-    far = Path(f"/dev/shm/trialboot-hook-{os.getpid()}")
-    if far.parent.stat().st_dev == place.kept.stat().st_dev:
-        pytest.skip("no second file system at hand")
+    far = other_file_system(place.kept) / f"trialboot-hook-{os.getpid()}"
     try:
         shutil.move(place.root / "kept", far)
         (place.root / "kept").symlink_to(far)

@@ -9,6 +9,7 @@ from pathlib import Path
 
 import pytest
 
+from tests.unit.file_systems import other_file_system
 from tests.unit.loaders.host_folder import Node, PowerCutError, make_node, power_for
 from trialboot.core.boot_set import BootSet
 from trialboot.core.errors import VaultError
@@ -103,11 +104,8 @@ def test_vault_stores_target_of_symlinked_module_and_omits_dangling_symlink(host
     assert host.damage(boot_set) == ""
 
 
-@pytest.mark.skipif(not Path("/dev/shm").is_dir(), reason="no second file system at hand")
 def test_symlinked_module_on_other_filesystem_is_copied(host: Host) -> None:
-    with tempfile.TemporaryDirectory(dir="/dev/shm") as folder:
-        if Path(folder).stat().st_dev == host.module.stat().st_dev:
-            pytest.skip("/dev/shm is on the same file system")
+    with tempfile.TemporaryDirectory(dir=other_file_system(host.module)) as folder:
         elsewhere = Path(shutil.copy(host.module, folder))
         host.module.unlink()
         host.module.symlink_to(elsewhere)

@@ -13,6 +13,7 @@ from tempfile import TemporaryDirectory
 
 import pytest
 
+from tests.unit.file_systems import other_file_system
 from tests.unit.loaders.host_folder import (
     Node,
     PowerCutError,
@@ -584,10 +585,9 @@ def test_missing_files_of_partly_removed_module_tree_are_restored(node: Node) ->
     assert node.mkconfig.ran == []  # modules.dep was the kept one still
 
 
-@pytest.mark.skipif(not Path("/dev/shm").is_dir(), reason="no second file system at hand")
 def test_interrupted_module_copy_is_redone_on_next_restore(node: Node) -> None:
     boot_set, _ = kept_with_modules(node)
-    with TemporaryDirectory(dir="/dev/shm") as other:  # no link leads there
+    with TemporaryDirectory(dir=other_file_system(node.root)) as other:  # no link leads there
         folder = node.root / TREE / "kernel/net"
         shutil.rmtree(folder)
         folder.symlink_to(other)
