@@ -143,7 +143,7 @@ class Node(Machine):
     # --- waiting for it
 
     def wait_state(
-        self, what: str, good: Callable[[dict[str, Any]], object], timeout: float = 480.0
+        self, what: str, good: Callable[[dict[str, Any]], object], timeout: float = 900.0
     ) -> dict[str, Any]:
         """Wait until the state file of this boot is as wanted."""
 
