@@ -44,8 +44,8 @@ Conflicts:      libdnf5-plugin-actions < 5.2.10
 %description
 A new kernel, firmware, initrd or command line may cost a cluster node its
 network. trialboot keeps what last booted well as the boot loader's default,
-boots the changed set once, and compares the baseline of the node's network with
-what came up. A node that cannot prove its network is cordoned, reboots into
+boots the changed set once, and compares the node's network with that of its
+last good boot. A node that cannot prove its network is cordoned, reboots into
 the known-good and tells the others not to follow. A boot that panics or hangs
 comes back without any program running.
 
