@@ -36,7 +36,7 @@ quick test test-host test-coverage test-deep lint renew: export PYTEST_ADDOPTS +
 # small, and runs no programs. «make test-oldest» runs the same tests on a disk.
 IN_MEMORY := $(shell findmnt -nfb -d backward -o AVAIL,OPTIONS /dev/shm | awk '$$1 > 2^30 && !/noexec/ {print "/dev/shm"}')
 ifneq ($(IN_MEMORY),)
-quick test test-coverage: export PYTEST_DEBUG_TEMPROOT = $(IN_MEMORY)
+quick test test-coverage: export TMPDIR = $(IN_MEMORY)
 quick test test-coverage: export PYTEST_ADDOPTS += -o tmp_path_retention_policy=failed
 endif
 
