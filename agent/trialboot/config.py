@@ -20,7 +20,7 @@ from trialboot.core.formats.toml_file import (
     raise_first_config_error,
 )
 from trialboot.core.language import Word
-from trialboot.core.trial.values import Policy
+from trialboot.core.trial.policy import Policy
 from trialboot.core.words import Level
 from trialboot.host.door import Host
 from trialboot.host.files import reraise_oserror_as

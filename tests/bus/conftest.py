@@ -29,6 +29,7 @@ from trialboot.core.verify.verdict import Verdict
 from trialboot.core.words import Level, Outcome
 from trialboot.host.door import Host
 from trialboot.writers import store
+from trialboot.writers.worker_trouble import Trouble, worker_trouble_record
 
 HERE: Final = Path(__file__).parent
 BOOT: Final = BootId("boot-now")
@@ -110,8 +111,8 @@ def failing(
     worker: str, why: str, kind: str = "LoaderError", *, place: str = "", lacks: int = 0
 ) -> dict[str, Any]:
     """Script a worker that leaves why it failed."""
-    trouble = store.Trouble(kind=kind, why=why, place=place, lacks=lacks)
-    return {"files": {store.worker_trouble_record(worker): record(trouble)}, "result": "failed"}
+    trouble = Trouble(kind=kind, why=why, place=place, lacks=lacks)
+    return {"files": {worker_trouble_record(worker): record(trouble)}, "result": "failed"}
 
 
 @dataclass

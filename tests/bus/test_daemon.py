@@ -57,6 +57,7 @@ from trialboot.core.words import NOT_LOOKED_AT, Area, Outcome, Phase
 from trialboot.daemon.verifications import SHORTEST_PAUSE
 from trialboot.features.notify import queue
 from trialboot.writers import store
+from trialboot.writers.worker_trouble import Trouble, worker_trouble_record
 
 pytestmark = pytest.mark.bus
 
@@ -1141,8 +1142,8 @@ def test_failure_to_start_pin_job_is_reported_instead_of_older_error(
 ) -> None:
     """As where /boot cannot be mounted: the worker does not get as far as to forget it."""
     on_trial(machine, Outcome.WORSE)
-    old = store.Trouble(kind="VaultError", why="vmlinuz has changed since it was kept")
-    store.save(machine.host, store.worker_trouble_record("pin"), old)
+    old = Trouble(kind="VaultError", why="vmlinuz has changed since it was kept")
+    store.save(machine.host, worker_trouble_record("pin"), old)
     machine.script(pin=[{"result": "dependency"}])
     machine.start()
     wait_for("the trouble", lambda: machine.state()["trouble"])

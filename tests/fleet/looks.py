@@ -20,6 +20,7 @@ from trialboot.host.door import Host
 from trialboot.report.state import StateSources
 from trialboot.workers import fleet as poll_worker
 from trialboot.writers import store
+from trialboot.writers.worker_trouble import Trouble, clear_worker_trouble, worker_trouble_record
 
 
 class _PollTimer(Timer):
@@ -100,12 +101,12 @@ class Looks:
     def _look(self) -> bool:
         """Run the worker, and keep why it failed, as its unit does."""
         self.pass_time()
-        store.clear_worker_trouble(self._host, "fleet")
+        clear_worker_trouble(self._host, "fleet")
         try:
             poll_worker.work(self._host)
         except TrialbootError as error:
-            trouble = store.Trouble(kind=type(error).__name__, why=str(error))
-            store.save(self._host, store.worker_trouble_record("fleet"), trouble)
+            trouble = Trouble(kind=type(error).__name__, why=str(error))
+            store.save(self._host, worker_trouble_record("fleet"), trouble)
             self._result = "failed"
         else:
             self._result = "done"

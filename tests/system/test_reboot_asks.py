@@ -12,6 +12,7 @@ from trialboot.core.gate.board import Asked, Membership
 from trialboot.core.trial.state import Decision
 from trialboot.core.words import Answer
 from trialboot.writers import store
+from trialboot.writers.worker_trouble import Trouble
 
 UNITS = "/etc/systemd/system"
 SERVICE = """
@@ -63,5 +64,5 @@ def test_shutdown_asks_fleet_while_network_is_up_and_sets_one_shot_later(machine
     asked = store.load(host, "/srv/trialboot-ask/leave", Asked)
     assert asked.permission.answer is Answer.AWAY
     assert "no kubelet credential found" in asked.permission.why
-    trouble = store.load(host, "/srv/trialboot-take/take-turn.trouble", store.Trouble)
+    trouble = store.load(host, "/srv/trialboot-take/take-turn.trouble", Trouble)
     assert "what this reboot boots is not known: " in trouble.why, "there is no boot loader here"

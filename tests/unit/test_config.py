@@ -36,8 +36,8 @@ from trialboot.config import (
 )
 from trialboot.core.errors import ConfigError
 from trialboot.core.facts import Unknown
+from trialboot.core.trial.policy import Policy
 from trialboot.core.trial.state import Decision
-from trialboot.core.trial.values import Policy
 from trialboot.daemon.settings import CurrentConfig
 from trialboot.host.door import Host
 from trialboot.writers import store

@@ -21,6 +21,7 @@ from trialboot.host.netlink import parse_dump
 from trialboot.verify.amendments import parse_contract_amendments
 from trialboot.workers import service
 from trialboot.writers import store
+from trialboot.writers.worker_trouble import Trouble, worker_trouble_record
 
 DEEP = "[" * 100_000
 LONG = "1" * 5_000
@@ -107,9 +108,9 @@ def test_unexpected_worker_exception_is_recorded_and_reraised(
 
     with pytest.raises(KeyError):
         service.run_worker_main("node", work)
-    trouble = store.load(host, store.worker_trouble_record("node"), store.Trouble)
+    trouble = store.load(host, worker_trouble_record("node"), Trouble)
     assert not isinstance(trouble, Unknown)
-    assert trouble == store.Trouble(kind="KeyError", why="a fault in trialboot: KeyError('spec')")
+    assert trouble == Trouble(kind="KeyError", why="a fault in trialboot: KeyError('spec')")
 
 
 def test_worker_io_error_is_recorded_with_file_name(
@@ -122,6 +123,6 @@ def test_worker_io_error_is_recorded_with_file_name(
         raise OSError(5, "Input/output error", "/boot/grub/grub.cfg")
 
     assert service.run_worker_main("pin", work) == HostError.exit_code
-    trouble = store.load(host, store.worker_trouble_record("pin"), store.Trouble)
-    assert isinstance(trouble, store.Trouble)
+    trouble = store.load(host, worker_trouble_record("pin"), Trouble)
+    assert isinstance(trouble, Trouble)
     assert trouble.why == "[Errno 5] Input/output error: '/boot/grub/grub.cfg'"

@@ -9,6 +9,7 @@ from typing import Final
 
 from trialboot.cli.terminal import print_lines, print_message_to_stderr, warn_and_confirm
 from trialboot.core.errors import HostError
+from trialboot.core.places import STATE
 from trialboot.features.install import local_files
 from trialboot.features.install.environment import current_python_environment
 from trialboot.features.install.local_files import PythonEnvironment
@@ -18,7 +19,7 @@ from trialboot.host.door import Host
 from trialboot.loaders.boot_files import GRUB_CFG
 from trialboot.loaders.menu_files import KEPT_FIRMWARE, kept_boot_sets_dir
 from trialboot.report.leaving import read_warning_before_leaving
-from trialboot.writers import dropins, store
+from trialboot.writers import dropins
 
 _INIT: Final = ("/usr/lib/systemd/systemd", "/lib/systemd/systemd")
 _UNITS: Final = "/etc/systemd/system/"
@@ -146,7 +147,7 @@ def uninstall_command(
     if host.exists(GRUB_CFG) and host.exists(_UPDATE_GRUB):
         host.run((_UPDATE_GRUB,), timeout=_STOP_SECONDS)
     print_message_to_stderr("removed")
-    places = (store.STATE, kept_boot_sets_dir(host), KEPT_FIRMWARE, "/etc/trialboot")
+    places = (STATE, kept_boot_sets_dir(host), KEPT_FIRMWARE, "/etc/trialboot")
     if rest := [place for place in places if host.exists(place)]:
         print_message_to_stderr(
             f"what was kept and learned stays, to be deleted by hand: {' '.join(rest)}"

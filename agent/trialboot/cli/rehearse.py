@@ -19,7 +19,7 @@ from trialboot.host import systemd
 from trialboot.host.door import Host
 from trialboot.report.layout import Block, Headline, Table, Tone
 from trialboot.report.rows import format_mm_ss, labeled_rows
-from trialboot.writers import store
+from trialboot.writers.worker_trouble import Trouble, worker_trouble_record
 
 _UNIT: Final = "trialboot-rehearse.service"
 _LIMIT: Final = 2760.0
@@ -50,9 +50,9 @@ def rehearse_command(host: Host, *, as_json: bool) -> int:
         result = systemd.run_oneshot_service(
             host, _UNIT, _LIMIT, lambda at: show(format_mm_ss(at), text)
         )
-    trouble = store.worker_trouble_record("rehearse").load(host)
+    trouble = worker_trouble_record("rehearse").load(host)
     if result != "success":
-        why = trouble.why if isinstance(trouble, store.Trouble) else result
+        why = trouble.why if isinstance(trouble, Trouble) else result
         raise HostError(f"nothing was rehearsed: {why}")
     with suppress(HostError):  # the daemon may not be running
         call_daemon(host, "Look")

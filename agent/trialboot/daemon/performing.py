@@ -16,8 +16,8 @@ from trialboot.core.trial.execution import (
 from trialboot.core.trial.loader_release import without_completed_actions
 from trialboot.core.trial.machine import step
 from trialboot.core.trial.node import DesiredState
+from trialboot.core.trial.policy import Policy
 from trialboot.core.trial.state import Decision, Trial
-from trialboot.core.trial.values import Policy
 
 
 class Effects(Protocol):

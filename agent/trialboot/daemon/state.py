@@ -15,6 +15,7 @@ from trialboot.host.systemd import why_unit_failed
 from trialboot.report import state as report
 from trialboot.report import state_file
 from trialboot.writers import store
+from trialboot.writers.worker_trouble import Trouble, worker_trouble_record
 
 RENDER_AFTER: Final = 10.0
 """Seconds from a change of the state to a new metrics page, so that a burst yields one page."""
@@ -64,8 +65,8 @@ class StatePublisher:
         `result` is the result of its job; `record` is what it should have left, or `Unknown`.
         """
         why = f"the worker ended: {result}"
-        stored = store.worker_trouble_record(worker).load(self._host)
-        if isinstance(stored, store.Trouble) and result != "done":
+        stored = worker_trouble_record(worker).load(self._host)
+        if isinstance(stored, Trouble) and result != "done":
             why = stored.why
         elif result == "failed":
             why = why_unit_failed(self._host, f"trialboot-{worker}.service") or why
@@ -76,8 +77,8 @@ class StatePublisher:
 
     def was_worker_denied_by_policy(self, worker: str) -> bool:
         """Return whether a worker failed because the API server refused it by policy."""
-        stored = store.worker_trouble_record(worker).load(self._host)
-        return isinstance(stored, store.Trouble) and stored.kind == RefusedError.__name__
+        stored = worker_trouble_record(worker).load(self._host)
+        return isinstance(stored, Trouble) and stored.kind == RefusedError.__name__
 
     def increment_counter(self, name: str, by: int = 1) -> None:
         """Increase a counter of the metrics and store it; ignore an empty name."""

@@ -40,8 +40,8 @@ from trialboot.core.trial.outlook import (
     make_booted_event,
     make_event_if_cni_programs_accepted,
 )
+from trialboot.core.trial.policy import Policy
 from trialboot.core.trial.state import Decision, Trial
-from trialboot.core.trial.values import Policy
 from trialboot.core.words import Phase
 from trialboot.daemon import journal, performing
 from trialboot.daemon.clock import ClockWatch, UnknownBootSetTimer
@@ -55,6 +55,7 @@ from trialboot.host.door import Host
 from trialboot.host.files import free_bytes
 from trialboot.nextboot import drill
 from trialboot.writers import power, store
+from trialboot.writers.worker_trouble import Trouble, clear_worker_trouble, worker_trouble_record
 
 TRY_AGAIN: Final = 300.0
 """Seconds after which the rest of a decision is performed again."""
@@ -449,12 +450,12 @@ class TrialRunner:
 def _run_pin_worker(host: Host, jobs: Jobs) -> TrialbootError | None:
     """Run the pin worker to its end; return its error, or None."""
     # If the worker cannot even start, an old reason must not be mistaken for the new one.
-    store.clear_worker_trouble(host, "pin")
+    clear_worker_trouble(host, "pin")
     result = jobs.run(_PIN, _PIN_LIMIT)
     if result == "done":
         return None
-    trouble = store.worker_trouble_record("pin").load(host)
-    if not isinstance(trouble, store.Trouble):
+    trouble = worker_trouble_record("pin").load(host)
+    if not isinstance(trouble, Trouble):
         return HostError(f"{_PIN} ended: {result}")
     if trouble.kind == VaultRoomError.__name__:
         return VaultRoomError(trouble.why, trouble.place, trouble.lacks)

@@ -28,6 +28,7 @@ from trialboot.core.loaders.menu import (
 )
 from trialboot.core.nextboot.provisional import can_be_provisional_known_good
 from trialboot.core.nextboot.snapshot import BootDetail, BootedSet
+from trialboot.core.places import RUN, STATE
 from trialboot.core.trial.state import Trial
 from trialboot.core.words import Phase
 from trialboot.host.records import Record
@@ -43,10 +44,9 @@ from trialboot.nextboot.detail import (
 from trialboot.nextboot.read_errors import try_read, value_or_raise_host_error
 from trialboot.nextboot.way_back import find_unmounted_boot_partition
 from trialboot.readers.kernel import parse_kernel_build_string
-from trialboot.writers import store
 from trialboot.writers.vault import boot_sets
 
-_RECORDS: Final = tuple(Record(f"{at}/ran.json", BootedSet) for at in (store.STATE, store.RUN))
+_RECORDS: Final = tuple(Record(f"{at}/ran.json", BootedSet) for at in (STATE, RUN))
 """Where the result is stored. The second copy survives a purge and reinstallation within one boot;
 by then our own hard links have changed the files' ctime."""
 _UNTIL_REBOOT: Final = "; a reboot makes it known"

@@ -6,14 +6,14 @@ Without a drill there is no file, and no boot starts a process for it.
 from typing import Final
 
 from trialboot.core.errors import StoreError
+from trialboot.core.places import STATE
 from trialboot.core.trial.drill import Order
 from trialboot.core.trial.state import Trial
 from trialboot.host.door import Host
 from trialboot.host.files import reraise_oserror_as
 from trialboot.host.records import Record
-from trialboot.writers import store
 
-ORDER: Final = Record(f"{store.STATE}/drill.json", Order)
+ORDER: Final = Record(f"{STATE}/drill.json", Order)
 
 
 @reraise_oserror_as(StoreError)

@@ -12,11 +12,11 @@ from trialboot.core.errors import StoreError
 from trialboot.core.facts import Unknown
 from trialboot.core.loaders.menu import KNOWN_GOOD
 from trialboot.core.nextboot.snapshot import BootedSet
+from trialboot.core.places import STATE
 from trialboot.host.door import Host
 from trialboot.host.records import Record
-from trialboot.writers import store
 
-_RECORD: Final = Record(f"{store.STATE}/kept-boots.json", tuple[Fingerprint, ...])
+_RECORD: Final = Record(f"{STATE}/kept-boots.json", tuple[Fingerprint, ...])
 _MOST: Final = 3
 """As many as the vault keeps."""
 

@@ -11,15 +11,15 @@ from trialboot.core.facts import Unknown
 from trialboot.core.loaders.menu import MenuEntry
 from trialboot.core.nextboot.boot_programs import BootPrograms, SignedKernels
 from trialboot.core.nextboot.snapshot import BootedSet, StartedPrograms
+from trialboot.core.places import STATE
 from trialboot.host.hashes import cached_sha256
 from trialboot.host.records import Record
 from trialboot.loaders.menu_files import menu_path_to_host_path
 from trialboot.nextboot.detail import NextBootContext
 from trialboot.nextboot.read_errors import try_read
 from trialboot.readers.boot_programs import has_pe_signature
-from trialboot.writers import store
 
-_RECORD: Final = Record(f"{store.STATE}/started.json", StartedPrograms)
+_RECORD: Final = Record(f"{STATE}/started.json", StartedPrograms)
 
 
 def read_loader_programs_of_this_boot(

@@ -7,11 +7,11 @@ from trialboot.core.errors import StoreError
 from trialboot.core.facts import Unknown
 from trialboot.core.nextboot.snapshot import Snapshot
 from trialboot.core.nextboot.used_modules import UsedModule, update_used_modules
+from trialboot.core.places import STATE
 from trialboot.host.door import Host
 from trialboot.host.records import Record
-from trialboot.writers import store
 
-_RECORD: Final = Record(f"{store.STATE}/used-modules.json", tuple[UsedModule, ...])
+_RECORD: Final = Record(f"{STATE}/used-modules.json", tuple[UsedModule, ...])
 
 
 def read_used_modules(host: Host, taken: Snapshot, *, remember: bool) -> tuple[str, ...]:

@@ -6,6 +6,7 @@ from typing import Final
 from trialboot.config import Config, read_config
 from trialboot.core.errors import HostError
 from trialboot.core.facts import Unknown
+from trialboot.core.places import RUN
 from trialboot.core.verify.operator_checks import (
     OperatorCheck,
     judge_operator_check_exit,
@@ -15,9 +16,8 @@ from trialboot.host.door import Host
 from trialboot.host.records import Record
 from trialboot.readers.operator_programs import CheckProgram, list_check_programs
 from trialboot.verify.sub_workers import run_sub_worker
-from trialboot.writers import store
 
-RECORD: Final = Record(f"{store.RUN}/operator-checks.json", tuple[OperatorCheck, ...])
+RECORD: Final = Record(f"{RUN}/operator-checks.json", tuple[OperatorCheck, ...])
 MAX_CHECKS: Final = 64
 MAX_SECONDS: Final = 240.0
 """The time limit for all checks together. Their service has a minute more (TimeoutStartSec=)."""

@@ -9,6 +9,7 @@ from typing import BinaryIO, Final
 
 from trialboot.core.errors import HostError
 from trialboot.core.facts import Unknown
+from trialboot.core.places import RUN
 from trialboot.core.verify.proof import Way
 from trialboot.host.door import Host
 from trialboot.host.netns import Namespace, enter_namespace, own_network_namespace_inode
@@ -16,7 +17,6 @@ from trialboot.host.records import Record
 from trialboot.readers.pod_networks import parse_api_service_from_environ
 from trialboot.readers.reachability import SILENCE, Door, probe_addresses
 from trialboot.verify.sub_workers import run_sub_worker
-from trialboot.writers import store
 
 _MAX_WAIT_SECONDS: Final = 90.0
 """Seconds: a little more than the service may take (TimeoutStartSec=)."""
@@ -44,8 +44,8 @@ class Answered:
     """The API server's Service, if the process has it in its environment."""
 
 
-_ASKED: Final = Record(f"{store.RUN}/reach.asked.json", PacketOrder)
-_ANSWERED: Final = Record(f"{store.RUN}/reach.json", Answered)
+_ASKED: Final = Record(f"{RUN}/reach.asked.json", PacketOrder)
+_ANSWERED: Final = Record(f"{RUN}/reach.json", Answered)
 
 
 def probe_from_namespace(

@@ -8,7 +8,7 @@ from trialboot.core.facts import Unknown
 from trialboot.host import systemd
 from trialboot.host.door import Host
 from trialboot.host.records import Record
-from trialboot.writers import store
+from trialboot.writers.worker_trouble import Trouble, clear_worker_trouble, worker_trouble_record
 
 _T = TypeVar("_T")
 
@@ -29,7 +29,7 @@ def run_sub_worker(
     is the maximum wait in seconds; the service's own limit is a little shorter.
     """
     host.path(record).unlink(missing_ok=True)
-    store.clear_worker_trouble(host, worker)  # the worker does so itself, if it is started at all
+    clear_worker_trouble(host, worker)  # the worker does so itself, if it is started at all
     unit = f"trialboot-{worker}{instance and f'@{instance}'}.service"
     ended = "success"
     try:
@@ -42,7 +42,7 @@ def run_sub_worker(
     found = record.load(host)
     if found is not None:
         return found
-    trouble = store.worker_trouble_record(worker).load(host)
+    trouble = worker_trouble_record(worker).load(host)
     # systemd forgets at once how an instance ended, and then reports «success».
     why = "no result" if ended == "success" else f"no result, it ended with «{ended}»"
-    return Unknown(f"{unit}: {trouble.why if isinstance(trouble, store.Trouble) else why}")
+    return Unknown(f"{unit}: {trouble.why if isinstance(trouble, Trouble) else why}")

@@ -9,6 +9,7 @@ from trialboot.core.boot_set import BootSet
 from trialboot.core.errors import VaultError, VaultRoomError
 from trialboot.core.facts import Unknown
 from trialboot.core.loaders.menu import MenuEntry
+from trialboot.core.places import STATE
 from trialboot.core.trial.pinning import boot_set_to_evict
 from trialboot.core.trial.values import Choice
 from trialboot.core.words import short_fingerprint
@@ -21,11 +22,10 @@ from trialboot.host.trees import copy_byte_range
 from trialboot.loaders.interface import Loader
 from trialboot.loaders.menu_files import menu_path_to_host_path
 from trialboot.loaders.systemd_boot_files import is_secure_boot_enabled
-from trialboot.writers import store
 from trialboot.writers.vault import boot_sets, remains
 from trialboot.writers.vault.boot_sets import BootSetSources
 
-_UNPACKED: Final = f"{store.STATE}/unpacked"
+_UNPACKED: Final = f"{STATE}/unpacked"
 
 
 def store_menu_entry_files_in_vault(

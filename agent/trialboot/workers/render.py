@@ -3,12 +3,12 @@
 import sys
 
 from trialboot.core.errors import HostError
+from trialboot.core.places import RUN
 from trialboot.host.door import Host
 from trialboot.host.files import reraise_oserror_as, write_durably
 from trialboot.report.metrics import render_metrics_page
 from trialboot.report.state_file import read_state
 from trialboot.workers import service
-from trialboot.writers.store import RUN
 
 PAGE = f"{RUN}/metrics.prom"
 

@@ -6,14 +6,14 @@ from dataclasses import replace
 from trialboot.core.errors import HostError, StoreError, TrialbootError, VaultRoomError
 from trialboot.host.door import Host
 from trialboot.host.output import print_error, print_line
-from trialboot.writers import store
+from trialboot.writers.worker_trouble import Trouble, clear_worker_trouble, worker_trouble_record
 
 
 def run_worker_main(worker: str, work: Callable[[Host], None]) -> int:
     """Do the work of a worker on this host; if it fails, store why for the daemon."""
     host = Host()
     # A worker killed at its time limit stores no reason, and an older one must not be read then.
-    store.clear_worker_trouble(host, worker)
+    clear_worker_trouble(host, worker)
     try:
         work(host)
     except TrialbootError as error:
@@ -31,10 +31,10 @@ def run_worker_main(worker: str, work: Callable[[Host], None]) -> int:
 
 
 def _store_worker_failure(host: Host, worker: str, error: Exception, why: str) -> None:
-    trouble = store.Trouble(kind=type(error).__name__, why=why)
+    trouble = Trouble(kind=type(error).__name__, why=why)
     if isinstance(error, VaultRoomError):
         trouble = replace(trouble, place=error.place, lacks=error.lacks)
-    save_if_possible(lambda: store.worker_trouble_record(worker).save(host, trouble))
+    save_if_possible(lambda: worker_trouble_record(worker).save(host, trouble))
 
 
 def print_to_journal_and_console(text: str) -> None:

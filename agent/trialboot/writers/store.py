@@ -115,17 +115,6 @@ class Delivered:
 DELIVERED: Final = Record(f"{STATE}/delivered.json", Delivered)
 
 
-@dataclass(frozen=True, slots=True, kw_only=True)
-class Trouble:
-    """Why a worker failed: the name of the error's class, and its text."""
-
-    kind: str
-    why: str
-    place: str = ""
-    lacks: int = 0
-    """`place` and `lacks` are copied from a `VaultRoomError`."""
-
-
 @reraise_oserror_as(StoreError)
 def save_decision(host: Host, decision: Decision) -> None:
     """Store a decision, before its first effect. Raises `StoreError`."""
@@ -296,17 +285,6 @@ def promote_package_list_to_baseline(host: Host) -> None:
 
 
 @reraise_oserror_as(StoreError)
-def clear_worker_trouble(host: Host, worker: str) -> None:
-    """Delete the stored reason why a worker failed, so that it does not explain a later exit."""
-    host.path(worker_trouble_record(worker)).unlink(missing_ok=True)
-
-
-@reraise_oserror_as(StoreError)
 def delete_stored_verdict(host: Host) -> None:
     """Delete the stored judgement."""
     host.path(JUDGEMENT).unlink(missing_ok=True)
-
-
-def worker_trouble_record(worker: str) -> Record[Trouble]:
-    """Return the record in which a worker stores why it failed."""
-    return Record(f"{RUN}/{worker}.trouble", Trouble, mode=0o644)

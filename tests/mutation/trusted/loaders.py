@@ -16,6 +16,7 @@ MODULES = (
     *(f"loaders.one_shots.{name}" for name in _CARRIERS),
     "writers.power",
     "writers.store",
+    "writers.worker_trouble",
 )
 TESTS = ("tests/unit/loaders", "tests/unit/writers")
 EQUIVALENT = {

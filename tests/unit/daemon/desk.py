@@ -14,6 +14,7 @@ from trialboot.daemon.loop import Loop
 from trialboot.daemon.state import StatePublisher
 from trialboot.report.state import StateSources
 from trialboot.writers import store
+from trialboot.writers.worker_trouble import Trouble, clear_worker_trouble, worker_trouble_record
 
 
 class Desk:
@@ -63,10 +64,10 @@ class Desk:
 
     def result(self) -> str:
         """Have the worker run, and give how its job has ended."""
-        store.clear_worker_trouble(self.host, self.worker)
+        clear_worker_trouble(self.host, self.worker)
         if self.error:
-            trouble = store.Trouble(kind=type(self.error).__name__, why=str(self.error))
-            store.save(self.host, store.worker_trouble_record(self.worker), trouble)
+            trouble = Trouble(kind=type(self.error).__name__, why=str(self.error))
+            store.save(self.host, worker_trouble_record(self.worker), trouble)
             return "failed"
         self.work()
         return "done"

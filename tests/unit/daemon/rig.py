@@ -25,6 +25,7 @@ from trialboot.daemon.trial import TrialRunner
 from trialboot.report.state import StateSources
 from trialboot.report.state_file import read_state
 from trialboot.writers import store
+from trialboot.writers.worker_trouble import Trouble, worker_trouble_record
 
 BACKUP = ("shutdown", "backup", "it runs", "block", 0, 42)
 """A lock against shutdowns, as logind lists it."""
@@ -175,8 +176,8 @@ class Rig:
 
     def leave_trouble(self, worker: str, error: TrialbootError) -> None:
         """Store why a worker has failed, as its service does."""
-        trouble = store.Trouble(kind=type(error).__name__, why=str(error), **vars(error))
-        store.worker_trouble_record(worker).save(self.host, trouble)
+        trouble = Trouble(kind=type(error).__name__, why=str(error), **vars(error))
+        worker_trouble_record(worker).save(self.host, trouble)
 
     def configure(self, mode: str) -> None:
         """Write the configuration, which the daemon has not read then."""

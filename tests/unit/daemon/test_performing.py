@@ -42,8 +42,9 @@ from trialboot.core.trial.events import (
 from trialboot.core.trial.loader_release import without_completed_actions
 from trialboot.core.trial.machine import step
 from trialboot.core.trial.node import DesiredState
+from trialboot.core.trial.policy import Policy
 from trialboot.core.trial.state import Decision, Trial
-from trialboot.core.trial.values import Choice, Condemned, Policy
+from trialboot.core.trial.values import Choice, Condemned
 from trialboot.core.verify.verdict import Verdict
 from trialboot.core.words import Outcome, Phase
 from trialboot.daemon.performing import decide_and_perform, perform_remaining_actions

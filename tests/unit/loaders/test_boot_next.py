@@ -32,7 +32,8 @@ from trialboot.core.loaders.menu import KNOWN_GOOD
 from trialboot.core.trial.actions import PIN_ACTIONS, ForgetOnce, SecureRollback
 from trialboot.core.trial.events import Judgement
 from trialboot.core.trial.machine import step
-from trialboot.core.trial.values import Choice, Policy
+from trialboot.core.trial.policy import Policy
+from trialboot.core.trial.values import Choice
 from trialboot.core.verify.verdict import Verdict
 from trialboot.core.words import Level, Outcome, Phase
 from trialboot.host import efi_variables

@@ -13,8 +13,9 @@ from trialboot.core.trial.actions import BootOnce, Keep, PinKnownGood
 from trialboot.core.trial.events import Judgement, SnapshotTaken
 from trialboot.core.trial.machine import step
 from trialboot.core.trial.outlook import make_booted_event
+from trialboot.core.trial.policy import Policy
 from trialboot.core.trial.state import Trial
-from trialboot.core.trial.values import Choice, Policy
+from trialboot.core.trial.values import Choice
 from trialboot.core.verify.verdict import Verdict
 from trialboot.core.words import Outcome, Phase
 from trialboot.writers.vault import boot_sets

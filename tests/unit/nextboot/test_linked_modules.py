@@ -17,7 +17,8 @@ from trialboot.core.trial.actions import Repair
 from trialboot.core.trial.events import Damaged
 from trialboot.core.trial.machine import step
 from trialboot.core.trial.outlook import Outlook
-from trialboot.core.trial.values import Choice, Policy
+from trialboot.core.trial.policy import Policy
+from trialboot.core.trial.values import Choice
 from trialboot.host.hashes import MODULE_ENDINGS, hash_tree
 from trialboot.loaders.grub import Grub
 from trialboot.workers import pin

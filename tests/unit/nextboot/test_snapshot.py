@@ -51,8 +51,9 @@ from trialboot.core.protection import Protection
 from trialboot.core.trial.events import SnapshotTaken
 from trialboot.core.trial.machine import step
 from trialboot.core.trial.marks import Foretold
+from trialboot.core.trial.policy import Policy
 from trialboot.core.trial.state import Trial
-from trialboot.core.trial.values import Choice, Policy, VaultShortage
+from trialboot.core.trial.values import Choice, VaultShortage
 from trialboot.core.verify.contract import CniPromise
 from trialboot.core.verify.unlearned import Unlearned
 from trialboot.core.words import Area, Phase

@@ -77,7 +77,8 @@ from trialboot.features.notify.rules.notification import notification_to_json as
 from trialboot.features.rehearsal.rules.result import Rehearsal
 from trialboot.report.metrics import render_metrics_page as render
 from trialboot.writers import store
-from trialboot.writers.store import Delivered, Trouble
+from trialboot.writers.store import Delivered
+from trialboot.writers.worker_trouble import Trouble
 
 SOURCE: Final = Path(__file__).parents[3]
 PROMISED: Final = Path(__file__).parent / "interfaces.json"

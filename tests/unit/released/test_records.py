@@ -38,6 +38,7 @@ from trialboot.features.load_test.rules.result import LoadTest, Manifest
 from trialboot.features.notify.rules.notification import Delivery, Known
 from trialboot.features.rehearsal.rules.result import Rehearsal
 from trialboot.writers import store
+from trialboot.writers.worker_trouble import Trouble
 
 RECORDS: Final = FOLDER / "0.1.0"
 KINDS: Final[dict[str, Any]] = {
@@ -93,7 +94,7 @@ def _kind_of(path: Path) -> Any:
         return Delivery
     if path.name in {"fleet.json", "leave"}:
         return Membership if "lib" in path.parts else Asked
-    return store.Trouble if path.suffix == ".trouble" else KINDS[path.stem]
+    return Trouble if path.suffix == ".trouble" else KINDS[path.stem]
 
 
 def assert_kept(stored: Any, read: Any) -> None:

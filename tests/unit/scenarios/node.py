@@ -23,8 +23,9 @@ from trialboot.core.formats.newc import build_archive
 from trialboot.core.trial.events import SnapshotTaken
 from trialboot.core.trial.machine import step
 from trialboot.core.trial.outlook import Outlook
+from trialboot.core.trial.policy import Policy
 from trialboot.core.trial.state import Decision, Trial
-from trialboot.core.trial.values import Choice, Policy
+from trialboot.core.trial.values import Choice
 from trialboot.workers import snapshot
 from trialboot.writers import store
 from trialboot.writers.vault import boot_sets

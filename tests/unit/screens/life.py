@@ -43,9 +43,9 @@ from trialboot.core.trial.may_reboot import reboot_obstacles
 from trialboot.core.trial.node import DesiredState
 from trialboot.core.trial.observed import observe_boot, observe_verdict
 from trialboot.core.trial.outlook import Outlook, make_booted_event
+from trialboot.core.trial.policy import Policy
 from trialboot.core.trial.requests import why_request_refused
 from trialboot.core.trial.state import Decision, Trial
-from trialboot.core.trial.values import Policy
 from trialboot.core.verify.judging import Sample
 from trialboot.core.verify.verdict import Check, Verdict
 from trialboot.core.words import Said

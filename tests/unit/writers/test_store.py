@@ -25,8 +25,8 @@ from trialboot.core.trial.actions import ForgetOnce, Keep, Reboot, UpdateNode
 from trialboot.core.trial.events import Judgement
 from trialboot.core.trial.machine import step
 from trialboot.core.trial.node import DesiredState, Notice
+from trialboot.core.trial.policy import Policy
 from trialboot.core.trial.state import Decision, Trial
-from trialboot.core.trial.values import Policy
 from trialboot.core.verify.verdict import Verdict
 from trialboot.core.words import Outcome, Phase
 from trialboot.host.door import Host

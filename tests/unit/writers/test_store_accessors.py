@@ -8,6 +8,7 @@ from trialboot.core.trial.boot_end import Ends
 from trialboot.core.trial.downtime import Absence
 from trialboot.core.trial.state import Decision, Trial
 from trialboot.writers import store
+from trialboot.writers.worker_trouble import clear_worker_trouble, worker_trouble_record
 
 
 def test_corrupt_record_of_how_boots_ended_loads_as_none(host):
@@ -42,11 +43,9 @@ def test_saving_package_list_as_baseline_is_durable_and_idempotent(host, monkeyp
 
 
 def test_deleting_trouble_and_judgement_records_is_idempotent(host):
-    files = [
-        write(host.root, path) for path in (store.worker_trouble_record("pin"), store.JUDGEMENT)
-    ]
+    files = [write(host.root, path) for path in (worker_trouble_record("pin"), store.JUDGEMENT)]
     for _ in range(2):
-        store.clear_worker_trouble(host, "pin")
+        clear_worker_trouble(host, "pin")
         store.delete_stored_verdict(host)
     assert not any(file.exists() for file in files)
 

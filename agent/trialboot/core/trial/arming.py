@@ -10,6 +10,7 @@ from trialboot.core.trial.events import SnapshotTaken, UnknownForLong
 from trialboot.core.trial.hold_expiry import end_hold_if_expired
 from trialboot.core.trial.loader_plan import find_foreign_one_shot, why_one_shot_is_wrong
 from trialboot.core.trial.node_updates import make_node_update_action
+from trialboot.core.trial.policy import Policy
 from trialboot.core.trial.state import (
     Decision,
     Trial,
@@ -24,7 +25,7 @@ from trialboot.core.trial.state import (
     with_timeline_entry,
     without_candidate,
 )
-from trialboot.core.trial.values import Armed, Choice, Pinned, Policy, Refused
+from trialboot.core.trial.values import Armed, Choice, Pinned, Refused
 from trialboot.core.words import Phase, short_fingerprint
 
 

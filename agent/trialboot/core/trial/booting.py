@@ -7,6 +7,7 @@ from trialboot.core.trial import doubt, drill
 from trialboot.core.trial.ending import end_trial_as_failed, mark_stranded
 from trialboot.core.trial.events import FALLBACK, PICKED, Booted
 from trialboot.core.trial.node_updates import make_node_update_action
+from trialboot.core.trial.policy import Policy
 from trialboot.core.trial.state import (
     Decision,
     Trial,
@@ -17,7 +18,7 @@ from trialboot.core.trial.state import (
     with_timeline_entry,
     without_candidate,
 )
-from trialboot.core.trial.values import Armed, Choice, LostOneShots, Policy, Started
+from trialboot.core.trial.values import Armed, Choice, LostOneShots, Started
 from trialboot.core.words import Phase, short_fingerprint
 
 

@@ -12,8 +12,9 @@ from trialboot.core.boot_set import Fingerprint
 from trialboot.core.timestamp import NEVER, Timestamp, add_seconds, seconds_between
 from trialboot.core.trial.boot_end import BootEnd
 from trialboot.core.trial.events import Booted, SnapshotTaken
+from trialboot.core.trial.policy import Policy
 from trialboot.core.trial.state import Trial, without_candidate
-from trialboot.core.trial.values import AT_REST, Choice, Condemned, Policy
+from trialboot.core.trial.values import AT_REST, Choice, Condemned
 from trialboot.core.verify.verdict import Verdict
 from trialboot.core.words import Outcome, Phase
 

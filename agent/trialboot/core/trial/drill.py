@@ -18,6 +18,7 @@ from trialboot.core.timestamp import NEVER, Timestamp
 from trialboot.core.trial.actions import Reboot, Repair
 from trialboot.core.trial.events import Booted, DrillCalledOff, DrillWanted, Judgement
 from trialboot.core.trial.node_updates import make_node_update_action
+from trialboot.core.trial.policy import Policy
 from trialboot.core.trial.state import (
     Decision,
     Trial,
@@ -26,7 +27,7 @@ from trialboot.core.trial.state import (
     summarize_verdict_reasons,
     with_timeline_entry,
 )
-from trialboot.core.trial.values import Choice, Drill, Drilled, Failure, Policy, Steady
+from trialboot.core.trial.values import Choice, Drill, Drilled, Failure, Steady
 from trialboot.core.words import KNOWN_GOOD, Outcome, Phase
 
 CUT_OFF: Final = (

@@ -8,6 +8,7 @@ from trialboot.core.trial import control, doubt, drill, guard
 from trialboot.core.trial.actions import Discard, Reboot
 from trialboot.core.trial.events import BootPartitionFull, Judgement, KeepFailed
 from trialboot.core.trial.node_updates import make_node_update_action
+from trialboot.core.trial.policy import Policy
 from trialboot.core.trial.retry_after_cni_change import add_failed_boot_set
 from trialboot.core.trial.state import (
     Decision,
@@ -33,7 +34,6 @@ from trialboot.core.trial.values import (
     Comparison,
     Condemned,
     Pinned,
-    Policy,
     Probation,
     Refused,
     Started,

@@ -22,8 +22,8 @@ from trialboot.core.trial.actions import (
 from trialboot.core.trial.events import Booted, DrillCalledOff, Event
 from trialboot.core.trial.loader_release import on_unpin_failed
 from trialboot.core.trial.machine import step
+from trialboot.core.trial.policy import Policy
 from trialboot.core.trial.state import Decision
-from trialboot.core.trial.values import Policy
 from trialboot.core.words import Phase
 
 

@@ -11,6 +11,7 @@ from trialboot.core.boot_set import BootSet
 from trialboot.core.timestamp import Timestamp, seconds_between
 from trialboot.core.trial.events import KeepFailed, SnapshotTaken
 from trialboot.core.trial.loader_plan import find_foreign_one_shot
+from trialboot.core.trial.policy import Policy
 from trialboot.core.trial.state import (
     Decision,
     Trial,
@@ -24,7 +25,7 @@ from trialboot.core.trial.state import (
     with_timeline_entry,
     without_previous,
 )
-from trialboot.core.trial.values import Choice, Policy, Probation
+from trialboot.core.trial.values import Choice, Probation
 from trialboot.core.words import KNOWN_GOOD, Phase
 
 

@@ -92,9 +92,9 @@ from trialboot.core.trial.events import (
     UnknownForLong,
 )
 from trialboot.core.trial.loader_plan import with_loader_actions
+from trialboot.core.trial.policy import Policy
 from trialboot.core.trial.retry_after_cni_change import on_cni_programs_accepted
 from trialboot.core.trial.state import Decision, Trial, desired_loader, with_timeline_entry
-from trialboot.core.trial.values import Policy
 from trialboot.core.words import Phase
 
 LEGAL: Final[Mapping[tuple[Phase, Phase], str]] = MappingProxyType(

@@ -13,8 +13,9 @@ from trialboot.core.timestamp import Timestamp
 from trialboot.core.trial.doubt import find_crash
 from trialboot.core.trial.events import Booted, Judgement
 from trialboot.core.trial.machine import step
+from trialboot.core.trial.policy import Policy
 from trialboot.core.trial.state import Trial
-from trialboot.core.trial.values import NO_BOOT, Choice, Pinned, Policy, Started
+from trialboot.core.trial.values import NO_BOOT, Choice, Pinned, Started
 from trialboot.core.words import Outcome, Phase
 
 MAX_BOOTS: Final = 32

@@ -18,6 +18,7 @@ from trialboot.core.trial.ending import end_trial_as_failed, with_reboot
 from trialboot.core.trial.events import PICKED, Booted, Recalled
 from trialboot.core.trial.guard import revoke_blessing
 from trialboot.core.trial.node_updates import make_node_update_action
+from trialboot.core.trial.policy import Policy
 from trialboot.core.trial.state import (
     Decision,
     Trial,
@@ -35,7 +36,6 @@ from trialboot.core.trial.values import (
     Condemned,
     LostOneShots,
     Pinned,
-    Policy,
     Probation,
     Started,
 )

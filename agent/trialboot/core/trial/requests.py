@@ -33,6 +33,7 @@ from trialboot.core.trial.events import (
     RolledBack,
 )
 from trialboot.core.trial.node_updates import make_node_update_action
+from trialboot.core.trial.policy import Policy
 from trialboot.core.trial.state import (
     Decision,
     Trial,
@@ -44,16 +45,7 @@ from trialboot.core.trial.state import (
     with_timeline_entry,
     without_candidate,
 )
-from trialboot.core.trial.values import (
-    AT_REST,
-    MAX_ALLOWED,
-    Armed,
-    Choice,
-    Hold,
-    Pinned,
-    Policy,
-    Started,
-)
+from trialboot.core.trial.values import AT_REST, MAX_ALLOWED, Armed, Choice, Hold, Pinned, Started
 from trialboot.core.words import Phase
 
 _UNARMED = "this host is not armed: its boot loader is its own (trialboot arm)"

@@ -7,8 +7,9 @@ from dataclasses import replace
 
 from trialboot.core.boot_set import Fingerprint
 from trialboot.core.trial.events import CniProgramsAccepted
+from trialboot.core.trial.policy import Policy
 from trialboot.core.trial.state import Decision, Trial, with_timeline_entry
-from trialboot.core.trial.values import AT_REST, MAX_CNI_RETRIES, CniRetry, Condemned, Policy
+from trialboot.core.trial.values import AT_REST, MAX_CNI_RETRIES, CniRetry, Condemned
 
 
 def on_cni_programs_accepted(trial: Trial, event: CniProgramsAccepted, policy: Policy) -> Decision:

@@ -21,22 +21,6 @@ AT_REST: Final = frozenset({Phase.STEADY, Phase.ARMED, Phase.RECOVERED})
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
-class Policy:
-    """What the operator's configuration allows."""
-
-    armed: bool = False
-    """False in observe mode: nothing is pinned, cordoned or rebooted."""
-    unsure_rolls_back: bool = False
-    cordon_at_rest: bool = False
-    """A worse verdict cordons the node even when no trial runs. It never causes a reboot then."""
-    probation_seconds: float = 0.0
-    """For how long after its blessing crashes can still fail a boot set."""
-    second_trial: bool = False
-    """A trial that ends in doubt is repeated once, after `pause_seconds`."""
-    pause_seconds: float = 0.0
-
-
-@dataclass(frozen=True, slots=True, kw_only=True)
 class Choice:
     """A boot set and the menu entry that loads it."""
 

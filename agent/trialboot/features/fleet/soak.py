@@ -4,6 +4,7 @@ from typing import Final
 
 from trialboot.core.boot_set import Fingerprint
 from trialboot.core.errors import ConfigError
+from trialboot.core.places import STATE
 from trialboot.core.timestamp import Timestamp
 from trialboot.core.verify.cluster_view import ClusterView
 from trialboot.core.verify.contract import Contract
@@ -14,9 +15,8 @@ from trialboot.host.records import Record
 from trialboot.verify.amendments import read_contract_amendments
 from trialboot.verify.contract_store import load_newest_contract
 from trialboot.verify.work_store import load_known_work
-from trialboot.writers import store
 
-_BASELINE: Final = Record(f"{store.STATE}/soak.json", SoakBaseline)
+_BASELINE: Final = Record(f"{STATE}/soak.json", SoakBaseline)
 
 
 def judge_soak(

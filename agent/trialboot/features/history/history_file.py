@@ -4,16 +4,16 @@ from typing import Final
 
 from trialboot.core.facts import Unknown
 from trialboot.core.packages.transaction import Journal
+from trialboot.core.places import STATE
 from trialboot.core.timestamp import NEVER, Timestamp
 from trialboot.core.trial.state import Trial, is_last_failure_a_shared_fault
 from trialboot.core.words import Phase
 from trialboot.features.history.rules.boots import History, PastBoot, last_sound_boot_start_time
 from trialboot.host.door import Host
 from trialboot.host.records import Record
-from trialboot.writers import store
 from trialboot.writers.store import JOURNAL
 
-HISTORY: Final = Record(f"{store.STATE}/history.json", tuple[PastBoot, ...])
+HISTORY: Final = Record(f"{STATE}/history.json", tuple[PastBoot, ...])
 
 
 def read_history(host: Host) -> History | Unknown:

@@ -13,6 +13,7 @@ from typing import Final, TypeAlias
 from trialboot.core.errors import HostError
 from trialboot.core.facts import Unknown
 from trialboot.core.kernel import Kernel
+from trialboot.core.places import RUN
 from trialboot.core.record import parse_record, to_json_value
 from trialboot.core.verify.verdict import Check
 from trialboot.features.load_test import libbpf, object_store
@@ -35,10 +36,9 @@ from trialboot.host.door import Host
 from trialboot.host.files import reraise_oserror_as
 from trialboot.host.records import Record
 from trialboot.readers import kernel
-from trialboot.writers import store
 
 MANIFEST: Final = object_store.MANIFEST
-RESULT: Final = Record(f"{store.RUN}/load-test.json", LoadTest, mode=0o644)
+RESULT: Final = Record(f"{RUN}/load-test.json", LoadTest, mode=0o644)
 
 Result: TypeAlias = Accepted | RefusedProgram | Unknown
 Load: TypeAlias = Callable[[bytes, str, frozenset[str]], Result]

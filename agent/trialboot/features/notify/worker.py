@@ -7,6 +7,7 @@ for the same event when the daemon next starts this worker; its later events wai
 from typing import Final
 
 from trialboot.core.errors import HostError
+from trialboot.core.places import RUN
 from trialboot.core.plain_text import to_printable_json
 from trialboot.core.verify.operator_checks import CheckLevel, judge_operator_check_exit
 from trialboot.features.notify import queue
@@ -21,7 +22,6 @@ from trialboot.host.door import Host
 from trialboot.host.files import write_durably
 from trialboot.host.output import print_line
 from trialboot.readers.operator_programs import OperatorProgram, list_notifier_programs
-from trialboot.writers import store
 
 SECONDS: Final = 30.0
 """The time limit of one program for one event."""
@@ -29,9 +29,9 @@ MAX_SECONDS: Final = 240.0
 """The time limit of all programs together; the service has a minute more (TimeoutStartSec=)."""
 GIVEN_UP: Final = 86400.0
 """Seconds, within one boot, after which an event is dropped for a program that still fails."""
-DOCUMENT: Final = f"{store.RUN}/notification.json"
+DOCUMENT: Final = f"{RUN}/notification.json"
 """The standard input of the last program that was run."""
-TEST: Final = f"{store.RUN}/notify-test"
+TEST: Final = f"{RUN}/notify-test"
 """The operator creates this file to test all programs."""
 _MAX_OUTPUT_BYTES: Final = 4096  # per program
 

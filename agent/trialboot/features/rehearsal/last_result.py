@@ -7,6 +7,7 @@ from trialboot.core.boot_set import Fingerprint
 from trialboot.core.candidate import Candidate
 from trialboot.core.errors import ConfigError
 from trialboot.core.nextboot.change import Change, sort_by_risk
+from trialboot.core.places import STATE
 from trialboot.core.words import Said
 from trialboot.features.fleet.stored_state import read_last_fleet_answer
 from trialboot.features.load_test import object_store
@@ -22,9 +23,8 @@ from trialboot.host.door import Host
 from trialboot.host.installed import find_executable
 from trialboot.host.records import Record
 from trialboot.nextboot.outlook import RehearsedChanges
-from trialboot.writers import store
 
-RECORD: Final = Record(f"{store.STATE}/rehearsal.json", Rehearsal, mode=0o644)
+RECORD: Final = Record(f"{STATE}/rehearsal.json", Rehearsal, mode=0o644)
 """The result of the last rehearsal."""
 
 

@@ -9,8 +9,9 @@ from trialboot.core.trial.actions import Action, UpdateNode
 from trialboot.core.trial.events import Blessed, Booted, Event, Judgement, SnapshotTaken
 from trialboot.core.trial.machine import step
 from trialboot.core.trial.node import DesiredState
+from trialboot.core.trial.policy import Policy
 from trialboot.core.trial.state import Trial
-from trialboot.core.trial.values import Choice, Policy
+from trialboot.core.trial.values import Choice
 from trialboot.core.verify.check_name import CheckName
 from trialboot.core.verify.verdict import Finding, Verdict, make_check
 from trialboot.core.words import Outcome

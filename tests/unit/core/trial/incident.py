@@ -14,8 +14,9 @@ from trialboot.core.facts import BootId
 from trialboot.core.trial.events import Booted, Event, Judgement, SnapshotTaken
 from trialboot.core.trial.machine import step
 from trialboot.core.trial.outlook import Outlook
+from trialboot.core.trial.policy import Policy
 from trialboot.core.trial.state import Decision, Trial
-from trialboot.core.trial.values import Choice, Policy
+from trialboot.core.trial.values import Choice
 from trialboot.core.verify.verdict import Check, CheckAnswer, Verdict
 from trialboot.core.words import Outcome
 from trialboot.features.history.rules.boots import History, RunningBoot, update_history

@@ -10,8 +10,9 @@ from trialboot.core.timestamp import Timestamp, add_seconds
 from trialboot.core.trial import events
 from trialboot.core.trial.boot_end import BootEnd, Ending
 from trialboot.core.trial.machine import step
+from trialboot.core.trial.policy import Policy
 from trialboot.core.trial.state import Decision, Trial
-from trialboot.core.trial.values import Choice, Drill, Failure, Policy, Probation
+from trialboot.core.trial.values import Choice, Drill, Failure, Probation
 
 EARLIER, AT, LATER = (Timestamp(f"2026-01-{day}T00:00:00Z") for day in ("09", "10", "20"))
 POLICY = Policy(armed=True, probation_seconds=7 * 86400.0)

@@ -32,8 +32,9 @@ from trialboot.core.trial.events import (
     UnknownForLong,
 )
 from trialboot.core.trial.machine import step
+from trialboot.core.trial.policy import Policy
 from trialboot.core.trial.state import Decision, Trial
-from trialboot.core.trial.values import Choice, Condemned, Policy, Refused
+from trialboot.core.trial.values import Choice, Condemned, Refused
 from trialboot.core.verify.verdict import Verdict
 from trialboot.core.words import Outcome, Phase
 

@@ -43,9 +43,10 @@ from trialboot.core.trial.events import Booted, DrillCalledOff, DrillWanted, Eve
 from trialboot.core.trial.loader_release import without_completed_actions
 from trialboot.core.trial.machine import step
 from trialboot.core.trial.may_reboot import reboot_obstacles
+from trialboot.core.trial.policy import Policy
 from trialboot.core.trial.requests import why_request_refused
 from trialboot.core.trial.state import Decision, Trial
-from trialboot.core.trial.values import Choice, Drill, Failure, Hold, Policy
+from trialboot.core.trial.values import Choice, Drill, Failure, Hold
 from trialboot.core.words import Phase
 
 OWN = replace(GOOD, entry=EntryId("own"))

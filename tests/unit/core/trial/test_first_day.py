@@ -8,8 +8,9 @@ from tests.unit.core.verify.samples import boot_set
 from trialboot.core.facts import BootId, EntryId, Unknown
 from trialboot.core.trial.events import Booted
 from trialboot.core.trial.machine import step
+from trialboot.core.trial.policy import Policy
 from trialboot.core.trial.state import Trial
-from trialboot.core.trial.values import Choice, Policy
+from trialboot.core.trial.values import Choice
 
 BOOT: Final = BootId("b")
 RAN: Final = Choice(entry=EntryId("old"), boot_set=boot_set())

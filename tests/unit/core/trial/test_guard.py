@@ -28,8 +28,9 @@ from trialboot.core.trial.actions import BootOnce, ForgetOnce, PinKnownGood, Rep
 from trialboot.core.trial.boot_end import Ending
 from trialboot.core.trial.guard import updated_snapshot_if_guard_ended
 from trialboot.core.trial.machine import step
+from trialboot.core.trial.policy import Policy
 from trialboot.core.trial.state import Decision, desired_loader, one_shot_for_probation
-from trialboot.core.trial.values import Hold, Pinned, Policy, Started, Steady
+from trialboot.core.trial.values import Hold, Pinned, Started, Steady
 from trialboot.core.verify.verdict import Verdict
 from trialboot.core.words import KNOWN_GOOD, Outcome, Phase
 

@@ -77,15 +77,9 @@ from trialboot.core.trial.events import (
 )
 from trialboot.core.trial.machine import LEGAL, IllegalMoveError, step
 from trialboot.core.trial.node import DesiredState
+from trialboot.core.trial.policy import Policy
 from trialboot.core.trial.state import Decision, Trial
-from trialboot.core.trial.values import (
-    AT_REST,
-    MAX_ALLOWED,
-    MAX_TIMELINE,
-    Choice,
-    Policy,
-    VaultShortage,
-)
+from trialboot.core.trial.values import AT_REST, MAX_ALLOWED, MAX_TIMELINE, Choice, VaultShortage
 from trialboot.core.verify.verdict import Verdict
 from trialboot.core.words import Outcome, Phase
 

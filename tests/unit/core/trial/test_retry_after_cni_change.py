@@ -26,8 +26,9 @@ from tests.unit.core.trial.samples import (
 )
 from trialboot.core.trial.events import CniProgramsAccepted
 from trialboot.core.trial.machine import step
+from trialboot.core.trial.policy import Policy
 from trialboot.core.trial.state import Trial
-from trialboot.core.trial.values import MAX_CNI_RETRIES, Choice, Policy
+from trialboot.core.trial.values import MAX_CNI_RETRIES, Choice
 from trialboot.core.words import Phase
 
 

@@ -26,8 +26,8 @@ from trialboot.core.trial.events import BootPartitionFull, Damaged, Event, GoesA
 from trialboot.core.trial.loader_release import without_completed_actions
 from trialboot.core.trial.machine import step
 from trialboot.core.trial.node import DesiredState
+from trialboot.core.trial.policy import Policy
 from trialboot.core.trial.state import Decision
-from trialboot.core.trial.values import Policy
 from trialboot.core.verify.verdict import Verdict
 from trialboot.core.words import Outcome
 

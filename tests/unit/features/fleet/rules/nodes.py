@@ -9,8 +9,9 @@ from tests.unit.features.fleet.rules.samples import NEW, at
 from trialboot.core.gate.board import Claim
 from trialboot.core.trial.events import Recalled
 from trialboot.core.trial.machine import step
+from trialboot.core.trial.policy import Policy
 from trialboot.core.trial.state import Trial
-from trialboot.core.trial.values import Policy, Probation
+from trialboot.core.trial.values import Probation
 from trialboot.core.verify.verdict import Verdict
 from trialboot.core.words import Outcome
 from trialboot.features.fleet.rules.own_entry import ThisNode

@@ -6,7 +6,8 @@ from tests.unit.core.trial.incident import Node
 from tests.unit.core.trial.samples import GOOD, NEW, SOUND, UNSURE, WORSE
 from trialboot.core.facts import BootId
 from trialboot.core.trial.events import Event, KeepFailed, SnapshotTaken
-from trialboot.core.trial.values import Choice, Policy
+from trialboot.core.trial.policy import Policy
+from trialboot.core.trial.values import Choice
 from trialboot.core.verify.verdict import Verdict
 
 A, B, C, D = map(BootId, ("boot-a", "boot-b", "boot-c", "boot-d"))

@@ -1,0 +1,19 @@
+"""Defines the settings that the state machine reads."""
+
+from dataclasses import dataclass
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class Policy:
+    """What the operator's configuration allows."""
+
+    armed: bool = False
+    """False in observe mode: nothing is pinned, cordoned or rebooted."""
+    unsure_rolls_back: bool = False
+    cordon_at_rest: bool = False
+    """A worse verdict cordons the node even when no trial runs. It never causes a reboot then."""
+    probation_seconds: float = 0.0
+    """For how long after its blessing crashes can still fail a boot set."""
+    second_trial: bool = False
+    """A trial that ends in doubt is repeated once, after `pause_seconds`."""
+    pause_seconds: float = 0.0
