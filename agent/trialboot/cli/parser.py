@@ -93,8 +93,9 @@ def build_parser(groups: Groups) -> tuple[_Parser, Mapping[str, _Parser]]:
 def parse_command_line(groups: Groups, words: Sequence[str]) -> dict[str, Any]:
     """Return the function and the options of a command line. Exits with 2 if it is wrong."""
     words = _normalize_argv(words)
-    parser, commands = build_parser(groups)
-    if words[0] not in commands and not words[0].startswith("-"):
+    named = [one for group in groups.values() for one in group if words[0] in one.names]
+    parser, commands = build_parser({"": named} if named else groups)
+    if not named and not words[0].startswith("-"):
         _exit_with_suggestion(parser, "no such command:", words[0], [*commands, "help", "version"])
     options, unknown = parser.parse_known_args(words)
     if unknown:
