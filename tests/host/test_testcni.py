@@ -18,6 +18,7 @@ from dataclasses import dataclass, field
 from pathlib import Path
 from typing import Final, TypeVar
 
+import psutil
 import pytest
 
 from tests.host import bpf_loader as bpf
@@ -162,6 +163,9 @@ class Cni:
 
     def stop(self) -> str:
         """Stop it as systemd does and return what it logged; its exit is clean."""
+        # Python misses a signal that comes just before pause(2).
+        while psutil.Process(self.process.pid).status() == psutil.STATUS_RUNNING:
+            time.sleep(0.01)
         self.process.send_signal(signal.SIGTERM)
         log = self.log()
         assert self.process.returncode == 0, log

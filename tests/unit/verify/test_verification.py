@@ -271,7 +271,7 @@ def test_enough_samples_are_remembered_to_span_the_settling_time(
     assert (verification._max_samples_to_keep(config) - 1) * interval >= settle
 
 
-# --- one sample ----------------------------------------------------------------------------------
+# --- the Node, and single samples ----------------------------------------------------------------
 
 
 @pytest.mark.parametrize(("ready", "learns"), [(True, True), (None, True), (False, False)])
