@@ -7,7 +7,7 @@ RUN = PYTHONPATH=agent $(PYTHON)
 VM_TESTS = $(PYTHON) -m pytest --capture=tee-sys -v -raR --reruns=2 --only-rerun=InfrastructureError
 STORIES = TRIALBOOT_DEB=$$(packaging/build-deb build) $(VM_TESTS) --numprocesses=2 --dist=worksteal
 
-.PHONY: help tour run demo rehearse quick test test-host test-coverage test-deep test-oldest test-machines test-system test-cluster images test-stories test-arm test-long long-stories long-matrix long-system long-deep lint format picture renew bench fleet deb rpm dist clean set-up set-up-machines
+.PHONY: help tour run demo rehearse quick test test-host test-coverage test-deep test-oldest test-machines test-system test-cluster images test-stories test-incident test-rehearsals test-arm test-long long-stories long-matrix long-system long-deep lint format picture renew bench fleet deb rpm dist clean set-up set-up-machines
 
 help:  ## list the targets
 	@sed -n 's/^\([a-z-]*\):.*## /  make \1\t/p' Makefile | expand -t 22
@@ -84,8 +84,15 @@ images: set-up-machines
 	TRIALBOOT_GUESTS=bookworm $(RUN) -m tests.vm.image
 	$(RUN) -m tests.system.cluster.images
 
+# Two runs of pytest: a worker of pytest-xdist would keep its next test until the story has ended.
 test-stories: set-up-machines
-	TRIALBOOT_DEB=$$(packaging/build-deb build) TRIALBOOT_GUESTS=bookworm $(VM_TESTS) -m "vm and not long" -k "breaks_cni or test_rehearsals" tests/vm/test_stories.py tests/vm/test_rehearsals.py
+	TRIALBOOT_DEB=$$(packaging/build-deb build) TRIALBOOT_GUESTS=bookworm $(MAKE) --jobs=2 --keep-going test-incident test-rehearsals
+
+test-incident:
+	$(VM_TESTS) -m "vm and not long" -k breaks_cni tests/vm/test_stories.py
+
+test-rehearsals:
+	$(VM_TESTS) -m "vm and not long" tests/vm/test_rehearsals.py
 
 ARM = qemu-system-arm qemu-efi-aarch64 debootstrap
 
