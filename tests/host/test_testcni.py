@@ -164,8 +164,7 @@ class Cni:
     def stop(self) -> str:
         """Stop it as systemd does and return what it logged; its exit is clean."""
         # Python misses a signal that comes just before pause(2).
-        while psutil.Process(self.process.pid).status() == psutil.STATUS_RUNNING:
-            time.sleep(0.01)
+        _wait(lambda: psutil.Process(self.process.pid).status() != psutil.STATUS_RUNNING)
         self.process.send_signal(signal.SIGTERM)
         log = self.log()
         assert self.process.returncode == 0, log
