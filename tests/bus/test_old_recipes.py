@@ -34,7 +34,8 @@ KINDS: Final = {
     "0.1.0": {"sentinel", "one-liner"},
     "0.2.0": {"sentinel", "gate", "one-liner", "wait", "unit"},
     "0.3.0": {"sentinel", "gate", "one-liner", "wait", "unit"},
-    "0.4.0": {"sentinel", "gate", "one-liner", "wait", "unit"},
+    "0.4.0": {"kured", "sentinel", "gate", "one-liner", "wait", "unit"},
+    "0.5.0": {"kured", "gate", "one-liner", "wait", "unit"},
 }
 # The command's clock runs ahead instead of sleeping.
 TRIALBOOT: Final = """\

@@ -11,7 +11,7 @@ from tests.vm.released import Release
 
 _SENTINEL = re.compile(r"--reboot-sentinel-command='?(.*\")")
 _GATE = re.compile(r"- (until trialboot may-reboot.*)")
-_ONE_LINER = re.compile(r"^ +(trialboot .*&& systemctl reboot)$", re.MULTILINE)
+_ONE_LINER = re.compile(r"^ *(trialboot .*&& systemctl reboot)$", re.MULTILINE)
 _COMMAND = re.compile(r"^Exec(?:Condition|Start)=(.*)", re.MULTILINE)
 
 
@@ -23,7 +23,10 @@ def recipes_of(release: Release, folder: Path) -> Iterator[tuple[str, str]]:
         words = shlex.split(command.strip('"') if command.startswith('"') else command)
         yield "sentinel", f"{shlex.join(words)} && systemctl reboot"
     for values in folder.glob("packaging/helm/kured-values.yaml"):
-        (container,) = yaml.safe_load(values.read_text())["initContainers"]
+        chart = yaml.safe_load(values.read_text())
+        (container,), settings = chart["initContainers"], chart["configuration"]
+        reboot = settings.get("rebootCommand", "systemctl reboot")
+        yield "kured", f"{settings['rebootSentinelCommand']} && {reboot}"
         yield "gate", f"timeout 60 {shlex.join(container['args'])} || sleep 1"
     for command in _GATE.findall(pages):
         yield "gate", command

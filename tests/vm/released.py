@@ -240,6 +240,11 @@ _RELEASES: Final = (
         commit="f932b250f4981e8f7b5688f5f765bf90fef53c3a",
         life=(_use_more, _bless, _hear, _condemn),
     ),
+    Release(
+        version="0.5.0",
+        commit="ef50121f7932b8048a043c189e8dcb1166987a4b",
+        life=(_use_more, _bless, _hear, _condemn),
+    ),
 )
 RELEASES: Final = MappingProxyType({release.version: release for release in _RELEASES})
 

@@ -13,6 +13,8 @@ verdict, while the pin worker ran. 0.1.0 has no parts, only the records of one m
 The parts of 0.4.0 were written by its code on folders, with given samples and a simulated clock:
 `probation`, `crashed` and `failed-on-probation` by its daemon, the others by its verification,
 state machine and workers on a board. The folder's own path was taken out of them.
+
+Of 0.5.0, `hung`, `in-doubt` and `observed` are from its daemon and workers on the tour's node.
 """
 
 from pathlib import Path

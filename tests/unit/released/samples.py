@@ -15,6 +15,7 @@ from tests.unit.report.states import (
     WISH,
     condemned,
     full_state,
+    observed,
     outlook,
     state,
     trial,
@@ -23,7 +24,9 @@ from trialboot.core.boot_set import Fingerprint
 from trialboot.core.facts import BootId, EntryId, ProgramSize, Unknown
 from trialboot.core.packages.change import PackageChange
 from trialboot.core.packages.transaction import Transaction
+from trialboot.core.trial.behind import Behind, Wait
 from trialboot.core.trial.boot_end import BootEnd, Crashes, Ending, Ends
+from trialboot.core.trial.observed import Observed, Would
 from trialboot.core.trial.state import Trial
 from trialboot.core.trial.values import Comparison, Drill, Drilled, Failure, Hold, Probation
 from trialboot.core.words import Control, Level, Phase
@@ -51,8 +54,9 @@ REHEARSALS: Final = {
     "not known": replace(_TAKEN, unknown="u"),
 }
 ENTRY: Final = replace(
-    FAILED, shared=True, soaking=True, boot="b", volunteers=True, control_plane=True
-)
+    FAILED, shared=True, soaking=True, boot="b", volunteers=True, control_plane=True,
+    doubts=1, retries=True, local=True, idle=True, rechecked=True, days=1,
+)  # fmt: skip
 NOTICE: Final = Notification(
     event=NotifiedEvent.TEST, text="t", at=AT, boot="b", kernel="k", candidate="c", reasons=("r",)
 )
@@ -65,6 +69,7 @@ def states() -> Iterator[dict[str, Any]]:
     drill = Drill(failure=Failure.PANIC, at=AT, boot=BootId("b"), entry=EntryId("e"))
     yield state(trial(Phase.STEADY, drill=drill))
     yield troubled()
+    yield in_doubt()
     unknown = Unknown("why")
     yield state(Trial(), outlook=outlook(changes=unknown, wanted=unknown))
 
@@ -121,9 +126,24 @@ def troubled() -> dict[str, Any]:
     )
 
 
+def in_doubt() -> dict[str, Any]:
+    """Return the state of a node that has observed a change, and waits for a second trial."""
+    kernel = PackageChange(name="linux-image-6.1-new", architecture="amd64", before="", after="1")
+    boot = BootId("b")
+    run = Transaction(key="k", manager="apt", boot=boot, opened_at=1.0, time=AT, changes=(kernel,))
+    return state(
+        trial(Phase.RECOVERED, candidate=NEW, condemned=condemned("r")),
+        transactions=(run,),
+        outlook=outlook(wanted=NEW),
+        second_trial_at=AT,
+        behind=Behind(since=AT, release="r", reason=Wait.DOUBT, why="w"),
+        observed=Observed(good=GOOD.boot_set, boots=(observed(Would.ROLL_BACK, "r"),)),
+    )
+
+
 def measured() -> dict[str, Any]:
     """Give a state from which each metric is made, with the answers of all checks."""
-    found = busy()
+    found = busy() | {key: in_doubt()[key] for key in ("behind", "observed", "second_trial")}
     return {**found, "verdict": {**found["verdict"], "checks": dict.fromkeys(CHECKS, "pass")}}
 
 

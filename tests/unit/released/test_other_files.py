@@ -16,7 +16,7 @@ from tests.unit.boot_hosts import controlled_systemd_boot
 from tests.unit.loaders.host_folder import SIMPLE
 from tests.unit.loaders.own_block_host import PLAIN, raid_node
 from tests.unit.loaders.systemd_boot_host import variable
-from tests.unit.released.lives import FOLDER, each
+from tests.unit.released.lives import each
 from trialboot.cli import commands as cli
 from trialboot.core.loaders.menu import OWN_BLOCK, Carrier
 from trialboot.core.loaders.systemd_boot import OURS
@@ -92,11 +92,9 @@ def test_the_state_of_an_older_daemon_is_shown_until_the_new_one_has_started(
     assert "7.2.13+deb14" in capsys.readouterr().out
 
 
-@pytest.mark.parametrize("part", ["crashed", "soak", "unproven", "reserved", "recalled"])
-def test_an_older_state_of_probation_or_rollout_is_shown(
-    capsys: pytest.CaptureFixture[str], part: str
-) -> None:
-    host = folder_host(FOLDER / "0.4.0" / part)
+@each("path", "*/run/trialboot/state.json")
+def test_each_older_state_is_shown(capsys: pytest.CaptureFixture[str], path: Path) -> None:
+    host = folder_host(path.parents[2])
     state = json.loads(host.read_text("/run/trialboot/state.json"))
     assert [cli.main([command], host) for command in ("status", "next", "why")] == [0, 0, 0]
     assert state["running"]["release"] in capsys.readouterr().out

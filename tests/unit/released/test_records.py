@@ -19,11 +19,13 @@ from trialboot.core.nextboot.snapshot import BootedSet, StartedPrograms
 from trialboot.core.packages.transaction import Transaction
 from trialboot.core.record import to_json_value as plain
 from trialboot.core.trial.actions import Keep, PinKnownGood, UpdateNode
+from trialboot.core.trial.behind import Behind
 from trialboot.core.trial.boot_end import Ends
 from trialboot.core.trial.downtime import Absence
 from trialboot.core.trial.drill import Order
 from trialboot.core.trial.events import Judgement
 from trialboot.core.trial.node import DesiredState
+from trialboot.core.trial.observed import Observed
 from trialboot.core.trial.outlook import Outlook
 from trialboot.core.trial.state import Decision
 from trialboot.core.verify.cluster_view import ClusterView
@@ -44,6 +46,7 @@ RECORDS: Final = FOLDER / "0.1.0"
 KINDS: Final[dict[str, Any]] = {
     "absence": Absence,
     "api-server": ApiServer,
+    "behind": Behind,
     "boot-duration": float,
     "cluster-services": ClusterView,
     "contracts": tuple[Contract, ...],
@@ -59,6 +62,7 @@ KINDS: Final[dict[str, Any]] = {
     "next-unknown": str,
     "notified": Known,
     "objects": Manifest,
+    "observed": Observed,
     "outlook": Outlook,
     "packages": tuple[Package, ...],
     "proof": Proof,
@@ -76,6 +80,8 @@ PHASES: Final = {
     "armed": Phase.ARMED,
     "reserved": Phase.ARMED,
     "recovered": Phase.RECOVERED,
+    "hung": Phase.RECOVERED,
+    "in-doubt": Phase.RECOVERED,
     "unproven": Phase.RECOVERED,
     "failed-on-probation": Phase.CONDEMNED,
 }
