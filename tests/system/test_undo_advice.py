@@ -18,6 +18,11 @@ from tests.system import roots, rpms, toys
 from tests.system.packages import Installed
 from tests.system.rpms import RpmHost
 from tests.system.toys import Toy
+from tests.unit.core.changed import (
+    INITRD,
+    NEW_KERNEL,
+    differing,
+)
 from tests.unit.features.doctor.rules.hosts import WELL
 from tests.vm import command
 from trialboot.core.facts import Package, Unknown
@@ -45,7 +50,10 @@ def advice_for(
     changes = diff_packages(before, after)
     run = Transaction(key="1", manager="m", boot="b", opened_at=1, time="1", changes=changes)
     found = find_boot_set_origin(
-        (run,), kernel or "the known-good's", "2", new_kernel=bool(kernel)
+        (run,),
+        differing(NEW_KERNEL, release=kernel)
+        if kernel
+        else differing(INITRD, release="the known-good's"),
     )
     assert found
     return found

@@ -6,6 +6,7 @@ from pathlib import Path
 from trialboot.cli.history import EMPTY, read_history_or_raise
 from trialboot.cli.terminal import print_message_to_stderr
 from trialboot.core.errors import HostError
+from trialboot.core.trial.doubt import open_doubts
 from trialboot.features.history.history_file import read_package_runs
 from trialboot.features.history.page import render_trial_page
 from trialboot.features.history.rules.boots import History
@@ -37,7 +38,10 @@ def report_command(host: Host, *, boot: str = "", output: str = "") -> int:
     )
     node = host.read_text(_HOST_NAME).strip()
     trial = find_trial_for_boot_index(history, place)
-    page = render_trial_page(trial, node, host.timestamp(), read_package_runs(host), observed)
+    doubts = open_doubts(store.read_trial(host))
+    page = render_trial_page(
+        trial, node, host.timestamp(), read_package_runs(host), observed, doubts=doubts
+    )
     if not output:
         write_and_flush(sys.stdout, page)
         return 0

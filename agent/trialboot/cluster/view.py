@@ -13,7 +13,7 @@ from typing import Final
 
 from trialboot.cluster.api import Api, Body, dict_or_empty, dicts_or_empty, raise_for_status
 from trialboot.cluster.pod_list import read_pod_pages
-from trialboot.core.plain_text import escape_to_single_line
+from trialboot.core.plain_text import escape_to_single_line, shorten
 from trialboot.core.timestamp import NEVER, Timestamp, parse_rfc3339_time
 from trialboot.core.trial.node import CONTROL_PLANE_ROLES
 from trialboot.core.verify.cluster_view import Backend, ClusterView, NodePod, PodContainer, Service
@@ -284,4 +284,5 @@ def _find_condition(status: Body, kind: str) -> Body:
 
 
 def _to_short_line(value: object) -> str:
-    return escape_to_single_line(str(value or ""))[:_TEXT_CAP]
+    """Return a value as a short line. Its end is kept, where Go's errors have their cause."""
+    return shorten(escape_to_single_line(str(value or "")), _TEXT_CAP, end=_TEXT_CAP * 2 // 3)

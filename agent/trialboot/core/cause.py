@@ -4,6 +4,10 @@ import re
 from collections.abc import Iterable
 from typing import Final
 
+KERNEL_REPORTS: Final = "the kernel reports: "
+"""Introduces a new error that names a lost device, a changed file or a module."""
+KERNEL_WROTE: Final = "the kernel wrote: "
+"""Introduces any other error."""
 _REFUSAL: Final = re.compile(r"^the kernel refused |^load test: .* refuse[sd]")
 """Matches the reasons that quote the kernel. They explain the others."""
 _STATISTICS: Final = re.compile(r" \| processed \d+ insns \(limit \d+\)(?: [a-z_]+ \d+)*")
@@ -11,8 +15,10 @@ _STATISTICS: Final = re.compile(r" \| processed \d+ insns \(limit \d+\)(?: [a-z_
 
 
 def sort_cause_first(findings: Iterable[str]) -> list[str]:
-    """Return the reasons and evidence of a verdict, with the kernel's own refusals first."""
-    ranked = sorted(findings, key=lambda finding: not _REFUSAL.match(finding))
+    """Return the reasons and evidence of a verdict, with the kernel's own words first."""
+    ranked = sorted(
+        findings, key=lambda why: (not why.startswith(KERNEL_REPORTS), not _REFUSAL.match(why))
+    )
     # In front, «it» no longer follows the unit that it refers to.
     return [
         _STATISTICS.sub("", why).replace("refused it: ", "refused a program: ") for why in ranked

@@ -2,12 +2,15 @@
 
 Much of trialboot's output comes from elsewhere: reasons that people type, names of links, titles
 of boot menus, answers of servers. It is stored as received. All output passes through this module,
-so that no text can control a terminal, add a line to a log or reverse the writing direction.
+so that no text can show a secret, control a terminal, add a line to a log or reverse the writing
+direction.
 """
 
 import json
 import re
 from typing import Any, Final
+
+from trialboot.core.masking import mask_json, mask_secrets
 
 _QUOTED: Final = re.compile("«([^»]*)»")
 _MAX_REASON_LENGTH: Final = 1000
@@ -27,11 +30,27 @@ def escape_unprintable(text: str, kept: str = "") -> str:
     """Return a text with an escape for each unprintable character that is not in `kept`.
 
     This covers control characters, lone surrogates, and marks that change the writing direction.
+    Secrets are masked.
     """
+    text = mask_secrets(text)
     if text.isprintable():
         return text
     kept += _JOINERS
     return "".join(c if c.isprintable() or c in kept else _escape_character(c) for c in text)
+
+
+def shorten(text: str, most: int, *, end: int = 0) -> str:
+    """Return at most `most` characters of a text, cut between words; `end` of them from its end.
+
+    Secrets are masked first, because a part of one may not be recognised.
+    """
+    text = mask_secrets(text)
+    if len(text) <= most:
+        return text
+    head, tail = text[: most - end - 1], text[len(text) - end :]
+    words = head.rpartition(" ")[0]
+    head = f"{words} " if len(words) > len(head) // 2 else head
+    return f"{head}…{tail[max(tail.find(' '), 0) :]}"
 
 
 def with_ascii_quotes(line: str) -> str:
@@ -45,8 +64,8 @@ def _wrap_in_ascii_quotes(found: re.Match[str]) -> str:
 
 
 def to_printable_json(value: Any, indent: int | None = None) -> str:
-    """Return JSON that is also safe to show. Parsing it returns the value unchanged."""
-    text = json.dumps(value, ensure_ascii=False, indent=indent)
+    """Return JSON that is also safe to show. Parsing it returns the value, less its secrets."""
+    text = json.dumps(mask_json(value), ensure_ascii=False, indent=indent)
     if text.replace("\n", "").isprintable():
         return text
     return "".join(c if c.isprintable() or c == "\n" else json.dumps(c)[1:-1] for c in text)

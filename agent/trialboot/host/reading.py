@@ -7,6 +7,7 @@ from collections.abc import Iterator
 from contextlib import contextmanager
 from typing import Final
 
+from trialboot.core.plain_text import shorten
 from trialboot.host.files import Place, open_fd
 
 LONGEST: Final = 300
@@ -46,7 +47,7 @@ def read_tail(path: Place, most: int) -> bytes:
 def sanitize_line(text: str) -> str:
     """Return a line that is safe to show: without control characters, and cut to `LONGEST`."""
     shown = "".join(letter if letter.isprintable() else " " for letter in text[: 4 * LONGEST])
-    return shown.strip()[:LONGEST]
+    return shorten(shown.strip(), LONGEST)
 
 
 @contextmanager

@@ -10,12 +10,13 @@ from typing import Any, Final
 from trialboot import __version__
 from trialboot.core.boot_set import BootSet
 from trialboot.core.cause import sort_cause_first
+from trialboot.core.differences import (
+    Differences,
+)
 from trialboot.core.facts import Unknown
 from trialboot.core.gate.board import Asked
 from trialboot.core.nextboot.change import Change
 from trialboot.core.packages.origin import (
-    BootSetOrigin,
-    find_boot_set_origin,
     non_boot_package_changes,
 )
 from trialboot.core.packages.transaction import (
@@ -48,6 +49,7 @@ from trialboot.core.verify.verdict import CheckAnswer, Verdict, is_check_idle
 from trialboot.core.words import Control, Outcome, Phase
 from trialboot.report.crashes import crashes_to_json, probation_to_json
 from trialboot.report.fleet_state import fleet_answer_to_json
+from trialboot.report.origin_state import differences_to_json, find_blamed_differences
 from trialboot.report.state_file import FORMAT, to_json_without_type_tags
 from trialboot.writers.store import Delivered
 
@@ -105,6 +107,8 @@ class StateSources:
     """Package transactions, newest last."""
     last_sound_start: Timestamp = NEVER
     """When the last sound boot before the last failed trial began; empty if that is not known."""
+    failed_differences: Differences | None = None
+    """What the history says that the last failed boot set changed."""
     asked: Asked | None = None
     """The fleet's last answer in this boot; None if there is none."""
     is_member: bool = False
@@ -151,7 +155,10 @@ def build_state_json(view: StateSources) -> dict[str, Any]:
         "second_trial": _second_trial_to_json(view),
         "behind": to_json_without_type_tags(view.behind),
         "observed": _observed_to_json(view),
-        "brought": _blamed_package_run_to_json(view),
+        **differences_to_json(
+            find_blamed_differences(trial, view.outlook, view.failed_differences),
+            view.transactions,
+        ),
         "other_packages": _other_package_changes_to_json(view),
         "refused": to_json_without_type_tags(trial.refused) if trial.refused else None,
         "verdict": _verdict_to_json(trial.judged),
@@ -259,23 +266,6 @@ def _other_package_changes_to_json(view: StateSources) -> dict[str, Any] | None:
     return {"count": len(rows), "changes": changes, "unknown": ""}
 
 
-def _blamed_package_run_to_json(view: StateSources) -> dict[str, str] | None:
-    """Return which package run brought the last failed boot set, and how to undo it.
-
-    None while the boot set is not to blame: nobody is advised to remove it then.
-    """
-    trial = view.trial
-    if not trial.condemned:
-        return None
-    failed, good = trial.condemned[-1], trial.known_good
-    if failed.in_doubt or failed.control not in {None, Control.PENDING}:
-        return None
-    new_kernel = good is None or good.release != failed.release
-    return _origin_to_json(
-        find_boot_set_origin(view.transactions, failed.release, failed.at, new_kernel=new_kernel)
-    )
-
-
 def _second_trial_to_json(view: StateSources) -> dict[str, Any] | None:
     """Return the second trial that is to come or runs; it has no `at` once it is armed."""
     trial, at = view.trial, None
@@ -309,8 +299,7 @@ def _observed_to_json(view: StateSources) -> dict[str, Any]:
 
 def observed_boot_to_json(boot: ObservedBoot, runs: Journal) -> dict[str, Any]:
     """Return a changed boot of observe mode, with the package run that brought it."""
-    release = boot.choice.boot_set.release
-    origin = find_boot_set_origin(runs, release, boot.at, new_kernel=release != boot.good.release)
+    release, changed = boot.choice.boot_set.release, differences_to_json(boot.differences, runs)
     return {
         "boot": boot.boot,
         "at": boot.at,
@@ -321,16 +310,9 @@ def observed_boot_to_json(boot: ObservedBoot, runs: Journal) -> dict[str, Any]:
         "why": boot.why,
         "reasons": list(boot.reasons),
         "in_doubt": boot.in_doubt,
-        "brought": _origin_to_json(origin),
+        "brought": changed["brought"],
+        "differences": None if boot.result is Would.KEEP else changed["differences"],
     }
-
-
-def _origin_to_json(found: BootSetOrigin | None) -> dict[str, str] | None:
-    if found is None:
-        return None
-    run = found.run
-    fields = {"time": run.time, "manager": run.manager, "command": run.command, "user": run.user}
-    return {**fields, "advice": found.advice, "undo": found.undo, "hold": found.hold}
 
 
 def _package_transaction_to_json(item: Transaction) -> dict[str, Any]:

@@ -6,8 +6,13 @@ from contextlib import suppress
 from typing import Any, Final
 
 from trialboot.core.errors import HostError
+from trialboot.core.masking import mask_json
 from trialboot.core.places import RUN, STATE_FILE
-from trialboot.core.plain_text import escape_to_single_line, to_printable_json, with_ascii_quotes
+from trialboot.core.plain_text import (
+    escape_to_single_line,
+    to_printable_json,
+    with_ascii_quotes,
+)
 from trialboot.core.record import to_json_value
 from trialboot.core.timestamp import Timestamp, seconds_between
 from trialboot.host.door import Host
@@ -75,7 +80,7 @@ def write_state_and_login_message(host: Host, state: Mapping[str, Any]) -> None:
     target = host.path(STATE_FILE)
     target.parent.mkdir(parents=True, exist_ok=True)
     write_durably(target, f"{to_printable_json(state, indent=1)}\n".encode(), mode=0o644)
-    lines = build_login_notice_lines(state)
+    lines = build_login_notice_lines(mask_json(state))
     _write_lines(host, MESSAGE_OF_THE_DAY, lines)
     with suppress(OSError):  # the folder is not ours, and the state must not depend on it
         if host.exists(_MESSAGE_FOR_PAM):
@@ -84,7 +89,9 @@ def write_state_and_login_message(host: Host, state: Mapping[str, Any]) -> None:
 
 def write_package_run_notice(host: Host, state: Mapping[str, Any]) -> None:
     """Write the notice that is printed at the end of a package run."""
-    lines = build_login_notice_lines(state) or [f"trialboot: {state['next']['sentence']}"]
+    lines = build_login_notice_lines(mask_json(state)) or [
+        f"trialboot: {state['next']['sentence']}"
+    ]
     _write_lines(host, NOTICE, lines)
 
 
@@ -113,4 +120,4 @@ def read_state(host: Host) -> dict[str, Any]:
         raise HostError(
             f"{STATE_FILE} is of another version: «systemctl restart trialbootd» renews it"
         )
-    return state
+    return dict(mask_json(state))  # an older release may have written it

@@ -4,6 +4,7 @@ import re
 from collections.abc import Iterator, Mapping
 from typing import Any, Final
 
+from trialboot.core.cause import KERNEL_REPORTS, KERNEL_WROTE
 from trialboot.core.timestamp import format_short_time
 from trialboot.core.words import SAME_FAULT, Control, Outcome, Phase
 from trialboot.report.blame import (
@@ -109,6 +110,7 @@ def build_why_screen(
     if failed:
         situation = _with_failure_as_headline(situation, state, failed)
         rows += _failed_trial_rows(state, failed, verbose=verbose)
+        rows += _package_change_rows(state, situation, verbose=verbose)
     elif turn and turn["text"].startswith("blessed: ") and situation.word == OK:
         how = "was blessed by hand" if "by the operator" in turn["text"] else "passed its trial"
         name = boot_set_display_name(state, state["known_good"])
@@ -159,7 +161,7 @@ def _build_observed_boot_screen(
         *_main_cause_and_other_reason_rows(observed_reasons(boot), verbose=verbose),
         *observed_rows(state),
         *([("", "in doubt, so a second trial would have followed")] if boot["in_doubt"] else ()),
-        *_package_change_rows(boot, verbose=verbose),
+        *_package_change_rows(boot, situation, verbose=verbose),
         *(way_back_rows(state, boot) if is_broken else ()),
         *_crash_rows(state, verbose=verbose),
         *rows_on_why_change_is_not_tried(state, verbose=verbose),
@@ -200,13 +202,16 @@ def _failed_trial_rows(
     if _is_known_good_running(state):
         own = [why for why in verdict_reasons_and_evidence(state["verdict"]) if why not in reasons]
         yield from labeled_rows("now", truncate_value_list(own, 1, verbose=verbose))
-    yield from _package_change_rows(state, verbose=verbose)
 
 
 def _main_cause_and_other_reason_rows(reasons: list[str], *, verbose: bool) -> Iterator[Row]:
     """Yield the cause, which is never cut, and the first of the other findings."""
     yield from labeled_rows(ColoredText(Tone.STRONG, "cause"), reasons[:1])
-    yield from labeled_rows("also", truncate_value_list(reasons[1:], 1, verbose=verbose, lines=1))
+    errors = [why for why in reasons[1:] if why.startswith((KERNEL_REPORTS, KERNEL_WROTE))]
+    others = [why for why in reasons[1:] if why not in errors]
+    yield from labeled_rows("also", truncate_value_list(others, 1, verbose=verbose, lines=1))
+    quotes = [why.partition(": ")[2] for why in errors]
+    yield from labeled_rows("kernel log", truncate_value_list(quotes, 1, verbose=verbose))
 
 
 def _is_known_good_running(state: Mapping[str, Any]) -> bool:
@@ -230,15 +235,29 @@ def _describe_rollback_result(state: Mapping[str, Any]) -> Cell:
     return error_text("rolled back", f" to {name}, which {how}")
 
 
-def _package_change_rows(state: Mapping[str, Any], *, verbose: bool) -> Iterator[Row]:
-    """Yield the package run that brought the change, or the changes that the rollback left."""
+def _package_change_rows(
+    state: Mapping[str, Any], situation: Situation, *, verbose: bool
+) -> Iterator[Row]:
+    """Yield what differed, what brought it and what undoes it; or what the rollback left."""
+    todo = f"{situation.todo} {situation.command}"
+    differences = state.get("differences") or {"names": [], "undo": ""}  # not in older states
+    names = differences["names"]
+    if verbose or not all(name.startswith("kernel ") for name in names):  # the headline has that
+        yield from labeled_rows("changed", truncate_value_list(names, 3, verbose=verbose))
+    undo = [differences["undo"]] if differences["undo"] not in todo else []
     if brought := state.get("brought"):  # not in older states
         command = brought["command"] or brought["manager"]
         run = describe_package_run(command, brought["user"], brought["time"])
         yield "came with", cell_with_max_lines(run, 2 * (not verbose))
-        # The commands of a state without advice would stop kernel updates.
-        if verbose and "advice" in brought:
-            yield from ((key, f"«{brought[key]}»") for key in ("undo", "hold") if brought[key])
+        if earlier := brought.get("earlier_runs"):
+            yield "", f"and {earlier} earlier package run{'s' * (earlier > 1)}"
+    # The commands of a state without advice would stop kernel updates.
+    if brought and "advice" in brought:
+        is_due = brought["undo"] in brought["advice"] and brought["undo"] not in todo
+        undo += [f"«{brought['undo']}»"] if brought["undo"] and (verbose or is_due) else []
+    yield from labeled_rows("undo", undo)
+    if verbose and brought and "advice" in brought and brought["hold"]:
+        yield "hold", f"«{brought['hold']}»"
     if others := state.get("other_packages"):  # not in older states
         yield "packages", _describe_other_packages(others, verbose=verbose)
 

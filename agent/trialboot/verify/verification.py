@@ -14,7 +14,6 @@ from trialboot.core.verify.check_name import CheckName
 from trialboot.core.verify.checks import (
     check_basic_network_health,
     compare_with_contract,
-    find_missing_network_modules,
 )
 from trialboot.core.verify.cluster_checks import mark_pods_and_resources_as_awaited
 from trialboot.core.verify.cluster_view import ClusterView
@@ -32,6 +31,7 @@ from trialboot.core.verify.judging import (
     judge_shared_fault,
     mark_untested_checks,
 )
+from trialboot.core.verify.kernel_errors import explain_verdict
 from trialboot.core.verify.learning import has_pod_network
 from trialboot.core.verify.old_faults import leave_out
 from trialboot.core.verify.reach import (
@@ -46,7 +46,6 @@ from trialboot.core.verify.running import (
     check_processes_running,
     check_units_running,
     find_refusals_of_missing_programs,
-    find_unreported_refusals,
     is_unit_unhealthy,
 )
 from trialboot.core.verify.verdict import Check, CheckAnswer, Verdict, is_check_idle, make_check
@@ -54,7 +53,6 @@ from trialboot.core.words import Control, Outcome, Phase
 from trialboot.host.door import Host
 from trialboot.readers import units
 from trialboot.readers.cni.inventory import read_cni_inventory
-from trialboot.readers.cni.logs import read_bpf_verifier_warnings_in_dmesg
 from trialboot.readers.network import trigger_gateway_mac_resolution
 from trialboot.verify.amendments import read_contract_amendments
 from trialboot.verify.cluster_poll import ClusterPoller
@@ -64,6 +62,7 @@ from trialboot.verify.contract_store import (
     load_newest_contract,
     load_old_faults,
 )
+from trialboot.verify.kernel_evidence import read_kernel_evidence
 from trialboot.verify.sample import take_host_sample
 from trialboot.verify.slow_checks import SlowChecks
 from trialboot.writers import store
@@ -185,17 +184,9 @@ def verify_this_boot(
     contract = baseline.contract
     verdict = mark_untested_checks(verdict)
     if verdict.outcome is not Outcome.SOUND:
-        gone = (
-            find_missing_network_modules(contract, seen.modules)
-            if isinstance(contract, Contract)
-            else ()
-        )
-        modules = (f"module {name} was loaded and is not" for name in gone)
-        splats = (
-            f"the kernel wrote: {line}" for line in read_bpf_verifier_warnings_in_dmesg(host)
-        )
-        logged = find_unreported_refusals(seen.cni, verdict.reasons)
-        verdict = replace(verdict, evidence=(*verdict.evidence, *logged, *modules, *splats))
+        known = contract if isinstance(contract, Contract) else None
+        kernel = read_kernel_evidence(host, known)
+        verdict = explain_verdict(verdict, known, seen, kernel, is_candidate=baseline.is_candidate)
     return Judgement(boot=host.boot_id(), at=host.timestamp(), verdict=verdict), seen
 
 

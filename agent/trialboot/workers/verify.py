@@ -27,6 +27,7 @@ from trialboot.report.progress import (
     write_verification_progress,
 )
 from trialboot.verify import contract_store, verification
+from trialboot.verify.kernel_evidence import remember_errors_if_sound
 from trialboot.verify.sample import take_host_sample
 from trialboot.workers import service
 from trialboot.writers import store
@@ -73,6 +74,7 @@ def work(host: Host, look: verification.Look = take_host_sample) -> None:
     if baseline.on_trial and not baseline.before and judgement.verdict.outcome is Outcome.SOUND:
         seconds = host.monotonic() - booted
         service.save_if_possible(lambda: contract_store.SETTLED.save(host, seconds))
+    service.save_if_possible(lambda: remember_errors_if_sound(host, judgement))
     service.save_if_possible(lambda: NETWORK.save(host, observation))
     service.save_if_possible(lambda: EBPF.save(host, objects))
 

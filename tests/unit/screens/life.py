@@ -56,7 +56,10 @@ from trialboot.daemon.requests import convert_request_to_event
 from trialboot.features.fleet.rules.evidence import shares_part
 from trialboot.features.fleet.rules.own_entry import ThisNode
 from trialboot.features.fleet.rules.poll import decide_entry_and_permission
-from trialboot.features.history.history_file import read_last_sound_boot_time_if_needed
+from trialboot.features.history.history_file import (
+    read_failed_differences,
+    read_last_sound_boot_time_if_needed,
+)
 from trialboot.host.door import Host
 from trialboot.nextboot.boot_ends import UPTIMES, record_how_earlier_boots_ended
 from trialboot.report import state_file
@@ -465,6 +468,7 @@ class Life(Node):
                 ends=store.load_boot_ends(self.host),
                 probation_seconds=self.probation_seconds,
                 transactions=self.journal,
+                failed_differences=read_failed_differences(self.host, trial),
                 last_sound_start=read_last_sound_boot_time_if_needed(self.host, trial),
                 behind=self.behind,
                 observed=store.load_observed(self.host),

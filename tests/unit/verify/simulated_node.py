@@ -61,9 +61,14 @@ class Moment:
     restarts: int = 0
     """Of k3s-agent.service."""
     log: str = ""
+    kernel_errors: str = ""
 
 
 WELL = Moment()
+_LINKS = tuple(
+    replace(link, up=False, carrier=False) if link.name == "eth0" else link for link in K3S.links
+)
+DEAD_UPLINK = Moment(replace(K3S, links=_LINKS))
 
 
 @contextmanager
@@ -86,7 +91,7 @@ class SimulatedNode:
             sleep=self.clock.sleep,
             monotonic=self.clock.monotonic,
             call=self._call,
-            run=lambda *_, **__: self.now.log,
+            run=lambda words, **_: self.now.kernel_errors if "--dmesg" in words else self.now.log,
         )
         write(root, "/run/systemd/system/none")
         write(root, "/proc/version", "Linux version 6.1.0 (a@b) (gcc) #1 SMP\n")

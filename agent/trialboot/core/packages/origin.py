@@ -5,14 +5,20 @@ kernel's metapackage is never removed or held. tests/system/test_undo_advice.py 
 """
 
 import re
-from collections.abc import Sequence
-from dataclasses import dataclass
+from collections.abc import Collection, Sequence
+from dataclasses import dataclass, replace
 from typing import Final
 
+from trialboot.core.differences import (
+    Differences,
+    find_suspects,
+    is_new_kernel,
+)
 from trialboot.core.facts import Unknown
 from trialboot.core.packages.change import PackageChange, has_boot_package, merge_package_changes
 from trialboot.core.packages.transaction import Journal, Transaction
 from trialboot.core.timestamp import Timestamp
+from trialboot.core.words import Area
 
 _KERNEL_PART: Final = re.compile(
     r"linux-(image|modules|binary|base)\b.*|(proxmox|pve)-kernel-\d.*|kernel([-\d].*)?"
@@ -35,6 +41,17 @@ _NODE_PACKAGES: Final = re.compile(
     re.IGNORECASE,
 )
 """Packages that a node's network, containers and volumes depend on. They are listed first."""
+_FIRMWARE: Final = "firmware-.*|.*-firmware(-.*)?|wireless-regdb"
+_MICROCODE: Final = ".*-microcode|microcode_ctl|.*ucode-.*"
+_MODULES: Final = ".*-dkms(-.*)?|a?kmod-.*"
+_SOURCES: Final = {
+    Area.FIRMWARE: f"{_FIRMWARE}|{_MICROCODE}",
+    Area.MICROCODE: f"{_MICROCODE}|linux-firmware",
+    Area.MODULES: _MODULES,
+    Area.DKMS: _MODULES,
+    Area.INITRD: f"{_FIRMWARE}|{_MICROCODE}|{_MODULES}|.*initramfs.*|dracut.*|mkinitcpio.*",
+}
+"""The packages, besides the kernel's own, that can change each part of a boot set."""
 _WAIT: Final = "nothing: the next kernel is tried when it is installed"
 
 
@@ -49,36 +66,63 @@ class BootSetOrigin:
     """The command that undoes the update; empty if that would stop kernel updates."""
     hold: str = ""
     """The command that prevents the update from being installed again; empty if there is none."""
+    earlier_runs: int = 0
+    """How many runs before it changed the same part. `undo` covers them too."""
 
 
-def find_boot_set_origin(
-    journal: Journal, release: str, until: Timestamp, *, new_kernel: bool
-) -> BootSetOrigin | None:
-    """Return the last run before `until` that changed what boots; None if none is known.
+def find_boot_set_origin(journal: Journal, differences: Differences) -> BootSetOrigin | None:
+    """Return the last run that brought a suspect difference; None if none is known.
 
-    With a new kernel it is the run that installed the kernel, regardless of later runs. A
-    kernel that was built by hand has none.
+    With a new kernel it is the run that installed the kernel, regardless of later runs. An
+    argument has none, nor has a kernel that was built by hand.
     """
-    runs = [
-        (run, rows)
-        for run in reversed(journal)
-        if run.time <= until and (rows := _boot_package_changes(run))
-    ]
-    if not runs:
-        return None
-    if new_kernel:
-        for run, rows in runs:
-            if kernels := [
-                row for row in rows if row.after and _belongs_to_kernel_release(row, release)
-            ]:
+    release, suspects = differences.release, find_suspects(differences)
+    runs = [run for run in reversed(journal) if run.time <= differences.until]
+    areas = {change.area for change in suspects}
+    if any(map(is_new_kernel, suspects)):
+        areas = {Area.KERNEL}
+        for run in runs:
+            rows = _boot_package_changes(run)
+            if kernels := [r for r in rows if r.after and _belongs_to_kernel_release(r, release)]:
                 return _build_kernel_undo_advice(run, kernels, release)
-    run, rows = runs[0]
-    parts = [row for row in rows if _KERNEL_PART.fullmatch(row.name)]
-    if parts and all(row.before and row.after for row in parts):
-        return BootSetOrigin(
-            run=run
-        )  # replaced in place: a rebuild, or a board's only kernel package
-    return None if new_kernel else _build_generic_undo_advice(run, rows)
+    found = [
+        (run, sources)
+        for run in runs
+        if run.time >= differences.since and (sources := _select_sources(run, areas, release))
+    ]
+    if not found:
+        return None
+    (run, sources), *earlier = found if differences.since else found[:1]
+    if any(row.before and row.after and _KERNEL_PART.fullmatch(row.name) for row in sources):
+        return BootSetOrigin(run=run)  # replaced in place
+    for _, older in earlier:
+        merged = merge_package_changes(older, sources)
+        sources = merged if isinstance(merged, tuple) else ()
+    if not sources:  # the runs undid one another
+        return None
+    return replace(_build_generic_undo_advice(run, sources), earlier_runs=len(earlier))
+
+
+def _select_sources(
+    run: Transaction, areas: Collection[Area], release: str
+) -> tuple[PackageChange, ...]:
+    """Return the packages of a run that can have changed these parts of a release's boot set."""
+    names = "|".join(_SOURCES.get(area, "") for area in areas)
+    is_of_kernel = not {Area.KERNEL, Area.MODULES}.isdisjoint(areas)
+    rows = _boot_package_changes(run)
+    # A board's only kernel package has no release in its name.
+    is_in_place = Area.KERNEL in areas and all(
+        row.before and row.after and not re.search(r"\d\.\d", row.name)
+        for row in rows
+        if _KERNEL_PART.fullmatch(row.name)
+    )
+    return tuple(
+        row
+        for row in rows
+        if re.fullmatch(names, row.name)
+        or (is_of_kernel and _belongs_to_kernel_release(row, release))
+        or (is_in_place and row.name.startswith("linux-image-"))
+    )
 
 
 def non_boot_package_changes(
@@ -137,7 +181,7 @@ def _build_kernel_undo_advice(
 
 def _build_generic_undo_advice(run: Transaction, rows: Sequence[PackageChange]) -> BootSetOrigin:
     """Return the advice for firmware, microcode and the like, which later kernels boot with."""
-    if any(_KERNEL_PART.fullmatch(row.name) for row in rows):
+    if any(_KERNEL_PART.fullmatch(row.name) for row in (*rows, *_boot_package_changes(run))):
         # A kernel of the same run may need the new versions, and would be removed without them.
         return BootSetOrigin(run=run, advice="install a newer version of what failed")
     if rows[0].architecture in _RPM_ARCHITECTURES:

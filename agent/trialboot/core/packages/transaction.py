@@ -7,6 +7,7 @@ from trialboot.core.facts import BootId, Unknown
 from trialboot.core.language import Word
 from trialboot.core.packages.change import PackageChange
 from trialboot.core.packages.note import NOBODY, Leader
+from trialboot.core.plain_text import shorten
 from trialboot.core.timestamp import NEVER, Timestamp
 
 NO_REPORT: Final = "not told"
@@ -131,9 +132,7 @@ _MAX_COMMAND_LENGTH: Final = 120
 
 def describe_transaction(transaction: Transaction) -> str:
     """Return one line: manager, command, user, number of packages, how it ended and why."""
-    command, user = transaction.command, transaction.user
-    if len(command) > _MAX_COMMAND_LENGTH:
-        command = f"{command[:_MAX_COMMAND_LENGTH]}…"
+    command, user = shorten(transaction.command, _MAX_COMMAND_LENGTH + 1), transaction.user
     origin = ", ".join(part for part in (command, f"by {user}" if user else "") if part)
     manager = f"{transaction.manager} ({origin})" if origin else transaction.manager
     why = f": {transaction.why}" if transaction.why else ""

@@ -34,6 +34,7 @@ from trialboot.core.packages.transaction import (
     Transaction,
     count_changed_packages,
 )
+from trialboot.core.plain_text import shorten
 
 QUIET: Final = 60.0
 """Seconds after an end note in which the same leader can resume the same transaction.
@@ -389,9 +390,9 @@ def _trim_package_journal(journal: Iterable[Transaction]) -> Journal:
     for each in reversed(tuple(journal)[-KEPT:]):
         short = replace(
             each,
-            command=each.command[:MAX_TEXT],
+            command=shorten(each.command, MAX_TEXT),
             user=each.user[:MAX_TEXT],
-            why=each.why[:MAX_TEXT],
+            why=shorten(each.why, MAX_TEXT),
         )
         if not kept:
             short = _truncate_changes(short, ROWS - len(short.planned))

@@ -7,9 +7,13 @@ from dataclasses import dataclass, replace
 from typing import ClassVar, Final
 
 from trialboot.core.boot_set import BootSet
+from trialboot.core.differences import (
+    Differences,
+    compare_boot_sets,
+)
 from trialboot.core.facts import BootId, Unknown
 from trialboot.core.language import Word
-from trialboot.core.timestamp import Timestamp
+from trialboot.core.timestamp import NEVER, Timestamp
 from trialboot.core.trial.doubt import find_crash
 from trialboot.core.trial.events import Booted, Judgement
 from trialboot.core.trial.machine import step
@@ -35,6 +39,7 @@ class ObservedBoot:
     """A changed boot in observe mode."""
 
     SKIPS_UNKNOWN: ClassVar[bool] = True
+    LEFT_OUT: ClassVar[frozenset[str]] = frozenset({"good_since"})
 
     boot: BootId
     """Empty if it crashed before trialboot ran in it."""
@@ -47,6 +52,19 @@ class ObservedBoot:
     reasons: tuple[str, ...] = ()
     in_doubt: bool = False
     """It would have been rolled back, and tried once more."""
+    good_since: Timestamp = NEVER
+    """When `good` booted; empty if that was no observed change."""
+
+    @property
+    def differences(self) -> Differences:
+        """How it differs from `good`."""
+        return Differences(
+            release=self.choice.boot_set.release,
+            changes=compare_boot_sets(self.good, self.choice.boot_set),
+            since=self.good_since,
+            until=self.at,
+            reasons=self.reasons,
+        )
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -132,6 +150,8 @@ def _with_boot(observed: Observed, boot: ObservedBoot) -> Observed:
     earlier = _boots_of(observed, boot.choice.boot_set, boot.good)
     if earlier and not earlier[-1].in_doubt:
         return observed
+    starts = (each.at for each in observed.boots if each.choice.boot_set == boot.good)
+    boot = replace(boot, good_since=max(starts, default=NEVER))
     return replace(observed, boots=(*observed.boots, boot)[-MAX_BOOTS:])
 
 

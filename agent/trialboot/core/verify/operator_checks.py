@@ -9,6 +9,7 @@ from typing import Final
 
 from trialboot.core.facts import Unknown
 from trialboot.core.language import Word
+from trialboot.core.plain_text import shorten
 from trialboot.core.verify.check_name import CheckName
 from trialboot.core.verify.verdict import Check, CheckAnswer, make_check, truncate_reasons
 
@@ -103,7 +104,7 @@ def _describe_results(checks: Iterable[OperatorCheck]) -> tuple[str, ...]:
 
 def _quote_last_line(text: str) -> str:
     last = next((line.strip() for line in reversed(text.splitlines()) if line.strip()), "")
-    cut = last if len(last) <= _MAX_LINE_LENGTH else f"{last[:_MAX_LINE_LENGTH]}..."
+    cut = shorten(last, _MAX_LINE_LENGTH)
     return f"«{cut}»" if cut else "nothing"
 
 

@@ -9,6 +9,7 @@ from collections.abc import Iterable
 from dataclasses import dataclass
 from typing import Final
 
+from trialboot.core.plain_text import shorten
 from trialboot.core.verify.cni import DECISIVE, REFUSAL
 
 MAX_QUOTES: Final = 3
@@ -51,7 +52,7 @@ def extract_refusal_quote(line: str) -> str:
     is_in_field = len(_QUOTE_MARK.findall(line, 0, start)) % 2
     closing = _QUOTE_MARK.search(line, match.end()) if is_in_field else None
     sentence = line[start : closing.start() if closing else None]
-    return sentence[:_LONGEST].strip().removesuffix("\\n")
+    return shorten(sentence[: 4 * _LONGEST].strip().removesuffix("\\n"), _LONGEST)
 
 
 def refusal_kind(quote: str) -> str:

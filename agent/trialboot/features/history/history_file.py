@@ -1,16 +1,24 @@
 """Reads the history of past boots, for the daemon and for the commands."""
 
+from dataclasses import replace
+from functools import lru_cache
+from pathlib import Path
 from typing import Final
 
+from trialboot.core.differences import (
+    Differences,
+)
 from trialboot.core.facts import Unknown
 from trialboot.core.packages.transaction import Journal
 from trialboot.core.places import STATE
 from trialboot.core.timestamp import NEVER, Timestamp
 from trialboot.core.trial.state import Trial, is_last_failure_a_shared_fault
+from trialboot.core.trial.values import Condemned
 from trialboot.core.words import Phase
 from trialboot.features.history.rules.boots import History, PastBoot, last_sound_boot_start_time
+from trialboot.features.history.rules.past_trial import find_trial_for_boot_index
 from trialboot.host.door import Host
-from trialboot.host.records import Record
+from trialboot.host.records import Record, load_record_ignoring_backup
 from trialboot.writers.store import JOURNAL
 
 HISTORY: Final = Record(f"{STATE}/history.json", tuple[PastBoot, ...])
@@ -32,6 +40,31 @@ def read_last_sound_boot_time_if_needed(host: Host, trial: Trial) -> Timestamp:
     if isinstance(history, Unknown):
         return NEVER
     return last_sound_boot_start_time(history, trial.condemned[-1].at)
+
+
+def read_failed_differences(host: Host, trial: Trial) -> Differences | None:
+    """Return what the last failed boot set changed; None if the history does not have it."""
+    if not trial.condemned:
+        return None
+    try:
+        file = host.path(HISTORY).stat()
+    except OSError:
+        return None
+    version = (file.st_ino, file.st_mtime_ns, file.st_size)
+    return _read_differences(host.path(HISTORY), version, trial.condemned[-1])
+
+
+@lru_cache(maxsize=1)  # the daemon asks for each state file
+def _read_differences(file: Path, _version: object, failed: Condemned) -> Differences | None:
+    history = load_record_ignoring_backup(file, HISTORY.kind, HISTORY)
+    if not isinstance(history, tuple):
+        return None
+    for place, past in enumerate(history):
+        if (past.fingerprint, past.condemned_at) == (failed.fingerprint, failed.at):
+            return replace(
+                find_trial_for_boot_index(history, place).differences, changes=past.changes
+            )
+    return None
 
 
 def read_package_runs(host: Host) -> Journal:

@@ -5,10 +5,14 @@ from typing import Final
 
 from trialboot import __version__
 from trialboot.core.cause import summarize_cause
+from trialboot.core.differences import (
+    Differences,
+)
 from trialboot.core.packages.origin import find_boot_set_origin
 from trialboot.core.packages.transaction import Journal
 from trialboot.core.timestamp import Timestamp
 from trialboot.core.trial.observed import ObservedBoot, Would
+from trialboot.core.trial.values import Condemned
 from trialboot.core.verify.check_name import describe_check
 from trialboot.core.verify.verdict import Check, CheckAnswer, Verdict
 from trialboot.core.words import Outcome, Risk, phase_display_name
@@ -41,13 +45,21 @@ def render_trial_page(
     at: Timestamp,
     runs: Journal = (),
     observed: Sequence[ObservedBoot] = (),
+    *,
+    doubts: Sequence[Condemned] = (),
 ) -> str:
-    """Return the page. `node` is the name of the host, and `at` the current time."""
+    """Return the page. `node` is the name of the host, and `at` the current time.
+
+    `doubts` are the failures that a second trial has yet to decide.
+    """
     boot, reason = trial.boot, format_reason_for_boot_outcome(trial.boot)
-    headline, before = format_trial_headline(trial, node), boot.known_good
+    headline, differences = format_trial_headline(trial, node), trial.differences
+    if any((one.fingerprint, one.at) == (boot.fingerprint, boot.condemned_at) for one in doubts):
+        headline = headline.replace(" failed,", " ended in doubt,", 1)
+        headline += " The change gets a second trial."
     for each in observed:
         if each.boot == boot.boot and each.result is not Would.PENDING:
-            found, before = observed_boot_to_json(each, runs), each.good.release
+            found, differences = observed_boot_to_json(each, runs), each.differences
             headline = f"{node} only observes: {describe_observed_boot(found)}."
             reason = summarize_cause(observed_reasons(found)) or reason
     policy = "default-src 'none'; style-src 'unsafe-inline'"
@@ -63,7 +75,7 @@ def render_trial_page(
         "main",
         make_element("h1", headline),
         *([make_element("p", reason, class_=f"lead {TONES[boot.end]}")] if reason else []),
-        *_render_package_run(boot, before, runs),
+        *_render_package_run(differences, runs),
         *_render_section(
             "What happened", [render_timeline_svg(trial), _render_timeline_list(trial)]
         ),
@@ -82,10 +94,10 @@ def render_trial_page(
     return serialize_page(make_element("html", head, make_element("body", main), lang="en"))
 
 
-def _render_package_run(boot: PastBoot, before: str, runs: Journal) -> list[Element]:
-    """Return the run that brought a change from the kernel `before`; nothing without a change."""
-    origin = find_boot_set_origin(runs, boot.release, boot.at, new_kernel=before != boot.release)
-    if not origin or not (before or boot.condemned_at):
+def _render_package_run(differences: Differences, runs: Journal) -> list[Element]:
+    """Return the run that brought a change; nothing if none is known."""
+    origin = find_boot_set_origin(runs, differences)
+    if not origin:
         return []
     run = origin.run
     text = describe_package_run(run.command or run.manager, run.user, run.time)

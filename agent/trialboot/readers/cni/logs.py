@@ -1,4 +1,4 @@
-"""Reads refusals by the kernel from the logs of containers, and from the kernel's own log."""
+"""Reads refusals by the kernel from the logs of containers."""
 
 import errno
 import json
@@ -9,10 +9,8 @@ from datetime import datetime
 from pathlib import Path
 from typing import Final
 
-from trialboot.core.errors import HostError
-from trialboot.core.verify.cni import REFUSAL, SPLAT
+from trialboot.core.verify.cni import REFUSAL
 from trialboot.core.verify.refusals import (
-    MAX_QUOTES,
     RefusalStreak,
     extract_refusal_quote,
     find_refusal_streaks,
@@ -52,22 +50,6 @@ def parse_bpf_refusals(text: str, boot: BootTimeSpan) -> list[tuple[float | None
     current = ((at, line) for at, line in reversed(entries) if at is None or at >= boot.began)
     quotes = ((at, sanitize_line(extract_refusal_quote(line))) for at, line in current)
     return [(at, quote) for at, quote in quotes if quote]
-
-
-def read_bpf_verifier_warnings_in_dmesg(host: Host) -> tuple[str, ...]:
-    """Return the newest lines in the kernel's log of this boot that show a broken verifier.
-
-    Starts a process, so call it only if a check fails. The lines decide nothing, so an unreadable
-    journal counts as empty. /dev/kmsg would need a capability and a device.
-    """
-    options = ("--dmesg", "--boot", "--priority=warning", "--output=cat", "--lines=2000")
-    try:
-        log = host.run(["journalctl", *options, "--no-pager", "--quiet"])
-    except HostError:
-        return ()
-    matches = filter(None, map(SPLAT.search, reversed(log.splitlines())))
-    quotes = (sanitize_line(match.string[match.start() :]) for match in matches)
-    return tuple(dict.fromkeys(quotes))[:MAX_QUOTES]
 
 
 def _read_log_tail(host: Host, path: str) -> bytes:

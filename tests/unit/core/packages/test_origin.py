@@ -4,6 +4,16 @@ from dataclasses import replace
 
 import pytest
 
+from tests.unit.core.changed import (
+    BAD_FILE,
+    FIRMWARE,
+    INITRD,
+    MODULE,
+    NEW_KERNEL,
+    REBUILT_KERNEL,
+    arguments,
+    differing,
+)
 from trialboot.core.facts import Unknown
 from trialboot.core.packages.change import PackageChange
 from trialboot.core.packages.origin import find_boot_set_origin, non_boot_package_changes
@@ -38,26 +48,29 @@ UBUNTU = "6.8.0-50-generic"
 
 
 def advised(release: str, *rows: PackageChange, new_kernel: bool = True) -> tuple[str, str, str]:
-    found = find_boot_set_origin((run("2", *rows),), release, "5", new_kernel=new_kernel)
+    changes = [NEW_KERNEL] if new_kernel else [REBUILT_KERNEL, FIRMWARE, MODULE]
+    found = find_boot_set_origin((run("2", *rows),), differing(*changes, release=release))
     assert found
     return found.advice, found.undo, found.hold
 
 
 def test_new_kernel_is_traced_to_its_package_run() -> None:
-    found = find_boot_set_origin((KERNEL, MICROCODE, EDITOR, REMOVED), NEW, "5", new_kernel=True)
+    found = find_boot_set_origin(
+        (KERNEL, MICROCODE, EDITOR, REMOVED), differing(NEW_KERNEL, release=NEW)
+    )
     assert found
     assert found.run == KERNEL
 
 
 def test_non_kernel_change_is_traced_to_last_boot_related_package_run() -> None:
-    found = find_boot_set_origin((KERNEL, MICROCODE, EDITOR), "6.1.0", "5", new_kernel=False)
+    found = find_boot_set_origin((KERNEL, MICROCODE, EDITOR), differing(INITRD))
     assert found
     assert found.run == MICROCODE
 
 
 @pytest.mark.parametrize("journal", [(KERNEL,), (KERNEL, MICROCODE)])
 def test_no_run_is_blamed_for_a_self_built_kernel(journal: Journal) -> None:
-    assert find_boot_set_origin(journal, "6.13.0-mine", "5", new_kernel=True) is None
+    assert find_boot_set_origin(journal, differing(NEW_KERNEL, release="6.13.0-mine")) is None
 
 
 @pytest.mark.parametrize(
@@ -117,14 +130,14 @@ def test_dnf_undo_command_only_removes_new_kernel(release: str, kernel: PackageC
             "apt-mark hold firmware-a",
         ),
         (
-            [row(f"grub-{name}", "1", "2") for name in "abcd"],
-            "apt-get install --allow-downgrades grub-a=1 grub-b=1 grub-c=1 grub-d=1",
-            "apt-mark hold grub-a grub-b grub-c grub-d",
+            [row(f"kmod-{name}", "1", "2") for name in "abcd"],
+            "apt-get install --allow-downgrades kmod-a=1 kmod-b=1 kmod-c=1 kmod-d=1",
+            "apt-mark hold kmod-a kmod-b kmod-c kmod-d",
         ),
         ([row("zfs-dkms", "", "2")], "apt-get remove zfs-dkms", ""),
         (
             [row("linux-firmware", "1-1", "2-1", "noarch"), GRUB_GONE],
-            "dnf install grub2-1 linux-firmware-1-1",
+            "dnf install linux-firmware-1-1",
             "",
         ),
         ([row("kmod-zfs", "", "2-1", "x86_64")], "dnf remove kmod-zfs-2-1", ""),
@@ -138,8 +151,8 @@ def test_undo_command_reverts_boot_packages_other_than_kernel(
 
 
 def test_no_downgrade_is_advised_if_same_run_installed_a_kernel() -> None:
-    rows = BY_HAND, row("linux-image-amd64", "1", "2"), row("initramfs-tools", "1", "2")
-    assert advised("6.1", *rows, new_kernel=False) == (
+    rows = BY_HAND, row("linux-image-amd64", "1", "2"), row("firmware-a", "1", "2")
+    assert advised("6.1.0", *rows, new_kernel=False) == (
         "install a newer version of what failed",
         "",
         "",
@@ -148,8 +161,8 @@ def test_no_downgrade_is_advised_if_same_run_installed_a_kernel() -> None:
 
 def test_origin_is_none_without_matching_package_run() -> None:
     blind = replace(KERNEL, changes=Unknown("no list"))
-    assert find_boot_set_origin((blind, EDITOR), NEW, "5", new_kernel=True) is None
-    assert find_boot_set_origin((KERNEL,), NEW, "1", new_kernel=True) is None
+    assert find_boot_set_origin((blind, EDITOR), differing(NEW_KERNEL, release=NEW)) is None
+    assert find_boot_set_origin((KERNEL,), differing(NEW_KERNEL, release=NEW, until="1")) is None
 
 
 def test_non_boot_changes_list_node_related_packages_first() -> None:
@@ -171,3 +184,30 @@ def test_tools_of_a_kernel_series_are_no_other_change() -> None:
     names = ("kernel6.12", "kernel6.12-modules-extra", "kernel6.12-tools")
     journal = (run("2", *(row(name, "1", "2", "x86_64") for name in names)),)
     assert non_boot_package_changes(journal, "1", "5") == ()
+
+
+def test_no_run_is_blamed_for_a_difference_that_it_cannot_have_brought() -> None:
+    journal = (KERNEL, MICROCODE)
+    assert not find_boot_set_origin(journal, differing(arguments("bad"), INITRD, release=NEW))
+    assert not find_boot_set_origin((KERNEL,), differing(FIRMWARE, release=NEW))
+
+
+def test_run_from_before_the_known_good_booted_is_not_blamed() -> None:
+    assert not find_boot_set_origin((MICROCODE,), differing(INITRD, since="4"))
+
+
+def test_run_of_the_file_that_the_kernel_names_is_blamed_and_not_the_kernels() -> None:
+    update = run("1", row("firmware-a", "1", "2"))
+    both = differing(NEW_KERNEL, FIRMWARE, release=NEW, error=BAD_FILE)
+    found = find_boot_set_origin((update, KERNEL), both)
+    assert found
+    assert found.run == update
+
+
+def test_undo_goes_back_to_the_version_of_the_known_good() -> None:
+    runs = (run("2", row("firmware-a", "1", "2")), run("3", row("firmware-a", "2", "3")))
+    found = find_boot_set_origin(runs, differing(FIRMWARE, since="1"))
+    assert found
+    assert (found.undo.split()[-1], found.earlier_runs) == ("firmware-a=1", 1)
+    undone = (*runs, run("4", row("firmware-a", "3", "1")))
+    assert not find_boot_set_origin(undone, differing(FIRMWARE, since="1"))

@@ -41,7 +41,7 @@ def ended(
         (-9, b"", CheckAnswer.NO_VERDICT, "said nothing (ended by signal 9)"),
         (None, b"a\rb\r", CheckAnswer.NO_VERDICT, "said «b» (timed out after 30 s)"),
         (2, b"\x1b[31mred\xff\0", CheckAnswer.FAIL, "said «?[31mred\\xff?» (exit 2)"),
-        (2, b"y" * 999, CheckAnswer.FAIL, f"said «{'y' * 200}...» (exit 2)"),
+        (2, b"y" * 999, CheckAnswer.FAIL, f"said «{'y' * 199}…» (exit 2)"),
     ],
 )
 def test_exit_0_passes_exit_2_fails_and_others_give_no_verdict(

@@ -31,7 +31,7 @@ IPSET = "ipset v7.11: Kernel and userspace incompatible: settype hash:ip"
             "bpf_set_retval#187: R1 is not a scalar",
         ),
         (f"failed to probe {FIELDS}{LOAD}", LOAD),
-        (f"{FIELDS}failed to probe {'x' * 400}", f"failed to probe {'x' * 284}"),
+        (f"{FIELDS}failed to probe {'x' * 400}", f"failed to probe {'x' * 283}…"),
         (FIELDS, ""),
     ],
     ids=range(10),

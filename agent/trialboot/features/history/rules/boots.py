@@ -17,7 +17,7 @@ from trialboot.core.trial.outlook import Outlook
 from trialboot.core.trial.state import Trial
 from trialboot.core.trial.values import NO_BOOT, Condemned, TimelineEntry
 from trialboot.core.verify.verdict import CheckAnswer, Verdict, is_check_idle
-from trialboot.core.words import Outcome, Phase
+from trialboot.core.words import Area, Outcome, Phase
 
 MAX_BOOTS: Final = 50
 MAX_VERDICTS: Final = 8
@@ -25,6 +25,7 @@ MAX_TIMELINE: Final = 48
 MAX_REASONS: Final = 60
 """The maximum number of reasons, and of lines of evidence, that are kept for one verdict."""
 MAX_CHANGES: Final = 40
+_SHORT_AREAS: Final = frozenset({Area.KERNEL, Area.COMMAND_LINE, Area.MICROCODE})
 
 
 class End(Word):
@@ -343,9 +344,11 @@ def _add_candidate_changes(past: PastBoot, outlook: Outlook | None) -> PastBoot:
         return past
     if isinstance(rows, Unknown):
         return past
+    # Dozens of firmware files must not displace the only row of another part.
+    kept = {*sorted(rows, key=lambda row: row.area not in _SHORT_AREAS)[:MAX_CHANGES]}
     return replace(
         past,
         summary=wanted.summary,
-        changes=rows[:MAX_CHANGES],
+        changes=tuple(row for row in rows if row in kept)[:MAX_CHANGES],
         more_changes=len(rows[MAX_CHANGES:]),
     )

@@ -4,6 +4,11 @@ from collections.abc import Sequence
 from dataclasses import dataclass
 
 from trialboot.core.cause import summarize_cause
+from trialboot.core.differences import (
+    Differences,
+    compare_releases,
+)
+from trialboot.core.timestamp import NEVER, Timestamp
 from trialboot.core.trial.observed import ObservedBoot, Would
 from trialboot.core.trial.values import TimelineEntry
 from trialboot.core.verify.verdict import Verdict
@@ -20,6 +25,21 @@ class PastTrial:
     """The last known boot before it."""
     after: tuple[PastBoot, ...] = ()
     """The boots after a failure, up to the one that has passed its checks."""
+    good_since: Timestamp = NEVER
+    """When the boot set that worked before it first booted; empty if that is not known."""
+
+    @property
+    def differences(self) -> Differences:
+        """How the boot differs from that boot set."""
+        boot, verdict = self.boot, last_unsound_verdict(self.boot)
+        good = boot.known_good or ("" if boot.condemned_at else boot.release)
+        return Differences(
+            release=boot.release,
+            changes=boot.changes or compare_releases(good, boot.release),
+            since=self.good_since,
+            until=boot.at,
+            reasons=(*verdict.reasons, *verdict.evidence) if verdict else (),
+        )
 
     @property
     def boots(self) -> tuple[PastBoot, ...]:
@@ -52,7 +72,18 @@ def find_trial_for_boot_index(history: History, place: int) -> PastTrial:
         place = _index_of_previous_failed_boot(history, place)
     boot = history[place]
     after = _collect_boots_until_recovery(history[place + 1 :]) if boot.end in FAILED else ()
-    return PastTrial(boot=boot, before=history[place - 1] if place else None, after=after)
+    return PastTrial(
+        boot=boot,
+        before=history[place - 1] if place else None,
+        after=after,
+        good_since=_first_start_of_last_good(history[:place], boot),
+    )
+
+
+def _first_start_of_last_good(earlier: History, boot: PastBoot) -> Timestamp:
+    others = [past for past in earlier if past.fingerprint not in {"", boot.fingerprint}]
+    good = [x.fingerprint for x in others if x.end in {End.SOUND, End.BLESSED, End.RECOVERED}]
+    return next((past.at for past in others if past.fingerprint in good[-1:]), NEVER)
 
 
 def _index_of_previous_failed_boot(history: History, place: int) -> int:

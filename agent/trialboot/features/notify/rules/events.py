@@ -88,7 +88,7 @@ def _detect_observed_result(
     if boot is None or (before and (before.boot, before.result) == (boot.boot, boot.result)):
         return {}
     (event, would), release = _WOULD[boot.result], boot.choice.boot_set.release
-    origin = find_boot_set_origin(runs, release, boot.at, new_kernel=release != boot.good.release)
+    origin = find_boot_set_origin(runs, boot.differences)
     run = f", which came with {origin.run.command or origin.run.manager}" if origin else ""
     reasons = () if boot.result is Would.KEEP else boot.reasons or (boot.why,)
     cause = f": {summarize_cause(reasons)}" if reasons else ""

@@ -1,0 +1,39 @@
+"""Reads the kernel's errors of this boot from the journal; /dev/kmsg would need a capability."""
+
+import re
+from typing import Final
+
+from trialboot.core.errors import HostError
+from trialboot.core.facts import Unknown
+from trialboot.core.verify.cni import SPLAT
+from trialboot.core.verify.kernel_errors import limit_errors
+from trialboot.host.door import Host
+from trialboot.host.reading import sanitize_line
+
+_JOURNAL: Final = ("journalctl", "--dmesg", "--boot", "--output=cat", "--no-pager", "--quiet")
+_FAILURE: Final = re.compile(
+    r"\b(?:failed|error|unable to|cannot|could not|timed out|unknown symbol|disagrees about)\b",
+    re.IGNORECASE,
+)
+"""A failed probe and a missing firmware file are mere warnings, like backtraces."""
+_PACKET: Final = re.compile(r"IN=\S* OUT=")
+"""A firewall's log. It names links, and anybody can cause it."""
+
+
+def read_kernel_errors(host: Host) -> tuple[str, ...] | Unknown:
+    """Return the errors, then the warnings that report a failure. Starts two processes."""
+    try:
+        errors, warnings = (
+            host.run([*_JOURNAL, "--lines=5000", f"--priority={levels}"]).splitlines()
+            for levels in ("0..3", "4..4")
+        )
+    except HostError as error:
+        return Unknown(str(error))
+    failures = (line for line in warnings if _FAILURE.search(line) or SPLAT.search(line))
+    return limit_errors(_quote(line) for line in (*errors, *failures) if not _PACKET.search(line))
+
+
+def _quote(line: str) -> str:
+    """Return a line without the registers that the eBPF verifier puts in front of its error."""
+    splat = SPLAT.search(line)
+    return sanitize_line(line[splat.start() :] if splat else line)

@@ -1,0 +1,95 @@
+"""Remembers the kernel's errors of a good boot, and gathers those of a bad one."""
+
+from dataclasses import dataclass
+from typing import Final
+
+from trialboot.core.differences import compare_boot_sets, names_change
+from trialboot.core.errors import HostError
+from trialboot.core.facts import Unknown
+from trialboot.core.nextboot.change import Change
+from trialboot.core.timestamp import Timestamp, seconds_between
+from trialboot.core.trial.events import Judgement
+from trialboot.core.trial.outlook import Outlook
+from trialboot.core.trial.values import Choice
+from trialboot.core.verify.contract import Contract
+from trialboot.core.verify.facts import empty_if_unknown
+from trialboot.core.verify.kernel_errors import KernelEvidence, limit_errors
+from trialboot.core.words import Outcome
+from trialboot.host.bind_mounts import MODULES
+from trialboot.host.door import Host
+from trialboot.host.records import Record
+from trialboot.readers.kernel_log import read_kernel_errors
+from trialboot.writers import store
+
+_RENEW_SECONDS: Final = 6 * 3600.0
+_MAX_CHANGES: Final = 100
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class UsualErrors:
+    """What the kernel logged in the last boot that was sound."""
+
+    boot: str
+    at: Timestamp
+    lines: tuple[str, ...]
+
+
+USUAL_ERRORS: Final = Record(f"{store.STATE}/kernel-errors.json", UsualErrors)
+
+
+def remember_errors_if_sound(host: Host, judgement: Judgement) -> None:
+    """Store the errors of a sound boot, and add to them now and then. Raises `StoreError`."""
+    if judgement.verdict.outcome is not Outcome.SOUND:
+        return
+    known = USUAL_ERRORS.load(host)
+    earlier: tuple[str, ...] = ()
+    if isinstance(known, UsualErrors) and known.boot == judgement.boot:
+        if abs(seconds_between(known.at, judgement.at)) < _RENEW_SECONDS:
+            return
+        earlier = known.lines  # the journal may have dropped them since
+    errors = read_kernel_errors(host)
+    if not isinstance(errors, Unknown):
+        lines = limit_errors((*earlier, *errors))
+        USUAL_ERRORS.save(host, UsualErrors(boot=judgement.boot, at=judgement.at, lines=lines))
+
+
+def read_kernel_evidence(host: Host, contract: Contract | None) -> KernelEvidence:
+    """Return this boot's errors, with the usual ones and the changes that they may name."""
+    errors, usual = read_kernel_errors(host), USUAL_ERRORS.load(host)
+    lines = empty_if_unknown(errors)
+    changes = sorted(
+        _read_changes(host), key=lambda one: not any(names_change(line, one) for line in lines)
+    )
+    return KernelEvidence(
+        errors=errors,
+        usual=usual.lines if isinstance(usual, UsualErrors) else None,
+        changes=tuple(changes[:_MAX_CHANGES]),
+        built_in=_select_built_in(host, contract.modules) if contract else (),
+    )
+
+
+def _read_changes(host: Host) -> tuple[Change, ...]:
+    """Return how this boot differs from the last good one. Only a kept one has its files."""
+    trial = store.read_trial(host)
+    good = trial.known_good if trial.pinned else store.load_observed(host).good
+    if not (good and trial.running) or trial.running.boot_set == good:
+        return ()
+    outlook, running = store.OUTLOOK.load(host), trial.running.boot_set
+    if (
+        trial.pinned
+        and isinstance(outlook, Outlook)
+        and isinstance(outlook.wanted, Choice)
+        and outlook.wanted.boot_set == running
+        and not isinstance(outlook.changes, Unknown)
+    ):
+        return outlook.changes
+    return compare_boot_sets(good, running)
+
+
+def _select_built_in(host: Host, modules: tuple[str, ...]) -> tuple[str, ...]:
+    try:
+        release = host.read_text("/proc/sys/kernel/osrelease").strip()
+        index = host.read_text(f"{MODULES}/{release}/modules.builtin").replace("-", "_")
+    except HostError:
+        return ()
+    return tuple(name for name in modules if f"/{name}.ko" in index)

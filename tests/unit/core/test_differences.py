@@ -1,0 +1,85 @@
+"""What a failed boot set changed, by name, and how to undo an argument."""
+
+from dataclasses import replace
+
+import pytest
+
+from tests.unit.core.changed import (
+    BAD_FILE,
+    FIRMWARE,
+    INITRD,
+    MODULE,
+    NEW_KERNEL,
+    arguments,
+    differing,
+)
+from tests.unit.core.trial.samples import GOOD
+from trialboot.core.differences import (
+    advise_on_arguments,
+    compare_boot_sets,
+    compare_releases,
+    find_suspects,
+    name_differences,
+    names_change,
+)
+from trialboot.core.nextboot.change import Change, Kind, make_change
+from trialboot.core.words import Risk
+
+UNUSED = make_change(Kind.FIRMWARE_UNUSED, "wifi.bin", "absent", "new", Risk.NOTICE)
+
+
+@pytest.mark.parametrize(
+    ("changes", "names"),
+    [
+        ([arguments("ro a=1")], ["argument a=1 (new)", "argument quiet (removed)"]),
+        ([arguments("quiet ro")], ["the order of the kernel's arguments"]),
+        ([UNUSED, INITRD, FIRMWARE], ["firmware e100/d102e_ucode.bin.zst"]),
+        ([INITRD, UNUSED], ["firmware wifi.bin (new)", "initrd of 6.1"]),
+        ([MODULE, NEW_KERNEL], ["kernel 6.1 → 6.12", "module ice: as loaded → rebuilt"]),
+        (compare_releases("", "6.12"), ["kernel 6.12"]),
+        (compare_releases("6.1", "6.1"), []),
+    ],
+)
+def test_differences_are_named(changes: list[Change], names: list[str]) -> None:
+    assert name_differences(differing(*changes)) == names
+
+
+def test_boot_sets_alone_show_which_parts_differ() -> None:
+    good = replace(GOOD.boot_set, release="6.1")
+    tried = replace(good, modules="other", firmware="other")
+    assert name_differences(differing(*compare_boot_sets(good, tried))) == [
+        "firmware files",
+        "module files",
+    ]
+    assert compare_boot_sets(good, replace(good, release="6.12", modules="x")) == (NEW_KERNEL,)
+
+
+@pytest.mark.parametrize(
+    ("line", "change", "is_named"),
+    [
+        (BAD_FILE, FIRMWARE, True),
+        ("cannot load e100/d102e_ucode.bin.old", FIRMWARE, False),
+        ("too many open files", replace(FIRMWARE, subject="files"), False),
+        ("ice: Unknown symbol x", MODULE, True),
+        ("no such device", MODULE, False),
+        ("Module xt_statistic is blacklisted", arguments("module_blacklist=a,xt-statistic"), True),
+        ("ixgbe: `x' invalid for parameter `max_vfs'", arguments("ixgbe.max_vfs=x"), True),
+        ("pci 0000:00:01.0: failed to assign", arguments("pci=noaer"), False),
+        ("release failed", NEW_KERNEL, False),
+    ],
+)
+def test_error_names_a_change(line: str, change: Change, *, is_named: bool) -> None:
+    assert names_change(line, change) is is_named
+
+
+def test_named_file_clears_the_kernel_but_named_module_does_not() -> None:
+    changes = NEW_KERNEL, FIRMWARE, MODULE
+    assert find_suspects(differing(*changes, error=BAD_FILE)) == [FIRMWARE]
+    assert find_suspects(differing(*changes, error="ice: no")) == [MODULE, NEW_KERNEL]
+
+
+def test_advice_undoes_the_arguments() -> None:
+    change = arguments("ro a=1")
+    assert advise_on_arguments(differing(change)).startswith("remove «a=1» and restore «quiet» ")
+    assert advise_on_arguments(differing(change, NEW_KERNEL)).startswith("if the arguments are")
+    assert not advise_on_arguments(differing(change, FIRMWARE, error=BAD_FILE))

@@ -1,0 +1,40 @@
+"""The kernel's errors, from a good boot through a trial to the screen of `why`."""
+
+from dataclasses import replace
+from pathlib import Path
+
+from tests.unit.core.changed import BAD_FILE
+from tests.unit.core.trial.samples import GOOD
+from tests.unit.report.shown import why
+from tests.unit.report.states import state
+from tests.unit.verify.simulated_node import DEAD_UPLINK, WELL, learned
+
+BAD = replace(DEAD_UPLINK, kernel_errors=BAD_FILE)
+
+
+def test_error_with_a_failure_that_the_known_good_cures_is_final(tmp_path: Path) -> None:
+    node = learned(tmp_path)
+    node.boot()
+    node.verify(BAD)
+    node.boot(GOOD)
+    node.verify()
+    assert (node.trial.phase, node.trial.condemned[-1].in_doubt) == ("recovered", False)
+    assert f"cause the kernel reports: {BAD_FILE}" in why(state(node.trial))
+
+
+def test_error_is_no_proof_if_the_known_good_fails_too(tmp_path: Path) -> None:
+    node = learned(tmp_path)
+    node.boot()
+    node.verify(BAD)
+    node.boot(GOOD)
+    node.verify(BAD)
+    assert node.trial.condemned[-1].in_doubt
+
+
+def test_error_alone_fails_no_boot_and_is_usual_from_then_on(tmp_path: Path) -> None:
+    node = learned(tmp_path)
+    node.boot()
+    assert node.verify(replace(WELL, kernel_errors=BAD_FILE)).outcome == "sound"
+    node.boot()
+    verdict = node.verify(BAD)
+    assert (verdict.in_doubt, verdict.evidence) == (True, ())
