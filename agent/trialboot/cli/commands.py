@@ -259,6 +259,15 @@ GROUPS: Final = {
             "cli.requests.release_command", "try changes again", "trialboot release --yes", YES
         ),
         Subcommand(
+            "cli.accept.accept_command",
+            "accept a loss that is intended; exits with 1 if this boot is still not sound",
+            "trialboot accept 'link: eth1'",
+            make_option(
+                "lines", nargs="+", metavar="LINE", help="a line of the baseline, or a pattern"
+            ),
+            make_flag("--undo", "let these lines count again"),
+        ),
+        Subcommand(
             "cli.requests.retry_command",
             "let updates that have failed here be tried again",
             "trialboot retry",

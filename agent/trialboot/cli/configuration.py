@@ -12,6 +12,7 @@ from trialboot.cli.terminal import (
     print_message_to_stderr,
     print_text_or_json,
 )
+from trialboot.cli.verdict_report import describe_unmatched_patterns
 from trialboot.config import (
     PATH,
     list_drop_in_files,
@@ -32,6 +33,7 @@ from trialboot.readers.operator_programs import (
 )
 from trialboot.report.state_file import to_json_without_type_tags
 from trialboot.verify import amendments
+from trialboot.verify.contract_store import load_newest_contract
 
 _HIDDEN: Final = ("/home", "/root", "/run/user")
 """What `ProtectHome` hides from the services."""
@@ -55,7 +57,7 @@ def config_command(host: Host, *, check: str | bool | None, as_json: bool) -> in
         found |= _validate_checks_and_notifiers(host)
     else:
         path = str(check)
-        found = {path: _find_config_errors(host.path(str(Path(path).absolute())), path)}
+        found = {path: _find_config_errors(host, host.path(str(Path(path).absolute())), path)}
     if as_json:
         print_json({"files": to_json_without_type_tags(found)})
     else:
@@ -102,7 +104,7 @@ def _validate_checks_and_notifiers(host: Host) -> dict[str, list[Mistake]]:
 def _check_installed_config_file(host: Host, path: str) -> list[Mistake]:
     """Return the mistakes of a file, or why the daemon cannot read it although root can."""
     why = why_daemon_cannot_read(host, path)
-    return [*([Mistake(1, why)] if why else []), *_find_config_errors(host.path(path), path)]
+    return [*([Mistake(1, why)] if why else []), *_find_config_errors(host, host.path(path), path)]
 
 
 def why_daemon_cannot_read(host: Host, path: str) -> str:
@@ -122,13 +124,17 @@ def _is_readable_by_daemon(status: os.stat_result) -> bool:
     return bool(status.st_mode & (stat.S_IROTH if status.st_gid else stat.S_IRGRP))
 
 
-def _find_config_errors(place: Path, path: str) -> list[Mistake]:
-    """Return the mistakes of a configuration file, or of a file of contract amendments."""
+def _find_config_errors(host: Host, place: Path, path: str) -> list[Mistake]:
+    """Return the mistakes of a configuration file or of amendments; print their warnings."""
     try:
         document = parse_document(place.read_bytes())
     except OSError as error:
         return [Mistake(1, error.strerror or str(error))]
     is_contract = Path(path).name == Path(amendments.PATH).name
     if is_contract or set(document.table) & set(amendments.KEYS):
-        return amendments.parse_contract_amendments(document)[1]
+        written, mistakes = amendments.parse_contract_amendments(document)
+        newest = None if mistakes else load_newest_contract(host)
+        for warning in describe_unmatched_patterns(newest, written):
+            print_message_to_stderr(f"{path}: {warning}")
+        return mistakes
     return parse_and_validate_settings(document)[1]

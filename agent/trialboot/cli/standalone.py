@@ -13,7 +13,11 @@ from trialboot.cli.terminal import (
     print_message_to_stderr,
     print_screen,
 )
-from trialboot.cli.verdict_report import format_contract_lines, render_verdict_screen
+from trialboot.cli.verdict_report import (
+    describe_unmatched_patterns,
+    format_contract_lines,
+    render_verdict_screen,
+)
 from trialboot.config import Mode, read_config, read_config_ignoring_errors
 from trialboot.core.errors import HostError, TrialbootError
 from trialboot.core.facts import Unknown
@@ -22,6 +26,7 @@ from trialboot.core.trial.may_reboot import reboot_obstacles
 from trialboot.core.trial.outlook import Outlook
 from trialboot.core.trial.state import Trial
 from trialboot.core.verify.facts import empty_if_unknown
+from trialboot.core.verify.losses import patterns_for_subjects
 from trialboot.core.verify.pings import contract_lines_for_ping_baseline
 from trialboot.core.verify.verdict import Verdict
 from trialboot.core.words import Outcome
@@ -41,7 +46,7 @@ from trialboot.report.next_screen import build_next_boot_screen
 from trialboot.report.rows import format_mm_ss
 from trialboot.report.state_file import to_json_without_type_tags
 from trialboot.verify import contract_store, proof, verification
-from trialboot.verify.amendments import read_contract_amendments
+from trialboot.verify.amendments import read_amendments_file
 from trialboot.writers import store
 from trialboot.writers.contracts import CONTRACTS
 
@@ -95,7 +100,11 @@ def contract_command(host: Host, *, as_json: bool, forget: bool) -> int:
         ]
         print_json({"why": why, "contract": to_json_without_type_tags(known), "reach": pings})
     else:
-        print_lines(format_contract_lines(newest, read_contract_amendments(host), reached))
+        written = read_amendments_file(host)
+        accepted = patterns_for_subjects(one.subject for one in store.load_acceptances(host))
+        print_lines(format_contract_lines(newest, written, reached, accepted))
+        for warning in describe_unmatched_patterns(newest, written):
+            print_message_to_stderr(warning)
     return UNKNOWN_CONTRACT if isinstance(newest, Unknown) else 0
 
 
@@ -105,9 +114,13 @@ def _forget_contract(host: Host) -> int:
     The record of which targets answered this node's packets is forgotten with it.
     """
     require_root()
-    if not contract_store.load_contracts(host):
+    if not (kept := contract_store.load_contracts(host)):
         raise HostError("nothing was learned yet: there is nothing to forget")
-    aside = CONTRACTS.set_aside(host)
+    aside = f"{CONTRACTS}.forgotten"
+    if isinstance(kept, Unknown):
+        aside = CONTRACTS.set_aside(host)
+    else:
+        store.save(host, aside, kept)
     # An empty record shows that this is intended: a missing one would be restored from its copy.
     CONTRACTS.save(host, ())
     record_repair.delete_note_about_lost_record(host, CONTRACTS)

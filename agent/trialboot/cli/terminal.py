@@ -18,10 +18,11 @@ from trialboot.report.layout import Block, Style, detect_terminal_style, render_
 from trialboot.report.state_file import FORMAT
 
 _FOR_ROOT: Final = re.compile(
-    r"(?<=[«(])(?=trialboot (?:allow|arm|bless|contract|disarm|drill|go-alone|history|hold|"
-    r"install|observe|release|report|retry|roll-back|uninstall|verify)\b|trialboot may-reboot &&"
+    r"(?<=[«(])(?=trialboot (?:accept|allow|arm|bless|contract|disarm|drill|go-alone|history|"
+    r"hold|install|observe|release|report|retry|roll-back|uninstall|verify)\b"
+    r"|trialboot may-reboot &&"
     r"|systemctl (?:reboot|reset-failed|restart|start|stop)\b|journalctl\b"
-    r")|(?<=«)(?=(?:apt-get|apt-mark|dnf|dpkg) )|(?<=&& )(?=systemctl )"
+    r")|(?<=«)(?=(?:apt-get|apt-mark|dnf|dpkg) )|(?<=&& )(?=systemctl |trialboot may-reboot )"
 )
 """Matches the position before a command in a message, if only root can use that command."""
 

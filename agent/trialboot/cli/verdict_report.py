@@ -2,7 +2,7 @@
 
 import errno
 import os
-from collections.abc import Iterator
+from collections.abc import Iterator, Mapping
 from typing import Final
 
 from trialboot.core.cause import sort_cause_first
@@ -13,10 +13,16 @@ from trialboot.core.verify.contract import (
     Contract,
     apply_amendments,
     contract_lines_with_subjects,
+    find_unmatched_patterns,
     iter_promises,
     line_matches_any_pattern,
 )
-from trialboot.core.verify.pings import contract_lines_for_ping_baseline
+from trialboot.core.verify.facts import empty_if_unknown
+from trialboot.core.verify.pings import (
+    Group,
+    contract_lines_for_ping_baseline,
+    subjects_for_ping_groups,
+)
 from trialboot.core.verify.verdict import Check, CheckAnswer, Verdict, is_check_idle
 from trialboot.core.words import Outcome
 from trialboot.report.layout import Block, Headline, Table, Tone, dimmed_text
@@ -78,10 +84,12 @@ def format_contract_lines(
     contract: Contract | Unknown | None,
     amendments: Amendments,
     reached: tuple[str, ...] | Unknown | None = None,
+    accepted: tuple[str, ...] = (),
 ) -> list[str]:
     """Return a line for each promise of the contract, in the syntax of the operator's file.
 
-    `reached` is what answered the node's packets on the last sound boot.
+    `reached` is what answered the node's packets on the last sound boot. `accepted` are the
+    patterns of the accepted losses.
     """
     if contract is None:
         return ["Nothing was learned yet: a baseline is learned from the first sound verdict."]
@@ -97,32 +105,38 @@ def format_contract_lines(
     added = [
         p for p in iter_promises(apply_amendments(contract, amendments)) if p.subject not in known
     ]
-    return [
-        f"learned {contract.learned_at} in boot {contract.boot}, kernel {contract.kernel}",
-        f"CNI: {', '.join(cni.plugins) or 'no configuration seen'}",
-        *(f"image: {agent} {image}" for agent, image in cni.images),
+    pings = contract_lines_for_ping_baseline(empty_if_unknown(reached or ()))
+    marks = {"ignored": amendments.ignore, "accepted": accepted, "pinned": amendments.pin}
+    lines = [
+        f"# learned {contract.learned_at} in boot {contract.boot}, kernel {contract.kernel}",
+        f"# CNI: {', '.join(cni.plugins) or 'no configuration seen'}",
+        *(f"# image: {agent} {image}" for agent, image in cni.images),
         *(
-            f"{line}{_ignored_or_pinned_suffix(subject, amendments)}"
-            for subject, line in contract_lines_with_subjects(contract)
+            f"{line}{_format_mark(subject, marks)}"
+            for subject, line in (*contract_lines_with_subjects(contract), *pings)
         ),
-        *_format_reached_ping_targets(reached, amendments),
         *(f"{promise.line}  (added)" for promise in added),
     ]
-
-
-def _format_reached_ping_targets(
-    reached: tuple[str, ...] | Unknown | None, amendments: Amendments
-) -> list[str]:
     if isinstance(reached, Unknown):
-        return [f"What answered this node's pings cannot be read: {reached.why}."]
+        lines.append(f"# What answered this node's pings cannot be read: {reached.why}.")
+    return lines
+
+
+def _format_mark(subject: str, marks: Mapping[str, tuple[str, ...]]) -> str:
+    """Return what the operator has changed about one promise."""
+    found = (mark for mark, lines in marks.items() if line_matches_any_pattern(subject, lines))
+    return next((f"  ({mark})" for mark in found), "")
+
+
+def describe_unmatched_patterns(
+    contract: Contract | Unknown | None, amendments: Amendments
+) -> list[str]:
+    """Return a warning for each pattern without effect. It is no error: nodes may share a file."""
+    if not isinstance(contract, Contract):
+        return []
+    # Pings that are ignored are never sent, and so never learned.
+    unmatched = find_unmatched_patterns(contract, amendments, subjects_for_ping_groups(*Group))
     return [
-        f"{line}  (ignored)" if line_matches_any_pattern(subject, amendments.ignore) else line
-        for subject, line in contract_lines_for_ping_baseline(reached or ())
+        f"warning: «{pattern}» in «{key}» matches no line of this node's baseline"
+        for key, pattern in unmatched
     ]
-
-
-def _ignored_or_pinned_suffix(subject: str, amendments: Amendments) -> str:
-    """Return what the operator's file changes about one promise."""
-    if line_matches_any_pattern(subject, amendments.ignore):
-        return "  (ignored)"
-    return "  (pinned)" if line_matches_any_pattern(subject, amendments.pin) else ""

@@ -61,6 +61,11 @@ class Credential:
     """Unix time until which it is used: 0 if a plugin has to issue it first."""
 
 
+def has_traces_of_kubelet(host: Host) -> bool:
+    """Return whether a kubelet has a credential on this host, or has ever run on it."""
+    return any(map(host.exists, (*KNOWN_PATHS, "/var/lib/kubelet/pods", str(CURRENT.parent))))
+
+
 def find_kubeconfig(host: Host, configured: str | None = None) -> PurePosixPath:
     """Return the path of the kubelet's kubeconfig. Raises `ClusterError` for none or several.
 
@@ -80,7 +85,10 @@ def _find_kubeconfig_in_known_paths(host: Host) -> str:
     if len(present) > 1:
         present = [path for path in present if _is_kubeconfig(host, PurePosixPath(path))]
     if not present:
-        raise ClusterError(f"no kubelet credential found; looked in {', '.join(KNOWN_PATHS)}")
+        raise ClusterError(
+            "no kubelet credential found: set «node.kubeconfig», or «node.enabled = false» if this "
+            f"host has left its cluster; looked in {', '.join(KNOWN_PATHS)}"
+        )
     if len({os.path.realpath(host.path(path)) for path in present}) > 1:
         raise ClusterError(
             f"more than one kubelet credential found: {', '.join(present)}; "

@@ -56,7 +56,9 @@ class NodeReconciler:
     @property
     def is_delivery_pending(self) -> bool:
         """Whether the desired state has not reached the Node object yet."""
-        return self._is_enabled() and not store.is_desired_state_delivered(self._host)
+        if not self._is_enabled() or self._host.exists(store.NO_CLUSTER):
+            return False
+        return not store.is_desired_state_delivered(self._host)
 
     def _load_desired_state(self) -> DesiredState | None:
         desired = store.load_desired_state(self._host)
@@ -134,7 +136,7 @@ class NodeReconciler:
         self._is_running = False
         if result == "done":
             self._is_refused = False
-            self.seen_at = self._host.timestamp()
+            self.seen_at = NEVER if self._host.exists(store.NO_CLUSTER) else self._host.timestamp()
             self._publisher.clear_trouble("node")
         else:
             self._is_refused = self._publisher.was_worker_denied_by_policy("node")

@@ -1,8 +1,8 @@
 """Reads whether the rules of kube-router's policy controller, which k3s embeds, are in the kernel.
 
-Its chain exists even without a policy, but netlink shows it only with iptables-nft. Its ipsets
-show with iptables-legacy too, as soon as the cluster has a policy. Layouts:
-linux/netfilter/nf_tables.h and linux/netfilter/ipset/ip_set.h.
+Its chain exists even without a policy, but netlink shows it only with iptables-nft, or in the
+tables of its nftables mode. Its ipsets show with iptables-legacy too, as soon as the cluster has a
+policy. Layouts: linux/netfilter/nf_tables.h and linux/netfilter/ipset/ip_set.h.
 """
 
 import errno
@@ -30,6 +30,8 @@ def read_policy_enforcers(
     questions: tuple[Callable[[], bool], ...] = (
         partial(_has_chain, exchange, socket.AF_INET),
         partial(_has_chain, exchange, socket.AF_INET6),
+        partial(_has_chain, exchange, socket.AF_INET, b"kube-router-filter-ipv4\0"),
+        partial(_has_chain, exchange, socket.AF_INET6, b"kube-router-filter-ipv6\0"),
         partial(_has_sets, exchange, host),
     )
     for is_there in questions:
@@ -42,8 +44,8 @@ def read_policy_enforcers(
     return ()
 
 
-def _has_chain(exchange: netlink.Netlink, family: int) -> bool:
-    request = _encode_request(family, {1: b"filter\0", 3: b"KUBE-ROUTER-FORWARD\0"})  # table, name
+def _has_chain(exchange: netlink.Netlink, family: int, table: bytes = b"filter\0") -> bool:
+    request = _encode_request(family, {1: table, 3: b"KUBE-ROUTER-FORWARD\0"})  # table, name
     return bool(netlink.request_with_ack(exchange, _GET_CHAIN, request))
 
 

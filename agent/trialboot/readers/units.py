@@ -12,13 +12,21 @@ from typing import Any, Final
 from trialboot.core.errors import HostError
 from trialboot.core.facts import Unknown
 from trialboot.core.verify.cni import KUBELET_UNITS
-from trialboot.core.verify.facts import Agent, Cni, Process, Unit, UnitState, empty_if_unknown
+from trialboot.core.verify.facts import (
+    Agent,
+    Cni,
+    Process,
+    Services,
+    Unit,
+    UnitState,
+    empty_if_unknown,
+)
 from trialboot.core.verify.refusals import extract_refusal_quote, select_refusal_quotes
 from trialboot.core.verify.running import LOOPING_SECONDS, RESTARTS_THAT_PROVE
 from trialboot.host.door import Host
 from trialboot.host.processes import find_live_processes_by_name, truncate_process_name
 from trialboot.host.reading import sanitize_line
-from trialboot.host.systemd import read_unit_property
+from trialboot.host.systemd import MANAGER, is_booted_with_systemd, read_unit_property
 
 _ERRORS: Final = (
     re.compile(
@@ -37,6 +45,21 @@ def read_unit_states(host: Host, names: Sequence[str]) -> tuple[Unit, ...] | Unk
         return tuple(_read_unit(host, name) for name in names)
     except HostError as error:
         return Unknown(str(error))
+
+
+def read_services(host: Host) -> Services | Unknown:
+    """Read which services are active, and which have failed."""
+    if not is_booted_with_systemd(host):
+        return Unknown("systemd does not run")
+    states = ["active", "failed", "auto-restart"]
+    try:
+        rows = host.call(*MANAGER, "ListUnitsByPatterns", states, ["*.service"])
+    except HostError as error:
+        return Unknown(str(error))
+    return Services(
+        active=tuple(sorted(str(row[0]) for row in rows if row[3] == "active")),
+        failed=tuple(sorted(str(row[0]) for row in rows if row[3] != "active")),
+    )
 
 
 def _read_unit(host: Host, name: str) -> Unit:

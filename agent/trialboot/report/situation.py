@@ -10,6 +10,7 @@ from trialboot.core.protection import FIRST_REBOOT
 from trialboot.core.words import IN_VAIN, NOT_LOOKED_AT, Answer, Control, Outcome, Phase, Said
 from trialboot.report.blame import is_change_to_blame, shared_fault_status_of_last_failure
 from trialboot.report.layout import Block, ColoredText, Command, Headline, Tone, success_text
+from trialboot.report.loss_advice import REBOOT_IN_TURN, build_accept_command
 from trialboot.report.next_boot import (
     describe_wait_for_contract,
     failure_that_boots_next,
@@ -49,18 +50,18 @@ WATCH: Final = "trialboot status --watch"
 _NEXT, _FLEET, _RETRY = "trialboot next", "trialboot fleet", "trialboot retry"
 _VERIFY, _BLESS = "trialboot verify", "trialboot bless REASON"
 _ROLL_BACK: Final = "trialboot roll-back REASON"
-_REBOOT_IN_TURN: Final = "trialboot may-reboot && systemctl reboot"
 _SHOWING: Final = frozenset({WHY, WATCH, _NEXT, _FLEET, _VERIFY})
 """The commands that only show more."""
 
 
 class Situation(NamedTuple):
-    """A state word with its meaning here, the advice, and at most one command to type."""
+    """A state word with its meaning here, the advice, a command, and the way to overrule it."""
 
     word: str
     text: str
     todo: str = ""
     command: str = ""
+    accept: Command | None = None
 
     @property
     def headline(self) -> Headline:
@@ -78,6 +79,8 @@ class Situation(NamedTuple):
             yield success_text("Nothing to do", self.todo.removeprefix(NOTHING))
         elif self.todo:
             yield ColoredText(Tone.STRONG, "To do", f": {self.todo}")
+        if self.accept:
+            yield self.accept
         if self.command and self.command != screen:
             yield Command(self.command, "More:" if self.command in _SHOWING else "Run:")
 
@@ -91,7 +94,7 @@ def most_urgent_situation(
         next(_situations_at_rest(state))
         if is_at_rest
         else _trial_or_rollback_situation(state, progress)
-    )
+    )._replace(accept=build_accept_command(state))
     for row in state.get("half_installed", ()):  # not in older states
         text = "packages are half installed" if is_at_rest else found.text
         todo = "finish the package run, and do not reboot before that"
@@ -99,7 +102,7 @@ def most_urgent_situation(
     if state["trouble"] and found.needs_no_action:
         word = ATTENTION if is_at_rest else found.word
         todo = "clear up the trouble, if it does not pass by itself"
-        return Situation(word, found.text, todo, "journalctl -u trialbootd")
+        return found._replace(word=word, todo=todo, command="journalctl -u trialbootd")
     return found
 
 
@@ -290,7 +293,7 @@ def _probation_situations(state: Mapping[str, Any]) -> Iterator[Situation]:
     back = boot_set_display_name(state, state["known_good"])
     if state.get("wants_reboot") and state["phase"] != Phase.ARMED:  # not in older states
         todo = f"drain this node and reboot into {back}, unless a reboot daemon does that"
-        yield Situation(ATTENTION, state["wants_reboot"], todo, _REBOOT_IN_TURN)
+        yield Situation(ATTENTION, state["wants_reboot"], todo, REBOOT_IN_TURN)
     if has_excess_crashes_on_probation(state) and state["phase"] == Phase.STEADY:
         todo = f"roll back if the change caused it. If not, run «{_RETRY}»"
         yield Situation(ATTENTION, f"{back} has crashed on probation", todo, _ROLL_BACK)
@@ -373,7 +376,8 @@ def _recovered_situation(state: Mapping[str, Any]) -> Situation:
         fleet = "; other nodes wait for that" if state.get("fleet") else ""
         return Situation(ATTENTION, text, f"{when} try the change again{fleet}", _RETRY)
     brought = state.get("brought") or {}  # older states lack it, or its advice
-    todo, command = brought.get("advice", "install a newer version of what failed"), WHY
+    by_hand = (state.get("differences") or {}).get("undo")  # not in older states
+    todo, command = by_hand or brought.get("advice", "install a newer version of what failed"), WHY
     if f"«{brought.get('undo')}»" in todo:
         todo, command = todo.replace(f"«{brought['undo']}»", "this command"), brought["undo"]
     return Situation(RECOVERED, text, todo, command)
@@ -395,7 +399,7 @@ def _armed_situation(state: Mapping[str, Any]) -> Situation:
         READY,
         f"the next reboot tries {new}",
         f"{drain}reboot when it suits you; a failed trial rolls back",
-        _REBOOT_IN_TURN if must_reserve else "systemctl reboot",
+        REBOOT_IN_TURN if must_reserve else "systemctl reboot",
     )
 
 

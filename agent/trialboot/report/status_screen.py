@@ -74,6 +74,7 @@ def build_status_screen(
         *(_failed_boot_set_rows(state, verbose=verbose) if is_full else ()),
         *(_next_boot_and_obstacle_rows(state, verbose=verbose) if is_full else ()),
         *(_behind_rows(state, verbose=verbose) if is_full else ()),
+        *_accepted_loss_rows(state, verbose=verbose),
         *_cluster_rows(state, verbose=verbose),
         *(_mode_and_protection_rows(state, verbose=verbose) if is_full else ()),
         *trouble_rows(state, verbose=verbose),
@@ -246,6 +247,11 @@ def _next_boot_and_obstacle_rows(state: Mapping[str, Any], *, verbose: bool) -> 
     elif drilled := state.get("drilled"):
         word = success_text if drilled["survived"] else error_text
         yield "last drill", word(drilled["at"][:10], f": {drilled['text']}")
+
+
+def _accepted_loss_rows(state: Mapping[str, Any], *, verbose: bool) -> Iterator[Row]:
+    accepted = (state.get("losses") or {}).get("accepted", ())  # not in older states
+    return labeled_rows("accepted", truncate_value_list(accepted, _MAX_REASONS, verbose=verbose))
 
 
 def _cluster_rows(state: Mapping[str, Any], *, verbose: bool) -> Iterator[Row]:

@@ -4,6 +4,7 @@ They are not in the configuration file, because the daemon reads that file and d
 """
 
 import re
+from dataclasses import replace
 from typing import Final
 
 from trialboot.core.errors import ConfigError
@@ -15,8 +16,10 @@ from trialboot.core.formats.toml_file import (
     raise_first_config_error,
 )
 from trialboot.core.verify.contract import Amendments, parse_promise_line
+from trialboot.core.verify.losses import patterns_for_subjects
 from trialboot.host.door import Host
 from trialboot.host.files import reraise_oserror_as
+from trialboot.writers.store import load_acceptances
 
 PATH: Final = "/etc/trialboot/contract.toml"
 KEYS: Final = ("add", "ignore", "pin")
@@ -25,6 +28,13 @@ _KIND: Final = re.compile(r"([A-Za-z ]+?) *: *")
 
 
 def read_contract_amendments(host: Host) -> Amendments:
+    """Read the operator's file, and ignore the accepted losses too. Raises `ConfigError`."""
+    written = read_amendments_file(host)
+    accepted = patterns_for_subjects(one.subject for one in load_acceptances(host))
+    return replace(written, ignore=(*written.ignore, *accepted))
+
+
+def read_amendments_file(host: Host) -> Amendments:
     """Read the operator's amendments; empty if there is no file.
 
     Raises `ConfigError`, naming the line that cannot be parsed.

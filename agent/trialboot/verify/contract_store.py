@@ -35,6 +35,7 @@ from trialboot.host.records import Record
 from trialboot.readers import kernel
 from trialboot.verify import proof as proving
 from trialboot.verify.amendments import read_contract_amendments
+from trialboot.verify.loss_store import end_acceptances, store_losses
 from trialboot.verify.work_store import remember_work
 from trialboot.writers import store
 from trialboot.writers.contracts import CONTRACTS, CONTRACTS_KEPT
@@ -93,9 +94,12 @@ def learn_and_store_contract(
     """Renew and store the contract from a sound boot; Unknown if there is nothing to learn from.
 
     The node must not be reported as NotReady, and its CNI must have run for a while. The
-    node's work and its old faults are stored after any verdict.
+    node's work, its losses and its old faults are stored after any verdict.
     """
     remember_work(host, judgement, seen.cluster)
+    is_worse = judgement.verdict.outcome is Outcome.WORSE
+    newest = load_newest_contract(host) if is_worse else None
+    store_losses(host, judgement, seen.network, newest if isinstance(newest, Contract) else None)
     _update_old_faults(host, judgement, seen)
     fresh = _learn_contract_from_this_boot(host, judgement, seen)
     if isinstance(fresh, Unknown):
@@ -108,6 +112,7 @@ def learn_and_store_contract(
     is_first = not older or is_contract_outdated_by_new_cni(older[0], seen.cni, amendments)
     contract = fresh if is_first else renew_contract(older[0], fresh, amendments.pin)
     CONTRACTS.save(host, (contract, *older)[:CONTRACTS_KEPT])
+    end_acceptances(host, contract)
     return contract
 
 

@@ -9,6 +9,7 @@ from trialboot.readers import ebpf, network, network_sysctls_and_modules
 from trialboot.readers.cni.inventory import read_cni_inventory
 from trialboot.readers.host_state import read_host_state
 from trialboot.readers.network_policy import read_policy_enforcers
+from trialboot.readers.units import read_services
 
 
 def take_host_sample(host: Host) -> Observation:
@@ -20,6 +21,7 @@ def take_host_sample(host: Host) -> Observation:
         modules=network_sysctls_and_modules.read_network_modules(host),
         host=read_host_state(host),
         enforcers=read_policy_enforcers(host) if cni.agents else (),
+        services=read_services(host),
     )
 
 

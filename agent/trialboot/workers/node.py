@@ -14,6 +14,7 @@ from typing import Final
 from urllib.parse import urlsplit
 
 from trialboot.cluster.api import SOCKET_SECONDS, Api
+from trialboot.cluster.credential import has_traces_of_kubelet
 from trialboot.cluster.drain import DrainProgress, PodsSeen, check_pods_for_signs_of_drain
 from trialboot.cluster.node import (
     NodeUpdate,
@@ -68,8 +69,13 @@ def work(host: Host, *, timeout: float = SOCKET_SECONDS) -> None:
     if desired is None or desired.boot != boot:
         return  # the desired state of another boot may not apply to this one
     config = read_config(host)
-    summary = _read_node_summary(host, config, desired)
     before = store.load_delivered_state(host)
+    if before is None and not _is_meant_for_cluster(host, config):
+        store.NO_CLUSTER.save(host, host.timestamp())
+        return
+    if host.exists(store.NO_CLUSTER):
+        store.NO_CLUSTER.remove(host)
+    summary = _read_node_summary(host, config, desired)
     sent = before.notices if isinstance(before, store.Delivered) else ()
     with (
         Api(host, config.node.kubeconfig or None, timeout=timeout) as api,
@@ -87,8 +93,8 @@ def work(host: Host, *, timeout: float = SOCKET_SECONDS) -> None:
             asks_retry=partial(is_retry_requested, summary=summary),
             has_left=summary is None,
         )
-        is_look = isinstance(before, store.Delivered) and before.desired == desired
-        _record_downtime(host, desired, result, now=api.server_time(), is_look=is_look)
+        is_late = _may_have_missed_uncordon(host, before, desired)
+        _record_downtime(host, desired, result, now=api.server_time(), is_late=is_late)
     _handle_node_update_result(host, result)
     notices = (*sent, *sorted(result.notices))[-store.NOTICES_REMEMBERED :]
     why = "; ".join(str(error) for error in result.trouble)
@@ -110,6 +116,11 @@ def work(host: Host, *, timeout: float = SOCKET_SECONDS) -> None:
             print_error(_OVERRULED)
     if why:
         raise RefusedError(why)
+
+
+def _is_meant_for_cluster(host: Host, config: Config) -> bool:
+    """Return whether a host that has never reached an API server should be able to."""
+    return bool(config.node.kubeconfig or config.node.name) or has_traces_of_kubelet(host)
 
 
 def remove_node_labels_and_condition(host: Host) -> None:
@@ -161,8 +172,17 @@ def _read_desired_state(host: Host) -> DesiredState | None:
     return desired
 
 
+def _may_have_missed_uncordon(host: Host, before: object, desired: DesiredState) -> bool:
+    """Return whether somebody else may have uncordoned the node long before this check."""
+    if not isinstance(before, store.Delivered):
+        return False
+    if before.desired.boot != desired.boot:  # only their cordon was left when that boot ended
+        return not before.desired.cordoned
+    return before.desired == desired and host.uptime() > AFTER_BOOT
+
+
 def _record_downtime(
-    host: Host, desired: DesiredState, update: NodeUpdate, *, now: Timestamp, is_look: bool
+    host: Host, desired: DesiredState, update: NodeUpdate, *, now: Timestamp, is_late: bool
 ) -> None:
     """Store since when this node is out of service, or how long it was."""
     record = store.ABSENCE.load(host)
@@ -176,7 +196,7 @@ def _record_downtime(
         cordoned=update.cordoned,
         now=now,
         earlier=uptime - ordered if isinstance(ordered, float) else 0.0,
-        late=is_look and uptime > AFTER_BOOT,
+        late=is_late,
     )
     if absence is None:
         service.save_if_possible(lambda: store.ABSENCE.remove(host))

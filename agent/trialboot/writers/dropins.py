@@ -53,7 +53,8 @@ DROP_INS: Final[Mapping[DoctorSetting, DropIn]] = {
     ),
     DoctorSetting.NETWORKD: DropIn(
         "/etc/systemd/networkd.conf.d/50-trialboot-keep-routes.conf",
-        "[Network]\nManageForeignRoutes=no\nManageForeignRoutingPolicyRules=no\n",
+        "[Network]\nManageForeignRoutes=no\nManageForeignRoutingPolicyRules=no\n"
+        "# systemd before 256 warns of this key, and ignores it.\nManageForeignNextHops=no\n",
     ),
 }
 """The hooks that build initrds read the third. Fedora and RHEL do not read the first: there it

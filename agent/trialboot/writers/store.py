@@ -26,6 +26,7 @@ from trialboot.core.trial.node import DesiredState, Notice
 from trialboot.core.trial.observed import Observed
 from trialboot.core.trial.outlook import Outlook
 from trialboot.core.trial.state import Decision, Trial
+from trialboot.core.verify.losses import Acceptance, LastLosses
 from trialboot.core.verify.unlearned import Unlearned
 from trialboot.host import records
 from trialboot.host.door import Host
@@ -60,6 +61,11 @@ UNLEARNED: Final = Record(f"{STATE}/unlearned.json", Unlearned)
 """Why the last verification learned no contract. No file: it learned one."""
 REACHED: Final = Record(f"{STATE}/reached.json", tuple[str, ...])
 """The targets that pods have reached on the last sound boot."""
+ACCEPTED: Final = Record(f"{STATE}/accepted.json", tuple[Acceptance, ...])
+"""The losses that the operator has accepted, and that no contract has learned yet."""
+LOSSES: Final = Record(f"{STATE}/losses.json", LastLosses)
+NO_CLUSTER: Final = Record(f"{RUN}/no-cluster.json", str)
+"""When the node worker last found no trace of Kubernetes on this host: a `Timestamp`."""
 ENDS: Final = Record(f"{STATE}/ends.json", Ends)
 """How the last boots ended."""
 BEHIND: Final = Record(f"{STATE}/behind.json", Behind)
@@ -263,6 +269,18 @@ def is_desired_state_delivered(host: Host) -> bool:
     """Return whether the API server has accepted the whole desired state, as far as we know."""
     desired, delivered = load_desired_state(host), load_delivered_state(host)
     return desired is None or (isinstance(delivered, Delivered) and delivered.desired == desired)
+
+
+def load_acceptances(host: Host) -> tuple[Acceptance, ...]:
+    """Return the accepted losses. A damaged record excuses nothing."""
+    accepted = ACCEPTED.load(host)
+    return accepted if isinstance(accepted, tuple) else ()
+
+
+def load_last_losses(host: Host) -> LastLosses:
+    """Return what the last verdict and the last failed trial found broken, as far as known."""
+    last = LOSSES.load(host)
+    return last if isinstance(last, LastLosses) else LastLosses()
 
 
 def load_fleet_membership(host: Host) -> Membership:

@@ -40,6 +40,7 @@ from trialboot.core.trial.values import (
     Steady,
     VaultShortage,
 )
+from trialboot.core.verify.verdict import works_without_runtime_setup
 from trialboot.core.words import SAME_FAULT, Outcome, Phase
 
 
@@ -231,6 +232,9 @@ def _on_worse_verdict_after_rollback(trial: Trial, event: Judgement) -> Decision
         trial, why = control.with_shared_fault(trial, verdict), f"{SAME_FAULT}: {reason}"
     elif candidates & own:
         why = f"the known-good has only a part of the candidate's faults: {reason}"
+    if works_without_runtime_setup(verdict.checks):
+        why = f"{why}; any reboot may lose that, and the node works, so it is not kept cordoned"
+        return _end_rollback(trial, event.at, "NetworkWorse", why)
     if not verdict.elsewhere:
         return mark_stranded(trial, event.at, why)
     why = f"{why}; its cause may lie outside this node, which is not kept cordoned"

@@ -21,11 +21,13 @@ from trialboot.core.verify.cluster_checks import (
 )
 from trialboot.core.verify.comparison import (
     CHANGED,
+    SPARE,
     ComparisonContext,
     build_comparison_context,
     can_check_promise_now,
     drop_ignored_items,
     is_ephemeral_link,
+    is_spare_link,
     split_failures_and_notes,
 )
 from trialboot.core.verify.contract import (
@@ -40,12 +42,14 @@ from trialboot.core.verify.earlier_failures import (
     mark_undecided_if_failed_earlier,
     update_known_failures,
 )
+from trialboot.core.verify.extras import mark_runtime_only_losses
 from trialboot.core.verify.facts import Network, Observation, empty_if_unknown
 from trialboot.core.verify.host_checks import build_host_checks
 from trialboot.core.verify.network_policy import check_network_policy
 from trialboot.core.verify.network_summary import summarize_network
 from trialboot.core.verify.promises import MacOrigins, NodeLink, PodPorts, PromisedSysctl
 from trialboot.core.verify.running import check_cni_agents
+from trialboot.core.verify.services import check_services
 from trialboot.core.verify.verdict import NOT_TRIED, UNPROMISED, Check, Finding, make_check
 
 _FORWARDING: Final = ("net.ipv4.ip_forward", "net.ipv?.conf.*.forwarding")
@@ -79,10 +83,12 @@ def compare_with_contract(
     )
     agents = check_cni_agents(case.contract.cni, seen.cni, amendments.pin)
     policy = [check_network_policy(case, seen.enforcers)] if case.contract.policies else []
-    checks = (*build_network_checks(case), agents, *policy)
+    checks = (*mark_runtime_only_losses(build_network_checks(case), case), agents, *policy)
     failures = update_known_failures(failures, checks, case, seen.cni)
     work = build_cluster_checks(case.contract, seen.cluster, on_trial=on_trial, pinned=case.pinned)
     host = build_host_checks(case.contract, seen.host, on_trial=on_trial, pinned=case.pinned)
+    if contract.services:
+        host += (check_services(contract.services, seen.services),)
     return (*mark_undecided_if_failed_earlier(checks, failures), *work, *host), failures
 
 
@@ -134,7 +140,8 @@ def _check_links(case: ComparisonContext) -> Check:
             if is_ephemeral_link(case, promised) and not promise_matches_any_pattern(
                 promised, case.pinned
             ):
-                notes.append(f"{words} (it comes with pods, programs or other nodes)")
+                why = "it comes with pods, programs or other nodes"
+                notes.append(f"{words} ({SPARE if is_spare_link(case, promised.name) else why})")
             else:
                 failed.append(Finding(promised.subject, words))
         elif promised.master and not link.master:

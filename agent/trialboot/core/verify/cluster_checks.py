@@ -101,10 +101,17 @@ def mark_pods_and_resources_as_awaited(checks: Sequence[Check]) -> tuple[Check, 
     """Return the checks with pods and resources that are not up marked as merely awaited.
 
     Packets are sent without waiting for them, because a dead Service may be why they are not up.
+    They also show whether a node works without what was set up by hand. But they do wait for a
+    pod that its controller delays: it may be the one that forwards them.
     """
     return tuple(
         replace(check, waits=True)
-        if check.name in CHECKS[1:] and check.answer is not CheckAnswer.PASS
+        if check.is_runtime_only
+        or (
+            check.name in CHECKS[1:]
+            and check.answer is not CheckAnswer.PASS
+            and not (check.answer is CheckAnswer.NO_VERDICT and check.is_busy)
+        )
         else check
         for check in checks
     )
@@ -191,7 +198,7 @@ def _check_workloads(
     losses: list[tuple[Promise, str]] = list(
         _find_container_start_failures(contract.running_pods, view)
     )
-    excused, untried, young, up = [], [], [], []
+    excused, untried, young, delayed, up = [], [], [], [], []
     for promised in contract.workloads:
         pods = [pod for pod in view.pods if pod.workload == promised.name]
         healthy = [pod for pod in pods if is_pod_up(pod) and not is_crash_looping(pod)]
@@ -201,6 +208,8 @@ def _check_workloads(
                 promised, strict
             ):
                 young.append(f"{promised.name} has just started")
+        elif _awaits_controller(pods) and promise_matches_any_pattern(promised, strict):
+            delayed.append(f"{promised.name} waits for its controller, after the shutdown")
         elif any(map(_is_pod_blocked_until_verdict, pods)):
             excused.append(f"{promised.name} waits for the end of the trial")
         elif promise_matches_any_pattern(promised, pinned):
@@ -216,7 +225,7 @@ def _check_workloads(
         CheckName.WORKLOADS,
         failed,
         [*notes, *excused],
-        young,
+        [*young, *delayed],
         idle="" if contract.workloads or contract.running_pods else UNPROMISED,
         state=", ".join(up) if "*" in strict else "",
     )
@@ -225,12 +234,22 @@ def _check_workloads(
     late = [pod for pods in lost.values() for pod in pods]
     return replace(
         check,
-        may_recover=bool(young) and not failed,
+        may_recover=bool(young) and not failed and not delayed,
         untried=tuple(untried),
         clear=refused,
         is_proof=bool(refused),
-        is_busy=any(map(_is_pulling_or_building, late)) or _is_driver_due(late, contract, view),
+        is_busy=bool(delayed)
+        or any(map(_is_pulling_or_building, late))
+        or _is_driver_due(late, contract, view),
     )
+
+
+def _awaits_controller(pods: Sequence[NodePod]) -> bool:
+    """Return whether a DaemonSet has only pods that a graceful shutdown has ended.
+
+    Its controller replaces them after a pause, which doubles with each one, up to 15 minutes.
+    """
+    return bool(pods) and all(p.is_shut_down and p.workload.startswith("daemonset ") for p in pods)
 
 
 def _is_pulling_or_building(pod: NodePod) -> bool:
@@ -322,7 +341,7 @@ def _find_container_start_failures(
     promises: Sequence[RunningPods], view: ClusterView
 ) -> Iterator[tuple[Promise, str]]:
     """Yield a loss if pods that ran before are still here, and none in the pod network starts."""
-    pods = [pod for pod in view.pods if not pod.in_host_network]
+    pods = [pod for pod in view.pods if not (pod.in_host_network or pod.is_shut_down)]
     if any(map(_has_run, pods)):
         return
     for promised in promises:

@@ -64,7 +64,7 @@ class NodePod:
     """One pod that is bound to this node, and is neither complete nor being deleted."""
 
     LEFT_OUT: ClassVar[frozenset[str]] = frozenset(
-        {"release", "restarted_at", "is_dns", "has_sandbox"}
+        {"release", "restarted_at", "is_dns", "has_sandbox", "is_shut_down"}
     )
 
     uid: str
@@ -92,6 +92,8 @@ class NodePod:
     """It belongs to the cluster's DNS."""
     has_sandbox: bool = False
     """This host has a process of the pod, so its volumes and its network are set up."""
+    is_shut_down: bool = False
+    """The kubelet has ended or rejected it for a shutdown. Only its controller can replace it."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)

@@ -43,6 +43,7 @@ from trialboot.core.verify.promises import (
     Role,
 )
 from trialboot.core.verify.route_summary import OUTPUT
+from trialboot.core.verify.static_routes import with_static_protocol
 from trialboot.core.verify.sysctls import (
     links_with_newly_strict_rp_filter,
     rename_sysctl_interface,
@@ -51,6 +52,7 @@ from trialboot.core.verify.verdict import Finding
 
 CHANGED: Final = "the CNI itself was changed"
 ITS_LINK: Final = "its link comes with pods, programs or other nodes"
+SPARE: Final = "a spare link: it had no routable address"
 _LOOPBACK: Final = "lo"
 _P = TypeVar("_P", bound=Promise)
 
@@ -102,15 +104,23 @@ def build_comparison_context(
     `cni` is the one that runs now; its unknown fields count as unchanged. Raises `ValueError`,
     naming the amendment that cannot be parsed.
     """
-    contract = apply_amendments(contract, amendments)
-    now = summarize_network(network, young, frozenset(link.name for link in contract.links))
+    static = {route.destination for route in contract.static_routes}
+    routes = (*contract.routes, *contract.static_routes)
+    contract = apply_amendments(replace(contract, routes=routes, static_routes=()), amendments)
+    now = summarize_network(
+        with_static_protocol(network, static),
+        young,
+        frozenset(link.name for link in contract.links),
+    )
     renames = (
         {} if isinstance(now.links, Unknown) else _detect_link_renames(contract.links, now.links)
     )
     programs = [role.program for role in (*contract.roles, *(p.role for p in contract.pod_roles))]
     profiles = detect_cni_profiles(contract.cni.plugins, contract.cni.agents)
     owners = owners_of_pod_network_programs(programs, (profile.name for profile in profiles))
-    contract = _rename_links_in_contract(contract, renames)
+    if renames:  # verdicts use the new names, so the operator may do that too
+        renamed = _rename_links_in_contract(contract, renames)
+        contract = apply_amendments(renamed, Amendments(ignore=amendments.ignore))
     defaults = [r for r in contract.routes if r.destination == "default" and r.table == MAIN]
     uplinks = frozenset(route.link for route in defaults)
     strict = _uplinks_with_strict_rp_filter(contract, now, uplinks)
@@ -287,6 +297,12 @@ def _owner_has_other_programs(case: ComparisonContext, item: Role | PodRole, own
     else:
         attached = [*empty_if_unknown(case.now.roles), *(p.role for p in on_pods)]
     return any(bpf_program_owner(role.program) == owner for role in attached)
+
+
+def is_spare_link(case: ComparisonContext, name: str) -> bool:
+    """Return whether a device carried nothing of this host, like the USB link to a BMC."""
+    link = case.promised_links.get(name)
+    return link is not None and not link.kind and not link.lasting
 
 
 def is_ephemeral_link(case: ComparisonContext, link: NodeLink) -> bool:

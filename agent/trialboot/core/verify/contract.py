@@ -58,6 +58,8 @@ from trialboot.core.verify.promises import (
     Role,
     Tunnels,
 )
+from trialboot.core.verify.services import learn_services
+from trialboot.core.verify.static_routes import find_static_destinations, with_static_protocol
 
 FORMAT: Final = 2
 """Format 1 had no CNI, neighbours, sysctls, pod routes or MACs; its files can still be read."""
@@ -97,7 +99,9 @@ class Contract:
     """
 
     SKIPS_UNKNOWN: ClassVar[bool] = True
-    LEFT_OUT: ClassVar[frozenset[str]] = frozenset({"policies"})
+    LEFT_OUT: ClassVar[frozenset[str]] = frozenset(
+        {"policies", "static_routes", "virtual_functions", "services"}
+    )
 
     format: int
     learned_at: Timestamp
@@ -134,6 +138,12 @@ class Contract:
     raids: tuple[RaidMembers, ...] = ()
     kernel_health: tuple[KernelHealth, ...] = ()
     policies: tuple[PolicyEnforcer, ...] = ()
+    static_routes: tuple[NodeRoute, ...] = ()
+    """Compared like `routes`. Among those, 0.5.0 and older would find them gone."""
+    virtual_functions: tuple[str, ...] = ()
+    """The bus addresses of the links that are SR-IOV functions."""
+    services: tuple[str, ...] = ()
+    """The services that ran. One that fails is named, but never judged."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -167,11 +177,13 @@ def learn_contract(
 
     Nothing is learned from `young` links, because their pods may still be being set up.
     """
-    summary = summarize_network(network, young)
+    static = find_static_destinations(network, has_cni=bool(cni.plugins or cni.agents))
+    summary = summarize_network(with_static_protocol(network, static), young)
     parts: dict[str, Any] = {f.name: getattr(summary, f.name) for f in fields(summary)}
     for name, part in parts.items():
         if isinstance(part, Unknown):
             return Unknown(f"{_PART_LABELS.get(name, name)}: {part.why}")
+    routes = parts.pop("routes")
     return Contract(
         format=FORMAT,
         learned_at=at,
@@ -179,6 +191,8 @@ def learn_contract(
         kernel=kernel,
         cni=cni,
         modules=modules,
+        routes=tuple(route for route in routes if route.destination not in static),
+        static_routes=tuple(route for route in routes if route.destination in static),
         **parts,
     )
 
@@ -193,7 +207,10 @@ def with_non_network_promises(
 
     A part that cannot be read, as while the API server is away, keeps its lines from `old`.
     """
+    virtual = {x.address for x in empty_if_unknown(seen.host.devices) if x.is_virtual_function}
     parts: dict[str, Any] = {
+        "virtual_functions": tuple(link.bus for link in fresh.links if link.bus in virtual),
+        "services": learn_services(seen.services, old.services if old else ()),
         **learn_cluster_promises(seen.cluster),
         "devices": learn_device_promises(seen.host),
         "mounts": learn_mount_promises(seen.host),
@@ -289,8 +306,29 @@ def promise_matches_any_pattern(promise: Promise, patterns: tuple[str, ...]) -> 
 
 
 def line_matches_any_pattern(line: str, patterns: tuple[str, ...]) -> bool:
-    """Return whether one of the operator's patterns matches, or is, this line."""
-    return any(line == pattern or fnmatchcase(line, pattern) for pattern in patterns)
+    """Return whether one of the operator's patterns matches this subject, or is its line.
+
+    What follows the subject in a printed line is not compared, because values change.
+    """
+    printed = (f"{line}: ", f"{line} = ", f"{line}  (")
+    return any(
+        line == one or one.startswith(printed) or fnmatchcase(line, one) for one in patterns
+    )
+
+
+def find_unmatched_patterns(
+    contract: Contract, amendments: Amendments, others: Iterable[str] = ()
+) -> list[tuple[str, str]]:
+    """Return key and pattern of each `ignore` or `pin` that matches nothing, nor `others`."""
+    whole = apply_amendments(contract, Amendments(add=amendments.add))
+    subjects = [*(subject for subject, _ in contract_lines_with_subjects(whole)), *others]
+    return [
+        (key, pattern)
+        for key, patterns in (("ignore", amendments.ignore), ("pin", amendments.pin))
+        for pattern in patterns
+        if not any(line_matches_any_pattern(subject, (pattern,)) for subject in subjects)
+        if not any(promise_matches_any_pattern(one, (pattern,)) for one in iter_promises(whole))
+    ]
 
 
 def apply_amendments(contract: Contract, amendments: Amendments) -> Contract:

@@ -17,6 +17,7 @@ MAIN: Final = 254
 """The table that most routes are in."""
 _NO_NEIGHBOURS: Final = Unknown("neighbours were not read")
 _NO_SYSCTLS: Final = Unknown("sysctls were not read")
+_NO_SERVICES: Final = Unknown("services were not read")
 _NO_HOST: Final = HostState()
 _NO_PODS: Final = Unknown("pods were not counted")
 
@@ -261,6 +262,15 @@ class Cni:
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
+class Services:
+    """The names of the host's systemd services, by their state."""
+
+    active: tuple[str, ...] = ()
+    failed: tuple[str, ...] = ()
+    """With those that wait to be restarted."""
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
 class Observation:
     """One sample of a verification."""
 
@@ -277,3 +287,4 @@ class Observation:
     host: HostState = _NO_HOST
     enforcers: tuple[str, ...] | Unknown = ()
     """The controllers whose rules for NetworkPolicy are in the kernel."""
+    services: Services | Unknown = _NO_SERVICES

@@ -45,6 +45,7 @@ _KUBE_VIP: Final = "vip-"
 _CONTAINERS: Final = frozenset({"veth", "netkit"})
 _HOOKS_WITHOUT_NAMESPACE: Final = frozenset({"netfilter", "sockmap"})
 """Hooks for which bpf(2) does not show the network namespace: a pod's looks like the node's."""
+_LINK_LOCAL: Final = ("169.254.", "fe80:", "ff00:")
 _T = TypeVar("_T")
 _F = TypeVar("_F")
 
@@ -109,7 +110,9 @@ def summarize_network(
             attachments, lambda part: _summarize_pod_roles(part, pod_class_if_settled)
         ),
         pods=_summarize_if_known(links, lambda part: _count_pod_links(part, pod_class)),
-        links=_summarize_if_known(links, lambda part: _summarize_node_links(part, pod_class)),
+        links=_summarize_if_known(
+            links, lambda part: _summarize_node_links(part, pod_class, _find_spare_links(network))
+        ),
         mac_origins=_summarize_pod_mac_origins(empty_if_unknown(links), pod_class),
         routes=route_summary.summarize_node_routes(network, pod_class),
         remote_routes=route_summary.count_remote_routes(routes, pod_class),
@@ -217,7 +220,21 @@ def _count_pod_links(links: tuple[Link, ...], class_of: PodClass) -> tuple[tuple
     return tuple(sorted(present.items()))
 
 
-def _summarize_node_links(links: tuple[Link, ...], class_of: PodClass) -> tuple[NodeLink, ...]:
+def _find_spare_links(network: Network) -> set[str]:
+    """Return the devices without a master, whose addresses and routes are all link-local."""
+    if isinstance(network.addresses, Unknown) or isinstance(network.routes, Unknown):
+        return set()
+    used = {
+        "lo",
+        *(one.link for one in network.addresses if not one.address.startswith(_LINK_LOCAL)),
+        *(one.link for one in network.routes if not one.destination.startswith(_LINK_LOCAL)),
+    }
+    return {x.name for x in empty_if_unknown(network.links) if not (x.kind or x.master)} - used
+
+
+def _summarize_node_links(
+    links: tuple[Link, ...], class_of: PodClass, spare: set[str]
+) -> tuple[NodeLink, ...]:
     node = [
         link for link in links if class_of(link.name) is None and not is_temporary_link(link.name)
     ]
@@ -231,7 +248,7 @@ def _summarize_node_links(links: tuple[Link, ...], class_of: PodClass) -> tuple[
                 mac=link.permanent_mac or link.mac,
                 bus=link.bus,
                 mtu=link.mtu,
-                lasting=_is_persistent_link(link, bridges, plain),
+                lasting=link.name not in spare and _is_persistent_link(link, bridges, plain),
                 master=link.master if _is_persistent_link(link, bridges, plain) else "",
             )
             for link in node

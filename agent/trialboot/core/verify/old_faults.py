@@ -9,10 +9,10 @@ from dataclasses import dataclass, replace
 from typing import Final
 
 from trialboot.core.verify.comparison import ComparisonContext
-from trialboot.core.verify.contract import promise_matches_any_pattern
+from trialboot.core.verify.contract import line_matches_any_pattern
+from trialboot.core.verify.extras import extra_network_subjects
 from trialboot.core.verify.pings import Group, subjects_for_ping_groups
 from trialboot.core.verify.proof import TARGETS
-from trialboot.core.verify.reach import subjects_created_by_agents
 from trialboot.core.verify.verdict import NOT_TRIED, Check, CheckAnswer, Verdict, broken_subjects
 
 _BROKEN_BEFORE: Final = "it was broken before the reboot"
@@ -35,18 +35,10 @@ def find_bearable_faults(verdict: Verdict, case: ComparisonContext) -> frozenset
     A node needs its uplink, all that its CNI makes, and all that the operator demands. An oops
     ends with its boot, and the operator's targets are left out one by one.
     """
-    contract = case.contract
-    bridges = {link.name for link in contract.links if not link.lasting}
-    needed = {"lo", *bridges, *case.default_links}
-    own = (
-        *(link for link in contract.links if link.name not in needed),
-        *(r for r in contract.routes if r.destination != "default" and r.link not in bridges),
-        *contract.rules,
-    )
-    spare = {one.subject for one in own if not promise_matches_any_pattern(one, case.pinned)}
-    spare = spare.difference(subjects_created_by_agents(contract)).union(_FILTERED)
+    filtered = (one for one in _FILTERED if not line_matches_any_pattern(one, case.pinned))
+    spare = extra_network_subjects(case).union(filtered)
     broken = broken_subjects(verdict.checks) - {TARGETS}
-    broken -= {one.subject for one in contract.kernel_health}
+    broken -= {one.subject for one in case.contract.kernel_health}
     return None if broken - spare else frozenset(broken)
 
 

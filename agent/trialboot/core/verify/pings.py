@@ -6,7 +6,7 @@ of its members answers, although known ones did before.
 """
 
 import re
-from collections.abc import Iterable, Iterator
+from collections.abc import Collection, Iterable, Iterator
 from dataclasses import dataclass
 from typing import Final, NamedTuple
 
@@ -185,6 +185,17 @@ def contract_lines_for_ping_baseline(before: tuple[str, ...]) -> Iterator[tuple[
             if names := targets_in_ping_baseline(before, group, family):
                 subject = subject_for_ping_group(group, family)
                 yield subject, f"{subject}: {', '.join(names)}"
+
+
+def without_ping_groups(before: tuple[str, ...], subjects: Collection[str]) -> tuple[str, ...]:
+    """Return the stored lines without those of the groups that have these subjects."""
+    prefixes = tuple(
+        _baseline_line_prefix(group, family)
+        for group in Group
+        for family in FAMILIES
+        if subject_for_ping_group(group, family) in subjects
+    )
+    return tuple(line for line in before if not line.startswith(prefixes))
 
 
 def is_ping_baseline_line(line: str) -> bool:

@@ -93,7 +93,7 @@ class NodeLink(Promise):
     bus: str = ""
     mtu: int = 0
     lasting: bool = True
-    """False if it comes and goes with containers or programs: a bridge of pods."""
+    """False if it comes and goes with containers or programs, as a bridge of pods; or is spare."""
     master: str = ""
     """The bridge or bond that a lasting link belongs to."""
 

@@ -15,9 +15,11 @@ from trialboot.core.verify.cni import is_inter_node_link
 from trialboot.core.verify.comparison import (
     CHANGED,
     ITS_LINK,
+    SPARE,
     ComparisonContext,
     drop_ignored_items,
     is_missing_link_excused,
+    is_spare_link,
     split_failures_and_notes,
 )
 from trialboot.core.verify.contract import promise_matches_any_pattern
@@ -61,6 +63,9 @@ _POD_LINK_KINDS: Final = frozenset({"veth", "openvswitch"})
 """Kinds of devices, besides pod bridges, through which a node reaches its own pods."""
 _HOST: Final = frozenset({"32", "128"})
 """Prefix lengths of a single address."""
+_DEFAULT_TABLES: Final = frozenset({253, 254, 255})
+_IPV6_LOOPBACK: Final = ("lo", "::1/128")
+"""Link and destination of a route that only some kernels make, and only with IPv6."""
 _MTU: Final = "mtu "
 _Own = TypeVar("_Own", NodeRoute, NodeRule)
 _ENTRY_NAMES: Final[dict[type, str]] = {
@@ -78,6 +83,7 @@ def check_routes(case: ComparisonContext) -> Check:
     moving = kernel_routes_for_virtual_ips(case.network)
     lost, new = _find_lost_and_new_entries(case.contract.routes, now)
     lost = [route for route in lost if (route.link, route.destination) not in moving]
+    lost = [route for route in lost if (route.link, route.destination) != _IPV6_LOOPBACK]
     siblings: dict[tuple[str, int, int], list[NodeRoute]] = {}
     for route in now:
         if route.destination != OWN_PODS:
@@ -161,6 +167,8 @@ def _why_missing_route_excused(
 
     `siblings` are the current routes with the same link, family and table.
     """
+    if is_spare_link(case, route.link):
+        return SPARE
     if is_missing_link_excused(case, route.link):
         return ITS_LINK
     if is_inter_node_link(route.link):
@@ -284,6 +292,9 @@ def check_rules(case: ComparisonContext) -> Check:
     if isinstance(now, Unknown):
         return make_check(CheckName.RULES, undecided=[f"rules: {now.why}"])
     lost, new = _find_lost_and_new_entries(case.contract.rules, now)
+    # The kernel's own rules come and go with their family. A single one was deleted by somebody.
+    families = {rule.family for rule in now}
+    lost = [rule for rule in lost if rule.family in families or not _is_default_rule(rule)]
     excuse = _make_missing_rule_explainer(case, now)
     missing = [(rule, f"rule {rule} is gone", excuse(rule)) for rule in lost]
     failed, notes = split_failures_and_notes(case, missing)
@@ -292,6 +303,12 @@ def check_rules(case: ComparisonContext) -> Check:
         case, case.contract.pod_rules, _select_pod_rules_to_compare(case)
     )
     return make_check(CheckName.RULES, [*failed, *uncovered], [*notes, *excused])
+
+
+def _is_default_rule(rule: NodeRule) -> bool:
+    """Return whether the kernel makes a rule by itself: `from all lookup main` and the like."""
+    selectors = (rule.source, rule.destination, rule.mark, rule.input_link)
+    return rule.table in _DEFAULT_TABLES and not any(selectors) and rule.more in {(), NOT_LEARNED}
 
 
 def _select_pod_rules_to_compare(case: ComparisonContext) -> tuple[PodRules, ...] | Unknown:

@@ -35,7 +35,7 @@ class Check:
 
     STORED_KEYS: ClassVar[dict[str, str]] = {"conclusive": "proof", "may_recover": "mends"}
     LEFT_OUT: ClassVar[frozenset[str]] = frozenset(
-        {"idle", "untried", "clear", "is_proof", "is_busy"}
+        {"idle", "untried", "clear", "is_proof", "is_busy", "is_runtime_only"}
     )
 
     name: str
@@ -65,6 +65,8 @@ class Check:
     """The kernel or the node itself shows this failure. What is late or silent is no proof."""
     is_busy: bool = False
     """Work that this check waits for visibly goes on, such as a pull or a driver's build."""
+    is_runtime_only: bool = False
+    """All that is broken may have been set up by hand, so that any reboot loses it."""
 
 
 def is_check_idle(check: Check) -> bool:
@@ -76,6 +78,12 @@ def broken_subjects(checks: Iterable[Check]) -> set[str]:
     """Return the subjects of the broken promises; for a check outside the contract, its name."""
     failed = [check for check in checks if check.answer is CheckAnswer.FAIL]
     return {subject for check in failed for subject in check.broken or (check.name,)}
+
+
+def works_without_runtime_setup(checks: Sequence[Check]) -> bool:
+    """Return whether a node lacks only what any reboot loses, and its pings were judged too."""
+    rest = [check for check in checks if not check.is_runtime_only]
+    return not broken_subjects(rest) and any(check.name == CheckName.PROOF for check in rest)
 
 
 class Finding(NamedTuple):

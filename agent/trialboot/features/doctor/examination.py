@@ -32,6 +32,7 @@ from trialboot.features.load_test.rules.result import LoadTest, Manifest, descri
 from trialboot.features.rehearsal.last_result import has_qemu
 from trialboot.features.rehearsal.outlook import take_snapshot_and_read_outlook
 from trialboot.host.door import Host
+from trialboot.host.systemd import is_booted_with_systemd, read_unit_property
 from trialboot.loaders import safety_facts
 from trialboot.loaders.choice import loader_for_menu
 from trialboot.loaders.entries import require_bootable_entry
@@ -57,6 +58,7 @@ _BOARD_SECONDS: Final = 3.0
 
 def read_host_facts(host: Host) -> DoctorFacts:
     """Read all facts that decide which failures of a trial this host undoes."""
+    is_being_kept = _is_loader_being_written(host)
     menu = read_menu(host)
     loader = loader_for_menu(host, menu)
     config = _read_or_unknown(lambda: read_config(host))
@@ -68,6 +70,7 @@ def read_host_facts(host: Host) -> DoctorFacts:
     reads_grub_cfg = controlled not in {"", SYSTEMD_BOOT}
     now, last = host.now().timestamp(), known.drilled
     settings = Config() if isinstance(config, Unknown) else config
+    is_being_kept |= _is_loader_being_written(host)  # it may have begun meanwhile
     api = _create_api_client(host, config)
     is_rpm = safeguards.uses_rpm(host)
     is_this_boot = known.boot == _read_or_unknown(host.boot_id)
@@ -90,7 +93,7 @@ def read_host_facts(host: Host) -> DoctorFacts:
         protection=_read_protection(menu, loader),
         kept=decision
         if isinstance(decision, Unknown)
-        else _build_known_good_facts(known, outlook),
+        else _build_known_good_facts(known, outlook, is_being_kept=is_being_kept),
         unread_running=_why_unknown(outlook if isinstance(outlook, Unknown) else outlook.running),
         provisional="" if isinstance(outlook, Unknown) else outlook.provisional,
         unread_wanted=_why_unknown(outlook if isinstance(outlook, Unknown) else outlook.wanted),
@@ -130,6 +133,13 @@ def read_host_facts(host: Host) -> DoctorFacts:
         keepers=read_crash_capture_support(host),
         no_trial=why_trial_must_wait_for_contract(host) if os.geteuid() == 0 else None,
     )
+
+
+def _is_loader_being_written(host: Host) -> bool:
+    state = is_booted_with_systemd(host) and _read_or_unknown(
+        lambda: read_unit_property(host, "trialboot-pin.service", "Unit", "ActiveState")
+    )
+    return bool(state == "activating")
 
 
 def _read_or_unknown(read: Callable[[], _T]) -> _T | Unknown:
@@ -176,7 +186,9 @@ def _find_wanted_entry_if_bootable(host: Host, menu: Menu | Unknown) -> MenuEntr
     return wanted.entry
 
 
-def _build_known_good_facts(trial: Trial, outlook: Outlook | Unknown) -> KnownGoodFacts | None:
+def _build_known_good_facts(
+    trial: Trial, outlook: Outlook | Unknown, *, is_being_kept: bool
+) -> KnownGoodFacts | None:
     good = desired_loader(trial).default or trial.known_good
     if good is None:
         return None
@@ -186,6 +198,7 @@ def _build_known_good_facts(trial: Trial, outlook: Outlook | Unknown) -> KnownGo
         pinned=trial.pinned,
         damage=outlook if isinstance(outlook, Unknown) else outlook.damage,
         entry_has_booted=isinstance(outlook, Unknown) or bool(outlook.kept_boots),
+        is_being_kept=is_being_kept,
     )
 
 

@@ -129,6 +129,8 @@ def check_known_good(host: DoctorFacts) -> DoctorRow:
 
 def _check_pinned_known_good(host: DoctorFacts, kept: KnownGoodFacts) -> DoctorRow:
     """Judge the known-good that is the boot loader's default."""
+    if kept.is_being_kept:
+        return note(f"{kept.release} is being kept: ask again in a minute")
     if isinstance(kept.damage, Unknown):
         text = f"{kept.release} is kept; whether it is intact is not known: {kept.damage.why}"
         return unknown(text, _sudo_hint(host))
@@ -201,7 +203,8 @@ def _check_known_good_entry_in_menu(host: DoctorFacts, menu: Menu) -> DoctorRow:
         return fine("none is needed yet; nothing sorts before it")
     if menu.known_good != kept.fingerprint or not menu.entries:
         text = "the menu has no entry for the known-good"
-        return lowers(text, "systemctl restart trialbootd: it installs the entry again")
+        lack = lowers(text, "systemctl restart trialbootd: it installs the entry again")
+        return note("it is being written") if kept.is_being_kept else lack
     first = min(menu.entries, key=lambda entry: entry.place)
     # With boot entries the machine id decides the order, as the loader's notes say.
     if menu.loader != GRUB_BLS and menu.default_spec == SAVED and first.id != KNOWN_GOOD:

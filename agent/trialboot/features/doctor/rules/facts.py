@@ -66,6 +66,8 @@ class KnownGoodFacts:
     """What has changed since it was kept, by hash."""
     entry_has_booted: bool = True
     """This host has booted from our entry, with this or an earlier known-good; True if unknown."""
+    is_being_kept: bool = False
+    """The daemon is just writing its files and its entry."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)

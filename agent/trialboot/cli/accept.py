@@ -1,0 +1,179 @@
+"""Implements `trialboot accept`: a loss was intended, and no longer counts against a boot."""
+
+import json
+import shlex
+from collections.abc import Callable, Sequence
+from difflib import get_close_matches
+from typing import Any, Final
+
+from trialboot.cli.daemon import call_daemon, require_root
+from trialboot.cli.terminal import print_message_to_stderr
+from trialboot.config import read_config_ignoring_errors
+from trialboot.core.errors import HostError
+from trialboot.core.verify.contract import Contract, line_matches_any_pattern, parse_promise_line
+from trialboot.core.verify.losses import (
+    UNUSED_DAYS,
+    Acceptance,
+    LastLosses,
+    covered_lines,
+    frees_failed_trial,
+    uncovered_subjects,
+)
+from trialboot.core.words import Outcome, Phase
+from trialboot.host import systemd
+from trialboot.host.door import Host
+from trialboot.report.blame import verdict_reasons_and_evidence
+from trialboot.report.rows import AT_REST
+from trialboot.verify.amendments import PATH, read_amendments_file
+from trialboot.verify.contract_store import load_newest_contract
+from trialboot.verify.loss_store import read_baseline_lines
+from trialboot.writers import store
+
+State = dict[str, Any]
+_NOT_SOUND: Final = 1
+_ARMING_SECONDS: Final = 120.0
+"""How long to wait for the trial to be prepared, and for the fleet's answer."""
+_PAUSE: Final = 1.0
+
+
+def accept_command(host: Host, *, lines: Sequence[str], undo: bool) -> int:
+    """Accept losses, judge this boot again, and retry an update that has failed only by them.
+
+    Returns 1 if this boot is still not sound. Raises `TrialbootError`.
+    """
+    require_root()
+    state, last = _query_state(host), store.load_last_losses(host)
+    if undo:
+        return _withdraw_acceptances(host, lines)
+    accepted = _store_acceptances(host, lines, last)
+    before = store.JUDGEMENT.load(host)
+    _restart_verification(host)
+    if last.now and (rest := uncovered_subjects(last.now.subjects, accepted)):
+        print_message_to_stderr(f"still broken: {', '.join(rest)}; see «trialboot status»")
+        return _NOT_SOUND
+    if not _is_in_order(state):
+        state = _wait_for_verdict(host, before)
+        if not _is_in_order(state):
+            why = "".join(verdict_reasons_and_evidence(state["verdict"])[:1]) or state["meaning"]
+            print_message_to_stderr(f"this node is not sound yet: {why}; see «trialboot status»")
+            return _NOT_SOUND
+        print_message_to_stderr("this boot is sound")
+    failed = state["condemned"][-1] if state["condemned"] else None
+    if failed and frees_failed_trial(last, failed["at"], accepted):
+        _retry_update(host, failed["release"])
+    elif failed and state["phase"] == Phase.RECOVERED:
+        print_message_to_stderr(
+            f"{failed['release']} was rolled back for more than that: see «trialboot why»"
+        )
+    elif not last.now:
+        print_message_to_stderr(f"if it is not lost within {UNUSED_DAYS} days, it counts again")
+    return 0
+
+
+def _store_acceptances(host: Host, lines: Sequence[str], last: LastLosses) -> list[str]:
+    """Add lines to the accepted ones, and return the subjects of all."""
+    contract = load_newest_contract(host)
+    if not isinstance(contract, Contract):
+        raise HostError("there is no baseline to drop that from: see «trialboot contract»")
+    baseline = read_baseline_lines(host, contract)
+    # A verdict names a renamed link by its new name.
+    offered = (x for x in (last.now, last.trial) if x and x.may_be_intended)
+    known = [*(subject for subject, _ in baseline), *(s for x in offered for s in x.subjects)]
+    subjects = _select_subjects(lines, known, "is no line of «trialboot contract»")
+    _refuse_pinned_lines(host, set(known).difference(uncovered_subjects(known, subjects)))
+    kept = [one for one in store.load_acceptances(host) if one.subject not in subjects]
+    new = [
+        Acceptance(subject=subject, at=host.timestamp(), lines=covered_lines(subject, baseline))
+        for subject in subjects
+    ]
+    store.ACCEPTED.save(host, (*kept, *new))
+    for one in new:
+        for line in one.lines or [one.subject]:
+            print_message_to_stderr(f"accepted: {line}")
+    return [one.subject for one in (*kept, *new)]
+
+
+def _select_subjects(lines: Sequence[str], known: Sequence[str], lack: str) -> list[str]:
+    """Return the subjects that lines or patterns name. Raises `HostError` if one names none."""
+    subjects: set[str] = set()
+    for line in lines:
+        found = [subject for subject in known if line_matches_any_pattern(subject, (line,))]
+        if not found:
+            similar = get_close_matches(line, known, 1, 0.5)
+            hint = "".join(f". Did you mean {shlex.quote(one)}?" for one in similar)
+            raise HostError(f"nothing was done: «{line}» {lack}{hint}")
+        subjects.update(found)
+    return sorted(subjects)
+
+
+def _refuse_pinned_lines(host: Host, subjects: set[str]) -> None:
+    written = read_amendments_file(host)
+    pinned = (*written.pin, *(parse_promise_line(line).subject for line in written.add))
+    for subject in sorted(subjects):
+        if line_matches_any_pattern(subject, pinned):
+            raise HostError(f"nothing was done: {PATH} demands «{subject}»; remove it there first")
+
+
+def _withdraw_acceptances(host: Host, lines: Sequence[str]) -> int:
+    accepted = store.load_acceptances(host)
+    subjects = _select_subjects(lines, [one.subject for one in accepted], "is not accepted")
+    store.ACCEPTED.save(host, tuple(one for one in accepted if one.subject not in subjects))
+    _restart_verification(host)
+    for subject in subjects:
+        print_message_to_stderr(f"counts again: {subject}")
+    return 0
+
+
+def _restart_verification(host: Host) -> None:
+    """Judge this boot afresh: a verification that runs would wait for the loss until its deadline.
+
+    systemd merges the restart into the daemon's job, so the daemon gets the new result.
+    """
+    if _query_state(host)["verifying"]:
+        host.call(*systemd.MANAGER, "TryRestartUnit", "trialboot-verify.service", "replace")
+    call_daemon(host, "Verify")
+
+
+def _wait_for_verdict(host: Host, before: object) -> State:
+    """Return the state after the verdict that follows the stored one, or after its deadline."""
+    print_message_to_stderr("waiting: this boot is being checked again")
+    seconds = read_config_ignoring_errors(host).verify.deadline_seconds + _ARMING_SECONDS
+    return _wait_until(
+        host,
+        seconds,
+        lambda state: (
+            _is_in_order(state)
+            or (not state["verifying"] and store.JUDGEMENT.load(host) != before)
+        ),
+    )
+
+
+def _retry_update(host: Host, release: str) -> None:
+    """Forgive the failure, also on the board, and wait until a reboot would try the update."""
+    call_daemon(host, "Retry")
+    print_message_to_stderr(f"{release} may be tried again")
+    state = _wait_until(
+        host,
+        _ARMING_SECONDS,
+        lambda state: not state["condemned"] and (state["may_reboot"]["answer"] or state["hold"]),
+    )
+    if state["next"] and state["next"]["trial"]:
+        print_message_to_stderr(f"the next reboot tries {state['candidate']['release']}")
+    else:
+        print_message_to_stderr("«trialboot next» shows what the next boot does")
+
+
+def _is_in_order(state: State) -> bool:
+    return state["phase"] in AT_REST and (state["verdict"] or {}).get("outcome") == Outcome.SOUND
+
+
+def _wait_until(host: Host, seconds: float, holds: Callable[[State], bool]) -> State:
+    end = host.monotonic() + seconds
+    while not holds(state := _query_state(host)) and host.monotonic() < end:
+        host.sleep(_PAUSE)
+    return state
+
+
+def _query_state(host: Host) -> State:
+    state: State = json.loads(call_daemon(host, "Status"))
+    return state

@@ -1,0 +1,23 @@
+"""Builds the command with which a reader accepts what a boot has lost."""
+
+import shlex
+from collections.abc import Mapping
+from typing import Any, Final
+
+from trialboot.core.words import Phase
+from trialboot.report.layout import Command
+
+REBOOT_IN_TURN: Final = "trialboot may-reboot && systemctl reboot"
+
+
+def build_accept_command(state: Mapping[str, Any]) -> Command | None:
+    """Return the command, ready to paste; None if nothing is lost that may be intended."""
+    losses = state.get("losses")  # not in older states
+    if not losses or not losses["offered"]:
+        return None
+    command = shlex.join(["trialboot", "accept", *losses["offered"]])
+    # Only a stranded node is still out of service. Any other has to be drained first.
+    if state["phase"] == Phase.STRANDED and losses["frees_update"]:
+        label = "If the loss is intended, accept it and reboot into the update:"
+        return Command(f"{command} && {REBOOT_IN_TURN}", label)
+    return Command(command, "If the loss is intended:")

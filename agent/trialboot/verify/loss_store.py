@@ -1,0 +1,56 @@
+"""Stores what a verdict has found lost, and ends the acceptances that have done their work."""
+
+from dataclasses import replace
+
+from trialboot.core.trial.events import Judgement
+from trialboot.core.verify.comparison import build_comparison_context
+from trialboot.core.verify.contract import Contract, contract_lines_with_subjects
+from trialboot.core.verify.extras import describe_losses
+from trialboot.core.verify.facts import Network, empty_if_unknown
+from trialboot.core.verify.losses import LastLosses, has_acceptance_ended
+from trialboot.core.verify.pings import contract_lines_for_ping_baseline, without_ping_groups
+from trialboot.core.words import Outcome, Phase
+from trialboot.host.door import Host
+from trialboot.verify.amendments import read_contract_amendments
+from trialboot.writers import store
+
+
+def read_baseline_lines(host: Host, contract: Contract) -> list[tuple[str, str]]:
+    """Return subject and line of all that `trialboot contract` prints."""
+    reached = empty_if_unknown(store.REACHED.load(host) or ())
+    return [*contract_lines_with_subjects(contract), *contract_lines_for_ping_baseline(reached)]
+
+
+def store_losses(
+    host: Host, judgement: Judgement, network: Network, contract: Contract | None
+) -> None:
+    """Store the losses of a verdict, for the screens and for `accept`. Raises `StoreError`."""
+    before = store.load_last_losses(host)
+    after = replace(before, now=None)
+    if contract and judgement.verdict.outcome is Outcome.WORSE:
+        case = build_comparison_context(contract, network, read_contract_amendments(host))
+        now = describe_losses(judgement.verdict, case, judgement.at)
+        is_trial = store.read_trial(host).phase is Phase.TRIAL
+        after = LastLosses(now=now, trial=now if is_trial else before.trial)
+    if after != before:
+        store.LOSSES.save(host, after)
+
+
+def end_acceptances(host: Host, learned: Contract) -> None:
+    """Delete the acceptances that a new contract has made needless. Raises `StoreError`."""
+    if not (accepted := store.load_acceptances(host)):
+        return
+    baseline = read_baseline_lines(host, learned)
+    awaits_trial = store.read_trial(host).phase is Phase.ARMED
+    ended = [
+        one
+        for one in accepted
+        if has_acceptance_ended(one, baseline, learned.learned_at, awaits_trial=awaits_trial)
+    ]
+    if not ended:
+        return
+    reached = store.REACHED.load(host)
+    if isinstance(reached, tuple):  # accepted pings are not sent, so their loss is never learned
+        store.REACHED.save(host, without_ping_groups(reached, [one.subject for one in ended]))
+    # The operator may have accepted more meanwhile.
+    store.ACCEPTED.save(host, tuple(x for x in store.load_acceptances(host) if x not in ended))
