@@ -86,8 +86,8 @@ def _find_kubeconfig_in_known_paths(host: Host) -> str:
         present = [path for path in present if _is_kubeconfig(host, PurePosixPath(path))]
     if not present:
         raise ClusterError(
-            "no kubelet credential found: set «node.kubeconfig», or «node.enabled = false» if this "
-            f"host has left its cluster; looked in {', '.join(KNOWN_PATHS)}"
+            "no kubelet credential found: set «node.kubeconfig», or «node.enabled = false» if "
+            f"this host has left its cluster; looked in {', '.join(KNOWN_PATHS)}"
         )
     if len({os.path.realpath(host.path(path)) for path in present}) > 1:
         raise ClusterError(

@@ -139,8 +139,16 @@ class VerdictHandler:
             journal.log(f"not known how long this boot took: {error}")
 
     def _discard_judgement_and_reverify(self, pause: float) -> None:
-        """Delete the stored judgement, for which boot-check waits, and verify after a pause."""
-        store.delete_stored_verdict(self._host)
+        """Delete the stored judgement, for which boot-check waits, and verify after a pause.
+
+        At a shutdown this boot's last verdict takes its place: the CNI's objects are kept by it.
+        """
+        trial, boot = self._runner.decision.trial, self._runner.boot
+        if trial.judged and trial.boot == boot and self._jobs.is_system_going_down():
+            last = Judgement(boot=boot, at=self._host.timestamp(), verdict=trial.judged)
+            store.JUDGEMENT.save(self._host, last)
+        else:
+            store.delete_stored_verdict(self._host)
         self.verifications.record_end(pause)
 
     def _start_verification(self) -> bool:

@@ -70,11 +70,8 @@ def work(host: Host, *, timeout: float = SOCKET_SECONDS) -> None:
         return  # the desired state of another boot may not apply to this one
     config = read_config(host)
     before = store.load_delivered_state(host)
-    if before is None and not _is_meant_for_cluster(host, config):
-        store.NO_CLUSTER.save(host, host.timestamp())
+    if before is None and _note_if_without_cluster(host, config):
         return
-    if host.exists(store.NO_CLUSTER):
-        store.NO_CLUSTER.remove(host)
     summary = _read_node_summary(host, config, desired)
     sent = before.notices if isinstance(before, store.Delivered) else ()
     with (
@@ -118,9 +115,14 @@ def work(host: Host, *, timeout: float = SOCKET_SECONDS) -> None:
         raise RefusedError(why)
 
 
-def _is_meant_for_cluster(host: Host, config: Config) -> bool:
-    """Return whether a host that has never reached an API server should be able to."""
-    return bool(config.node.kubeconfig or config.node.name) or has_traces_of_kubelet(host)
+def _note_if_without_cluster(host: Host, config: Config) -> bool:
+    """Store and return whether a host that has never reached an API server has none to reach."""
+    if not (config.node.kubeconfig or config.node.name or has_traces_of_kubelet(host)):
+        store.NO_CLUSTER.save(host, host.timestamp())
+        return True
+    if host.exists(store.NO_CLUSTER):
+        store.NO_CLUSTER.remove(host)
+    return False
 
 
 def remove_node_labels_and_condition(host: Host) -> None:

@@ -131,7 +131,7 @@ def test_multiple_kubeconfigs_raise_error_that_names_the_setting(bare: Host) -> 
 
 
 def test_error_lists_searched_paths_if_no_kubeconfig_is_found(bare: Host) -> None:
-    with pytest.raises(ClusterError, match="no kubelet credential found; looked in /etc/kuber"):
+    with pytest.raises(ClusterError, match=r"no kubelet credential found: set .* /etc/kuber"):
         find_kubeconfig(bare)
 
 

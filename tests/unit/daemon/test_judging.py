@@ -172,6 +172,24 @@ def test_worse_verdict_during_shutdown_is_ignored(start, caplog) -> None:
     assert "the system goes down: what was being verified is not judged" in caplog.messages
 
 
+@pytest.mark.parametrize("leaving", [True, False])
+def test_only_a_shutdown_leaves_the_last_verdict_stored(start, leaving) -> None:
+    rig = start(TRYING)
+    verify(rig, SOUND)
+    rig.bus.leaving = leaving
+    rig.judging.on_verification_ended("canceled")
+    stored = store.JUDGEMENT.load(rig.host)
+    assert (stored and stored.verdict) == (SOUND if leaving else None)
+
+
+@pytest.mark.parametrize("trial", [TRYING, replace(WAITING, boot=LATER, judged=SOUND)])
+def test_shutdown_stores_no_verdict_that_this_boot_did_not_get(start, trial) -> None:
+    rig = start(trial)
+    rig.bus.leaving = True
+    verify(rig, WORSE)
+    assert store.JUDGEMENT.load(rig.host) is None
+
+
 def test_sound_verdict_during_shutdown_blesses_candidate(start) -> None:
     rig = start(TRYING)
     rig.bus.leaving = True

@@ -198,8 +198,13 @@ def _check_workloads(
     losses: list[tuple[Promise, str]] = list(
         _find_container_start_failures(contract.running_pods, view)
     )
-    excused, untried, young, delayed, up = [], [], [], [], []
-    for promised in contract.workloads:
+    excused, untried, young, up = [], [], [], []
+    delayed = {
+        one: f"{one.name} waits for its controller, after the shutdown"
+        for one in contract.workloads
+        if _awaits_controller(one, view) and promise_matches_any_pattern(one, strict)
+    }
+    for promised in (one for one in contract.workloads if one not in delayed):
         pods = [pod for pod in view.pods if pod.workload == promised.name]
         healthy = [pod for pod in pods if is_pod_up(pod) and not is_crash_looping(pod)]
         if healthy:
@@ -208,8 +213,6 @@ def _check_workloads(
                 promised, strict
             ):
                 young.append(f"{promised.name} has just started")
-        elif _awaits_controller(pods) and promise_matches_any_pattern(promised, strict):
-            delayed.append(f"{promised.name} waits for its controller, after the shutdown")
         elif any(map(_is_pod_blocked_until_verdict, pods)):
             excused.append(f"{promised.name} waits for the end of the trial")
         elif promise_matches_any_pattern(promised, pinned):
@@ -225,7 +228,7 @@ def _check_workloads(
         CheckName.WORKLOADS,
         failed,
         [*notes, *excused],
-        [*young, *delayed],
+        [*young, *delayed.values()],
         idle="" if contract.workloads or contract.running_pods else UNPROMISED,
         state=", ".join(up) if "*" in strict else "",
     )
@@ -244,12 +247,13 @@ def _check_workloads(
     )
 
 
-def _awaits_controller(pods: Sequence[NodePod]) -> bool:
+def _awaits_controller(promised: Workload, view: ClusterView) -> bool:
     """Return whether a DaemonSet has only pods that a graceful shutdown has ended.
 
     Its controller replaces them after a pause, which doubles with each one, up to 15 minutes.
     """
-    return bool(pods) and all(p.is_shut_down and p.workload.startswith("daemonset ") for p in pods)
+    ended = {pod.is_shut_down for pod in view.pods if pod.workload == promised.name}
+    return promised.name.startswith("daemonset ") and ended == {True}
 
 
 def _is_pulling_or_building(pod: NodePod) -> bool:

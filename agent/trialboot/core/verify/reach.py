@@ -124,7 +124,10 @@ def mark_ping_loss_as_clear_failure(
 
     `absent` are the groups whose members may all be down themselves.
     """
-    is_in_place = all(check.answer is CheckAnswer.PASS or check.waits for check in others)
+    is_in_place = all(
+        check.answer is CheckAnswer.PASS or (check.waits and not check.is_runtime_only)
+        for check in others
+    )
     return tuple(
         replace(
             check,

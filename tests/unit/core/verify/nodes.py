@@ -107,6 +107,11 @@ class Node:
 
         return self.mapped(part, kept)
 
+    def with_card(self, card: Link) -> "Node":
+        """Add a card that is in use: it has an address."""
+        address = Address(link=card.name, address="10.77.0.5/32", scope=0)
+        return self.plus(links=(card,), addresses=(address,))
+
     def without_link(self, *names: str) -> "Node":
         """Remove a link with everything that is on it."""
         node = self

@@ -63,6 +63,7 @@ from tests.unit.core.verify.stories import (
     worse,
 )
 from trialboot.core.facts import Unknown
+from trialboot.core.verify.comparison import SPARE
 from trialboot.core.verify.contract import Amendments
 from trialboot.core.verify.facts import Attachment, Neighbour, Process, Sysctl, Unit, UnitState
 
@@ -454,7 +455,7 @@ HARMLESS: dict[str, Story] = {
         ),
     ),
     "Azure has taken away what speeds a device up": same(
-        AZURE, CILIUM, notes=(f"link enP1s1 (device) is gone or has no carrier {PASSING}",)
+        AZURE, CILIUM, notes=(f"link enP1s1 (device) is gone or has no carrier ({SPARE})",)
     ),
     "a virtual machine with a device of its own is off": same(
         CILIUM.plus(links=(link("macvtap0", "macvtap"), link("ipvtap0", "ipvtap"))),
@@ -1290,7 +1291,7 @@ WORSE_STILL: dict[str, Story] = {
             "from all to 10.5.0.0/16 lookup 77": rule(77, destination="10.5.0.0/16"),
             "from 10.0.0.5/32 lookup 77": rule(77, source="10.0.0.5/32"),
             "from all fwmark 0x1/0xf lookup 77": rule(77, "0x1/0xf"),
-            "from all lookup 254 (IPv6)": rule(254, family=INET6),
+            "from all lookup 77 (IPv6)": rule(77, family=INET6),
             "from all blackhole 0": rule(0, action="blackhole"),
         }.items()
     },

@@ -166,7 +166,7 @@ TO_PROXY = CILIUM.plus(
 )
 SLOTS = in_slots(renamed(renamed(TWO_CARDS, "eth0", "enp1s0"), "eth1", "enp2s0"))
 """Two cards that are named after their slots."""
-TWO_PORTS = renamed(CALICO, "eth0", "ens1").plus(links=(replace(nic("ens1d1", 2), bus=nic().bus),))
+TWO_PORTS = renamed(CALICO, "eth0", "ens1").with_card(replace(nic("ens1d1", 2), bus=nic().bus))
 """A card that has two ports at one bus address."""
 SHARED_TABLE = TWO_CARDS.plus(
     routes=(

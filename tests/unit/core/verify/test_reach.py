@@ -217,7 +217,7 @@ STORIES: dict[str, Story] = {
         api=SILENT,
     ),
     "a card is lost, and so the API server is silent": worse(
-        CILIUM.plus(links=(nic("eth1", 2),)),
+        CILIUM.with_card(nic("eth1", 2)),
         CILIUM,
         "link eth1 (device) is gone or has no carrier",
         api=SILENT,
