@@ -45,7 +45,7 @@ SPOOL: Final = f"{STATE}/spool"
 
 STATE_FILE: Final = places.STATE_FILE
 JOURNAL: Final = Record(f"{STATE}/transactions.json", tuple[Transaction, ...])
-OUTLOOK: Final = Record(f"{RUN}/outlook.json", Outlook, mode=0o644)
+OUTLOOK: Final = Record(f"{RUN}/outlook.json", Outlook)
 JUDGEMENT: Final = Record(f"{RUN}/judgement.json", Judgement, mode=0o644)
 BOOT_DURATION: Final = Record(f"{RUN}/boot-duration.json", float)
 """Seconds from power-on to the first verdict on this boot."""

@@ -191,7 +191,7 @@ def test_every_fast_check_runs_in_at_least_one_case_with_or_without_contract(
 ) -> None:
     host = debian(tmp_path)
     compared, first = ask(host, contract()), ask(host, None)
-    if_promised = {CheckName.CLUSTER, CheckName.POLICY}
+    if_promised = {CheckName.CLUSTER, CheckName.POLICY, CheckName.SERVICES}
     slow, features = {CheckName.OPERATOR, CheckName.PROOF}, {CheckName.LOAD}
     assert {*compared, *first} == {*CheckName} - {
         CheckName.CONTRACT

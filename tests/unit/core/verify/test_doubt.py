@@ -42,7 +42,7 @@ from trialboot.core.words import Outcome
 LIMITS = VerdictTimeLimits()
 LATE = Check(name="links", answer=CheckAnswer.FAIL, reasons=("late",), broken=("a",))
 PROOF, BUSY = replace(LATE, is_proof=True), replace(LATE, is_busy=True)
-NODE = replace(FLANNEL, host=SERVER).plus(links=(link("eth1"),), routes=(route("10.9.0.0/16"),))
+NODE = replace(FLANNEL, host=SERVER).with_card(link("eth1")).plus(routes=(route("10.9.0.0/16"),))
 SEEN = observation(NODE.network, cni=NODE.cni)
 CONTRACT = replace(promise(NODE), policies=(PolicyEnforcer(name="kube-router"),))
 POLICY, RAID = "policy: enforced by kube-router", CONTRACT.raids[0].subject
