@@ -89,6 +89,8 @@ class Hardware:
     serial_number: str = ""
     """The guest reads it in /sys/class/dmi/id/product_serial, in the initrd already."""
     extras: tuple[Extra, ...] = ()
+    card: str = "virtio-net-pci"
+    """QEMU's model of the network card."""
 
     def words(self) -> list[str]:
         """QEMU's words for all but the firmware."""
@@ -362,7 +364,7 @@ class Machine:
             # Its complaints would reach the guest as if the API server had sent them.
             target = f"socat -lf /dev/null STDIO TCP:127.0.0.1:{self._api_port}"
             net += f",guestfwd=tcp:10.0.2.100:6443-cmd:{target}"
-        return ["-netdev", net, "-device", "virtio-net-pci,netdev=net,romfile="]
+        return ["-netdev", net, "-device", f"{self._hardware.card},netdev=net,romfile="]
 
     def _uefi(self, *, secure: bool) -> list[str]:
         """Boot by UEFI, with variables of this machine's own."""

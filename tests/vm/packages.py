@@ -44,13 +44,17 @@ def download(folder: Path, *names: str, release: Release | None = None) -> list[
     return sorted(folder.glob("*.deb"))
 
 
-def apt_of(place: Path, release: Release, status: Path | None = None) -> list[str]:
+def apt_of(
+    place: Path, release: Release, status: Path | None = None, component: str = ""
+) -> list[str]:
     """Read the lists of a release into a folder; return the options by which apt uses them.
 
-    ``status`` is dpkg's file of what is installed; None: nothing is.
+    ``status`` is dpkg's file of what is installed; None: nothing is. ``component`` is read
+    besides main.
     """
     (place / "lists/partial").mkdir(parents=True)
-    (place / "sources.list").write_text("\n".join(image.mirrors(release)) + "\n")
+    sources = (f"{line} {component}\n" for line in image.mirrors(release))
+    (place / "sources.list").write_text("".join(sources))
     if status is None:
         status = place / "status"
         status.touch()
