@@ -11,7 +11,7 @@ from typing import Final
 from trialboot.cli.terminal import print_message_to_stderr
 from trialboot.core.errors import HostError, LoaderError, TrialbootError
 from trialboot.core.facts import Unknown
-from trialboot.core.loaders.menu import KNOWN_GOOD, resolve_wanted_entry
+from trialboot.core.loaders.menu import OUR_ENTRIES, resolve_wanted_entry
 from trialboot.core.safety import (
     hardware_watchdog_obstacles,
     obstacles_to_reboot_after_panic,
@@ -144,7 +144,7 @@ def _add_or_remove_panic_in_boot_entries(host: Host, grub: Grub | GrubBls) -> No
     if isinstance(grub, Grub):
         grub.regenerate_menu_file()
         return
-    own = [entry for entry in grub.state().entries if entry.kernel and entry.id != KNOWN_GOOD]
+    own = [entry for entry in grub.state().entries if entry.kernel and entry.id not in OUR_ENTRIES]
     if dropins.drop_in_exists(host, DoctorSetting.PANIC):
         edit = grubby.add_kernel_argument
         entries = [

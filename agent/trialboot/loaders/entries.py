@@ -11,7 +11,7 @@ from trialboot.core.formats import pe
 from trialboot.core.loaders.kept_boot import KeptBoot
 from trialboot.core.loaders.menu import KNOWN_GOOD, Menu, MenuEntry, resolve_next_boot_entry
 from trialboot.host.door import Host
-from trialboot.host.files import sync_folder, write_durably
+from trialboot.host.files import remove_durably, sync_folder, write_durably
 from trialboot.loaders.errors import naming, raise_if_unknown
 from trialboot.loaders.menu_files import menu_path_to_host_path
 
@@ -85,6 +85,15 @@ def require_entry_boots_next(menu: Menu, entry: EntryId) -> None:
         raise LoaderError(
             f"{menu.loader} would boot «{reached.entry.id}», not «{entry}»: {reached.why}"
         )
+
+
+def write_or_remove_entry_file(path: Path, content: bytes | None) -> None:
+    """Give an entry's file this content, or delete it. Raises `LoaderError`."""
+    with naming(str(path)):
+        if content is None:
+            remove_durably(path)
+        elif not path.exists() or path.read_bytes() != content:
+            write_durably(path, content, mode=0o644)
 
 
 @contextmanager

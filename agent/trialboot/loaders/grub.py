@@ -9,6 +9,7 @@ from trialboot.core.facts import EntryId, Unknown
 from trialboot.core.loaders.grub import Script
 from trialboot.core.loaders.kept_boot import KeptBoot
 from trialboot.core.loaders.menu import (
+    CANDIDATE,
     GRUB,
     KNOWN_GOOD,
     SAVED,
@@ -42,6 +43,7 @@ from trialboot.loaders.interface import Loader
 from trialboot.loaders.known_good_file import (
     KNOWN_GOOD_FILE,
     format_known_good_file_for_grub,
+    with_candidate_variables,
     with_new_carrier_variables,
 )
 from trialboot.loaders.menu_files import parse_grub_menu, read_menu
@@ -120,13 +122,27 @@ class Grub(Loader):
         carrier = choose_carrier(self.host)
         words = {} if isinstance(carrier, Unknown) else carrier.menu_script_variables()
         require_kept_files_exist(self.host, kept)
-        script = with_new_carrier_variables(format_known_good_file_for_grub(kept), words)
         menu = read_menu(self.host)
+        has_candidate = isinstance(menu, Menu) and any(e.id == CANDIDATE for e in menu.entries)
+        before = self._read_known_good_file() if has_candidate else b""
+        script = with_new_carrier_variables(format_known_good_file_for_grub(kept, before), words)
         is_edited = isinstance(menu, Menu) and bool(
             own_entry.find_foreign_edits_to_known_good(self.host, menu, kept)
         )
         self._install_entry_if_changed(menu, kept.boot_set.fingerprint, script, force=is_edited)
         return KNOWN_GOOD
+
+    def _write_candidate_entry(self, kept: KeptBoot | None) -> None:
+        menu = self.state()
+        script = with_candidate_variables(self._read_known_good_file(), kept)
+        present = [entry.arguments for entry in menu.entries if entry.id == CANDIDATE]
+        differs = present != ([kept.command_line] if kept else [])
+        self._install_entry_if_changed(menu, Fingerprint(menu.known_good), script, force=differs)
+
+    def _read_known_good_file(self) -> bytes:
+        path = self.host.path(KNOWN_GOOD_FILE)
+        with naming(KNOWN_GOOD_FILE):
+            return path.read_bytes() if path.exists() else b""
 
     def remove(self) -> None:
         """Restore the host's own menu and default, including its saved default."""

@@ -15,7 +15,7 @@ from trialboot.core.facts import EntryId, Unknown
 from trialboot.core.loaders.blscfg import pad_options_to_avoid_grub_bug
 from trialboot.core.loaders.grub_lexer import quote_command_line
 from trialboot.core.loaders.kept_boot import KeptBoot
-from trialboot.core.loaders.menu import GRUB_BLS, KNOWN_GOOD, SAVED, Menu, MenuEntry
+from trialboot.core.loaders.menu import CANDIDATE, GRUB_BLS, KNOWN_GOOD, SAVED, Menu, MenuEntry
 from trialboot.core.loaders.saved_entry import (
     FALLBACK,
     ONCE,
@@ -39,6 +39,7 @@ from trialboot.loaders.entries import (
     require_known_good_entry,
     require_menu_matches_loader,
     write_entry_with_undo_on_error,
+    write_or_remove_entry_file,
 )
 from trialboot.loaders.errors import naming, raise_if_unknown
 from trialboot.loaders.interface import Loader
@@ -55,6 +56,7 @@ from trialboot.loaders.one_shots.environment_block import (
 from trialboot.loaders.one_shots.second_block import clear_one_shot_in_second_env_block
 
 _ENTRY: Final = f"/boot/{ENTRIES}/{KNOWN_GOOD}.conf"
+_CANDIDATE_ENTRY: Final = f"/boot/{ENTRIES}/{CANDIDATE}.conf"
 _MAX_LINKS: Final = 8
 """The maximum number of chained links to follow; real hosts have one, to the ESP."""
 _UNTRIED: Final = (
@@ -100,7 +102,7 @@ class GrubBls(Loader):
     def install(self, kept: KeptBoot) -> EntryId:
         """Make a kept boot set the known-good entry."""
         path = self.host.path(_ENTRY)
-        with write_entry_with_undo_on_error(path, self._format_known_good_entry(kept)):
+        with write_entry_with_undo_on_error(path, self._format_entry_file(kept)):
             with naming(_ENTRY):
                 checkpoint_file_system_journal(self.host, path.parent)
                 checkpoint_file_system_journal(self.host, self.host.path(BOOT_SETS))
@@ -108,12 +110,19 @@ class GrubBls(Loader):
             self._verify_known_good_entry(kept)
         return KNOWN_GOOD
 
+    def _write_candidate_entry(self, kept: KeptBoot | None) -> None:
+        path = self.host.path(_CANDIDATE_ENTRY)
+        write_or_remove_entry_file(path, self._format_entry_file(kept) if kept else None)
+        with naming(_CANDIDATE_ENTRY):
+            checkpoint_file_system_journal(self.host, path.parent)
+
     def remove(self) -> None:
         """Restore the host's own menu and default, including its saved default."""
         require_menu_matches_loader(read_menu(self.host), GRUB_BLS)
         restore_env_block_from_backup(self.host, self._require_grubenv_path())
         path = self.host.path(_ENTRY)
         with naming(_ENTRY):
+            remove_durably(self.host.path(_CANDIDATE_ENTRY))
             if remove_durably(path):
                 checkpoint_file_system_journal(self.host, path.parent)
             remove_known_good_file(self.host)
@@ -160,7 +169,7 @@ class GrubBls(Loader):
 
     # --- our entry
 
-    def _format_known_good_entry(self, kept: KeptBoot) -> bytes:
+    def _format_entry_file(self, kept: KeptBoot) -> bytes:
         require_kept_files_exist(self.host, kept)
         options = raise_if_unknown(quote_command_line(kept.command_line))
         if "$" in kept.command_line or "\n" in kept.command_line:
@@ -168,7 +177,7 @@ class GrubBls(Loader):
         boot = self._grub_path_of_boot_dir()
         files = [(key, boot + path.removeprefix("/boot")) for key, path in kept.bls_key_path_pairs]
         lines = (
-            f"title trialboot: known-good {kept.boot_set.release} (kept)",
+            f"title {kept.entry.replace('-', ': ', 1)} {kept.boot_set.release} (kept)",
             f"version {kept.boot_set.release}",
             *(f"{key} {path}" for key, path in files),
             f"options {pad_options_to_avoid_grub_bug(dict(files)['linux'], options)}",

@@ -8,7 +8,7 @@ from typing import ClassVar
 from trialboot.core.errors import LoaderError
 from trialboot.core.facts import EntryId
 from trialboot.core.loaders.kept_boot import KeptBoot
-from trialboot.core.loaders.menu import Menu, MenuEntry, without_one_shot
+from trialboot.core.loaders.menu import CANDIDATE, Menu, MenuEntry, without_one_shot
 from trialboot.core.protection import Protection
 from trialboot.core.safety import assess_protection
 from trialboot.host.door import Host
@@ -97,6 +97,21 @@ class Loader(ABC):
     @abstractmethod
     def install(self, kept: KeptBoot) -> EntryId:
         """Make a kept boot set the known-good entry."""
+
+    def install_candidate(self, kept: KeptBoot) -> None:
+        """Make a kept boot set our second entry, for a one-shot. The default stays."""
+        self._write_candidate_entry(kept)
+        entry = get_menu_entry_or_raise(self.state(), CANDIDATE)
+        if entry.arguments.split() != kept.command_line.split():
+            raise LoaderError(f"«{CANDIDATE}» has «{entry.arguments}», not «{kept.command_line}»")
+        require_bootable_entry(self.host, entry)
+
+    def remove_candidate(self) -> None:
+        """Delete our second entry."""
+        self._write_candidate_entry(None)
+
+    @abstractmethod
+    def _write_candidate_entry(self, kept: KeptBoot | None) -> None: ...
 
     @abstractmethod
     def remove(self) -> None:

@@ -17,6 +17,7 @@ from trialboot.loaders.boot_files import BOOT_SETS
 from trialboot.loaders.errors import raise_if_unknown
 
 KNOWN_GOOD_FILE: Final = f"{BOOT_SETS}/known-good.sh"
+_CANDIDATE: Final = b"CANDIDATE_"
 _FOR_HOOK: Final = (
     b"# Written by trialboot for the package managers' hook. No KERNEL: not for GRUB.\n"
 )
@@ -42,8 +43,20 @@ def remove_known_good_file(host: Host) -> None:
     remove_folder_if_empty(path.parent)
 
 
-def format_known_good_file_for_grub(kept: KeptBoot) -> bytes:
-    """Return the file for GRUB's entry: shell variables with quoted values."""
+def format_known_good_file_for_grub(kept: KeptBoot, before: bytes = b"") -> bytes:
+    """Return the file for GRUB's entry: shell variables. The candidate of `before` stays."""
+    candidate = (line for line in before.splitlines(keepends=True) if line.startswith(_CANDIDATE))
+    return _FOR_GRUB + _format_entry_variables(kept) + b"".join(candidate)
+
+
+def with_candidate_variables(content: bytes, kept: KeptBoot | None) -> bytes:
+    """Return the file for GRUB's entry with another kept candidate, or with none."""
+    lines = [line for line in content.splitlines(keepends=True) if not line.startswith(_CANDIDATE)]
+    lines.append(_format_entry_variables(kept, _CANDIDATE.decode()) if kept else b"")
+    return b"".join(sorted(lines, key=lambda line: line.startswith(b"CARRIER")))
+
+
+def _format_entry_variables(kept: KeptBoot, prefix: str = "") -> bytes:
     values = {
         "RELEASE": kept.boot_set.release,
         "FINGERPRINT": kept.boot_set.fingerprint,
@@ -52,7 +65,7 @@ def format_known_good_file_for_grub(kept: KeptBoot) -> bytes:
         **({"DEVICETREE": kept.devicetree} if kept.devicetree else {}),
         "COMMAND_LINE": raise_if_unknown(quote_command_line(kept.command_line)),
     }
-    return _FOR_GRUB + _format_shell_variables(values)
+    return _format_shell_variables({prefix + name: value for name, value in values.items()})
 
 
 def with_new_carrier_variables(content: bytes, words: Mapping[str, str]) -> bytes:

@@ -16,7 +16,7 @@ from trialboot.core.errors import HostError, LoaderError
 from trialboot.core.facts import EntryId, Unknown
 from trialboot.core.loaders.bls import has_no_tries_left
 from trialboot.core.loaders.kept_boot import KeptBoot
-from trialboot.core.loaders.menu import KNOWN_GOOD, SYSTEMD_BOOT, Menu, MenuEntry
+from trialboot.core.loaders.menu import CANDIDATE, KNOWN_GOOD, SYSTEMD_BOOT, Menu, MenuEntry
 from trialboot.core.loaders.systemd_boot import (
     ENTRY_DEFAULT,
     ENTRY_ONE_SHOT,
@@ -35,6 +35,7 @@ from trialboot.loaders.entries import (
     require_kept_files_exist,
     require_known_good_entry,
     write_entry_with_undo_on_error,
+    write_or_remove_entry_file,
 )
 from trialboot.loaders.errors import naming, raise_if_unknown
 from trialboot.loaders.interface import Loader
@@ -107,9 +108,14 @@ class SystemdBoot(Loader):
             )
         return KNOWN_GOOD
 
+    def _write_candidate_entry(self, kept: KeptBoot | None) -> None:
+        path = self._known_good_entry_path().with_stem(CANDIDATE)
+        write_or_remove_entry_file(path, self._format_entry_file(kept) if kept else None)
+
     def remove(self) -> None:
         """Restore the host's own menu and default: first the variables, then delete our entry."""
         self.state()
+        self.remove_candidate()
         before = raise_if_unknown(read_efi_variables_backup(self.host))
         if self._read_variable(_DEFAULT).lower() == OURS:
             if not self._read_variable(_LAST):
@@ -228,7 +234,9 @@ class SystemdBoot(Loader):
         partition = boot_partition_mount_point(self.host)
         files = [(key, path.removeprefix(partition)) for key, path in kept.bls_key_path_pairs]
         try:
-            text = format_known_good_entry(kept.boot_set.release, files, kept.command_line)
+            text = format_known_good_entry(
+                kept.boot_set.release, files, kept.command_line, kept.entry
+            )
             return text.encode("utf-8", "surrogateescape")
         except ValueError as error:
             raise LoaderError(str(error)) from error

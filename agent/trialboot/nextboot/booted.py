@@ -17,9 +17,14 @@ from trialboot.core.command_line import (
 )
 from trialboot.core.errors import HostError, StoreError
 from trialboot.core.facts import EntryId, Unknown
-from trialboot.core.loaders.booted_entry import find_booted_entry, was_booted_from_known_good_entry
+from trialboot.core.loaders.booted_entry import (
+    find_booted_entry,
+    find_booted_kept_candidate,
+    was_booted_from_known_good_entry,
+)
 from trialboot.core.loaders.menu import (
     BOOT_WORD,
+    CANDIDATE,
     KEXEC_WORD,
     KNOWN_GOOD,
     Menu,
@@ -126,11 +131,19 @@ def _find_booted_set(context: NextBootContext, trial: Trial) -> BootedSet:
     line = _booted_entry_command_line(context)
     fingerprint = get_argument_value(line, BOOT_WORD)
     selected = context.menu.booted if isinstance(context.menu, Menu) else ""
+    candidate = find_booted_kept_candidate(line, selected)
+    if candidate and not find_unmounted_boot_partition(context.host):
+        return _read_booted_kept_set(context, CANDIDATE, candidate)
     if (
         isinstance(fingerprint, Unknown)
         or was_booted_from_known_good_entry(line, selected) is False
     ):
         return _find_booted_set_by_menu_entry(context, line, trial)
+    return _read_booted_kept_set(context, KNOWN_GOOD, fingerprint)
+
+
+def _read_booted_kept_set(context: NextBootContext, entry: EntryId, fingerprint: str) -> BootedSet:
+    """Return the boot set that one of our entries has started. Raises `HostError`."""
     kept = value_or_raise_host_error(
         boot_sets.load_kept_boot_set(context.host, Fingerprint(fingerprint))
     )
@@ -142,7 +155,7 @@ def _find_booted_set(context: NextBootContext, trial: Trial) -> BootedSet:
         raise HostError(f"{runs.release} runs with the command line of the kept {kept.release}")
     if detail.build and detail.build != parse_kernel_build_string(runs.version):
         raise HostError(f"another build of {runs.release} runs than the kept one")
-    return _make_booted_set(context, KNOWN_GOOD, detail)
+    return _make_booted_set(context, entry, detail)
 
 
 def _booted_entry_command_line(context: NextBootContext) -> str:
@@ -182,7 +195,8 @@ def _entry_for_command_line(context: NextBootContext, line: str) -> MenuEntry:
     """Return the menu entry with this command line. Raises `HostError`."""
     menu = value_or_raise_host_error(context.menu)
     entry = value_or_raise_host_error(find_booted_entry(menu, line))
-    return next(each for each in menu.entries if each.id == entry)
+    found = (each for each in menu.entries if each.id == entry)
+    return value_or_raise_host_error(next(found, Unknown(f"the menu has no «{entry}» any more")))
 
 
 def _infer_candidate_without_boot_partition(
@@ -215,6 +229,8 @@ def _find_booted_candidate(
 
 
 def _make_booted_set(context: NextBootContext, entry: EntryId, detail: BootDetail) -> BootedSet:
+    # After a downgrade in this boot, the older release has to read the record.
+    detail = replace(detail, microcode_revision="")
     return BootedSet(
         boot=context.kernel.boot, entry=entry, detail=detail, settings=context.snapshot.settings
     )

@@ -3,13 +3,15 @@
 from collections.abc import Iterable
 from dataclasses import dataclass, field, replace
 
-from trialboot.core.boot_set import BootSet, combine_initrd_hashes
-from trialboot.core.command_line import normalize_command_line
+from trialboot.core.boot_set import BootSet, Fingerprint, combine_initrd_hashes
+from trialboot.core.command_line import get_argument_value, normalize_command_line
 from trialboot.core.facts import Unknown
 from trialboot.core.file_tree import Tree, hash_file_tree
+from trialboot.core.formats.microcode import find_revisions
 from trialboot.core.kernel import Kernel
-from trialboot.core.loaders.menu import Menu, MenuEntry
+from trialboot.core.loaders.menu import CANDIDATE, CANDIDATE_WORD, Menu, MenuEntry
 from trialboot.core.nextboot.facts import ModuleTree
+from trialboot.core.nextboot.firmware_parts import GONE
 from trialboot.core.nextboot.snapshot import BootDetail, Snapshot
 from trialboot.host.bind_mounts import MODULES
 from trialboot.host.door import Host
@@ -17,7 +19,7 @@ from trialboot.host.hashes import MODULE_ENDINGS, Cache, Links, cached_sha256, h
 from trialboot.host.module_links import resolve_symlinks_leaving_module_tree
 from trialboot.loaders import menu_files as bootmenu
 from trialboot.nextboot.read_errors import try_read, value_or_raise_host_error
-from trialboot.readers import firmware_files, initrd, kernel, kernel_files, modules
+from trialboot.readers import firmware_files, initrd, kernel, kernel_files, modules, platform
 from trialboot.writers.vault import boot_sets, layout, linked_modules, parts
 
 
@@ -60,18 +62,21 @@ def read_boot_set_details(context: NextBootContext, entry: MenuEntry) -> BootDet
 
 
 def _read_boot_set_details_or_raise(context: NextBootContext, entry: MenuEntry) -> BootDetail:
+    if entry.id == CANDIDATE:
+        return _read_kept_set_details_or_raise(context, _load_kept_candidate(context.host, entry))
     firmware = value_or_raise_host_error(context.snapshot.firmware)
     loaded = _read_entry_contents(context, entry, firmware, context.kernel.release)
     release, initrds = loaded.boot_set.release, () if entry.image else loaded.files[1:]
     damages = (initrd.why_initrd_damaged(context.host, file, context.cache) for file in initrds)
+    sections = [*entry.image.files.values()][1:] if entry.image else []
+    starts = [(file, 0) for file in initrds] + [(loaded.files[0], at) for at, _ in sections]
     return BootDetail(
         boot_set=loaded.boot_set,
         firmware=_treat_empty_firmware_as_unchanged(context, firmware),
         modules=_read_module_tree(context, release, f"{MODULES}/{release}"),
         options=kernel_files.read_kernel_config_options(context.host, release),
-        microcode=Unknown("that of a unified kernel image is not read yet")
-        if entry.image
-        else try_read(lambda: _read_microcode(context, initrds)),
+        microcode=try_read(lambda: _read_microcode(context, starts)),
+        microcode_revision=_read_microcode_revision(context.host, starts),
         build=kernel.parse_kernel_build_string(loaded.banner),
         initrd_damage=next((each for each in damages if each and isinstance(each, str)), ""),
         has_second_start=bool(entry.again),
@@ -82,10 +87,19 @@ def read_boot_set(source: HashingContext, entry: MenuEntry) -> BootSet | Unknown
     """Return the boot set that a menu entry would load now."""
 
     def read() -> BootSet:
+        if entry.id == CANDIDATE:
+            return _load_kept_candidate(source.host, entry)
         firmware = firmware_files.read_firmware_tree(source.host, source.cache, source.links)
         return _read_entry_contents(source, entry, firmware).boot_set
 
     return try_read(read)
+
+
+def _load_kept_candidate(host: Host, entry: MenuEntry) -> BootSet:
+    """Return what our entry for a kept candidate loads. Raises `HostError`."""
+    name = value_or_raise_host_error(get_argument_value(entry.arguments, CANDIDATE_WORD))
+    kept = value_or_raise_host_error(boot_sets.load_kept_boot_set(host, Fingerprint(name)))
+    return replace(kept, command_line=normalize_command_line(entry.arguments))
 
 
 def read_kept_boot_set_details(context: NextBootContext, kept: BootSet) -> BootDetail | Unknown:
@@ -99,6 +113,7 @@ def _read_kept_set_details_or_raise(context: NextBootContext, kept: BootSet) -> 
     if not context.host.exists(modules_kept):  # an old version kept it without modules
         modules_kept = f"/lib/modules/{kept.release}"
     initrds = parts.kept_initrd_paths(context.host, kept)
+    starts = initrds if isinstance(initrds, Unknown) else [(file, 0) for file in initrds]
     image = parts.kept_boot_files_folder(context.host, kept.fingerprint) / layout.KERNEL
     banner = kernel_files.read_version_banner(image, 0, kept.kernel, context.cache)
     return BootDetail(
@@ -106,7 +121,8 @@ def _read_kept_set_details_or_raise(context: NextBootContext, kept: BootSet) -> 
         firmware=hash_tree(folder, cache=context.cache, links=context.links),
         modules=_read_module_tree(context, kept.release, modules_kept),
         options=kernel_files.read_kernel_config_options(context.host, kept.release),
-        microcode=try_read(lambda: _read_microcode(context, value_or_raise_host_error(initrds))),
+        microcode=try_read(lambda: _read_microcode(context, value_or_raise_host_error(starts))),
+        microcode_revision=_read_microcode_revision(context.host, starts),
         build="" if isinstance(banner, Unknown) else kernel.parse_kernel_build_string(banner),
     )
 
@@ -236,13 +252,27 @@ def _is_whole_module_tree_missing(host: Host, release: str, folder: str) -> bool
 
 
 def _read_microcode(
-    context: NextBootContext, initrds: Iterable[str]
+    context: NextBootContext, initrds: Iterable[tuple[str, int]]
 ) -> tuple[tuple[str, str], ...]:
     """Read the microcode of all initrds. Of two files with one name the kernel uses the first."""
     files: dict[str, str] = {}
-    for path in initrds:
+    for path, start in initrds:
         files = {
-            **dict(value_or_raise_host_error(initrd.read_microcode_hashes(context.host, path))),
+            **dict(
+                value_or_raise_host_error(initrd.read_microcode_hashes(context.host, path, start))
+            ),
             **files,
         }
     return tuple(sorted(files.items()))
+
+
+def _read_microcode_revision(host: Host, initrds: Iterable[tuple[str, int]] | Unknown) -> str:
+    """Return the value for `BootDetail.microcode_revision`."""
+    processor = platform.read_processor(host)
+    if isinstance(processor, Unknown) or isinstance(initrds, Unknown):
+        return ""
+    file = try_read(lambda: initrd.read_microcode_file(host, initrds, f"{processor.vendor}.bin"))
+    revisions = file if isinstance(file, Unknown) else find_revisions(file, processor)
+    if isinstance(revisions, Unknown):
+        return ""
+    return f"{processor.name} {'+'.join(map(hex, revisions)) or GONE}"

@@ -1,22 +1,22 @@
 """Builds the outlook: what runs, what would boot next, and what that changes."""
 
 from collections.abc import Callable
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
+from functools import partial
 from typing import TypeAlias
 
 from trialboot.config import read_config
 from trialboot.core.boot_set import UNREAD, BootSet, Fingerprint
 from trialboot.core.candidate import Candidate
-from trialboot.core.command_line import get_argument_value
 from trialboot.core.errors import ConfigError, HostError
-from trialboot.core.facts import Unknown
+from trialboot.core.facts import EntryId, Unknown
 from trialboot.core.kernel import Kernel
-from trialboot.core.loaders.booted_entry import was_booted_from_known_good_entry
 from trialboot.core.loaders.menu import (
-    FIRMWARE_WORD,
+    CANDIDATE,
     KNOWN_GOOD,
     Menu,
     MenuEntry,
+    kept_candidate_fingerprint,
     may_have_one_shot,
     resolve_next_boot_entry,
     resolve_one_shot_entry_id,
@@ -31,10 +31,6 @@ from trialboot.core.protection import Protection, minimum_protection_errors
 from trialboot.core.trial.outlook import Outlook
 from trialboot.core.trial.state import Trial
 from trialboot.core.trial.values import Choice
-from trialboot.host.bind_mounts import (
-    did_trialboot_run_in_initrd,
-    list_kept_trees_not_bind_mounted,
-)
 from trialboot.host.door import Host
 from trialboot.host.hashes import Cache, Links
 from trialboot.loaders import menu_files as bootmenu
@@ -55,14 +51,16 @@ from trialboot.nextboot.detail import (
 from trialboot.nextboot.good_entry import find_good_entry
 from trialboot.nextboot.kept_boots import read_known_good_boot_history
 from trialboot.nextboot.last_start import read_how_this_boot_started
+from trialboot.nextboot.not_seen import describe_unreadable_parts
 from trialboot.nextboot.read_errors import try_read, value_or_raise_host_error
 from trialboot.nextboot.started_programs import (
     read_kernel_signing_status,
     read_loader_programs_of_this_boot,
 )
+from trialboot.nextboot.substitution import WantedFirmware, leave_failed_firmware_behind
 from trialboot.nextboot.used_modules import read_used_modules
 from trialboot.nextboot.waiting import is_candidate_waiting
-from trialboot.readers import initrd, modules
+from trialboot.readers import initrd, modules, platform
 
 
 @dataclass(frozen=True, slots=True)
@@ -118,10 +116,13 @@ def read_outlook(
         )
     )
     wanted = try_read(lambda: _read_wanted_boot(context))
-    after = wanted if isinstance(wanted, Unknown) else wanted.detail
     # The next boot is compared with the known-good, or without one, with what runs.
     good = trial.known_good if trial.pinned else None
     base = read_kept_boot_set_details(context, good) if good else runs
+    wanted, firmware = _without_failed_firmware(
+        context, trial, base, wanted, identify=identify, remember=remember
+    )
+    after = wanted if isinstance(wanted, Unknown) else wanted.detail
     rows = try_read(
         lambda: _list_next_boot_changes(
             context,
@@ -139,11 +140,8 @@ def read_outlook(
         tried = add_rehearsal(host, after.boot_set.fingerprint, rows, candidate, now)
     rows = tried.rows
     provisional = _why_known_good_provisional(booted, good)
-    unseen = (*filter(None, [provisional]), *_describe_unreadable_parts(context, base, after))
-    if isinstance(rows, Unknown):
-        text = f"What the next boot changes is not known: {rows.why}."
-    else:
-        text = NOTHING_SEEN if unseen and not rows else summarize_changes(rows)
+    unseen = (*filter(None, [provisional]), *describe_unreadable_parts(context, base, after))
+    text = _summarize_next_boot(rows, unseen)
     waiting = trial.candidate if is_candidate_waiting(host, trial) else None
     start = read_how_this_boot_started(host, context.kernel, context.menu, trial)
     return Outlook(
@@ -155,7 +153,7 @@ def read_outlook(
         wanted=wanted
         if isinstance(wanted, Unknown)
         else Choice(
-            entry=wanted.entry.id,
+            entry=wanted.booted_by,
             boot_set=wanted.detail.boot_set,
             summary=text,
             objections=_collect_objections(context, trial, wanted, rows),
@@ -193,6 +191,9 @@ def read_outlook(
         taken_with=tried.taken_with,
         provisional=provisional,
         kept_boots=read_known_good_boot_history(host, booted, remember=remember),
+        substitution=firmware.plan if firmware else None,
+        failed_firmware=firmware.sentence if firmware else "",
+        firmware_command=firmware.command if firmware else "",
     )
 
 
@@ -222,6 +223,13 @@ class _WantedBoot:
     detail: BootDetail
     fell_back: str
     """Why the first entry of the menu boots, although the default names another one; or empty."""
+    is_kept: bool = False
+    """`detail` differs from the entry's files, so it boots from the vault."""
+
+    @property
+    def booted_by(self) -> EntryId:
+        """The entry that a trial boots."""
+        return CANDIDATE if self.is_kept else self.entry.id
 
 
 def _read_wanted_boot(context: NextBootContext) -> _WantedBoot:
@@ -235,6 +243,32 @@ def _read_wanted_boot(context: NextBootContext) -> _WantedBoot:
         detail=value_or_raise_host_error(read_boot_set_details(context, resolved.entry)),
         fell_back=resolved.why if lost else "",
     )
+
+
+def _without_failed_firmware(
+    context: NextBootContext,
+    trial: Trial,
+    base: BootDetail | Unknown,
+    wanted: _WantedBoot | Unknown,
+    *,
+    identify: Identify,
+    remember: bool,
+) -> tuple[_WantedBoot | Unknown, WantedFirmware | None]:
+    """Return the wanted boot with the pinned known-good's version of firmware that has failed."""
+    if not trial.pinned or isinstance(base, Unknown) or isinstance(wanted, Unknown):
+        return wanted, None
+    boots = (base, wanted.detail)
+    name = partial(identify, context.host, context.snapshot, *boots)
+    found = leave_failed_firmware_behind(
+        context, trial, wanted.entry, boots, name, remember=remember
+    )
+    return replace(wanted, detail=found.detail, is_kept=found.plan is not None), found
+
+
+def _summarize_next_boot(rows: tuple[Change, ...] | Unknown, unseen: tuple[str, ...]) -> str:
+    if isinstance(rows, Unknown):
+        return f"What the next boot changes is not known: {rows.why}."
+    return NOTHING_SEEN if unseen and not rows else summarize_changes(rows)
 
 
 def _one_shot_or_waiting_candidate(
@@ -256,7 +290,7 @@ def _one_shot_or_waiting_candidate(
             return None
         if isinstance(found, Unknown):
             return Choice(entry=once, boot_set=UNREAD)
-        if isinstance(wanted, _WantedBoot) and wanted.entry == found.entry:
+        if isinstance(wanted, _WantedBoot) and wanted.entry == found.entry and not wanted.is_kept:
             return Choice(entry=once, boot_set=wanted.detail.boot_set)
         detail = read_boot_set_details(context, found.entry)
         boot_set = UNREAD if isinstance(detail, Unknown) else detail.boot_set
@@ -265,7 +299,12 @@ def _one_shot_or_waiting_candidate(
     is_known = trial.boot == context.kernel.boot and trial.running is not None
     if waiting and not is_known:
         return waiting
-    return try_read(read_one_shot) or waiting
+    once = try_read(read_one_shot) or waiting
+    if is_known and isinstance(once, Choice) and once.entry == CANDIDATE:
+        # A one-shot whose entry is lost counts as gone, so that both are written again.
+        is_lost = isinstance(context.menu, Menu) and not kept_candidate_fingerprint(context.menu)
+        return None if is_lost else once
+    return once
 
 
 def _collect_objections(
@@ -333,7 +372,7 @@ def _list_next_boot_changes(
     booted: BootedSet | Unknown,
     started: BootPrograms | Unknown,
 ) -> tuple[Change, ...]:
-    taken = context.snapshot
+    taken, is_changed = context.snapshot, base.boot_set != wanted.detail.boot_set
     ahead = FactsOutsideBootSet(
         # If it is not known what this boot loaded, its first settings are not known either.
         settings_then=taken.settings if isinstance(booted, Unknown) else booted.settings,
@@ -343,6 +382,8 @@ def _list_next_boot_changes(
         programs_then=started,
         signed=read_kernel_signing_status(context, booted, wanted.entry),
         used_modules=context.used_modules,
+        root_drivers=platform.read_root_disk_drivers(context.host) if is_changed else (),
+        pod_controllers=platform.read_pod_cgroup_controllers(context.host) if is_changed else (),
     )
     return list_boot_changes(base, wanted.detail, taken, ahead)
 
@@ -354,7 +395,12 @@ def _foreign_one_shot_title(menu: Menu | Unknown, trial: Trial, wanted: _WantedB
     resolved = resolve_next_boot_entry(menu)
     if isinstance(resolved, Unknown):
         return menu.once
-    ours = (KNOWN_GOOD, wanted.entry.id, trial.candidate.entry if trial.candidate else "")
+    ours = (
+        KNOWN_GOOD,
+        CANDIDATE,
+        wanted.booted_by,
+        trial.candidate.entry if trial.candidate else "",
+    )
     return "" if resolved.entry.id in ours else resolved.entry.title
 
 
@@ -381,45 +427,3 @@ def _why_known_good_provisional(booted: BootedSet | Unknown, good: BootSet | Non
     return (
         f"{runs.release} runs, but has never booted with its present files: {booted.provisional}"
     )
-
-
-def _describe_unreadable_parts(
-    context: NextBootContext, base: BootDetail | Unknown, after: BootDetail | Unknown
-) -> tuple[str, ...]:
-    """Return what could not be read and might show more changes: the list may be incomplete."""
-    taken = context.snapshot
-    parts: list[tuple[str, object]] = [
-        ("modules in use", taken.modules),
-        ("interfaces", taken.equipment.interfaces),
-        ("UEFI BootNext", taken.boot_next),
-        ("boot loader", taken.programs),
-        ("dkms", taken.dkms),
-        ("settings", taken.settings),
-    ]
-    for when, detail in (("before", base), ("next", after)):
-        if isinstance(detail, BootDetail):
-            parts += [
-                (f"drivers of devices, {when}", detail.modules.drivers),
-                (f"kernel options, {when}", detail.options),
-                (f"microcode, {when}", detail.microcode),
-            ]
-    unknown = [f"{name}: {part.why}" for name, part in parts if isinstance(part, Unknown)]
-    unread = () if isinstance(after, Unknown) else after.modules.unread
-    return (*_missing_bind_mount_warnings(context), *unknown, *taken.equipment.unread, *unread)
-
-
-def _missing_bind_mount_warnings(context: NextBootContext) -> tuple[str, ...]:
-    """Return which trees of the running known-good may not be the kept ones; or nothing."""
-    line, menu = context.kernel.command_line, context.menu
-    selected = menu.booted if isinstance(menu, Menu) else ""
-    is_ours = was_booted_from_known_good_entry(line, selected) is not False
-    if not is_ours or isinstance(get_argument_value(line, FIRMWARE_WORD), Unknown):
-        return ()
-    if did_trialboot_run_in_initrd(context.host):
-        why = "some may be the packages' own (dmesg | grep trialboot)"
-        return tuple(
-            f"{kind} of the known-good that runs: {why}"
-            for kind in list_kept_trees_not_bind_mounted(context.host)
-        )
-    why = "its initrd runs no hook of initramfs-tools or dracut, so they may be the packages' own"
-    return (f"firmware and modules of the known-good that runs: {why}",)

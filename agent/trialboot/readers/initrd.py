@@ -3,13 +3,14 @@
 import hashlib
 import os
 import re
-from collections.abc import Iterator
+from collections.abc import Iterable, Iterator
 from dataclasses import dataclass
 from functools import partial
 from typing import Final
 
 from trialboot.core.errors import HostError
 from trialboot.core.facts import Unknown
+from trialboot.core.formats import microcode
 from trialboot.core.formats.compressed import is_compressed_stream_truncated
 from trialboot.core.formats.newc import (
     HEADER,
@@ -22,8 +23,6 @@ from trialboot.host.bind_mounts import MODULES
 from trialboot.host.door import Host
 from trialboot.host.hashes import Cache, file_cache_key
 
-_MICROCODE: Final = "kernel/x86/microcode/"
-"""The folder that the kernel searches for microcode (Documentation/arch/x86/microcode.rst)."""
 _BYTES_LIMIT: Final = 64 * 1024 * 1024
 _MEMBER_LIMIT: Final = 100_000
 _CUT: Final = "cut short"
@@ -38,19 +37,34 @@ _CONFIGURATION: Final = ("/etc/modprobe.d", "/etc/initramfs-tools", "/etc/dracut
 _REASONS: Final = 3
 
 
-def read_microcode_hashes(host: Host, path: str) -> tuple[tuple[str, str], ...] | Unknown:
+def read_microcode_hashes(
+    host: Host, path: str, start: int = 0
+) -> tuple[tuple[str, str], ...] | Unknown:
     """Return name and SHA-256 of each microcode file in the uncompressed archives at the start.
 
     Several archives may follow one another. Reading ends at the first bytes that are not an
-    archive.
+    archive. `start` is the offset of the initrd in a unified image.
     """
     try:
         with host.path(path).open("rb") as file:
-            return tuple(_EarlyCpioReader(file.fileno()).hash_microcode_files().items())
+            return tuple(_EarlyCpioReader(file.fileno(), start).hash_microcode_files().items())
     except OSError as error:
         return Unknown(f"{path}: {error.strerror}")
     except HostError as error:
         return Unknown(f"{path}: {error}")
+
+
+def read_microcode_file(host: Host, initrds: Iterable[tuple[str, int]], name: str) -> bytes:
+    """Return the first microcode file of a name in some initrds, each given with its offset.
+
+    Raises `OSError` and `HostError`.
+    """
+    for path, start in initrds:
+        with host.path(path).open("rb") as file:
+            reader = _EarlyCpioReader(file.fileno(), start)
+            if content := reader.read_member(f"{microcode.FOLDER}{name}"):
+                return content
+    return microcode.NO_UPDATE
 
 
 def why_initrd_damaged(host: Host, path: str, cache: Cache) -> str | Unknown:
@@ -123,6 +137,7 @@ class _EarlyCpioReader:
     """The uncompressed archives at the start of a file, read piece by piece up to a limit."""
 
     descriptor: int
+    start: int = 0
     bytes_left: int = _BYTES_LIMIT
     end: int = 0
     """The offset after them, where the compressed archive begins."""
@@ -135,13 +150,21 @@ class _EarlyCpioReader:
         for member in self._iter_cpio_members():
             name = decode_member_name(self._read_within_limit(member.name_at, member.name_size))
             self.has_trailer = name == TRAILER
-            vendor_file = name.removeprefix(_MICROCODE)
+            vendor_file = name.removeprefix(microcode.FOLDER)
             if vendor_file != name and member.size and vendor_file not in hashes:
                 hashes[vendor_file] = self._hash_member(member)
         return hashes
 
+    def read_member(self, wanted: str) -> bytes:
+        """Return the content of the first member with this name; empty if there is none."""
+        for member in self._iter_cpio_members():
+            name = self._read_within_limit(member.name_at, member.name_size)
+            if decode_member_name(name) == wanted:
+                return self._read_within_limit(member.content_at, member.size)
+        return b""
+
     def _iter_cpio_members(self) -> Iterator[CpioMember]:
-        size, at = os.fstat(self.descriptor).st_size, 0
+        size, at = os.fstat(self.descriptor).st_size, self.start
         for _ in range(_MEMBER_LIMIT):
             header = self._read_within_limit(at, HEADER)
             member = parse_member_header(header, at)

@@ -107,7 +107,9 @@ def read_module_tree(
     read = partial(
         _read_module_in_tree, os.fspath(host.path(folder)), {} if cache is None else cache
     )
-    files = {paths[name]: read(name, paths[name]) for name in sorted(set(names) & set(paths))}
+    drivers = _resolve_drivers_for_aliases(host.path(folder), release, aliases, cache)
+    wanted = {*names, *_find_drivers_of_unclaimed_devices(drivers, {*names}, paths)}
+    files = {paths[name]: read(name, paths[name]) for name in sorted(wanted & set(paths))}
     lost = {path for path, file in files.items() if file == _NOT_THERE}
     return ModuleTree(
         release=release,
@@ -119,8 +121,17 @@ def read_module_tree(
             for path, file in files.items()
             if isinstance(file, Unknown) and path not in lost
         ),
-        drivers=_resolve_drivers_for_aliases(host.path(folder), release, aliases, cache),
+        drivers=drivers,
     )
+
+
+def _find_drivers_of_unclaimed_devices(
+    drivers: tuple[Driver, ...] | Unknown, known: set[str], paths: Mapping[str, str]
+) -> Iterator[str]:
+    """Yield a kernel's own drivers for the cards that none of the `known` modules matches."""
+    for driver in () if isinstance(drivers, Unknown) else drivers:
+        if driver.alias.startswith(("pci:", "usb:")) and known.isdisjoint(driver.modules):
+            yield from (name for name in driver.modules if paths.get(name, "").startswith(IN_TREE))
 
 
 def read_modaliases(host: Host) -> tuple[str, ...] | Unknown:

@@ -201,12 +201,21 @@ def _reason_and_problem_rows(
     if following.why:
         yield "reason", following.why
     yield from rows_on_why_change_is_not_tried(state, verbose=verbose, lines=0)
+    yield from failed_firmware_rows(state)
     yield from labeled_rows(
         error_text("damage"), (f"the known-good: {why}" for why in outlook["damage"])
     )
     yield from labeled_rows(
         error_text("packages"), (row["what"] for row in state.get("half_installed", ()))
     )
+
+
+def failed_firmware_rows(state: Mapping[str, Any]) -> Iterator[Row]:
+    """Yield what becomes of installed firmware that has failed."""
+    outlook = state["next"] or {}
+    if sentence := outlook.get("failed_firmware"):  # not in older states
+        yield warning_text("firmware"), sentence
+        yield "", "a package with another version of it ends that"
 
 
 def _upcoming_trial_rows(state: Mapping[str, Any]) -> Iterator[Row]:
@@ -245,6 +254,8 @@ def _rows_for_unknowns_and_reboot_hints(
 def _advice_blocks(state: Mapping[str, Any]) -> Iterator[Block]:
     """Yield the advice of `status`, if it is about the next boot."""
     outlook = state["next"]
+    if command := outlook.get("firmware_command"):  # not in older states
+        yield Command(command, "To put the known-good's firmware back, run:")
     situation = most_urgent_situation(state)
     if state["mode"] == "observe" and situation.word != NEEDS_YOU:
         if _is_unprotected_due_to_observe_mode(state):

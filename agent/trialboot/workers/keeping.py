@@ -3,14 +3,17 @@
 import shutil
 from collections.abc import Iterator
 from contextlib import ExitStack, contextmanager, suppress
+from dataclasses import replace
+from pathlib import Path
 from typing import Final
 
 from trialboot.core.boot_set import BootSet
-from trialboot.core.errors import VaultError, VaultRoomError
+from trialboot.core.errors import HostError, VaultError, VaultRoomError
 from trialboot.core.facts import Unknown
 from trialboot.core.loaders.menu import MenuEntry
 from trialboot.core.places import STATE
-from trialboot.core.trial.pinning import boot_set_to_evict
+from trialboot.core.trial.failed_firmware import Substitution
+from trialboot.core.trial.pinning import boot_set_to_evict, find_substitution
 from trialboot.core.trial.values import Choice
 from trialboot.core.words import short_fingerprint
 from trialboot.host.bind_mounts import FIRMWARE, MODULES
@@ -22,8 +25,11 @@ from trialboot.host.trees import copy_byte_range
 from trialboot.loaders.interface import Loader
 from trialboot.loaders.menu_files import menu_path_to_host_path
 from trialboot.loaders.systemd_boot_files import is_secure_boot_enabled
+from trialboot.nextboot.substitution import build_extra_initrds
+from trialboot.writers import store
 from trialboot.writers.vault import boot_sets, remains
 from trialboot.writers.vault.boot_sets import BootSetSources
+from trialboot.writers.vault.layout import kept_firmware_path
 
 _UNPACKED: Final = f"{STATE}/unpacked"
 
@@ -37,15 +43,39 @@ def store_menu_entry_files_in_vault(
         with suppress(VaultError):  # a damaged one is kept again, from the entry's files
             boot_sets.verify_kept_boot_set(host, boot_set.fingerprint)
             return
-    entry = next((each for each in loader.state().entries if each.id == choice.entry), None)
+    plan = find_substitution(store.OUTLOOK.load(host), choice)
+    name = plan.entry if plan else choice.entry
+    entry = next((each for each in loader.state().entries if each.id == name), None)
     if entry is None:
-        raise VaultError(f"the boot menu has no entry «{choice.entry}» any more: nothing to keep")
-    with (
-        reraise_oserror_as(VaultError),
-        _locate_or_unpack_kernel_and_initrds(host, entry) as files,
-    ):
+        raise VaultError(f"the boot menu has no entry «{name}» any more: nothing to keep")
+    with reraise_oserror_as(VaultError), ExitStack() as stack:
+        files = stack.enter_context(_locate_or_unpack_kernel_and_initrds(host, entry))
         sources = _locate_boot_set_parts_on_host(host, entry, files, boot_set.release)
+        if plan:
+            stack.enter_context(_temporary_folder(host))
+            sources = _with_known_good_firmware(host, sources, plan)
         _store_boot_set_evicting_if_full(host, loader, boot_set, sources, cache)
+
+
+def _with_known_good_firmware(
+    host: Host, sources: BootSetSources, plan: Substitution
+) -> BootSetSources:
+    """Write the extra initrds to the temporary folder, and add them and the kept files."""
+
+    def write(name: str, content: bytes) -> tuple[str, ...]:
+        host.path(f"{_UNPACKED}/{name}").write_bytes(content)
+        return (f"{_UNPACKED}/{name}",) if content else ()
+
+    try:
+        first, last = build_extra_initrds(host, plan)
+    except HostError as error:
+        raise VaultError(f"the known-good's firmware cannot be read: {error}") from error
+    kept = kept_firmware_path(plan.source.fingerprint)
+    return replace(
+        sources,
+        initrds=(*write("microcode", first), *sources.initrds, *write("firmware", last)),
+        substitutes=tuple((path, f"{kept}/{path}") for path in plan.files),
+    )
 
 
 def _store_boot_set_evicting_if_full(
@@ -84,13 +114,19 @@ def _locate_or_unpack_kernel_and_initrds(host: Host, entry: MenuEntry) -> Iterat
             f"«{entry.id}» is a unified image, and Secure Boot is on: its kernel need not boot "
             "apart from it, so it is not kept"
         )
+    with _temporary_folder(host) as folder:
+        for name, part in entry.image.files.items():
+            copy_byte_range(host.path(files[0]), part, folder / name)
+        yield [f"{_UNPACKED}/{name}" for name in entry.image.files]
+
+
+@contextmanager
+def _temporary_folder(host: Host) -> Iterator[Path]:
     folder = host.path(_UNPACKED)
     shutil.rmtree(folder, ignore_errors=True)  # a power cut may have left it
     try:
         folder.mkdir(parents=True, mode=0o700)
-        for name, part in entry.image.files.items():
-            copy_byte_range(host.path(files[0]), part, folder / name)
-        yield [f"{_UNPACKED}/{name}" for name in entry.image.files]
+        yield folder
     finally:
         shutil.rmtree(folder, ignore_errors=True)
 

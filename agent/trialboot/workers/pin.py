@@ -21,7 +21,14 @@ from trialboot.core.errors import (
 )
 from trialboot.core.facts import Unknown
 from trialboot.core.gate import one_shot
-from trialboot.core.loaders.menu import KNOWN_GOOD, Menu, resolve_wanted_entry, without_one_shot
+from trialboot.core.loaders.menu import (
+    CANDIDATE,
+    KNOWN_GOOD,
+    Menu,
+    kept_candidate_fingerprint,
+    resolve_wanted_entry,
+    without_one_shot,
+)
 from trialboot.core.trial import pinning, rollback_check
 from trialboot.core.trial.actions import (
     Action,
@@ -79,7 +86,8 @@ def work(host: Host) -> None:
         return
     gives_back = pinning.has_unpin_action(actions)
     find = find_loader_even_if_menu_unreadable if gives_back else loader_for_menu
-    loader = find(host, read_menu(host))
+    menu = read_menu(host)
+    loader = find(host, menu)
     if isinstance(loader, Unknown):
         raise (NotGivenBackError if gives_back else LoaderError)(loader.why)
     cache = hash_cache.load(host)
@@ -91,6 +99,7 @@ def work(host: Host) -> None:
         _delete_record_of_waiting_one_shot(host)
     for action in actions:
         _perform_action_with_safeguards(host, loader, decision.trial, action, cache)
+    _remove_obsolete_candidate_entry(loader, decision.trial, menu)
     with suppress(OSError):  # the next run tries again
         _delete_unneeded_boot_sets(host, decision.trial, cache)
     if cache != loaded:
@@ -136,6 +145,14 @@ def _break_hard_links_of_kept_initrds(host: Host, trial: Trial) -> None:
             own_files.break_hard_links_of_initrds(host, fingerprint)
 
 
+def _remove_obsolete_candidate_entry(loader: Loader, trial: Trial, before: Menu | Unknown) -> None:
+    """Delete our second entry if the menu had one `before` the actions, and nothing needs it."""
+    if isinstance(before, Menu) and kept_candidate_fingerprint(before):
+        with suppress(LoaderError, OSError):  # nothing leads to it, and the next run tries again
+            if pinning.is_candidate_entry_obsolete(trial, loader.state()):
+                loader.remove_candidate()
+
+
 def _delete_unneeded_boot_sets(host: Host, trial: Trial, cache: Cache) -> None:
     """Delete the boot sets that the trial no longer needs."""
     needed = pinning.boot_sets_to_keep(trial)
@@ -158,6 +175,8 @@ def _perform_action_with_safeguards(
             reset_boot_marks(host)
             print_error(f"somebody has set «{other}» to boot once meanwhile: our one-shot waits")
             return
+        if kept := pinning.kept_candidate_to_install(trial):
+            loader.install_candidate(parts.boot_files(host, kept, CANDIDATE))
         if waiting := one_shot.waiting_record_instead_of_one_shot(
             trial, asks=needs_fleet_permission(host)
         ):

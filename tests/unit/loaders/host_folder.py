@@ -75,10 +75,21 @@ class Mkconfig:
         if "DEVICETREE" in words:
             tree = f"\tdevicetree\t{words['DEVICETREE'].removeprefix('/boot')}\n"
             text = text.replace(f"{initrds}\n", f"{initrds}\n{tree}", 1)
+        if "CANDIDATE_KERNEL" in words:
+            at = text.index("\n}\n", start) + len("\n}\n")
+            text = text[:at] + _candidate_entry(words) + text[at:]
         if "CARRIER" in words:
             text = text.replace("set trialboot_took=\n", _carried(words["CARRIER"]))
         text = text.replace("host_default='0'", f"host_default='{self.host_default}'")
         return text.replace(*self.spoil) if self.spoil[0] else text
+
+
+def _candidate_entry(words):
+    return (
+        "menuentry 'trialboot: candidate' --unrestricted --id 'trialboot-candidate' {\n"
+        f"\tlinux\t{words['CANDIDATE_KERNEL']} {words['CANDIDATE_COMMAND_LINE']}\n"
+        f"\tinitrd\t{words['CANDIDATE_INITRDS']}\n}}\n"
+    ).replace("/boot/", "/")
 
 
 def _carried(carrier):

@@ -7,9 +7,12 @@ from trialboot.core.command_line import get_argument_value
 from trialboot.core.facts import EntryId, Unknown
 from trialboot.core.loaders.menu import (
     BOOT_WORD,
+    CANDIDATE,
+    CANDIDATE_WORD,
     GRUBS,
     KNOWN_GOOD,
     NEEDS_INITRD,
+    OUR_ENTRIES,
     SYSTEMD_BOOT,
     TWICE,
     Menu,
@@ -36,6 +39,8 @@ def possible_booted_entries(menu: Menu, command_line: str) -> tuple[EntryId, ...
         if kept == menu.known_good:
             return (KNOWN_GOOD,)
         return Unknown(f"no entry boots the kept boot set {kept} any more")
+    if find_booted_kept_candidate(command_line, menu.booted):
+        return (CANDIDATE,)
     if menu.loader == SYSTEMD_BOOT:
         booted = _match_systemd_boot_entry(menu, command_line)
         return booted if isinstance(booted, Unknown) else (booted,)
@@ -52,11 +57,23 @@ def was_booted_from_known_good_entry(command_line: str, selected: str) -> bool |
     command line into the next kernel's entry. Only the boot loader's own report counts:
     systemd-boot names the entry (`selected`), and GRUB puts the kernel's path first.
     """
-    kept = get_argument_value(command_line, BOOT_WORD)
+    return _was_booted_from(KNOWN_GOOD, BOOT_WORD, command_line, selected)
+
+
+def find_booted_kept_candidate(command_line: str, selected: str) -> str:
+    """Return the fingerprint that our entry for a candidate has started; empty if it has not."""
+    is_ours = _was_booted_from(CANDIDATE, CANDIDATE_WORD, command_line, selected) is True
+    return str(get_argument_value(command_line, CANDIDATE_WORD)) if is_ours else ""
+
+
+def _was_booted_from(
+    entry: EntryId, word: str, command_line: str, selected: str
+) -> bool | Unknown:
+    kept = get_argument_value(command_line, word)
     if isinstance(kept, Unknown):
         return False
     if selected:
-        return selected == KNOWN_GOOD
+        return selected == entry
     image = boot_image_path(command_line)
     return image if isinstance(image, Unknown) else f"/trialboot/{kept}/" in image
 
@@ -102,7 +119,10 @@ def _match_systemd_boot_entry(menu: Menu, command_line: str) -> EntryId | Unknow
     words, linux = _arguments_without_initrd(command_line), [e for e in menu.entries if e.kernel]
     fitting = [e for e in linux if _arguments_without_initrd(e.arguments) == words]
     if not fitting:
-        plain, others = _drop_trialboot_arguments(words), (e for e in linux if e.id != KNOWN_GOOD)
+        plain, others = (
+            _drop_trialboot_arguments(words),
+            (e for e in linux if e.id not in OUR_ENTRIES),
+        )
         fitting = [
             e
             for e in others

@@ -3,6 +3,8 @@
 from dataclasses import dataclass
 
 from trialboot.core.boot_set import BootSet
+from trialboot.core.facts import EntryId
+from trialboot.core.loaders.menu import KNOWN_GOOD
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -18,6 +20,8 @@ class KeptBoot:
     """The path; empty if the boot set has no device tree."""
     words: tuple[str, ...] = ()
     """The `trialboot.*` kernel arguments: the fingerprint, and the location of the kept trees."""
+    entry: EntryId = KNOWN_GOOD
+    """Which of our entries it is for."""
 
     @property
     def bls_key_path_pairs(self) -> tuple[tuple[str, str], ...]:
@@ -30,5 +34,5 @@ class KeptBoot:
 
     @property
     def command_line(self) -> str:
-        """The whole command line of the known-good entry."""
+        """The whole command line of its entry."""
         return " ".join((self.boot_set.command_line, *self.words)).strip()

@@ -7,6 +7,7 @@ and RHEL patch it) or systemd-boot (`systemd_boot.py`).
 import re
 from collections.abc import Iterator, Sequence
 from dataclasses import dataclass, replace
+from functools import reduce
 from typing import Final
 
 from trialboot.core import words
@@ -17,6 +18,9 @@ from trialboot.core.loaders.uki import UnifiedImage
 
 KNOWN_GOOD: Final = EntryId(words.KNOWN_GOOD)
 """Our entry. It is the first of the menu: GRUB boots it when it has lost all settings."""
+CANDIDATE: Final = EntryId("trialboot-candidate")
+"""Our entry for a candidate that no entry of the host loads. Only a one-shot leads to it."""
+OUR_ENTRIES: Final = (KNOWN_GOOD, CANDIDATE)
 
 GRUB: Final = "grub"
 GRUB2: Final = "GRUB in /boot/grub2 without boot entries"
@@ -32,6 +36,8 @@ ADMIN_SAVED: Final = "trialboot_admin_saved"
 """Our key in the environment block: the value of `saved_entry` before ours."""
 
 BOOT_WORD: Final = "trialboot.boot"
+CANDIDATE_WORD: Final = "trialboot.candidate"
+"""Names the boot set of the entry `CANDIDATE`, as `BOOT_WORD` does for the known-good's."""
 FIRMWARE_WORD: Final = "trialboot.firmware"
 INSTEAD_WORD: Final = "trialboot.instead"
 """Added to the known-good's command line if a one-shot was consumed but not booted."""
@@ -248,6 +254,13 @@ def known_good_fingerprint(entries: Sequence[MenuEntry]) -> str:
     return next((word for word in words if isinstance(word, str)), "")
 
 
+def kept_candidate_fingerprint(menu: Menu) -> str:
+    """Return the fingerprint that our entry for a candidate boots; empty without one."""
+    ours = (entry for entry in menu.entries if entry.id == CANDIDATE)
+    words = (get_argument_value(entry.arguments, CANDIDATE_WORD) for entry in ours)
+    return next((word for word in words if isinstance(word, str)), "")
+
+
 def resolve_wanted_entry(menu: Menu) -> ResolvedEntry | Unknown:
     """Return the entry that the host's own configuration boots by default, without us.
 
@@ -258,17 +271,17 @@ def resolve_wanted_entry(menu: Menu) -> ResolvedEntry | Unknown:
     if spec == SAVED:
         spec = menu.admin_saved if menu.saved == KNOWN_GOOD else menu.saved
         setting = "the host's own saved default"
-    return _resolve_menu_path(_without_known_good_entry(menu), spec, setting)
+    return _resolve_menu_path(reduce(_without_entry, OUR_ENTRIES, menu), spec, setting)
 
 
-def _without_known_good_entry(menu: Menu) -> Menu:
+def _without_entry(menu: Menu, name: EntryId) -> Menu:
     """Remove our entry, and number the first level without it, as the host's own settings do."""
-    ours = [entry.place[0] for entry in menu.entries if entry.id == KNOWN_GOOD]
+    ours = [entry.place[0] for entry in menu.entries if entry.id == name]
     if not ours:
         return menu
     return replace(
         menu,
-        entries=tuple(_renumber_entry(e, ours[0]) for e in menu.entries if e.id != KNOWN_GOOD),
+        entries=tuple(_renumber_entry(e, ours[0]) for e in menu.entries if e.id != name),
         submenus=tuple(_renumber_entry(submenu, ours[0]) for submenu in menu.submenus),
     )
 

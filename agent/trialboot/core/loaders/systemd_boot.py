@@ -25,6 +25,7 @@ from trialboot.core.loaders.bls import (
 from trialboot.core.loaders.id_patterns import escape_glob, matches_pattern, parse_glob_pattern
 from trialboot.core.loaders.menu import (
     KNOWN_GOOD,
+    OUR_ENTRIES,
     SYSTEMD_BOOT,
     Menu,
     MenuEntry,
@@ -177,16 +178,18 @@ def format_original_settings(before: OriginalLoaderSettings) -> str:
     return json.dumps(asdict(before)) + "\n"
 
 
-def format_known_good_entry(release: str, files: Sequence[tuple[str, str]], options: str) -> str:
-    """Return the text of our entry. It sorts first, so it boots if the variables are lost.
+def format_known_good_entry(
+    release: str, files: Sequence[tuple[str, str]], options: str, entry: EntryId = KNOWN_GOOD
+) -> str:
+    """Return the text of our entry. The known-good sorts first, and boots without variables.
 
     `files` are the keys and paths of the files that it loads; paths are relative to the boot
     partition. Raises `ValueError` if a line would be parsed differently than it was written.
     """
     lines = [
-        ("title", f"trialboot: known-good {release} (kept)"),
+        ("title", f"{entry.replace('-', ': ', 1)} {release} (kept)"),
         ("version", release),
-        ("sort-key", "00-trialboot"),
+        ("sort-key", f"0{OUR_ENTRIES.index(entry)}-trialboot"),
         *files,
         ("options", options),
     ]
@@ -341,7 +344,7 @@ def _make_placeholder_entry(name: str, doubt: str) -> MenuEntry:
 def _id_from_file_name(name: str) -> EntryId:
     """Return an entry's id: its file name without boot counters."""
     lower = strip_boot_counters(name.lower())
-    return KNOWN_GOOD if lower == OURS else EntryId(lower)
+    return next((ours for ours in OUR_ENTRIES if lower == f"{ours}.conf"), EntryId(lower))
 
 
 def _auto_detected_entries(choices: EntrySelectionSettings) -> list[MenuEntry]:
@@ -414,7 +417,7 @@ def _default_entry_without_trialboot(
     entries: Sequence[MenuEntry], choices: EntrySelectionSettings
 ) -> str:
     """Return the host's own default; empty if neither an entry nor the default is ours."""
-    others = [entry for entry in entries if entry.id != KNOWN_GOOD]
+    others = [entry for entry in entries if entry.id not in OUR_ENTRIES]
     is_ours = choices.default.lower() == OURS
     if len(others) == len(entries) and not is_ours:
         return ""

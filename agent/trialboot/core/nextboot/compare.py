@@ -8,6 +8,7 @@ from trialboot.core.kernel import Kernel
 from trialboot.core.nextboot.change import Change, Kind, make_change, sort_by_risk
 from trialboot.core.nextboot.facts import Module, Setting
 from trialboot.core.nextboot.firmware_changes import changes_for_missing_firmware, firmware_changes
+from trialboot.core.nextboot.firmware_parts import GONE
 from trialboot.core.nextboot.kernel_config import CNI_OPTIONS
 from trialboot.core.nextboot.module_changes import (
     BUILT_APART,
@@ -15,18 +16,24 @@ from trialboot.core.nextboot.module_changes import (
     driver_changes,
     module_changes,
 )
-from trialboot.core.nextboot.objection import objection_for_change
+from trialboot.core.nextboot.objection import BLACKLISTED, SWITCHED_OFF, objection_for_change
 from trialboot.core.nextboot.program_changes import (
     boot_program_changes,
     changes_for_unsigned_kernel,
 )
 from trialboot.core.nextboot.snapshot import BootDetail, FactsOutsideBootSet, Snapshot
+from trialboot.core.nextboot.taken_away import (
+    changes_for_blacklisted_modules,
+    changes_for_lost_controllers,
+    find_essential_drivers,
+)
 from trialboot.core.words import Risk
 
 # These options only control how modules are checked on loading: they affect no CNI program.
 _MODULE_CHECK_OPTIONS: Final = frozenset({"MODVERSIONS", "MODULE_SIG", "MODULE_SIG_FORCE"})
 _INITRD_OF: Final = "initrd of "
 _EMPTY_INITRD: Final = (Kind.INITRD_DAMAGED, "empty")
+_TAKEN_AWAY: Final = ((Kind.MODULE_MISSING, BLACKLISTED), (Kind.OPTION_LOST, SWITCHED_OFF))
 # Network and panic sysctls: a change to one of these is a caution instead of a notice.
 _NETWORK_SETTINGS: Final = ("net.", "kernel.unprivileged_bpf", "kernel.panic")
 
@@ -57,12 +64,16 @@ def list_boot_changes(
 
     The risk of a change depends on what this host uses now, as `taken` shows it.
     """
+    essential = find_essential_drivers(taken, ahead)
+    lacking = [*changes_for_missing_firmware(before, after, taken.modules, essential)]
     rows = [
         *_kernel_changes(before, after),
         *module_changes(before, after, taken, ahead.used_modules),
         *driver_changes(before, after, taken),
         *firmware_changes(before, after, taken.modules),
-        *changes_for_missing_firmware(before, after, taken.modules),
+        *lacking,
+        *changes_for_blacklisted_modules(before, after, taken, ahead),
+        *changes_for_lost_controllers(before, after, ahead),
         *_device_tree_changes(before, after),
         *_initrd_changes(before, after),
         *_microcode_changes(before, after),
@@ -90,12 +101,18 @@ def list_objections(rows: Iterable[Change]) -> tuple[str, ...]:
 
     Only certain failures count: a module that this node's network, storage or accelerators use
     and that the next kernel has neither as a file, nor built in, nor under another name, or
-    that DKMS has not built; a missing or empty initrd; a refusal by the next kernel in a
+    that DKMS has not built, or that is blacklisted; no firmware for the uplink or the root disk;
+    a lost cgroup controller; a missing or empty initrd; a refusal by the next kernel in a
     rehearsal; and anything that keeps the kernel from starting.
     """
     found = []
     for row in rows:
-        if row.kind is Kind.MODULE_MISSING and row.risk is Risk.DANGER:
+        if (row.kind, row.after) in _TAKEN_AWAY:
+            found.append(f"{row.subject} is {row.after} in the next boot ({row.why})")
+        elif row.kind is Kind.FIRMWARE_MISSING and row.risk is Risk.DANGER:
+            hint = "install a firmware package that has it"
+            found.append(f"the firmware {row.subject} is {row.after} ({row.why}); {hint}")
+        elif row.kind is Kind.MODULE_MISSING and row.risk is Risk.DANGER:
             hint = _BUILD_HINT if row.why.endswith(BUILT_APART) else _PACKAGE_HINT
             found.append(f"{row.subject} is missing from the next kernel ({row.why}); {hint}")
         elif row.kind is Kind.DKMS_NOT_BUILT and row.module:
@@ -162,7 +179,19 @@ def _microcode_changes(before: BootDetail, after: BootDetail) -> Iterator[Change
     for name in sorted({*old, *new}):
         if old.get(name) != new.get(name):
             hashes = (old.get(name, "absent")[:12], new.get(name, "absent")[:12])
-            yield make_change(Kind.MICROCODE, name.rpartition("/")[2], *hashes)
+            why = _describe_microcode_revision(before, after)
+            yield make_change(Kind.MICROCODE, name.rpartition("/")[2], *hashes, why=why)
+
+
+def _describe_microcode_revision(before: BootDetail, after: BootDetail) -> str:
+    old, new = (boot.microcode_revision.partition(" ")[2] for boot in (before, after))
+    if not (old and new):
+        return ""
+    return (
+        "not for this processor"
+        if old == new
+        else f"for this processor {old} → {new}".replace(GONE, "none")
+    )
 
 
 def _command_line_changes(before: BootDetail, after: BootDetail) -> Iterator[Change]:

@@ -10,10 +10,15 @@ from trialboot.core.nextboot.facts import Module
 from trialboot.core.nextboot.firmware_files import FirmwareFiles, has_wildcard
 from trialboot.core.nextboot.kernel_config import firmware_suffixes
 from trialboot.core.nextboot.snapshot import BootDetail
+from trialboot.core.nextboot.used_modules import module_name_on_disk
 from trialboot.core.words import Risk
 
 _PATH_OPTION: Final = "firmware_class.path"
 """The kernel parameter that names a folder to search first."""
+_OFTEN_WITHOUT_FILE: Final = frozenset(
+    {"csiostor", "cxgb4", "isci", "nfp", "qla2xxx", "r8152", "r8169", "tg3"}
+)
+"""Drivers that name files which many of their devices have in flash, or do without."""
 
 
 def firmware_changes(
@@ -26,7 +31,7 @@ def firmware_changes(
         return
     read_now, read_next = (
         _resolve_requested_firmware(before, loaded),
-        _resolve_requested_firmware(after, loaded),
+        _resolve_requested_firmware(after, _with_next_drivers(before, after, loaded)),
     )
     if isinstance(read_now, Unknown) or isinstance(read_next, Unknown):
         why = "whether this host uses it is not known"
@@ -53,21 +58,40 @@ def firmware_changes(
             yield make_change(Kind.FIRMWARE_UNUSED, path, *contents, Risk.NOTICE)
 
 
-def changes_for_missing_firmware(
+def _with_next_drivers(
     before: BootDetail, after: BootDetail, loaded: tuple[Module, ...] | Unknown
+) -> tuple[Module, ...] | Unknown:
+    """Add the next kernel's versions of the loaded modules, and the drivers that replace them."""
+    if isinstance(loaded, Unknown) or before.boot_set.modules == after.boot_set.modules:
+        return loaded
+    idle = {file.name for file in before.modules.used} - {*map(module_name_on_disk, loaded)}
+    files = (file for file in after.modules.used if file.name not in idle)
+    return (*loaded, *(Module(name=file.name, firmware=file.firmware) for file in files))
+
+
+def changes_for_missing_firmware(
+    before: BootDetail,
+    after: BootDetail,
+    loaded: tuple[Module, ...] | Unknown,
+    essential: Mapping[str, str],
 ) -> Iterator[Change]:
     """Yield a change for each loaded module that finds firmware now but none in the next boot.
 
-    Many modules name several versions of a file, and load the newest that exists.
+    Many modules name several versions of a file, and load the newest that exists. `essential` says
+    why the node cannot do without a driver; the loss is dangerous for those.
     """
     if isinstance(loaded, Unknown):
         return
     following = {file.name: file.firmware for file in after.modules.used}
     endings_differ = _supported_firmware_suffixes(before) != _supported_firmware_suffixes(after)
+    is_changed = before.boot_set.firmware != after.boot_set.firmware
+    needing = essential.keys() - _OFTEN_WITHOUT_FILE
     asking = [
         (module, module.firmware, asked)
         for module in loaded
-        if (asked := following.get(module.name)) and (endings_differ or asked != module.firmware)
+        if not isinstance(module.firmware, Unknown)
+        and (asked := following.get(module.name))
+        and (endings_differ or asked != module.firmware or (is_changed and module.name in needing))
     ]
     if not asking:
         return
@@ -77,18 +101,21 @@ def changes_for_missing_firmware(
         _build_firmware_file_index(after, _supported_firmware_suffixes(before)),
     )
     for module, names, asked in asking:
-        if isinstance(names, Unknown) or not any(map(old.resolve_firmware_name, names)):
-            continue
-        if any(map(new.resolve_firmware_name, asked)):
+        had_one = any(map(old.resolve_firmware_name, names))
+        if not had_one or any(map(new.resolve_firmware_name, asked)):
             continue
         why = f"{module.name} of the next kernel asks for it"
         kind, name, then = Kind.FIRMWARE_MISSING, asked[-1], "missing"
         if packed := next(filter(unpacked.resolve_firmware_name, asked), ""):
             name, then = packed, "not readable"
             why += ", and cannot read the compressed file that is there"
+        risk, driver = Risk.CAUTION, ""
         if _cmdline_sets_firmware_path(after):
             kind, why = Kind.FIRMWARE_NOT_KNOWN, f"{why}; the folder of {_PATH_OPTION} may have it"
-        yield make_change(kind, name, "read now" if name in names else "not needed", then, why=why)
+        elif module.name in needing:
+            risk, driver, why = Risk.DANGER, module.name, f"{why}; it {essential[module.name]}"
+        now = "read now" if name in names else "not needed"
+        yield make_change(kind, name, now, then, risk, why, driver)
 
 
 def _format_before_and_after(

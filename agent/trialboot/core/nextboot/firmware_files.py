@@ -48,7 +48,7 @@ class FirmwareFiles:
 
     def _resolve_exact_name(self, name: str) -> tuple[str, ...]:
         paths = (f"{folder}{name}{ending}" for folder, ending in self._places)
-        return next(filter(None, map(self._symlink_chain_to_file, paths)), ())
+        return next(filter(None, map(self.follow_links, paths)), ())
 
     def _expand_wildcard(self, pattern: str) -> list[str]:
         """Return the names that match a pattern, whichever folder and suffix their files have."""
@@ -75,7 +75,8 @@ class FirmwareFiles:
             f"{folder}{path[len(real) :]}" for path in paths if path.count("/") == rest.count("/")
         ]
 
-    def _symlink_chain_to_file(self, path: str) -> tuple[str, ...]:
+    def follow_links(self, path: str) -> tuple[str, ...]:
+        """Return the links along a path, then its file; empty if there is none."""
         passed, end = self._resolve_symlinks(path)
         if end is None:
             return passed

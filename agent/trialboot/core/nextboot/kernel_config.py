@@ -18,10 +18,25 @@ CNI_OPTIONS: Final[tuple[str, ...]] = (
     "DEBUG_INFO_BTF",
 )
 """Names of the options, without `CONFIG_`."""
+CGROUP_OPTIONS: Final[Mapping[str, str]] = {
+    "cpu": "CGROUP_SCHED",
+    "cpuset": "CPUSETS",
+    "memory": "MEMCG",
+    "pids": "CGROUP_PIDS",
+}
+"""The controllers that pods need, each with its option."""
+CGROUP_V1_OPTIONS: Final[Mapping[str, str]] = {"cpuset": "CPUSETS_V1", "memory": "MEMCG_V1"}
+"""Newer kernels need these too, for version 1 of cgroups. Older ones do not list them."""
 _COMPRESSION: Final = "FW_LOADER_COMPRESS"
 _FORMS: Final = ((f"{_COMPRESSION}_ZSTD", ".zst"), (f"{_COMPRESSION}_XZ", ".xz"))
 
-_NAMES: Final = (*CNI_OPTIONS, *(name for name, _ in _FORMS), _COMPRESSION)
+_NAMES: Final = (
+    *CNI_OPTIONS,
+    *(name for name, _ in _FORMS),
+    _COMPRESSION,
+    *CGROUP_OPTIONS.values(),
+    *CGROUP_V1_OPTIONS.values(),
+)
 _SET: Final = {f"CONFIG_{name}": name for name in _NAMES}
 _OFF: Final = {f"# CONFIG_{name} is not set": name for name in _NAMES}
 

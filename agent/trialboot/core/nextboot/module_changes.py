@@ -18,6 +18,10 @@ from trialboot.core.nextboot.used_modules import (
 from trialboot.core.words import Risk
 
 BUILT_APART: Final = "and built apart from the kernel"
+_LIBRARIES_STAY: Final = (
+    "a rollback keeps the module {0}, but not its libraries: the GPUs then work only once the "
+    "driver's packages are {0} again"
+)
 _ENFORCED: Final = ("MODULE_SIG_FORCE", "y")
 # All modules for CPU features match the CPU's one alias, so it identifies no driver.
 _CPU: Final = "cpu:"
@@ -168,12 +172,11 @@ def _changes_to_loaded_modules(
     same_release = before.boot_set.release == after.boot_set.release
     forced = not isinstance(after.options, Unknown) and _ENFORCED in after.options
     for module in loaded:
-        if module.name in new:
-            was = old.get(module.name)
-            yield from _module_file_changes(
-                module, was, new[module.name], same_release=same_release
-            )
-            yield from _changes_for_unsigned_module(was, new[module.name], forced=forced)
+        name = module.name if module.name in new else module_name_on_disk(module)
+        if name in new:
+            was = old.get(name)
+            yield from _module_file_changes(module, was, new[name], same_release=same_release)
+            yield from _changes_for_unsigned_module(was, new[name], forced=forced)
 
 
 def _module_file_changes(
@@ -181,11 +184,15 @@ def _module_file_changes(
 ) -> Iterator[Change]:
     version = module.version or (old.version if old else "")
     if version and new.version and version != new.version:
+        # The module refuses a client of another version (RmPerformVersionCheck in its sources).
+        is_paired = module.name == "nvidia"
         yield make_change(
             Kind.MODULE_VERSION,
             f"{module.name} version",
             version,
             new.version,
+            Risk.DANGER if is_paired else Risk.CAUTION,
+            _LIBRARIES_STAY.format(version) if is_paired else "",
             module=module.name,
         )
     elif same_release and _is_different_build(module, old, new):

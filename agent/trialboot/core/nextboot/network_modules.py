@@ -104,11 +104,24 @@ def find_network_modules(
                 carrying[driver] = (f"{why}, which the default route needs", True)
             else:
                 carrying[driver] = (why, not interface.bus)
+    idle = _find_idle_modules([each for each in loaded if each.name not in {*carrying, *_ALWAYS}])
     for module in loaded:
-        used = module.references > 0 or module.name in _ALWAYS
-        if used and module.name not in carrying and is_network_module(module.name):
+        if (
+            module.name not in idle
+            and module.name not in carrying
+            and is_network_module(module.name)
+        ):
             carrying[module.name] = ("in use by the network", True)
     return carrying
+
+
+def _find_idle_modules(loaded: list[Module]) -> set[str]:
+    """Return the modules that nothing holds, or only idle modules."""
+    left = [module for module in loaded if module.references <= len(module.users)]
+    idle: set[str] = set()
+    while found := {each.name for each in left if idle.issuperset(each.users)} - idle:
+        idle |= found
+    return idle
 
 
 def is_network_module(module: str) -> bool:

@@ -5,6 +5,8 @@ from typing import Final
 from trialboot.core.nextboot.change import Change, Kind
 from trialboot.core.words import Risk
 
+BLACKLISTED: Final = "blacklisted"
+SWITCHED_OFF: Final = "switched off"
 _COMPILED_HERE: Final = (
     "the CNI compiles it on this node, and the result may differ for that kernel"
 )

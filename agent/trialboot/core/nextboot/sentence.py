@@ -80,6 +80,11 @@ def _build_warning_clauses(of: _Rows) -> list[str]:
         f"firmware that it asks for is missing: {firmware}" if firmware else "",
         _describe_affected_modules(of[Kind.MODULE_REJECTED], "not signed as it demands"),
         _describe_rehearsal_refusals(of),
+        *(
+            f"the libraries of {row.module} would not go back with a rollback"
+            for row in of[Kind.MODULE_VERSION]
+            if row.why
+        ),
     ]
 
 

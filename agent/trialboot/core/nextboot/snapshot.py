@@ -40,6 +40,8 @@ class Snapshot:
 class BootDetail:
     """A boot set with the facts that are compared in detail."""
 
+    LEFT_OUT: ClassVar[frozenset[str]] = frozenset({"microcode_revision"})
+
     boot_set: BootSet
     firmware: Tree
     modules: ModuleTree
@@ -53,6 +55,8 @@ class BootDetail:
     """`empty` or `cut short`, as a full /boot leaves an initrd."""
     has_second_start: bool = False
     """GRUB starts it without an initrd, and with one after that has failed."""
+    microcode_revision: str = ""
+    """This processor and what the initrd offers it, as `06-55-07 0x5003901`; empty if unknown."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -73,6 +77,10 @@ class FactsOutsideBootSet:
     """None where kernels need no signature, or where it is not known whether they have one."""
     used_modules: tuple[str, ...] = ()
     """The modules that this node's work used in the last days, loaded or not."""
+    root_drivers: tuple[str, ...] = ()
+    """The modules that drive the disks of the root file system, and their controllers."""
+    pod_controllers: tuple[str, ...] = ()
+    """The cgroup controllers that the kubelet uses for its pods."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)

@@ -16,6 +16,7 @@ from trialboot.core.trial.events import (
     BootPartitionFull,
     CniProgramsAccepted,
 )
+from trialboot.core.trial.failed_firmware import Substitution
 from trialboot.core.trial.state import Trial, is_failed_boot_set
 from trialboot.core.trial.values import Choice
 from trialboot.core.words import Level
@@ -26,7 +27,15 @@ class Outlook:
     """The boot side of a snapshot, small enough for the memory of the daemon."""
 
     LEFT_OUT: ClassVar[frozenset[str]] = frozenset(
-        {"provisional", "kept_boots", "silent_seconds", "good_entry"}
+        {
+            "provisional",
+            "kept_boots",
+            "silent_seconds",
+            "good_entry",
+            "substitution",
+            "failed_firmware",
+            "firmware_command",
+        }
     )
 
     taken_at: Timestamp
@@ -85,6 +94,12 @@ class Outlook:
     """From the last sign of life before this boot to its start; 0 if that is not known."""
     good_entry: str = ""
     """As `Observed.entry`."""
+    substitution: Substitution | None = None
+    """How `wanted` is made, if it has the known-good's version of firmware that has failed."""
+    failed_firmware: str = ""
+    """What becomes of such firmware in `wanted`, in one sentence; or empty."""
+    firmware_command: str = ""
+    """What leaves it behind on a host that cannot do so by itself; or empty."""
 
 
 def make_booted_event(outlook: Outlook) -> Booted:

@@ -10,7 +10,14 @@ from itertools import takewhile
 from trialboot.core.boot_set import Fingerprint
 from trialboot.core.errors import LoaderError, TrialbootError, VaultError
 from trialboot.core.facts import Unknown
-from trialboot.core.loaders.menu import KNOWN_GOOD, Menu, MenuEntry, resolve_next_boot_entry
+from trialboot.core.loaders.menu import (
+    CANDIDATE,
+    KNOWN_GOOD,
+    Menu,
+    MenuEntry,
+    kept_candidate_fingerprint,
+    resolve_next_boot_entry,
+)
 from trialboot.core.trial.actions import (
     PIN_ACTIONS,
     Action,
@@ -20,7 +27,10 @@ from trialboot.core.trial.actions import (
     SecureRollback,
     Unpin,
 )
-from trialboot.core.trial.state import Decision, Trial
+from trialboot.core.trial.failed_firmware import Substitution
+from trialboot.core.trial.outlook import Outlook
+from trialboot.core.trial.state import Decision, Trial, desired_loader
+from trialboot.core.trial.values import AT_REST, Choice
 from trialboot.core.words import Phase
 
 
@@ -48,6 +58,26 @@ def next_entry_if_it_is_known_good(menu: Menu) -> MenuEntry | None:
     """Return the known-good's entry if it is certain that the boot loader starts it next."""
     found = resolve_next_boot_entry(menu)
     return None if isinstance(found, Unknown) or found.entry.id != KNOWN_GOOD else found.entry
+
+
+def kept_candidate_to_install(trial: Trial) -> Fingerprint | None:
+    """Return the boot set that our second entry must have for the one-shot; or None."""
+    once = desired_loader(trial).one_shot
+    return once.boot_set.fingerprint if once and once.entry == CANDIDATE else None
+
+
+def is_candidate_entry_obsolete(trial: Trial, menu: Menu) -> bool:
+    """Return whether to delete our second entry. No menu is rewritten for that in a rollback."""
+    good = trial.known_good.fingerprint if trial.known_good else None
+    needed = {"", good, kept_candidate_to_install(trial)}
+    is_free = trial.phase in AT_REST and not menu.once.startswith(CANDIDATE)
+    return is_free and kept_candidate_fingerprint(menu) not in needed
+
+
+def find_substitution(outlook: Outlook | Unknown | None, choice: Choice) -> Substitution | None:
+    """Return how to make a boot set that no entry of the host loads. The vault checks it."""
+    is_made = choice.entry == CANDIDATE
+    return outlook.substitution if is_made and isinstance(outlook, Outlook) else None
 
 
 # --- the vault ------------------------------------------------------------------------------

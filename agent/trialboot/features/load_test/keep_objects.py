@@ -108,6 +108,7 @@ def _pair_objects_with_programs_in_use(
     """Yield the objects that are there, each with its programs in use.
 
     While the agent recompiles, some are empty, truncated or missing; the kept copies replace them.
+    So they do for the objects in the image of an agent that has stopped, as in a shutdown.
     """
     used = {one.digest: frozenset(program.name for program in one.used) for one in known}
     wholes = [
@@ -129,6 +130,19 @@ def _pair_objects_with_programs_in_use(
             gone = CompiledObject(kept.name, content, shipped=False)
             if only := _find_loaded_programs_in_object(gone, loaded, claimed):
                 yield _ObjectUsage(gone, kept.digest, only)
+    yield from _kept_objects_of_stopped_agents(host, there, known)
+
+
+def _kept_objects_of_stopped_agents(
+    host: Host, there: Sequence[CompiledObject], known: Sequence[KeptObject]
+) -> Iterator[_ObjectUsage]:
+    running = {one.name.partition(":")[0] for one in there if one.shipped}
+    for kept in known:
+        if kept.shipped and kept.name.partition(":")[0] not in running:
+            content = object_store.read_stored_object(host, kept.digest)
+            if isinstance(content, bytes):
+                gone = CompiledObject(kept.name, content, shipped=True)
+                yield _ObjectUsage(gone, kept.digest, None)
 
 
 def _use_kept_copy_if_truncated(

@@ -47,6 +47,8 @@ def rehearse(
         raise HostError(f"what the next boot loads is not known: {wanted.why}")
     if isinstance(running, Choice) and running.boot_set.fingerprint == wanted.boot_set.fingerprint:
         return None
+    if outlook.substitution:  # our entry exists only once it is armed; a guest loads no firmware
+        wanted = replace(wanted, entry=outlook.substitution.entry)
     began = host.monotonic()
     manifest = object_store.MANIFEST.load(host)
     kept = manifest if isinstance(manifest, Manifest) else None

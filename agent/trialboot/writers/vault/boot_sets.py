@@ -65,6 +65,8 @@ class BootSetSources:
     firmware: str = ""
     modules: str = ""
     """The folder of its kernel release in /lib/modules."""
+    substitutes: tuple[tuple[str, str], ...] = ()
+    """Paths in the firmware tree, each with the file that takes its place; that may be missing."""
 
 
 def store_boot_set_in_vault(
@@ -185,6 +187,8 @@ def _assemble_boot_set_in_vault(
     # A host without firmware may not have the folder: then an empty one is kept.
     if sources.firmware and host.exists(sources.firmware):
         link_or_copy_tree(host, host.path(sources.firmware), tree / "firmware", cache)
+    for path, source in sources.substitutes:
+        _substitute_file(host, host.path(source), tree / "firmware" / path, cache)
     module_files = ""
     if sources.modules:
         validated_kept_modules_folder(
@@ -214,6 +218,16 @@ def _assemble_boot_set_in_vault(
     sync_file_system(boot)
     _rename_draft_trees_into_place(tree, final_tree)
     _replace_boot_files(boot, final_boot)
+
+
+def _substitute_file(host: Host, source: Path, target: Path, cache: Cache) -> None:
+    """Replace a file of a draft. It is a hard link to the package's, so it is never written to."""
+    target.unlink(missing_ok=True)
+    target.parent.mkdir(parents=True, exist_ok=True)
+    if source.is_symlink():
+        target.symlink_to(source.readlink())
+    elif source.exists() and not hard_link_file(source, target, cache):
+        copy_files(host, KEPT_FIRMWARE, [(source, target)])
 
 
 def _link_or_copy_boot_files(

@@ -5,10 +5,16 @@ from typing import Final
 
 from trialboot.core.boot_set import BootSet, Fingerprint, combine_initrd_hashes
 from trialboot.core.errors import VaultError
-from trialboot.core.facts import Unknown
+from trialboot.core.facts import EntryId, Unknown
 from trialboot.core.file_tree import hash_file_tree
 from trialboot.core.loaders.kept_boot import KeptBoot
-from trialboot.core.loaders.menu import BOOT_WORD, FIRMWARE_WORD, MODULES_WORD
+from trialboot.core.loaders.menu import (
+    BOOT_WORD,
+    CANDIDATE_WORD,
+    FIRMWARE_WORD,
+    KNOWN_GOOD,
+    MODULES_WORD,
+)
 from trialboot.core.words import short_fingerprint
 from trialboot.host.door import Host
 from trialboot.host.files import read_with_one_retry
@@ -53,7 +59,7 @@ def read_manifest(host: Host, fingerprint: Fingerprint) -> KeptBootSet | Unknown
         return Unknown(f"the manifest of {short_fingerprint(fingerprint)} cannot be read: {error}")
 
 
-def boot_files(host: Host, fingerprint: Fingerprint) -> KeptBoot:
+def boot_files(host: Host, fingerprint: Fingerprint, entry: EntryId = KNOWN_GOOD) -> KeptBoot:
     """Return what a boot loader needs to boot a kept boot set. Raises `VaultError`."""
     kept = read_manifest(host, fingerprint)
     if isinstance(kept, Unknown):
@@ -63,7 +69,7 @@ def boot_files(host: Host, fingerprint: Fingerprint) -> KeptBoot:
     # Only an initrd of the boot set itself runs the scripts of the second one.
     uses_second = bool(kept.second and names)
     words = {
-        BOOT_WORD: fingerprint,
+        BOOT_WORD if entry == KNOWN_GOOD else CANDIDATE_WORD: fingerprint,
         FIRMWARE_WORD: kept_firmware_path(fingerprint) if kept.firmware and uses_second else "",
         MODULES_WORD: kept_modules_path(kept.boot_set) if kept.modules and uses_second else "",
     }
@@ -73,6 +79,7 @@ def boot_files(host: Host, fingerprint: Fingerprint) -> KeptBoot:
         initrds=tuple(f"{folder}/{name}" for name in (*names, *([SECOND] if uses_second else []))),
         devicetree=f"{folder}/{DEVICETREE}" if kept.boot_set.devicetree else "",
         words=tuple(f"{word}={value}" for word, value in words.items() if value),
+        entry=entry,
     )
 
 

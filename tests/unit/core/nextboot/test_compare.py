@@ -548,7 +548,7 @@ def test_compressed_firmware_is_missing_if_next_kernel_lacks_decompressor() -> N
         row for row in list_boot_changes(now, then, USE) if row.kind is Kind.FIRMWARE_MISSING
     ]
     assert (row.subject, row.before, row.after) == ("mellanox/a.bin", "read now", "not readable")
-    assert row.why.endswith("cannot read the compressed file that is there")
+    assert "cannot read the compressed file that is there" in row.why
     same = replace(then, options=able)
     assert not [
         row for row in list_boot_changes(now, same, USE) if row.kind is Kind.FIRMWARE_MISSING

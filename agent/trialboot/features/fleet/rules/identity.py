@@ -6,12 +6,15 @@ itself, and the UUID of its root file system.
 
 import hashlib
 import re
-from collections.abc import Iterable, Mapping
+from collections.abc import Iterable, Iterator, Mapping
 from typing import Final
 
+from trialboot.core.command_line import find_removed_arguments
 from trialboot.core.facts import Package, Unknown
-from trialboot.core.nextboot.change import Change, Kind
-from trialboot.core.nextboot.facts import Interface
+from trialboot.core.masking import mask_secrets
+from trialboot.core.nextboot.change import Change
+from trialboot.core.nextboot.facts import Driver, Interface
+from trialboot.core.nextboot.firmware_parts import name_changed_microcode, name_used_firmware
 from trialboot.core.nextboot.snapshot import BootDetail
 from trialboot.core.verify.contract import CniPromise, Contract
 from trialboot.core.words import SHOWN_DIGITS
@@ -19,10 +22,18 @@ from trialboot.features.fleet.rules.messages import json_size, replace_unprintab
 
 MAX_OF_A_KIND: Final = 12
 """The maximum number of parts of one kind. More are merged into one part with a digest."""
-ROOM: Final[Mapping[str, int]] = {"kernel": 300, "firmware": 1200, "module": 600, "argument": 600}
+ROOM: Final[Mapping[str, int]] = {
+    "kernel": 220,
+    "microcode": 80,
+    "firmware": 1200,
+    "module": 600,
+    "argument": 600,
+}
 """The bytes that each kind of part may use in an entry. Parts that need more are merged too."""
 
-_FIRMWARE: Final = frozenset({Kind.FIRMWARE_USED, Kind.FIRMWARE_NOT_KNOWN})
+_DISK_OR_GPU: Final = re.compile(r"pci:(v\w{8}d\w{8})sv\w{8}sd\w{8}bc(01|03|12)sc(\w\w)", re.ASCII)
+"""The modalias of a storage controller, a display controller or an accelerator."""
+_NVME: Final = ("01", "08")
 _FOREIGN: Final = ("updates/", "extra/", "weak-updates/")
 """Folders of a module tree whose modules do not come with the kernel."""
 _MAKES_INITRDS: Final = re.compile(
@@ -47,7 +58,7 @@ def identify_changed_parts(
         return ()
     kinds = {
         "kernel": _identify_kernel_changes(before, after),
-        "firmware": _identify_firmware_changes(after, rows),
+        "firmware": name_used_firmware(after, rows),
         "module": _identify_module_changes(before, after),
         "argument": _identify_cmdline_changes(before, after),
     }
@@ -56,7 +67,10 @@ def identify_changed_parts(
         for kind, found in kinds.items()
         for part in _collapse_to_digest_if_oversized(kind, found)
     )
-    return tuple(parts) or (_identify_initrd_change(after, packages),)
+    # Releases up to 0.5.0 know new microcode only as a new initrd: that part is shared with them.
+    parts = parts or [_identify_initrd_change(after, packages)]
+    parts += _collapse_to_digest_if_oversized("microcode", name_changed_microcode(before, after))
+    return tuple(sorted(parts))
 
 
 def compute_cohort_id(
@@ -88,6 +102,17 @@ def compute_cohort_id(
     )
 
 
+def compute_hardware_id(processor: str | Unknown, devices: Iterable[Driver] | Unknown) -> str:
+    """Return an id shared by nodes with the same processor model, disk controllers and GPUs.
+
+    Each NVMe disk is its own controller. They count as one model, because vendors mix them.
+    """
+    aliases = () if isinstance(devices, Unknown) else (device.alias for device in devices)
+    found = filter(None, map(_DISK_OR_GPU.match, aliases))
+    models = {"nvme" if match.group(2, 3) == _NVME else match[1] for match in found}
+    return _short_digest(("" if isinstance(processor, Unknown) else processor, *sorted(models)))
+
+
 # --- what differs -------------------------------------------------------------------------------
 
 
@@ -109,13 +134,6 @@ def _identify_kernel_changes(before: BootDetail, after: BootDetail) -> list[str]
     if old.kernel == new.kernel or (old.release == new.release and is_same_build):
         return []
     return [f"kernel {new.release} {after.build or new.kernel[:SHOWN_DIGITS]}"]
-
-
-def _identify_firmware_changes(after: BootDetail, rows: Iterable[Change]) -> list[str]:
-    """Name the changed firmware files that a loaded module requests, or may request."""
-    files = dict(after.firmware.files)
-    paths = [row.subject for row in rows if row.kind in _FIRMWARE]
-    return [f"firmware {path} {files.get(path, 'gone')[:SHOWN_DIGITS]}" for path in paths]
 
 
 def _identify_module_changes(before: BootDetail, after: BootDetail) -> list[str]:
@@ -140,8 +158,18 @@ def _out_of_tree_modules(boot: BootDetail) -> Mapping[str, str]:
 
 def _identify_cmdline_changes(before: BootDetail, after: BootDetail) -> list[str]:
     """Name the added and removed kernel arguments. The others differ from host to host."""
-    old, new = ({*boot.boot_set.command_line.split()} for boot in (before, after))
+    old, new = ({*_public_words(boot.boot_set.command_line)} for boot in (before, after))
     return [*(f"argument {word}" for word in new - old), *(f"no argument {w}" for w in old - new)]
+
+
+def _public_words(command_line: str) -> Iterator[str]:
+    """Yield the words of a command line. Two digits of a hash tell a secret from its successor."""
+    for argument in find_removed_arguments(command_line, ""):
+        masked = mask_secrets(argument)
+        if masked == argument:
+            yield from argument.split()
+        else:
+            yield f"{masked} #{_short_digest([argument])[:2]}"
 
 
 def _identify_initrd_change(after: BootDetail, packages: Iterable[Package] | Unknown) -> str:
