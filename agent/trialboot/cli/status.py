@@ -128,7 +128,7 @@ def why_command(host: Host, *, as_json: bool, verbose: bool = False) -> int:
     if as_json:
         keys = ("phase", "story", "condemned", "verdict")
         newer = ("other_packages", "brought", "crashes", "probation", "second_trial", "observed")
-        answer = {key: state.get(key) for key in (*keys, *newer, "differences")}
+        answer = {key: state.get(key) for key in (*keys, *newer, "differences", "losses")}
         print_json({**answer, "failure": boot_set_if_last_trial_failed(state)})
     else:
         stale = _explain_why_state_is_stale(host, state)

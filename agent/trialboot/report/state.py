@@ -109,6 +109,8 @@ class StateSources:
     """When the last sound boot before the last failed trial began; empty if that is not known."""
     failed_differences: Differences | None = None
     """What the history says that the last failed boot set changed."""
+    losses: Mapping[str, Any] | None = None
+    """What the operator has accepted or could accept, by `loss_state`."""
     asked: Asked | None = None
     """The fleet's last answer in this boot; None if there is none."""
     is_member: bool = False
@@ -159,6 +161,7 @@ def build_state_json(view: StateSources) -> dict[str, Any]:
             find_blamed_differences(trial, view.outlook, view.failed_differences),
             view.transactions,
         ),
+        "losses": view.losses,
         "other_packages": _other_package_changes_to_json(view),
         "refused": to_json_without_type_tags(trial.refused) if trial.refused else None,
         "verdict": _verdict_to_json(trial.judged),
