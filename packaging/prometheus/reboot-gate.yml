@@ -5,21 +5,64 @@
 groups:
   - name: reboot-gate
     rules:
-      # A node that is up, has been broken for an hour, and waits for a reboot: a recall or a fix.
-      # Its faults must not pause that reboot.
+      # A node that is up, has been broken for an hour, and waits for a reboot: a return or a fix.
+      # After a bad soak its verdict may be sound. Its faults must not pause that reboot.
       - record: node:trialboot_awaits_repair
         expr: |
           max by (cluster, node) (label_replace(
-            min_over_time(trialboot_verdict{outcome="worse"}[1h]) == 1
-            and trialboot_verdict{outcome="worse"} offset 1h == 1
+            (
+              min_over_time(trialboot_verdict{outcome="worse"}[1h]) == 1
+              and trialboot_verdict{outcome="worse"} offset 1h == 1
+              or
+              trialboot_return_pending{reason="unwell"} == 1
+              and trialboot_return_pending{reason="unwell"} offset 1h == 1
+            )
             and on (cluster, job, instance) trialboot_reboot_pending == 1,
             "node", "$1", "instance", "(.+)"
           ))
 
+      # A recalled node may have a fault that its verdict does not show.
+      - record: node:trialboot_overlooked
+        expr: |
+          node:trialboot_awaits_repair
+          or max by (cluster, node) (label_replace(
+            trialboot_return_pending == 1 and trialboot_return_pending offset 1h == 1,
+            "node", "$1", "instance", "(.+)"
+          ))
+
+      # The nodes that kured would reboot now. Only its own metric shows a reboot for a new libc.
+      - record: node:trialboot_reboot_due
+        expr: |
+          max by (cluster, node) (
+            label_replace(
+              (trialboot_reboot_pending == 1 or trialboot_update_pending_info{reason="reboot"})
+              unless on (cluster, job, instance) trialboot_may_reboot == 0,
+              "node", "$1", "instance", "(.+)"
+            )
+            or kured_reboot_required == 1
+          )
+
+      # A gate opens for all nodes, and storage does not say which node lacks a replica. So a gate
+      # gives way only if no healthy node would pass it, and an hour after the last reboot.
+      - record: cluster:trialboot_only_repairs_due
+        expr: |
+          group by (cluster) (node:trialboot_reboot_due)
+          unless on (cluster) (node:trialboot_reboot_due unless node:trialboot_awaits_repair)
+          unless on (cluster) changes(up{job=~".*trialboot.*"}[1h]) > 0
+          unless on (cluster) changes(trialboot_boot_duration_seconds[1h]) > 0
+
+      # While another node is down, only the rollout board protects the control plane's quorum.
+      - record: cluster:trialboot_only_repairs_due_by_board
+        expr: |
+          cluster:trialboot_only_repairs_due
+          and on (cluster) trialboot_fleet{answer="off"} == 0
+          unless on (cluster) trialboot_fleet{answer="off"} == 1
+
       - alert: RebootGateNodeNotReady
         expr: |
           kube_node_status_condition{condition="Ready", status="true"} == 0
-          unless on (cluster, node) node:trialboot_awaits_repair
+          unless on (cluster, node) node:trialboot_overlooked
+          unless on (cluster) cluster:trialboot_only_repairs_due_by_board
         labels:
           severity: none
         annotations:
@@ -39,11 +82,12 @@ groups:
           count by (cluster, namespace, daemonset) (
             group by (cluster, namespace, daemonset, node) (label_replace(
               kube_pod_info{created_by_kind="DaemonSet"}
-              and on (cluster, node) node:trialboot_awaits_repair
+              and on (cluster, node) node:trialboot_overlooked
               unless on (cluster, namespace, pod) kube_pod_status_ready{condition="true"} == 1,
               "daemonset", "$1", "created_by_name", "(.+)"
             ))
           )
+          unless on (cluster) cluster:trialboot_only_repairs_due_by_board
         labels:
           severity: none
         annotations:
@@ -57,6 +101,7 @@ groups:
             max_over_time(longhorn_volume_robustness{state=""}[5m]) >= 2
             or max_over_time(longhorn_volume_robustness{state=~"degraded|faulted"}[5m]) == 1
           )
+          unless on (cluster) cluster:trialboot_only_repairs_due
         labels:
           severity: none
         annotations:
@@ -70,6 +115,7 @@ groups:
             or min_over_time(ceph_mon_quorum_status[5m]) == 0
             or max_over_time(ceph_health_status[5m]) == 2
           )
+          unless on (cluster) cluster:trialboot_only_repairs_due
         labels:
           severity: none
         annotations:

@@ -4,6 +4,9 @@
 # The labels cluster, job and instance together identify a node. The factors `trialboot_info` and
 # `trialboot_boot_set_info` are 1: they only add a kernel's label to the alert. If a node reports no
 # such boot set, `or ... trialboot_info` lets the alert fire without that label.
+#
+# With the kured values of 0.3.0 and 0.4.0 nearly every alert pauses all reboots, but not
+# TrialbootFleetWaits. So an alert that would pause the reboot that ends it goes on under that name.
 
 groups:
   - name: trialboot-trials
@@ -117,11 +120,15 @@ groups:
             known-good, is overdue.
           runbook_url: file:///usr/share/doc/trialboot/alerts.md#trialboottrialoverdue
 
+      - record: instance:trialboot_return_overdue
+        expr: trialboot_return_pending == 1 and trialboot_return_pending offset 1h == 1
+
       # An unsure node is judged again every ten minutes.
       - alert: TrialbootUnsure
         expr: |
           (trialboot_verdict{outcome="unsure"} == 1)
           * on (cluster, job, instance) group_left (running) trialboot_info
+          unless on (cluster, job, instance) instance:trialboot_return_overdue
         for: 30m
         labels:
           severity: warning
@@ -139,6 +146,7 @@ groups:
             and on (cluster, job, instance) trialboot_phase{phase=~"steady|armed|recovered"} == 1
           )
           * on (cluster, job, instance) group_left (running) trialboot_info
+          unless on (cluster, job, instance) instance:trialboot_return_overdue
         for: 5m
         labels:
           severity: critical
@@ -150,13 +158,40 @@ groups:
             back, so trialboot does not reboot the node.
           runbook_url: file:///usr/share/doc/trialboot/alerts.md#trialbootnetworkworse
 
+      - alert: TrialbootFleetWaits
+        expr: |
+          (
+            trialboot_verdict{outcome=~"worse|unsure"} == 1
+            and on (cluster, job, instance) instance:trialboot_return_overdue
+          )
+          * on (cluster, job, instance) group_left (running) trialboot_info
+        labels:
+          severity: critical
+          waits_for: return
+        annotations:
+          summary: "{{ $labels.instance }} is not sound, and waits for the reboot that takes it back"
+          description: >-
+            The verdict on {{ $labels.instance }} with kernel {{ $labels.running }} is
+            {{ $labels.outcome }}. For an hour it has asked for a reboot into its previous known-good.
+          runbook_url: file:///usr/share/doc/trialboot/alerts.md#trialbootfleetwaits
+
   - name: trialboot-next-boot
     rules:
+      # Before 0.5.0 a node reports only its phase.
+      - record: cluster:trialboot_reboot_due
+        expr: |
+          group by (cluster) (
+            (trialboot_reboot_pending == 1 or trialboot_phase{phase="armed"} == 1)
+            and on (cluster, job, instance) trialboot_may_reboot == 1
+            or trialboot_update_pending_info{reason="reboot"}
+          )
+
       # The reason is no label, because each change of it would end the alert and begin another.
       - alert: TrialbootNodeBehind
         expr: |
           (time() - trialboot_update_pending_since_timestamp_seconds > 13 * 86400)
           * on (cluster, job, instance) group_left (running) trialboot_info
+          unless on (cluster) last_over_time(cluster:trialboot_reboot_due[6h])
         for: 1h
         labels:
           severity: warning
@@ -168,6 +203,24 @@ groups:
             {{ range printf "trialboot_update_pending_info{cluster=%q,job=%q,instance=%q}"
             $labels.cluster $labels.job $labels.instance | query }}{{ .Labels.reason }}{{ end }}.
           runbook_url: file:///usr/share/doc/trialboot/alerts.md#trialbootnodebehind
+
+      - alert: TrialbootFleetWaits
+        expr: |
+          (time() - trialboot_update_pending_since_timestamp_seconds > 13 * 86400)
+          * on (cluster, job, instance) group_left (running) trialboot_info
+          and on (cluster) last_over_time(cluster:trialboot_reboot_due[6h])
+        for: 1h
+        labels:
+          severity: warning
+          waits_for: update
+        annotations:
+          summary: "{{ $labels.instance }} has an update that it does not run"
+          description: >-
+            {{ $labels.instance }} still runs kernel {{ $labels.running }}, and has had an update for
+            {{ $value | humanizeDuration }}. Reason:
+            {{ range printf "trialboot_update_pending_info{cluster=%q,job=%q,instance=%q}"
+            $labels.cluster $labels.job $labels.instance | query }}{{ .Labels.reason }}{{ end }}.
+          runbook_url: file:///usr/share/doc/trialboot/alerts.md#trialbootfleetwaits
 
       # trialboot repairs most damage by itself, and a package run may cause it for some minutes.
       - alert: TrialbootKnownGoodDamaged

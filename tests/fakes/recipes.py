@@ -13,6 +13,19 @@ _SENTINEL = re.compile(r"--reboot-sentinel-command='?(.*\")")
 _GATE = re.compile(r"- (until trialboot may-reboot.*)")
 _ONE_LINER = re.compile(r"^ *(trialboot .*&& systemctl reboot)$", re.MULTILINE)
 _COMMAND = re.compile(r"^Exec(?:Condition|Start)=(.*)", re.MULTILINE)
+_ALERT_FILTER = re.compile(r"(match-only )?--alert-filter-regexp='?(\^\S+\$)")
+
+
+def alert_filters_of(release: Release, folder: Path) -> Iterator[str]:
+    """Yield a PromQL matcher for the alerts that pause kured, for each way to set it up."""
+    release.unpack(folder, "docs", "packaging")
+    pages = "".join(page.read_text() for page in sorted(folder.glob("docs/**/*.md")))
+    filters = _ALERT_FILTER.findall(pages)
+    for values in folder.glob("packaging/helm/kured-values.yaml"):
+        settings = yaml.safe_load(values.read_text())["configuration"]
+        filters.append((settings.get("alertFilterMatchOnly"), settings["alertFilterRegexp"]))
+    for is_match_only, names in filters:
+        yield f'alertname{"=~" if is_match_only else "!~"}"{names}"'
 
 
 def recipes_of(release: Release, folder: Path) -> Iterator[tuple[str, str]]:

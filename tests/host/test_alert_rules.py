@@ -12,14 +12,18 @@ from typing import Any, Final, TypeAlias
 
 import pytest
 
-from tests.unit.packaging.alert_rules import ROOT, RULES, promtool, rules
+from tests.fakes.recipes import alert_filters_of
+from tests.unit.packaging.alert_rules import GATE, ROOT, RULES, promtool, rules
 from tests.unit.packaging.fleet import (
     ARMED,
     HEALTHY,
     JUST_STARTED,
     NEW,
     ON_TRIAL,
+    SOUND,
     STATES,
+    UNSURE,
+    WORSE,
     behind,
     compared,
     in_doubt,
@@ -27,9 +31,11 @@ from tests.unit.packaging.fleet import (
     package_run,
     page,
     protected,
+    returning,
     samples,
     waits_for_fleet,
 )
+from tests.vm.released import RELEASES
 from trialboot.core.packages.transaction import State
 from trialboot.core.trial.behind import Wait
 from trialboot.core.words import Answer, Control, Level, Phase
@@ -124,7 +130,7 @@ TROUBLES: Final[Mapping[str, tuple[int, Story]]] = {
     "TrialbootPackageRunFailed": (60, [(70, package_run(State.INTERRUPTED))]),
     "TrialbootDaemonDead": (10, [(20, DEAD)]),
     "TrialbootTrouble": (30, [(40, STATES["trouble"])]),
-    "TrialbootNodeBehind": (111, [(80, behind(Wait.FLEET)), (50, behind(Wait.REBOOT))]),
+    "TrialbootNodeBehind": (111, [(80, behind(Wait.FLEET)), (50, behind(Wait.HOLD))]),
     "TrialbootGone": (20, [(30, GONE)]),
     "TrialbootProtectionLowered": (30, [(40, protected(Level.PANIC_ONLY))]),
 }
@@ -250,6 +256,56 @@ def test_no_alert_fires_during_healthy_reboot_trial_or_restart(tmp_path: Path, n
     story = [(BEFORE, HEALTHY), *HEALTHY_STORIES[name]]
     minutes = sum(length for length, _ in story)
     play(tmp_path, {"worker-7": story, "worker-8": story}, quiet=minutes - 2, then=[])
+
+
+def test_node_that_nobody_reboots_is_reported_as_soon_as_any_other(tmp_path: Path) -> None:
+    stories = {"worker-7": [(200, behind(Wait.REBOOT))]}
+    play(tmp_path, stories, quiet=180, then=["TrialbootFleetWaits worker-7"])
+
+
+@pytest.fixture(scope="module")
+def pausing(tmp_path_factory: pytest.TempPathFactory) -> str:
+    """A query for the alerts that pause kured with the settings of any release."""
+    matchers: set[str] = set()
+    for release in RELEASES.values():
+        if why := release.why_missing():
+            pytest.skip(why)
+        found = {*alert_filters_of(release, tmp_path_factory.mktemp("release"))}
+        assert found or release.version == "0.1.0"
+        matchers |= found
+    return " or ".join(f'ALERTS{{alertstate="firing",{one}}}' for one in sorted(matchers))
+
+
+NEEDED_REBOOTS: Final = {
+    "the fix has come": (behind(Wait.FAILED), behind(Wait.REBOOT), HEALTHY, "warning"),
+    "another node goes first": (behind(Wait.FLEET), behind(Wait.FLEET), ARMED, "warning"),
+    "one node is held": (behind(Wait.HOLD), behind(Wait.HOLD), ARMED, "warning"),
+    "worse, recalled": (STATES["worse"], returning(WORSE, recalled=True), HEALTHY, "critical"),
+    "unsure, recalled": (HEALTHY, returning(UNSURE, recalled=True), HEALTHY, "critical"),
+    "bad soak": (HEALTHY, returning(SOUND, recalled=False), HEALTHY, ""),
+}
+"""A node's state before and after a reboot is due, another's after, and the alert's severity."""
+
+
+@pytest.mark.parametrize("name", NEEDED_REBOOTS)
+def test_no_alert_pauses_a_needed_reboot_with_the_values_of_any_release(
+    tmp_path: Path, pausing: str, name: str
+) -> None:
+    before, after, other, severity = NEEDED_REBOOTS[name]
+    rows = series("worker-7", [(200, before), (70, after)], 1)
+    rows += series("worker-8", [(200, HEALTHY), (70, other)], 1)
+    if name in {"worse, recalled", "bad soak"}:
+        rows.append({"series": "longhorn_volume_robustness", "values": "2x270"})
+    told = [{"labels": f'{{severity="{severity}"}}', "value": 1}] if severity else []
+    firing = 'count by (severity) (ALERTS{alertstate="firing"})'
+    queries = [
+        {"expr": pausing, "eval_time": "265m", "exp_samples": []},
+        {"expr": firing, "eval_time": "265m", "exp_samples": told},
+    ]
+    test = {"interval": "1m", "input_series": rows, "promql_expr_test": queries}
+    path = tmp_path / "story.json"
+    path.write_text(json.dumps({"rule_files": [*map(str, (*RULES, GATE))], "tests": [test]}))
+    promtool("test", "rules", str(path))
 
 
 def test_every_rule_has_a_test_a_severity_and_a_runbook_entry() -> None:

@@ -20,19 +20,33 @@ from typing import Any, Final
 import pytest
 import yaml
 
-from tests.unit.packaging.fleet import ARMED, HEALTHY, NEW, OLD, STATES, page, program_of
+from tests.unit.packaging.fleet import (
+    ARMED,
+    HEALTHY,
+    NEW,
+    OLD,
+    STATES,
+    WORSE,
+    behind,
+    page,
+    program_of,
+    returning,
+)
+from trialboot.core.trial.behind import Wait
 
 ROOT: Final = Path(__file__).parents[2]
 RULES: Final = sorted((ROOT / "packaging/prometheus").glob("*.rules.yml"))
 DASHBOARD: Final = json.loads((ROOT / "packaging/grafana/trialboot.json").read_text())
 PATIENCE: Final = 120.0
-SELECTOR: Final = re.compile(r"\b(?:trialboot_\w+|up)\b(?:\{[^}]*\})?")
+SELECTOR: Final = re.compile(r"\b(?:(?:\w+:)?trialboot_\w+|up)\b(?:\{[^}]*\})?")
 """A metric with its matchers, in an expression of ours."""
 NODES: Final = {
     "healthy": HEALTHY,
     "dead": HEALTHY,
     "gone": HEALTHY,
     "not-back": ARMED,
+    "returning": returning(WORSE, recalled=True),
+    "not-rebooted": behind(Wait.REBOOT),
     **STATES,
 }
 UNIFORM: Final = ("one", "two", "three")
@@ -58,7 +72,8 @@ class Pages(BaseHTTPRequestHandler):
 
 
 def targets(address: str) -> list[dict[str, Any]]:
-    rows = [(name, "a", f"zone-{len(name) % 2}") for name in NODES]
+    # «behind» has a cluster in which no reboot is due.
+    rows = [(name, "c" if name == "behind" else "a", f"zone-{len(name) % 2}") for name in NODES]
     rows += [(name, "b", "zone-0") for name in UNIFORM]
     return [
         {
@@ -70,9 +85,9 @@ def targets(address: str) -> list[dict[str, Any]]:
 
 
 def rules_without_intervals(folder: Path) -> list[str]:
-    """Copy the rules: a group that is evaluated every 15 minutes would begin that late."""
+    """Copy the rules without the intervals and offsets, with which they would begin late."""
     for path in RULES:
-        content = yaml.safe_load(path.read_text(encoding="utf-8"))
+        content = yaml.safe_load(path.read_text(encoding="utf-8").replace(" offset 1h", ""))
         for group in content["groups"]:
             group.pop("interval", None)
         (folder / path.name).write_text(json.dumps(content))
@@ -95,7 +110,8 @@ class Prometheus:
         return rows
 
     def rules(self) -> list[dict[str, Any]]:
-        return [rule for group in self.get("rules")["groups"] for rule in group["rules"]]
+        groups = self.get("rules", type="alert")["groups"]
+        return [rule for group in groups for rule in group["rules"]]
 
 
 def eventually(question: Callable[[], Any]) -> Any:

@@ -167,6 +167,12 @@ def _pending_since(state: _State) -> float | None:
     return seconds_between(_EPOCH, since) if since else None
 
 
+def _pending_return_samples(state: _State) -> _Samples:
+    is_pending, last = bool(state.get("wants_reboot")), (state["condemned"] or [{}])[-1]
+    is_recall = bool(last.get("recalled"))
+    return {("recalled",): is_pending and is_recall, ("unwell",): is_pending and not is_recall}
+
+
 def _observed_boot_samples(state: _State) -> _Samples:
     counts = _get_nested(state, "observed", "counts") or {}
     return {(result,): count for result, count in counts.items()}
@@ -289,6 +295,12 @@ METRICS: Final = (
         "trialboot_reboot_pending",
         "1 if a trial or a return to the known-good awaits a reboot",
         lambda state: state["phase"] == Phase.ARMED or bool(state.get("wants_reboot")),
+    ),
+    Metric(
+        "trialboot_return_pending",
+        "1 for why the node asks for a reboot into its previous known-good: `recalled`, `unwell`",
+        _pending_return_samples,
+        ("reason",),
     ),
     Metric(
         "trialboot_may_reboot",

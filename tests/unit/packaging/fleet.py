@@ -105,6 +105,12 @@ def behind(reason: Wait) -> dict[str, Any]:
     return node(behind=Behind(since=since, release=NEW, reason=reason, why="w"))
 
 
+def returning(judged: Verdict, *, recalled: bool) -> dict[str, Any]:
+    """Return the state of a node that asks for a reboot into its previous known-good."""
+    failed = replace(FAILED, recalled=recalled)
+    return node(judged=judged, running=NEW, trial={"condemned": (failed,), "wants_reboot": "w"})
+
+
 def protected(level: Level) -> dict[str, Any]:
     return node(outlook={"protection": Protection(level=level)})
 

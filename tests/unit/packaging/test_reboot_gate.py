@@ -30,6 +30,13 @@ BROKEN = {
 }
 """A node whose kernel has broken its CNI, and was recalled."""
 VOLUME = 'longhorn_volume_robustness{volume="v"}'
+STORAGE = {VOLUME: "2x130", "ceph_mon_quorum_status": "0x130"}
+UNWELL = {'trialboot_return_pending{instance="n1",reason="unwell"}': "1x130", PENDING: "1x130"}
+RECALLED = {name.replace("unwell", "recalled"): values for name, values in UNWELL.items()}
+OTHER_PENDING = {PENDING.replace("n1", "n2"): "1x70"}
+OTHER_DOWN = {READY.replace("n1", "n2"): "0x70", CILIUM: "1x70"}
+NO_BOARD = 'trialboot_fleet{instance="n1",answer="off"}'
+CLOSED = [LONGHORN, CEPH]
 
 
 def volume(**states: str) -> dict[str, str]:
@@ -61,6 +68,32 @@ CASES: dict[str, tuple[dict[str, str], dict[int, list[str]]]] = {
     ),
     "Ceph lacks a monitor": ({"ceph_mon_quorum_status": "1 0 1x7"}, {0: [], 1: [CEPH], 8: []}),
     "Ceph warns, then fails": ({"ceph_health_status": "0 1 2"}, {1: [], 2: [CEPH]}),
+    "broken node with storage": (BROKEN | STORAGE, {59: [NODE, AGENT, *CLOSED], 61: []}),
+    "bad soak with storage": (BROKEN | UNWELL | STORAGE | {WORSE: "0x70"}, {61: []}),
+    "a sound node is recalled": (BROKEN | RECALLED | STORAGE | {WORSE: "0x70"}, {61: CLOSED}),
+    "a healthy node would pass too": (UNWELL | STORAGE | OTHER_PENDING, {61: CLOSED}),
+    "the healthy node has no turn": (
+        UNWELL | STORAGE | OTHER_PENDING | {'trialboot_may_reboot{instance="n2"}': "0x70"},
+        {59: CLOSED, 61: []},
+    ),
+    "the broken node has no turn": (
+        UNWELL | STORAGE | {'trialboot_may_reboot{instance="n1"}': "0x70"},
+        {61: CLOSED},
+    ),
+    "a healthy node has a new libc": (
+        UNWELL | STORAGE | {'kured_reboot_required{node="n2"}': "1x70"},
+        {61: CLOSED},
+    ),
+    "another node was away": (
+        UNWELL | STORAGE | {'up{job="trialboot",instance="n2"}': "1x61 0 1x70"},
+        {61: [], 62: CLOSED, 120: CLOSED, 125: []},
+    ),
+    "another node rebooted between two scrapes": (
+        UNWELL | STORAGE | {'trialboot_boot_duration_seconds{instance="n2"}': "50x61 51x70"},
+        {61: [], 62: CLOSED, 125: []},
+    ),
+    "a frozen node holds no repair": (UNWELL | OTHER_DOWN | {NO_BOARD: "0x70"}, {61: []}),
+    "it does without a board": (UNWELL | OTHER_DOWN | {NO_BOARD: "1x70"}, {61: [NODE, AGENT]}),
     "long pause": ({READY: "0x365 1x5"}, {359: [NODE], 362: [NODE, PAUSED], 368: []}),
 }
 """The samples of each minute, and all alerts that fire in some of the minutes."""
