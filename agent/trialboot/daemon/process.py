@@ -36,6 +36,7 @@ from trialboot.daemon.trial import TRY_AGAIN, TrialRunner
 from trialboot.features.history.history_file import read_last_sound_boot_time_if_needed
 from trialboot.host.door import Host
 from trialboot.host.record_repair import read_notes_about_lost_records
+from trialboot.report.loss_state import losses_to_json
 from trialboot.report.state import StateSources
 from trialboot.writers import store
 
@@ -380,6 +381,9 @@ class Daemon:
             last_sound_start=read_last_sound_boot_time_if_needed(self._host, trial),
             behind=self._behind.behind,
             observed=runner.observed,
+            losses=losses_to_json(
+                trial, store.load_last_losses(self._host), store.load_acceptances(self._host)
+            ),
             second_trial_at=runner.second_trial_at,
             asked=self._fleet.last_answer,
             is_member=self._fleet.is_member,

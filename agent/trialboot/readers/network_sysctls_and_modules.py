@@ -70,14 +70,3 @@ def read_network_modules(host: Host) -> tuple[str, ...] | Unknown:
         return Unknown(str(error))
     names = (line.partition(" ")[0] for line in lines)
     return tuple(sorted(name for name in names if is_network_module(name)))
-
-
-def read_builtin_modules(host: Host) -> frozenset[str]:
-    """Return the modules that are part of the running kernel; none if their list is missing."""
-    try:
-        release = host.read_text(f"{_FOLDER}/kernel/osrelease").strip()
-        paths = host.read_text(f"/lib/modules/{release}/modules.builtin").split()
-    except HostError:
-        return frozenset()
-    names = (path.rpartition("/")[2].removesuffix(".ko") for path in paths)
-    return frozenset(name.replace("-", "_") for name in names)

@@ -21,7 +21,7 @@ from trialboot.report.layout import (
     warning_text,
 )
 from trialboot.report.next_boot import format_boot_set, is_same_boot_set
-from trialboot.report.next_screen import summarize_next_boot
+from trialboot.report.next_screen import failed_firmware_rows, summarize_next_boot
 from trialboot.report.progress import VerifyProgress
 from trialboot.report.rows import (
     ANSWERS,
@@ -73,6 +73,7 @@ def build_status_screen(
         *(() if live else _verdict_rows(state, progress, verbose=verbose)),
         *(_failed_boot_set_rows(state, verbose=verbose) if is_full else ()),
         *(_next_boot_and_obstacle_rows(state, verbose=verbose) if is_full else ()),
+        *failed_firmware_rows(state),
         *(_behind_rows(state, verbose=verbose) if is_full else ()),
         *_accepted_loss_rows(state, verbose=verbose),
         *_cluster_rows(state, verbose=verbose),

@@ -237,7 +237,7 @@ def _check_workloads(
     late = [pod for pods in lost.values() for pod in pods]
     return replace(
         check,
-        may_recover=bool(young) and not failed and not delayed,
+        may_recover=bool(young) and not failed,
         untried=tuple(untried),
         clear=refused,
         is_proof=bool(refused),

@@ -21,6 +21,7 @@ from tests.unit.core.verify import (
     test_answers,
     test_doubt,
     test_earlier_failures,
+    test_extras,
     test_false_alarms,
     test_host_checks,
     test_host_promises,
@@ -117,7 +118,7 @@ def _unknown_cni() -> None:
 TABLES = (
     test_false_alarms, test_incidents, test_moves, test_reach, test_routes, test_running,
     test_verdict, test_answers, test_earlier_failures, test_amendments, test_work,
-    test_host_checks, test_host_promises, test_moving_addresses, test_doubt,
+    test_host_checks, test_host_promises, test_moving_addresses, test_doubt, test_extras,
 )  # fmt: skip
 
 

@@ -1,0 +1,172 @@
+"""`trialboot accept` on a simulated node, with the real verify worker and state machine."""
+
+import json
+import os
+from dataclasses import replace
+from pathlib import Path
+from typing import Any
+
+import pytest
+
+from tests.fakes.folder import write
+from tests.unit.cli.shell import Screen
+from tests.unit.core.trial.samples import GOOD
+from tests.unit.core.verify.host_states import SERVER, kernel
+from tests.unit.core.verify.nodes import nic
+from tests.unit.core.verify.samples import KERNEL, route
+from tests.unit.report.states import state
+from tests.unit.verify.simulated_node import K3S, WELL, Moment, learned
+from trialboot.core.trial.events import Retried
+from trialboot.core.trial.machine import step
+from trialboot.core.verify.pings import Group
+from trialboot.report.layout import Style, render_blocks
+from trialboot.report.loss_state import losses_to_json
+from trialboot.report.status_screen import build_status_screen
+from trialboot.report.why_screen import build_why_screen
+from trialboot.verify.amendments import PATH
+from trialboot.writers import store
+
+STORAGE = route("10.7.0.0/24", device="eth1", protocol=KERNEL)
+TWO_CARDS = Moment(K3S.plus(links=(nic("eth1", 2),), routes=(STORAGE,)))
+OOPS = Moment(replace(K3S, host=replace(SERVER, kernel=kernel(7))))
+FIREWALL = replace(TWO_CARDS, silent=(Group.EGRESS,))
+CARD, ACCEPT = "link: eth1", "trialboot accept 'link: eth1'"
+
+
+class Operator(Screen):
+    """Root on a node that has learned two cards. Calls on the bus take effect at once."""
+
+    def __init__(self, root: Path) -> None:
+        self.node = learned(root, TWO_CARDS, interval=300)
+
+    def run(self, *argv: str) -> int:
+        return self.main(replace(self.node.host, call=self._call), *argv)
+
+    def _call(self, *words: Any) -> str:
+        node = self.node
+        if words[3] == "Verify":
+            node.verify(node.now)
+        if words[3] == "Retry":
+            node.trial = step(node.trial, Retried(at=node.host.timestamp()), node.policy).trial
+        return json.dumps(self.state)
+
+    @property
+    def state(self) -> dict[str, Any]:
+        host, trial = self.node.host, self.node.trial
+        losses = losses_to_json(trial, store.load_last_losses(host), store.load_acceptances(host))
+        return state(trial, losses=losses)
+
+    def offered(self) -> str:
+        """Return the command that both `status` and `why` print on a console."""
+        (command,) = {
+            "".join(
+                line[line.index("trialboot accept") :]
+                for line in render_blocks(build(self.state).to_blocks(), Style(80))
+                if "trialboot accept" in line
+            )
+            for build in (build_status_screen, build_why_screen)
+        }
+        return command
+
+    def fail_trial(self, candidate: Moment = WELL, known_good: Moment = WELL) -> None:
+        self.node.boot()
+        assert self.node.verify(candidate).outcome == "worse"
+        assert not self.offered(), "the rollback is under way"
+        self.node.boot(GOOD)
+        self.node.verify(known_good)
+
+    def next_trial(self, shows: Moment = WELL) -> str:
+        self.node.boot()
+        return self.node.verify(shows).outcome
+
+
+@pytest.fixture
+def root(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Operator:
+    monkeypatch.setattr(os, "geteuid", lambda: 0)
+    return Operator(tmp_path)
+
+
+def test_stranded_node_is_freed_and_tries_the_update_again(root: Operator) -> None:
+    root.fail_trial()
+    assert root.offered() == f"{ACCEPT} && trialboot may-reboot && systemctl reboot"
+    assert root.run("accept", CARD) == 0
+    assert [root.state[key] for key in ("phase", "condemned", "losses")] == ["steady", [], None]
+    assert root.next_trial() == "sound"
+    root.node.verify(TWO_CARDS)
+    assert root.next_trial() == "worse", "a card that is back counts again"
+
+
+def test_loss_that_only_the_update_has_stays_accepted_until_its_trial(root: Operator) -> None:
+    root.fail_trial(known_good=TWO_CARDS)
+    assert root.offered() == ACCEPT, "a node in service is not rebooted"
+    assert (root.run("accept", CARD), root.state["condemned"]) == (0, [])
+    assert root.next_trial() == "sound"
+
+
+def test_update_with_another_fault_stays_failed(root: Operator) -> None:
+    root.fail_trial(OOPS)
+    assert root.offered() == ACCEPT
+    assert (root.run("accept", CARD), root.state["phase"]) == (0, "recovered")
+    assert "for more than that" in root.err
+    assert not root.offered()
+
+
+@pytest.mark.parametrize("known_good", [OOPS, Moment(silent=(Group.API,))])
+def test_node_with_another_fault_stays_stranded(root: Operator, known_good: Moment) -> None:
+    root.fail_trial(known_good=known_good)
+    assert (root.run("accept", CARD), root.state["phase"]) == (1, "stranded")
+
+
+@pytest.mark.parametrize(("silent", "phase"), [((), "recovered"), ((Group.API,), "stranded")])
+def test_address_set_by_hand_strands_no_node_that_works(root: Operator, silent, phase) -> None:
+    bare = Moment(TWO_CARDS.node.less("routes", "10.7.*"), silent=silent)
+    root.fail_trial(bare, bare)
+    assert (root.state["phase"], bool(root.offered())) == (phase, not silent)
+
+
+@pytest.mark.parametrize(("undo", "outcome"), [(False, "sound"), (True, "worse")])
+def test_loss_is_accepted_beforehand(root: Operator, undo: bool, outcome: str) -> None:
+    assert root.run("accept", CARD) == root.run("contract") == 0
+    assert root.out.count("  (accepted)\n") == 2
+    assert ("accepted", CARD) in build_status_screen(root.state, verbose=True).body[0].rows
+    if undo:
+        assert [root.run("accept", "--undo", CARD) for _ in range(2)] == [0, 74]
+    assert root.next_trial() == outcome
+
+
+def test_accepted_ping_leaves_the_baseline_with_its_acceptance(root: Operator) -> None:
+    node = root.node
+    node.verify(FIREWALL)
+    assert root.offered() == "trialboot accept 'reach: pod egress over IPv4'"
+    node.now = replace(TWO_CARDS, pings=TWO_CARDS.pings[:-1])  # it is not sent any more
+    assert root.run("accept", "reach: pod egress*") == 0
+    (accepted,) = store.load_acceptances(node.host)
+    store.ACCEPTED.save(node.host, (replace(accepted, at="2020-01-01T00:00:00Z"),))
+    node.verify(node.now)
+    assert (root.state["losses"], node.verify(FIREWALL).outcome) == (None, "sound")
+
+
+@pytest.mark.parametrize(
+    ("written", "line", "words"),
+    [
+        ("", "eth1", "Did you mean 'link: eth1'?"),
+        ('pin = ["route: 10.7.*"]', CARD, "remove it there first"),
+        ('add = ["link: eth1"]', CARD, "remove it there first"),
+    ],
+)
+def test_mistake_accepts_nothing(root: Operator, written: str, line: str, words: str) -> None:
+    write(root.node.host.root, PATH, written)
+    assert (root.run("accept", "link: lo", line), root.state["losses"]) == (74, None)
+    assert words in root.err
+
+
+@pytest.mark.parametrize("key", ["ignore", "pin"])
+def test_printed_lines_work_and_others_are_reported(root: Operator, key: str) -> None:
+    root.run("contract")
+    lines = [line for line in root.out.splitlines() if not line.startswith("#")]
+    write(root.node.host.root, PATH, f"{key} = {json.dumps([*lines, 'link: eht1'])}")
+    for command in (("config", "--check"), ("contract",)):
+        assert root.run(*command) == 0
+        (warning,) = root.err.splitlines()
+        assert f"«link: eht1» in «{key}» matches no line" in warning
+    assert root.out.count(f"  ({key}") == len(lines)
