@@ -7,7 +7,7 @@ RUN = PYTHONPATH=agent $(PYTHON)
 VM_TESTS = $(PYTHON) -m pytest --capture=tee-sys -v -raR --reruns=2 --only-rerun=InfrastructureError
 STORIES = TRIALBOOT_DEB=$$(packaging/build-deb build) $(VM_TESTS) --numprocesses=2 --dist=worksteal
 
-.PHONY: help tour run demo rehearse quick test test-host test-coverage test-deep test-oldest test-machines test-system test-cluster images test-stories test-incident test-rehearsals test-arm test-long long-stories long-matrix long-system long-deep lint format picture renew bench fleet deb rpm dist clean set-up set-up-machines
+.PHONY: help tour run demo rehearse quick test test-host test-coverage test-deep test-oldest test-machines test-system test-cluster images test-stories test-incident test-rehearsals test-beside-incident test-arm test-long long-stories long-alone long-trixie long-carriers long-system long-deep lint format picture renew bench bench-cluster fleet deb rpm dist clean set-up set-up-machines
 
 help:  ## list the targets
 	@sed -n 's/^\([a-z-]*\):.*## /  make \1\t/p' Makefile | expand -t 22
@@ -46,13 +46,15 @@ quick: set-up  ## the fast tests of one place: PLACE=tests/unit/report
 	$(PYTHON) -m pytest -q -m "not hypothesis and not deep" --numprocesses=2 $(PLACE) tests/unit/test_documents.py tests/unit/test_architecture.py tests/unit/packaging/test_completions.py tests/unit/packaging/test_package_hook.py::test_hook_and_daemon_use_same_boot_package_patterns
 
 LIGHT = tests/unit tests/fleet tests/tour
+# CI leaves out what test-coverage runs.
+MARKED = not hypothesis and not deep$(if $(WITH_COVERAGE), and not core and not trusted)
 
 test: set-up  ## linters, types, unit tests, a simulated year and the tour
-	$(PYTHON) -m pytest -q -m "not hypothesis and not deep" --numprocesses=2 --dist=worksteal --durations=5 $(LIGHT)
+	$(PYTHON) -m pytest -q -m "$(MARKED)" --numprocesses=2 --dist=worksteal --durations=5 $(LIGHT)
 
 # These mostly wait, so four run at a time.
 test-host: set-up-machines  ## the daemon on a private bus, this machine's kernel, Prometheus
-	$(PYTHON) -m pytest -q -m "not hypothesis and not deep" --numprocesses=4 --dist=worksteal --durations=5 $(addprefix --ignore=,$(LIGHT))
+	$(PYTHON) -m pytest -q -m "$(MARKED)" --numprocesses=4 --dist=worksteal --durations=5 $(addprefix --ignore=,$(LIGHT))
 
 # The coverage of the core, and then of the other trusted code, comes from their own tests, without
 # property tests, whose coverage is random.
@@ -67,12 +69,12 @@ test-deep: set-up  ## property tests, power cuts, the model of accidents, mutant
 	TRIALBOOT_EXPLORE_DEPTH=5 TRIALBOOT_MUTATIONS=10 $(PYTHON) -m pytest -q -m "deep or hypothesis" --numprocesses=2 --dist=worksteal --durations=10
 
 test-oldest: set-up  ## the unit tests on Python 3.10 with the oldest libraries
-	@packaging/test-oldest
+	@packaging/test-oldest --numprocesses=4 --dist=worksteal tests/unit tests/bus tests/host
 
 test-machines: test-system test-cluster test-stories  ## CI's tests in containers and virtual machines
 
 test-system: set-up-machines
-	$(RUN) -m tests.system.roots
+	$(RUN) -m tests.system.roots bookworm trixie
 	TRIALBOOT_DEB=$$(packaging/build-deb build) $(PYTHON) -m pytest -m "system and not long" --numprocesses=2 --dist=worksteal --durations=10 --ignore=tests/system/cluster tests/system tests/unit/cluster tests/unit/features/fleet
 
 # One process: the tests share a cluster.
@@ -86,7 +88,7 @@ images: set-up-machines
 
 # Two runs of pytest: a worker of pytest-xdist would keep its next test until the story has ended.
 test-stories: set-up-machines
-	TRIALBOOT_DEB=$$(packaging/build-deb build) TRIALBOOT_GUESTS=bookworm $(MAKE) --jobs=2 --keep-going test-incident test-rehearsals
+	TRIALBOOT_DEB=$$(packaging/build-deb build) TRIALBOOT_GUESTS=bookworm $(MAKE) --jobs=2 --keep-going test-incident test-beside-incident
 
 test-incident:
 	$(VM_TESTS) -m "vm and not long" -k breaks_cni tests/vm/test_stories.py
@@ -94,37 +96,47 @@ test-incident:
 test-rehearsals:
 	$(VM_TESTS) -m "vm and not long" tests/vm/test_rehearsals.py
 
+# One process at a time, because the story needs the other core.
+test-beside-incident: test-rehearsals
+	$(if $(WITH_OLDEST),nice packaging/test-oldest tests/unit)
+
 ARM = qemu-system-arm qemu-efi-aarch64 debootstrap
 
 test-arm: set-up-machines  ## the stories on an emulated arm64 server (1 hour)
 	dpkg-query --show $(ARM) > /dev/null 2>&1 || { apt-get -q update && apt-get -q -y install --no-install-recommends $(ARM); }
 	$(STORIES) -m vm tests/vm/test_arm_story.py
 
-LONG_PARTS = long-stories long-matrix long-system long-deep test-arm
+LONG_PARTS = long-stories long-alone long-trixie long-carriers long-system long-deep test-oldest test-arm bench
 
-test-long: $(LONG_PARTS)  ## all machine tests (a day); PASSED=FILE makes it resumable
+# A part goes on after a failed test, and the next part after a failed one.
+test-long:  ## all machine tests (a day); run it again to resume
+	$(MAKE) --keep-going $(LONG_PARTS) PASSED=$(or $(PASSED),build/passed-$$(git describe --always --dirty))
 
 ifdef PASSED
 $(LONG_PARTS): export PYTEST_ADDOPTS = -p tests.resume --passed=$(abspath $(PASSED))
 endif
 
-long-stories: set-up-machines  ## its part with the stories on virtual machines
-	$(VM_TESTS) -m vm tests/vm/test_load_stories.py tests/vm/test_healthy_reboots.py tests/vm/test_harness.py
-	$(STORIES) -m "vm and long" tests/vm/test_stories.py tests/vm/test_package_stories.py tests/vm/test_rehearsals.py tests/vm/test_rented_server_story.py
-	$(STORIES) -m vm tests/vm/test_upgrade_story.py tests/vm/test_release_upgrade_story.py tests/vm/test_ubuntu_story.py tests/vm/test_language_story.py tests/vm/test_boot_stories.py tests/vm/test_drill_story.py tests/vm/test_dracut_story.py tests/vm/test_kexec_trial.py tests/vm/test_secure_boot.py tests/vm/test_firmware_stories.py tests/vm/test_raid_story.py tests/vm/test_doctor.py tests/vm/test_boot_loader_story.py tests/vm/test_menu_on_the_esp.py tests/vm/test_installed_again.py tests/vm/test_systemd_boot.py tests/vm/test_lost_one_shots.py tests/vm/test_probation_story.py tests/vm/test_host_story.py
-	TRIALBOOT_GUESTS=trixie $(STORIES) -m vm -k good_upgrade tests/vm/test_stories.py
-	TRIALBOOT_GUESTS="bookworm trixie" $(STORIES) -m vm tests/vm/test_carriers_under_uefi.py
-	$(STORIES) -m vm tests/vm/test_fleet_story.py
-	$(STORIES) -m vm tests/vm/test_dnf_story.py
+# These run one at a time.
+ALONE = $(patsubst %,tests/vm/test_%.py,load_stories healthy_reboots harness fleet_story dnf_story)
+CARRIERS = tests/vm/test_carriers_under_uefi.py
 
-long-matrix: set-up-machines  ## its part with each fault on each disk layout
-	$(STORIES) -m "vm and long" tests/vm/test_hosts.py tests/vm/test_matrix.py
+long-stories: set-up-machines  ## its queue of stories, and of faults on each disk layout
+	$(STORIES) -m vm $(addprefix --ignore=,$(ALONE) $(CARRIERS) tests/vm/test_arm_story.py) tests/vm
+
+long-alone: set-up-machines
+	TRIALBOOT_DEB=$$(packaging/build-deb build) $(VM_TESTS) -m vm $(ALONE)
+
+long-trixie: set-up-machines
+	TRIALBOOT_GUESTS=trixie $(STORIES) -m vm -k good_upgrade tests/vm/test_stories.py
+
+long-carriers: set-up-machines
+	TRIALBOOT_GUESTS="bookworm trixie" $(STORIES) -m vm $(CARRIERS)
 
 long-system: set-up-machines  ## its part in containers and on the cluster
 	$(RUN) -m tests.system.roots
 	TRIALBOOT_DEB=$$(packaging/build-deb build) $(PYTHON) -m pytest -m "system and long" tests/system
 
-long-deep: set-up test-oldest  ## its part with a deeper model and all mutants
+long-deep: set-up  ## its part with a deeper model and all mutants
 	TRIALBOOT_EXPLORE_DEPTH=6 TRIALBOOT_MUTATIONS=1 $(PYTHON) -m pytest -m deep
 
 lint: set-up  ## only the linters
@@ -142,6 +154,9 @@ renew: set-up  ## regenerate recorded screens and tables; review the diff
 
 bench: set-up-machines  ## measure what trialboot costs, beside its peers; ROUNDS=1 is quicker
 	@TRIALBOOT_ROUNDS=$(ROUNDS) $(RUN) -m tests.bench
+
+bench-cluster: set-up-machines  ## the same on the real cluster, beside the kubelet (45 minutes)
+	@TRIALBOOT_ROUNDS=$(ROUNDS) $(RUN) -m tests.bench cluster
 
 fleet: set-up  ## simulate rollouts, and a year in the life of a cluster
 	@$(RUN) -m tests.fleet

@@ -1,7 +1,7 @@
 """A pytest plugin that lets a run of many hours be interrupted and continued.
 
 With `-p tests.resume --passed=FILE`, each test that passes is added to the file, and tests that
-are in it are not run again.
+are in it are not run again. FILE.tsv gets the seconds and the outcome of each attempt.
 """
 
 from __future__ import annotations
@@ -27,6 +27,8 @@ class PassedTests:
         self._file, self._is_xdist_worker = file, is_xdist_worker
         self._earlier = set(file.read_text().splitlines()) if file.exists() else set()
         self._called: set[str] = set()
+        self._seconds: dict[str, float] = {}
+        file.parent.mkdir(parents=True, exist_ok=True)
 
     def pytest_collection_modifyitems(self, items: list[pytest.Item]) -> None:
         # Skipped rather than deselected: pytest fails a run in which nothing is left.
@@ -35,10 +37,22 @@ class PassedTests:
                 item.add_marker(pytest.mark.skip(reason=f"has passed before: {self._file}"))
 
     def pytest_runtest_logreport(self, report: pytest.TestReport) -> None:
-        if self._is_xdist_worker or not report.passed:
+        if self._is_xdist_worker or report.nodeid in self._earlier:
+            return
+        self._record_attempt(report)
+        if not report.passed:
             return
         if report.when == "call":
             self._called.add(report.nodeid)
         elif report.when == "teardown" and report.nodeid in self._called:
             with self._file.open("a") as file:
                 print(report.nodeid, file=file)
+
+    def _record_attempt(self, report: pytest.TestReport) -> None:
+        """Write a row for a call with its set-up, and for any other step that does not pass."""
+        seconds = self._seconds.pop(report.nodeid, 0.0) + report.duration
+        if report.when == "call" or not report.passed:
+            with Path(f"{self._file}.tsv").open("a") as file:
+                print(f"{seconds:.0f}", report.outcome, report.nodeid, sep="\t", file=file)
+        elif report.when == "setup":
+            self._seconds[report.nodeid] = seconds

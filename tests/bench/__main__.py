@@ -1,6 +1,6 @@
 """Measures everything once: a table for people, `build/bench.json` for tools. Fails nothing.
 
-With names as arguments, such as `hook`, only those of the bench_*.py.
+With names as arguments, such as `hook`, only those of the bench_*.py; `cluster` runs only so.
 CPU time and minima of several runs, so that who else is busy hardly counts. A peer that is not
 installed has no figure. Only what a user would feel has a budget.
 """
@@ -36,7 +36,8 @@ def table(rows: list[dict[str, Any]]) -> list[str]:
 def main() -> None:
     _RESULT.parent.mkdir(exist_ok=True)
     rows: list[dict[str, Any]] = []
-    for name in sys.argv[1:] or sorted(path.stem[6:] for path in _HERE.glob("bench_*.py")):
+    quick = {path.stem[6:] for path in _HERE.glob("bench_*.py")} - {"cluster"}
+    for name in sys.argv[1:] or sorted(quick):
         rows += importlib.import_module(f"tests.bench.bench_{name}").figures()
     _RESULT.write_text(json.dumps(rows, indent=1) + "\n", encoding="utf-8")
     print("\n".join(table(rows)))

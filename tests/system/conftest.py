@@ -13,6 +13,7 @@ import pytest
 from tests.system import roots, toys
 from tests.system.nspawn import Machine
 from tests.system.packages import Installed
+from tests.system.selection import is_left_to_release
 from tests.vm.errors import InfrastructureError
 from tests.vm.node import build_package
 
@@ -37,6 +38,8 @@ def pytest_collection_modifyitems(items: list[pytest.Item]) -> None:
     for item in items:
         if item.path.is_relative_to(Path(__file__).parent):
             item.add_marker("system")
+            if is_left_to_release(item):
+                item.add_marker("long")
 
 
 @pytest.fixture(scope="session", autouse=True)

@@ -214,9 +214,9 @@ def _mirror(suite: str) -> list[str]:
 
 
 def main() -> int:
-    """Make the roots of all suites."""
+    """Make the roots of the suites that are named, or of all."""
     try:
-        for suite in _MORE:
+        for suite in sys.argv[1:] or _MORE:
             print(root(suite))
     except InfrastructureError as error:
         print(f"tests.system.roots: {error}", file=sys.stderr)

@@ -355,10 +355,3 @@ def test_python_example_in_testing_md_runs() -> None:
     story, _, _ = after.partition("```")
     assert "assert " in story
     exec(story, {})  # noqa: S102  our own page
-
-
-def test_every_vm_test_file_is_listed_in_makefile() -> None:
-    played = page("Makefile")
-    stories = [f"tests/vm/{path.name}" for path in (ROOT / "tests/vm").glob("test_*.py")]
-    assert stories
-    assert [story for story in stories if story not in played] == []

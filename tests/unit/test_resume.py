@@ -30,3 +30,7 @@ def test_resuming_pytest_skips_only_tests_that_already_passed(tmp_path: Path) ->
         assert wanted in run.stdout
         assert "test_bad FAILED" in run.stdout
         assert passed.read_text() == "test_it.py::test_good\n"
+    rows = [line.split("\t") for line in (tmp_path / "passed.txt.tsv").read_text().splitlines()]
+    assert all(seconds.isdigit() for seconds, _, _ in rows)
+    outcomes = [outcome for _, outcome, name in rows if name.endswith(("good", "bad"))]
+    assert outcomes == ["passed", "failed", "failed"]

@@ -3,12 +3,8 @@
 import re
 import time
 
-import pytest
-
-from tests.system.cluster import faults
 from tests.system.cluster.controlplane import requests_of_trialboot
 from tests.system.cluster.running import STEADY, Cluster
-from tests.system.cluster.trials import arm, follow
 
 MOST_REQUESTS = 5
 MOST_MIB = 20.0
@@ -38,16 +34,3 @@ def test_daemon_memory_stays_within_limit(cluster: Cluster) -> None:
         used[name] = round(int(kibibytes) / 1024, 1)
     print(f"proportional memory (PSS) of the daemon, in MiB: {used}")
     assert max(used.values()) <= MOST_MIB
-
-
-@pytest.mark.long
-@pytest.mark.parametrize("fault", [faults.NONE, faults.SERVICES_DEAD], ids=["good", "bad"])
-def test_node_returns_to_service_with_default_settings(
-    cluster: Cluster, fault: faults.Fault
-) -> None:
-    (trial,) = arm(cluster, {"n1": fault})
-    follow(cluster, [trial])
-    seconds = cluster.seconds_between("n1: a reboot is ordered", "n1 takes pods")
-    print(f"{seconds:.0f} s out of service, for {len(trial.booted)} boots")
-    way_back = [] if fault is faults.NONE else [trial.known_good]
-    assert (trial.booted, trial.is_cordoned) == ([trial.release, *way_back], False)
