@@ -260,7 +260,8 @@ def _make_worse_verdict(samples: Sequence[Sample], patience: VerdictTimeLimits) 
     """Return a worse verdict. It is in doubt unless a proof is conclusive, or has lasted."""
     sample = samples[-1]
     failed = [check for check in sample.checks if check.answer is CheckAnswer.FAIL]
-    failed.sort(key=_root_cause_sort_key)
+    has_cause = any(check.name in _CAUSES for check in failed)
+    failed.sort(key=lambda check: _root_cause_sort_key(check, has_cause=has_cause))
     reasons = (reason for check in failed for reason in check.reasons)
     return Verdict(
         outcome=Outcome.WORSE,
@@ -273,11 +274,12 @@ def _make_worse_verdict(samples: Sequence[Sample], patience: VerdictTimeLimits) 
     )
 
 
-def _root_cause_sort_key(check: Check) -> tuple[int, ...]:
+def _root_cause_sort_key(check: Check, *, has_cause: bool) -> tuple[int, ...]:
     """Return the key that sorts a failure before those which it explains."""
     return (
         not check.conclusive,
-        check.name in _SYMPTOMS,
+        # The runtime's refusal explains why agents do not run.
+        check.name in _SYMPTOMS and (has_cause or not check.clear),
         not check.clear,
         _CAUSES.index(check.name) if check.name in _CAUSES else len(_CAUSES),
     )
