@@ -6,6 +6,7 @@ from trialboot.core.errors import TrialbootError
 from trialboot.core.trial.events import Judgement
 from trialboot.core.trial.judging import (
     SHORTEST_PAUSE,
+    is_nothing_new,
     is_verdict_valid_during_shutdown,
     make_judgement_for_worker_failure,
     may_retry_after_worker_failure,
@@ -27,6 +28,8 @@ BOOT_CHECK: Final = "trialboot-boot-check.service"
 VERIFY: Final = "trialboot-verify.service"
 KEEP_OBJECTS: Final = "trialboot-keep-objects.service"
 """Keeps the CNI's compiled programs for the load test of the next boot; its result is not used."""
+QUIET_ROUNDS: Final = 3
+"""While nothing changes, only one in so many verdicts is followed by other workers."""
 
 
 class VerdictHandler:
@@ -62,6 +65,8 @@ class VerdictHandler:
         """How many verifications were stopped since the last verdict."""
         self._was_cut_off = False
         """The last attempt to reach the API server has failed."""
+        self._quiet_rounds = 0
+        """How many routine verdicts in a row have brought nothing new."""
 
     def on_verification_ended(self, result: str) -> None:
         """Pass on the verdict of a verification, unless it must be repeated."""
@@ -88,6 +93,17 @@ class VerdictHandler:
         self.verifications.record_end(
             seconds_to_next_verification(repeat, store.UNLEARNED.load(self._host))
         )
+        is_quiet = (
+            self.verifications.is_routine
+            and not self._publisher.trouble_lines
+            and is_nothing_new(trial, self._runner.decision.trial, self._runner.outlook)
+        )
+        self._quiet_rounds = self._quiet_rounds + 1 if is_quiet else 0
+        if self._quiet_rounds % QUIET_ROUNDS == 0:
+            self._start_workers_after(judgement)
+
+    def _start_workers_after(self, judgement: Judgement) -> None:
+        """Keep the CNI's programs, and look for changes that no hook or watch has reported."""
         if judgement.verdict.outcome is Outcome.SOUND:
             self._jobs.start(KEEP_OBJECTS, may_be_masked=True)
         # A package run delays snapshots, but it may never end. While the running boot set is

@@ -1,8 +1,8 @@
 """What the daemon publishes: its troubles, its counters, and the state file."""
 
-from collections.abc import Callable
+from collections.abc import Callable, Mapping
 from contextlib import suppress
-from typing import Final
+from typing import Any, Final
 
 from trialboot.core.errors import RefusedError, StoreError
 from trialboot.core.facts import Unknown
@@ -21,6 +21,18 @@ RENDER_AFTER: Final = 10.0
 """Seconds from a change of the state to a new metrics page, so that a burst yields one page."""
 
 
+def _hash_for_metrics(state: Mapping[str, Any]) -> int:
+    """Return a hash of the state without the times of looks, which no metric shows."""
+    timeless = {
+        **state,
+        "at": None,
+        "verifying": None,
+        "next": state["next"] and {**state["next"], "at": None},
+        "cluster": {**state["cluster"], "seen_at": None},
+    }
+    return hash(repr(timeless))
+
+
 class StatePublisher:
     """Writes the state file when something has changed, and requests a new metrics page."""
 
@@ -35,6 +47,8 @@ class StatePublisher:
         self.announce: Callable[[str, str], None] = lambda _phase, _meaning: None
         """Called with the phase and its meaning when they have changed."""
         self._announced = ("", "")
+        self._rendered: int | None = None
+        """The hash of the state for which the last metrics page was requested."""
 
     @property
     def trouble_lines(self) -> tuple[str, ...]:
@@ -92,13 +106,16 @@ class StatePublisher:
         return to_printable_json(report.build_state_json(self._view()))
 
     def write_state_file(self) -> None:
-        """Write the state file, and request a new metrics page."""
+        """Write the state file, and request a new metrics page if it may differ."""
         state = report.build_state_json(self._view())
         try:
             state_file.write_state_and_login_message(self._host, state)
         except OSError as error:  # a full /run must not end the daemon
             journal.log(f"{store.STATE_FILE} was not updated: {error.strerror}")
-        self._render.set(RENDER_AFTER)
+        else:
+            rendered, self._rendered = self._rendered, _hash_for_metrics(state)
+            if rendered != self._rendered:
+                self._render.set(RENDER_AFTER)
         now = (state["phase"], escape_to_single_line(state["meaning"]))
         if now != self._announced:
             self._announced = now

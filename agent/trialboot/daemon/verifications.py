@@ -6,6 +6,7 @@ at a time; one that is requested meanwhile follows it.
 """
 
 from collections.abc import Callable, Collection
+from math import inf
 from typing import Final
 
 from trialboot.core.trial.judging import SHORTEST_PAUSE
@@ -61,6 +62,9 @@ class VerificationScheduler:
         self._another = False
         """One more verification was requested while one was running."""
         self._last_end = -SHORTEST_PAUSE
+        self._routine_at = inf
+        self.is_routine = False
+        """The last verification began only because the pause before it was over."""
 
     def start_first_verification(self) -> None:
         """Start the first verification of this daemon, or set its timer; afterwards do nothing.
@@ -86,6 +90,7 @@ class VerificationScheduler:
 
     def request(self) -> None:
         """Start a verification in the next turn of the loop."""
+        self._routine_at = inf
         self._next.set(0)
 
     def request_rerun_if_started(self) -> None:
@@ -103,6 +108,7 @@ class VerificationScheduler:
             self._next.set(CHECK_AGAIN)
         else:
             self._after_jobs.cancel()
+            self.is_routine = self._host.monotonic() >= self._routine_at
             started = self._start()
             self._running_until = self._host.monotonic() + LONGEST_RUN if started else 0.0
             self._next.set(LONGEST_RUN if started else TRY_AGAIN)
@@ -114,6 +120,7 @@ class VerificationScheduler:
         """Record the end of a run. The next begins after `pause` seconds, or now if requested."""
         another, self._another = self._another, False
         self._running_until, self._last_end = 0.0, self._host.monotonic()
+        self._routine_at = inf if another else self._last_end + pause
         self._next.set(0 if another else pause)
 
     def request_after_network_jobs(self, ended: Collection[str], units: Collection[str]) -> str:

@@ -69,6 +69,36 @@ def test_worse_verdict_at_rest_triggers_only_a_snapshot(start) -> None:
     assert (rig.trial.judged, rig.snapshots.stale, rig.later()) == (WORSE, False, ["snapshot"])
 
 
+def resting(start) -> Rig:
+    rig: Rig = start(STEADY)
+    rig.runner.outlook = outlook_of(GOOD, GOOD, changes=())
+    verify(rig, SOUND)
+    rig.later()
+    return rig
+
+
+def next_round(rig: Rig, verdict: Verdict = SOUND) -> list[str]:
+    assert rig.later(TIMES.repeat_seconds) == ["verify"]
+    end(rig, verdict)
+    return rig.later()
+
+
+def test_quiet_node_takes_a_snapshot_after_every_third_verdict(start) -> None:
+    rig = resting(start)
+    assert [next_round(rig) for _ in range(6)] == 2 * [[], [], ["keep-objects", "snapshot"]]
+
+
+def test_each_request_trouble_or_new_verdict_is_followed_by_a_snapshot(start) -> None:
+    rig = resting(start)
+    rig.judging.verifications.request()
+    assert "snapshot" in next_round(rig)
+    assert "snapshot" in next_round(rig, WORSE)
+    assert "snapshot" in next_round(rig)
+    assert next_round(rig) == []
+    rig.publisher.set_trouble("known-good", "it is not whole")
+    assert "snapshot" in next_round(rig)
+
+
 def test_next_verification_comes_earlier_if_contract_could_not_be_learned_yet(start) -> None:
     rig = start(STEADY)
     store.UNLEARNED.save(rig.host, Unlearned(why="the agent is young", seconds=200))

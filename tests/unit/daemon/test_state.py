@@ -1,17 +1,38 @@
-"""Why a worker left no result, as the state tells it."""
+"""Why a worker left no result, as the state tells it, and when the metrics follow the state."""
 
+from dataclasses import replace
 from pathlib import Path
 from typing import Any
 
 import pytest
 
 from tests.fakes.folder import folder_host
+from tests.unit.core.trial.outlooks import OUTLOOK
 from trialboot.core.trial.state import Trial
 from trialboot.daemon.loop import Loop
 from trialboot.daemon.state import StatePublisher
+from trialboot.report.metrics import render_metrics_page
 from trialboot.report.state import StateSources
+from trialboot.report.state_file import read_state
 from trialboot.writers import store
 from trialboot.writers.worker_trouble import Trouble, worker_trouble_record
+
+
+def test_metrics_are_rendered_again_only_for_a_state_that_may_change_them(tmp_path: Path) -> None:
+    host, later = folder_host(tmp_path), "2026-01-01T00:10:00Z"
+    first = StateSources(at="2026-01-01T00:00:00Z", mode="armed", trial=Trial(), outlook=OUTLOOK)
+    outlook = replace(OUTLOOK, taken_at=later)
+    same = replace(first, at=later, verifying=True, node_seen_at=later, outlook=outlook)
+    views = [first, same, replace(same, trouble=("t",))]
+    render, requested, pages = Loop(host).create_timer(print), [], []
+    publisher = StatePublisher(host, render, lambda: views.pop(0))
+    while views:
+        render.cancel()
+        publisher.write_state_file()
+        requested.append(render.is_set)
+        pages.append(render_metrics_page(read_state(host), 0.0))
+    assert requested == [True, False, True]
+    assert pages[0] == pages[1] != pages[2]
 
 
 @pytest.mark.parametrize(

@@ -1,15 +1,17 @@
 """Decides which verifications count for a trial, and when the next one is due."""
 
+from dataclasses import replace
 from typing import Final
 
 from trialboot.core.facts import BootId, Unknown
 from trialboot.core.timestamp import Timestamp
 from trialboot.core.trial.events import Judgement
+from trialboot.core.trial.outlook import Outlook
 from trialboot.core.trial.state import Trial, is_network_drill_active
 from trialboot.core.trial.values import AT_REST
 from trialboot.core.verify.unlearned import Unlearned
 from trialboot.core.verify.verdict import Verdict
-from trialboot.core.words import Outcome
+from trialboot.core.words import Outcome, Phase
 
 SHORTEST_PAUSE: Final = 60.0
 """Seconds between verifications that fail, or that a crash-looping service triggers."""
@@ -69,6 +71,19 @@ def seconds_to_next_verification(repeat: float, unlearned: Unlearned | Unknown |
     """Return the seconds until the next verification: `repeat`, or fewer if a contract is due."""
     due = unlearned.seconds if isinstance(unlearned, Unlearned) else 0.0
     return min(repeat, max(due, SHORTEST_PAUSE)) if due else repeat
+
+
+def is_nothing_new(before: Trial, after: Trial, outlook: Outlook | None) -> bool:
+    """Return whether a sound verdict has followed another, on a node that has no update."""
+    verdicts = (before.judged, after.judged)
+    return (
+        all(verdict and verdict.outcome is Outcome.SOUND for verdict in verdicts)
+        and replace(after, judged=before.judged) == before
+        and after.phase is Phase.STEADY
+        and outlook is not None
+        and outlook.changes == ()
+        and not outlook.provisional
+    )
 
 
 def _is_trial_under_way(trial: Trial) -> bool:

@@ -5,6 +5,7 @@ from dataclasses import replace
 import pytest
 
 from tests.unit.core.trial.flat import flat_replace
+from tests.unit.core.trial.outlooks import OUTLOOK
 from tests.unit.core.trial.samples import (
     AT,
     BACK,
@@ -20,8 +21,10 @@ from tests.unit.core.trial.samples import (
     WORSE,
     judged,
 )
+from trialboot.core.facts import Unknown
 from trialboot.core.trial.judging import (
     SHORTEST_PAUSE,
+    is_nothing_new,
     is_running_boot_set_known,
     is_verdict_valid_during_shutdown,
     make_judgement_for_worker_failure,
@@ -134,3 +137,16 @@ def test_only_an_unsound_verdict_is_rechecked_when_the_api_server_returns() -> N
 )
 def test_next_verification_is_sooner_if_contract_learning_is_due(unlearned, seconds) -> None:
     assert seconds_to_next_verification(600, unlearned) == seconds
+
+
+def test_nothing_is_new_only_between_sound_verdicts_without_an_update() -> None:
+    sound, same = replace(STEADY, judged=SOUND), replace(OUTLOOK, changes=())
+    armed = replace(WAITING, judged=SOUND)
+    assert is_nothing_new(sound, replace(sound, judged=replace(SOUND, notes=("n",))), same)
+    assert not is_nothing_new(replace(sound, judged=None), sound, same)
+    assert not is_nothing_new(sound, replace(sound, judged=WORSE), same)
+    assert not is_nothing_new(sound, replace(sound, boot=LATER), same)
+    assert not is_nothing_new(armed, armed, same)
+    assert not is_nothing_new(sound, sound, None)
+    assert not is_nothing_new(sound, sound, replace(same, changes=Unknown("why")))
+    assert not is_nothing_new(sound, sound, replace(same, provisional="why"))
