@@ -38,7 +38,7 @@ from trialboot.host import record_repair
 from trialboot.host.door import Host
 from trialboot.host.programs import ProgramResult
 from trialboot.verify import contract_store as learning
-from trialboot.verify import verification
+from trialboot.verify.readings import PendingVerdict
 from trialboot.workers import verify
 from trialboot.writers import store
 
@@ -60,7 +60,7 @@ class Watched:
 
     root: Path
     clock: float = 1000.0
-    said: list[verification.PendingVerdict] = field(default_factory=list)
+    said: list[PendingVerdict] = field(default_factory=list)
     years: Iterator[int] = field(default_factory=lambda: cycle((2026, 1970, 2099, 2001)))
     while_asleep: Callable[[], None] = lambda: None
 

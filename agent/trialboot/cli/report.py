@@ -1,10 +1,10 @@
-"""Implements `trialboot report`: one trial as a page, for a ticket or a post-mortem."""
+"""Implements `trialboot report`: one trial as a page for a ticket, or as a bundle."""
 
 import sys
 from pathlib import Path
 
 from trialboot.cli.history import EMPTY, read_history_or_raise
-from trialboot.cli.terminal import print_message_to_stderr
+from trialboot.cli.terminal import print_message_to_stderr, print_screen
 from trialboot.core.errors import HostError
 from trialboot.core.trial.doubt import open_doubts
 from trialboot.features.history.history_file import read_package_runs
@@ -22,11 +22,16 @@ from trialboot.writers import store
 _HOST_NAME = "/proc/sys/kernel/hostname"
 
 
-def report_command(host: Host, *, boot: str = "", output: str = "") -> int:
+def report_command(host: Host, *, boot: str = "", output: str = "", bundle: bool = False) -> int:
     """Write the page of a trial to a file, or else to standard output. Raises `HostError`.
 
     `boot` is a boot id or its first digits; the default is the last failed trial, if there is one.
     """
+    if bundle:
+        from trialboot.features.bundle.export import export_bundle  # noqa: PLC0415  heavy
+
+        print_screen(export_bundle(host, boot, output))
+        return 0
     history = read_history_or_raise(host)
     if not history:
         raise HostError(EMPTY)

@@ -171,6 +171,8 @@ def _parse_pod(pod: Body, node: str) -> NodePod:
         workload=_workload_name(metadata, node),
         revision=sha256(revision.encode(errors="replace")).hexdigest()[:16],
         is_ready=_find_condition(status, "Ready").get("status") == "True",
+        is_shut_down=status.get("phase") in ("Failed", "Succeeded")
+        and status.get("reason") in ("NodeShutdown", "Terminated", "Shutdown"),
         in_host_network=spec.get("hostNetwork") is True,
         containers=tuple(one for one, _ in containers),
         application=_pod_owner_name(metadata),

@@ -92,6 +92,9 @@ def _make_reader_for_type(kind: Any) -> _Reader:
     origin = get_origin(kind)
     if origin in (Union, types.UnionType):
         return _make_union_reader(get_args(kind))
+    if origin is frozenset:
+        items = _make_variadic_tuple_reader(get_args(kind)[0])
+        return lambda value: frozenset(items(value))
     if origin is tuple:
         kinds = get_args(kind)
         return (

@@ -5,6 +5,7 @@ same content. The copy is read if the record itself is missing or damaged.
 """
 
 import json
+import stat
 from contextlib import suppress
 from pathlib import Path
 from typing import Final, Generic, TypeVar
@@ -12,7 +13,8 @@ from typing import Final, Generic, TypeVar
 from trialboot.core import places
 from trialboot.core.errors import StoreError
 from trialboot.core.facts import Unknown
-from trialboot.core.record import parse_record, to_shallow_json
+from trialboot.core.masking import mask_json
+from trialboot.core.record import parse_record, to_json_value, to_shallow_json
 from trialboot.host.door import Host
 from trialboot.host.files import remove_durably, reraise_oserror_as, sync_folder, write_durably
 
@@ -63,7 +65,12 @@ class Record(str, Generic[_T]):  # noqa: SLOT000  a subclass of str cannot have 
 def save(
     host: Host, path: str, value: object, *, mode: int = 0o600, is_large: bool = False
 ) -> None:
-    """Store a record durably, then its copy if it has one. Raises `StoreError`."""
+    """Store a record durably, then its copy if it has one. Raises `StoreError`.
+
+    In a record that all users may read, secrets are masked.
+    """
+    if mode & stat.S_IROTH and path.startswith(places.RUN):
+        value = mask_json(to_json_value(value))
     target, content = host.path(path), serialize_record(value, is_large=is_large)
     try:
         target.parent.mkdir(parents=True, exist_ok=True)

@@ -400,6 +400,8 @@ def _next_boot_to_json(view: StateSources) -> dict[str, Any] | None:
         "damage": list(outlook.damage),
         "not_seen": list(outlook.not_seen),
         "rehearsed": outlook.rehearsed,
+        "failed_firmware": outlook.failed_firmware,
+        "firmware_command": outlook.firmware_command,
     }
 
 

@@ -13,12 +13,13 @@ from trialboot.core.trial.events import Judgement
 from trialboot.core.verify.facts import BpfObjects, Observation
 from trialboot.core.verify.verdict import is_check_idle
 from trialboot.core.words import Outcome
+from trialboot.features.bundle.kept_verdicts import keep_verdict
 from trialboot.features.load_test.verdict import (
     add_notes_on_bpf_verifier_limit,
     verify_with_load_test,
 )
 from trialboot.host.door import Host
-from trialboot.host.output import print_line
+from trialboot.host.output import print_error, print_line
 from trialboot.host.records import Record
 from trialboot.readers.ebpf_objects import read_bpf_objects
 from trialboot.report.progress import (
@@ -28,6 +29,10 @@ from trialboot.report.progress import (
 )
 from trialboot.verify import contract_store, verification
 from trialboot.verify.kernel_evidence import remember_errors_if_sound
+from trialboot.verify.readings import (
+    PendingVerdict,
+    Recording,
+)
 from trialboot.verify.sample import take_host_sample
 from trialboot.workers import service
 from trialboot.writers import store
@@ -55,8 +60,9 @@ def work(host: Host, look: verification.Look = take_host_sample) -> None:
         config, mistake = read_config_ignoring_errors(host), error
     baseline = verification.read_verification_baseline(host, config)
     booted = host.monotonic() - min(host.uptime(), config.verify.minimum_settle_seconds)
+    recordings: list[Recording] = []
     judgement, observation = verify_with_load_test(
-        host, config, partial(report_progress, host), look, baseline
+        host, config, partial(report_progress, host), look, baseline, record=recordings.append
     )
     with suppress(OSError):
         delete_verification_progress(host)
@@ -77,9 +83,13 @@ def work(host: Host, look: verification.Look = take_host_sample) -> None:
     service.save_if_possible(lambda: remember_errors_if_sound(host, judgement))
     service.save_if_possible(lambda: NETWORK.save(host, observation))
     service.save_if_possible(lambda: EBPF.save(host, objects))
+    try:
+        keep_verdict(host, config, judgement, recordings[0])
+    except Exception as error:  # noqa: BLE001  a worker that fails loses its verdict
+        print_error(f"this verdict is not kept for «trialboot report --bundle»: {error}")
 
 
-def report_progress(host: Host, pending: verification.PendingVerdict) -> None:
+def report_progress(host: Host, pending: PendingVerdict) -> None:
     """Log the progress of the verification, and show it in the status."""
     print_line(str(pending))
     sample, deadline = pending

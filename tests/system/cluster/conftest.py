@@ -7,6 +7,7 @@ from pathlib import Path
 import pytest
 
 from tests.system.cluster import running
+from tests.system.cluster.bundles import replay_kept_verdicts
 from tests.system.cluster.prometheus import Prometheus
 from tests.system.cluster.reboots import Kured
 from tests.system.cluster.running import Cluster
@@ -32,10 +33,12 @@ def prometheus(started: Cluster) -> Prometheus:
 
 
 @pytest.fixture
-def cluster(started: Cluster) -> Cluster:
+def cluster(started: Cluster) -> Iterator[Cluster]:
     """The cluster with default settings, all its pods ready, and nodes that take turns."""
     started.reset()
-    return started
+    yield started
+    for node in started.nodes.values():
+        replay_kept_verdicts(node)
 
 
 @pytest.fixture

@@ -9,6 +9,7 @@ from functools import partial
 from typing import Any, Final
 
 from tests.system.cluster import faults
+from tests.system.cluster.bundles import replay_kept_verdicts, replay_last_failure
 from tests.system.cluster.faults import Fault
 from tests.system.cluster.running import Cluster, is_ready
 
@@ -157,6 +158,9 @@ def _record_end(cluster: Cluster, trial: Trial) -> None:
     trial.is_cordoned = cluster.is_cordoned(trial.name)
     trial.pods = cluster.pods(trial.name)
     cluster.note(f"{trial.name}: broken for pods: {trial.broken}; why:\n{trial.why}")
+    if trial.reasons:
+        cluster.note(f"{trial.name}: {replay_last_failure(node, trial.release)}")
+    replay_kept_verdicts(node)
 
 
 def _ready_since(pod: dict[str, Any]) -> str:

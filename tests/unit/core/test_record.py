@@ -248,3 +248,7 @@ def test_renamed_field_is_serialized_under_its_released_key() -> None:
     assert (record["proof"], parse_record(Check, record)) == (True, check)
     assert refused(Check, {**record, "conclusive": True}) == "record: unknown key: conclusive"
     assert refused(Check, {**record, "proof": 1}) == "record.proof: bool expected, found int"
+
+
+def test_set_is_read_from_a_list() -> None:
+    assert parse_record(frozenset[str], to_json_value(frozenset("ab"))) == {"a", "b"}

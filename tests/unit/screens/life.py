@@ -64,7 +64,7 @@ from trialboot.host.door import Host
 from trialboot.nextboot.boot_ends import UPTIMES, record_how_earlier_boots_ended
 from trialboot.report import state_file
 from trialboot.report.state import StateSources, build_state_json
-from trialboot.verify.verification import PendingVerdict
+from trialboot.verify.readings import PendingVerdict
 from trialboot.workers import pin, snapshot, take_turn, verify
 from trialboot.writers import store
 

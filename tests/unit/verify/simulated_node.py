@@ -29,6 +29,8 @@ from trialboot.core.verify.facts import Observation
 from trialboot.core.verify.pings import Group, Ping
 from trialboot.core.verify.proof import Proof, Reach
 from trialboot.core.verify.verdict import Verdict
+from trialboot.features.bundle.bundle_file import Bundle, read_bundle
+from trialboot.features.bundle.kept_verdicts import FOLDER, list_kept_verdicts
 from trialboot.verify import proof
 from trialboot.workers import verify
 from trialboot.writers import store
@@ -155,6 +157,10 @@ class SimulatedNode:
         self.trial = step(self.trial, judgement, self.policy).trial
         # The worker adds the sizes of the real kernel's programs. Each check keeps its own notes.
         return replace(judgement.verdict, headroom=(), notes=())
+
+    def last_bundle(self) -> Bundle:
+        """Return the last verdict that the worker has kept."""
+        return read_bundle(self.host, f"{FOLDER}/{list_kept_verdicts(self.host)[-1].name}")
 
 
 def learned(

@@ -29,6 +29,7 @@ from tests.unit.verify.simulated_node import (
 from trialboot.core.trial.observed import Would
 from trialboot.core.verify.verdict import Verdict
 from trialboot.core.words import Outcome
+from trialboot.features.bundle.replay import replay_bundle
 from trialboot.writers.contracts import CONTRACTS
 
 MODULES = (
@@ -67,10 +68,14 @@ def play(root: Path, story: Story, *, armed: bool) -> tuple[SimulatedNode, Verdi
 
 
 @pytest.mark.parametrize("story", STORIES.values())
-def test_observing_node_predicts_armed_node(tmp_path: Path, story: Story) -> None:
+def test_observing_node_predicts_armed_node_and_both_bundles_replay(
+    tmp_path: Path, story: Story
+) -> None:
     armed, verdict = play(tmp_path / "armed", story, armed=True)
     observing, prediction = play(tmp_path / "observing", story, armed=False)
     assert (prediction, observing.clock.seconds) == (verdict, armed.clock.seconds)
+    for node in (armed, observing):
+        assert replace(replay_bundle(node.last_bundle()), notes=()) == verdict
     done = [(Would.ROLL_BACK, one.reasons, one.in_doubt) for one in armed.trial.condemned]
     predicted = [(one.result, one.reasons, one.in_doubt) for one in observing.observed.boots]
     assert predicted == (done or [(Would.KEEP, (), False)])

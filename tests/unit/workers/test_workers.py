@@ -39,7 +39,7 @@ def test_snapshot_worker_stores_outlook_and_full_snapshot(tmp_path: Path) -> Non
     outlook = store.load(host, store.OUTLOOK, Outlook)
     assert isinstance(outlook, Outlook)
     assert outlook.boot == BOOT
-    assert (tmp_path / "run/trialboot/outlook.json").stat().st_mode & 0o777 == 0o644
+    assert (tmp_path / "run/trialboot/outlook.json").stat().st_mode & 0o777 == 0o600
     taken = store.load(host, snapshot.SNAPSHOT, Snapshot)
     assert isinstance(taken, Snapshot)
     assert not isinstance(taken.kernel, Unknown)

@@ -19,6 +19,11 @@ from trialboot.features.load_test.rules.result import (
 )
 from trialboot.host.door import Host
 from trialboot.verify import verification
+from trialboot.verify.readings import (
+    Baseline,
+    PendingVerdict,
+    Recording,
+)
 from trialboot.verify.sample import take_host_sample
 
 MAX_HEADROOM: Final = 3
@@ -28,9 +33,11 @@ MAX_HEADROOM: Final = 3
 def verify_with_load_test(
     host: Host,
     config: Config,
-    progress: Callable[[verification.PendingVerdict], None],
+    progress: Callable[[PendingVerdict], None],
     look: verification.Look = take_host_sample,
-    baseline: verification.Baseline | None = None,
+    baseline: Baseline | None = None,
+    *,
+    record: Callable[[Recording], None] = lambda _: None,
 ) -> tuple[Judgement, Observation]:
     """Run `verify_this_boot` with the check «load», and name the programs that were refused."""
 
@@ -40,9 +47,9 @@ def verify_with_load_test(
             load = downgrade_harmless_refusal_to_note(load, learned, changed=changed)
         return (load,)
 
-    baseline = baseline or verification.read_verification_baseline(host, config)
-    baseline = replace(baseline, more_checks=check)
-    judgement, seen = verification.verify_this_boot(host, config, progress, look, baseline)
+    judgement, seen = verification.verify_this_boot(
+        host, config, progress, look, baseline, features=check, record=record
+    )
     if judgement.verdict.outcome is not Outcome.WORSE:
         return judgement, seen
     refused = _identify_refused_cni_programs(host, judgement.verdict)

@@ -13,6 +13,7 @@ from trialboot.core.verify.contract import CniPromise, Contract
 from trialboot.core.verify.facts import Observation
 from trialboot.core.verify.host_facts import BusDevice, HostState
 from trialboot.core.verify.host_promises import DeviceDriver
+from trialboot.core.verify.judging import Sample, VerdictTimeLimits, judge_samples
 from trialboot.core.verify.kernel_errors import (
     MAX_ERRORS,
     KernelEvidence,
@@ -147,3 +148,16 @@ def test_lapsed_refusal_explains_lost_packets(
         worse("x", check), contract, seen, KernelEvidence(), is_candidate=True
     )
     assert (quote in cause(verdict), verdict.in_doubt) == (leads, True)
+
+
+@pytest.mark.parametrize(
+    ("other", "first"), [(CheckName.AGENTS, "runc"), (CheckName.MOUNTS, "a symptom")]
+)
+def test_runtimes_refusal_leads_unless_the_host_explains_it(other: CheckName, first: str) -> None:
+    refused = replace(make_check(CheckName.WORKLOADS, [Finding("pod", "runc")]), clear=("pod",))
+    checks = (*worse("x", other).checks, refused)
+    verdict = judge_samples(
+        [Sample(at=at, checks=checks) for at in (40, 600)], VerdictTimeLimits()
+    )
+    assert verdict
+    assert cause(verdict) == first

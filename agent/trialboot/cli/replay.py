@@ -1,0 +1,66 @@
+"""Implements `trialboot replay`: the verdict on a bundle, without the node that wrote it."""
+
+from pathlib import Path
+from typing import Any
+
+from trialboot.cli.standalone import OUTCOME_CODES
+from trialboot.cli.terminal import print_json, print_screen
+from trialboot.cli.verdict_report import render_verdict_screen
+from trialboot.config import parse_config_files
+from trialboot.core.errors import ConfigError, HostError
+from trialboot.core.formats.toml_file import parse_document, raise_first_config_error
+from trialboot.core.verify.contract import Amendments
+from trialboot.core.verify.verdict import Verdict
+from trialboot.features.bundle.bundle_file import read_bundle
+from trialboot.features.bundle.replay import replay_bundle, summarize_verdict
+from trialboot.features.bundle.screen import content_rows, verdict_rows
+from trialboot.host.door import Host
+from trialboot.host.files import reraise_oserror_as
+from trialboot.report.layout import Table
+from trialboot.verify.amendments import parse_contract_amendments
+
+
+def replay_command(
+    host: Host,
+    *,
+    bundle: str,
+    config: str = "",
+    contract: str = "",
+    as_json: bool = False,
+    verbose: bool = False,
+) -> int:
+    """Print the verdict on a bundle, beside that of its node. Raises `TrialbootError`."""
+    found = read_bundle(host, str(Path(bundle).absolute()))
+    settings = parse_config_files({config: _read_file(host, config)}).config if config else None
+    amendments = _read_amendments(host, contract) if contract else None
+    try:
+        verdict = replay_bundle(found, settings, amendments)
+    except (ValueError, LookupError, ArithmeticError) as error:
+        raise HostError(f"{bundle} is damaged: no node has such values ({error})") from error
+    recorded = found.judgement.verdict
+    is_same = summarize_verdict(verdict) == summarize_verdict(recorded)
+    if as_json:
+        print_json({**_to_json(verdict), "recorded": _to_json(recorded), "same": is_same})
+    else:
+        rows = [
+            *verdict_rows(found),
+            ("replayed", "the same verdict and cause" if is_same else "another verdict or cause"),
+            *(content_rows(found) if verbose else ()),
+        ]
+        print_screen([*render_verdict_screen(verdict, verbose=verbose), "", Table(rows)])
+    return OUTCOME_CODES[verdict.outcome]
+
+
+def _to_json(verdict: Verdict) -> dict[str, Any]:
+    return {**summarize_verdict(verdict), "reasons": verdict.reasons, "evidence": verdict.evidence}
+
+
+def _read_amendments(host: Host, path: str) -> Amendments:
+    amendments, mistakes = parse_contract_amendments(parse_document(_read_file(host, path)))
+    raise_first_config_error(path, mistakes)
+    return amendments
+
+
+def _read_file(host: Host, path: str) -> bytes:
+    with reraise_oserror_as(ConfigError, path):
+        return host.path(str(Path(path).absolute())).read_bytes()

@@ -1,0 +1,99 @@
+"""Judges the samples of a bundle again, with the code that judges a running node.
+
+No packet is sent and no program is run: the pings, the operator's checks and the load test answer
+as they were recorded.
+"""
+
+from collections.abc import Sequence
+from dataclasses import replace
+from functools import partial
+from typing import Any, TypeVar
+
+from trialboot.config import Config
+from trialboot.core.cause import sort_cause_first
+from trialboot.core.facts import Unknown
+from trialboot.core.trial.doubt import is_doubtful
+from trialboot.core.verify.check_name import CheckName
+from trialboot.core.verify.contract import Amendments, line_matches_any_pattern
+from trialboot.core.verify.facts import Process, Unit
+from trialboot.core.verify.old_faults import leave_out
+from trialboot.core.verify.pings import Group, subjects_for_ping_groups
+from trialboot.core.verify.proof import TARGETS
+from trialboot.core.verify.verdict import NOT_TRIED, Check, Verdict, make_check
+from trialboot.core.words import Outcome
+from trialboot.features.bundle.bundle_file import Bundle
+from trialboot.verify.readings import Judge, Reading, finish_verdict
+
+_Named = TypeVar("_Named", Unit, Process)
+
+
+def replay_bundle(
+    bundle: Bundle, config: Config | None = None, amendments: Amendments | None = None
+) -> Verdict:
+    """Return the verdict on a bundle's samples, with its own settings or with others."""
+    recording, config = bundle.recording, config or bundle.config
+    baseline = replace(recording.baseline, amendments=amendments or recording.baseline.amendments)
+    if not config.node.enabled:
+        baseline = replace(baseline, asks_cluster=False)
+    judge = Judge(baseline, config.verify, recording.readings[0].failures)
+    for number, recorded in enumerate(recording.readings, start=1):
+        reading = _with_settings(recorded, config, baseline.amendments)
+        if bundle.config.node.enabled and not config.node.enabled:
+            reading = replace(reading, seen=replace(reading.seen, cluster=None))
+        checks, _ = judge.run_checks(reading, partial(_recorded_features, reading))
+        verdict = judge.add_sample(reading, checks)
+        # Where the first samples are missing, only the last one has all that went before it.
+        if verdict and (recording.is_complete or number == len(recording.readings)):
+            if verdict.outcome is Outcome.SOUND and not reading.slow:
+                verdict = replace(verdict, checks=(*verdict.checks, *_never_run()))
+            return finish_verdict(verdict, baseline, reading.seen, recording.kernel)
+    why = f"the samples end before a verdict, at {judge.pending}"
+    return Verdict(outcome=Outcome.UNSURE, reasons=(why,), checks=judge.pending.sample.checks)
+
+
+def summarize_verdict(verdict: Verdict) -> dict[str, Any]:
+    """Return what must be equal for two verdicts to be the same."""
+    findings = () if verdict.outcome is Outcome.SOUND else (*verdict.reasons, *verdict.evidence)
+    return {
+        "outcome": str(verdict.outcome),
+        "cause": "".join(sort_cause_first(findings)[:1]),
+        "in_doubt": is_doubtful(verdict),
+    }
+
+
+def _recorded_features(reading: Reading, *_: object) -> tuple[Check, ...]:
+    return reading.features
+
+
+def _never_run() -> list[Check]:
+    why = "it never ran, because other checks failed on the node"
+    return [
+        replace(make_check(name), untried=(f"{NOT_TRIED}{name}: {why}",))
+        for name in (CheckName.OPERATOR, CheckName.PROOF)
+    ]
+
+
+def _with_settings(reading: Reading, config: Config, amendments: Amendments) -> Reading:
+    """Return a reading without what these settings would not have asked for."""
+    off = [
+        subject
+        for subject in subjects_for_ping_groups(*Group)
+        if not config.prove.pings or line_matches_any_pattern(subject, amendments.ignore)
+    ]
+    off += [] if config.prove.enabled else [TARGETS]
+    return replace(
+        reading,
+        units=_select(reading.units, config.verify.units),
+        processes=_select(reading.processes, config.verify.processes),
+        slow=tuple(leave_out(check, off, "the settings leave it out") for check in reading.slow),
+    )
+
+
+def _select(
+    recorded: tuple[_Named, ...] | Unknown, names: Sequence[str]
+) -> tuple[_Named, ...] | Unknown:
+    if isinstance(recorded, Unknown):
+        return recorded
+    if missing := set(names) - {one.name for one in recorded}:
+        return Unknown(f"the bundle has nothing on {', '.join(sorted(missing))}")
+    return tuple(one for one in recorded if one.name in names)

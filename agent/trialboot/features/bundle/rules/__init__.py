@@ -1,0 +1,1 @@
+"""Decides which verdicts are kept, and how their samples are packed."""
