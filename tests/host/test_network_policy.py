@@ -50,6 +50,16 @@ def test_controller_is_known_by_its_chain_or_sets(
     assert inside(read) == enforcers
 
 
+@pytest.mark.parametrize("table", ["ip kube-router-filter-ipv4", "ip6 kube-router-filter-ipv6"])
+def test_controller_is_known_in_its_nftables_mode(inside: Inside, table: str) -> None:
+    def read() -> object:
+        sh(f"nft add table {table}")
+        sh(f"nft add chain {table} KUBE-ROUTER-FORWARD")
+        return read_policy_enforcers(Host())
+
+    assert inside(read) == ("kube-router",)
+
+
 def test_rules_are_unknown_without_the_right_to_read_them(inside: Inside) -> None:
     def read() -> object:
         os.setuid(65534)

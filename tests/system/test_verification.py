@@ -166,7 +166,7 @@ def test_sandboxed_verify_worker_learns_contract_on_healthy_node(
     lines = learned(node)
     assert set(lines) >= LEARNED
     told = node.run(("trialboot", "contract")).splitlines()
-    assert set(lines) | {f"image: cilium-agent {IMAGE}"} <= set(told)
+    assert set(lines) | {f"# image: cilium-agent {IMAGE}"} <= set(told)
     assert "SOUND: " in node.run(("trialboot", "verify"))
     node.wait_for(("ls", "/var/lib/trialboot"), "objects.json")  # what follows a sound verdict
     node.run(("trialboot", "contract", "--forget"))

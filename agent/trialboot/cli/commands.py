@@ -80,8 +80,9 @@ GROUPS: Final = {
         ),
         Subcommand(
             "cli.report.report_command",
-            "write one trial as an HTML page, for a ticket",
+            "write one trial as an HTML page, or as a bundle for a bug report",
             "trialboot report --output incident.html",
+            make_flag("--bundle", "write what reproduces the verdict, in place of the page"),
             make_option("--boot", default="", metavar="ID", help="a boot id, or its first digits"),
             make_option(
                 "--output", default="", metavar="FILE", help="write to FILE, not to stdout"
@@ -204,6 +205,28 @@ GROUPS: Final = {
             "trialboot verify --verbose",
             JSON,
             VERBOSE,
+        ),
+        Subcommand(
+            "cli.replay.replay_command",
+            "judge a bundle again, on any machine; exits with 0 sound, 1 worse, 2 unsure",
+            "trialboot replay bundle.json.gz --contract contract.toml",
+            make_option(
+                "bundle", metavar="BUNDLE", help="a file from «trialboot report --bundle»"
+            ),
+            JSON,
+            VERBOSE,
+            make_option(
+                "--config",
+                default="",
+                metavar="FILE",
+                help="use this trialboot.toml, not the node's",
+            ),
+            make_option(
+                "--contract",
+                default="",
+                metavar="FILE",
+                help="use this contract.toml, not the node's",
+            ),
         ),
         Subcommand(
             "cli.rehearse.rehearse_command",

@@ -45,8 +45,11 @@ from trialboot.report.metrics_server import serve_metrics_forever
 from trialboot.report.next_screen import build_next_boot_screen
 from trialboot.report.rows import format_mm_ss
 from trialboot.report.state_file import to_json_without_type_tags
-from trialboot.verify import contract_store, proof, verification
+from trialboot.verify import contract_store, proof
 from trialboot.verify.amendments import read_amendments_file
+from trialboot.verify.readings import (
+    PendingVerdict,
+)
 from trialboot.writers import store
 from trialboot.writers.contracts import CONTRACTS
 
@@ -76,7 +79,7 @@ def _judge_running_boot(host: Host) -> Judgement:
         return Judgement(boot=host.boot_id(), at=host.timestamp(), verdict=verdict)
     with open_progress_line() as show:
 
-        def report(pending: verification.PendingVerdict) -> None:
+        def report(pending: PendingVerdict) -> None:
             show(
                 f"{format_mm_ss(pending.sample.at)} of {format_mm_ss(pending.deadline)}",
                 pending.waiting_summary,

@@ -33,7 +33,10 @@ from trialboot.daemon.settings import CurrentConfig
 from trialboot.daemon.snapshots import SNAPSHOT, SnapshotScheduler
 from trialboot.daemon.state import StatePublisher
 from trialboot.daemon.trial import TRY_AGAIN, TrialRunner
-from trialboot.features.history.history_file import read_last_sound_boot_time_if_needed
+from trialboot.features.history.history_file import (
+    read_failed_differences,
+    read_last_sound_boot_time_if_needed,
+)
 from trialboot.host.door import Host
 from trialboot.host.record_repair import read_notes_about_lost_records
 from trialboot.report.loss_state import losses_to_json
@@ -378,6 +381,7 @@ class Daemon:
             transactions=snapshots.runs.journal,
             ends=store.load_boot_ends(self._host),
             probation_seconds=runner.probation_seconds,
+            failed_differences=read_failed_differences(self._host, trial),
             last_sound_start=read_last_sound_boot_time_if_needed(self._host, trial),
             behind=self._behind.behind,
             observed=runner.observed,

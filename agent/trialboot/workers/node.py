@@ -70,7 +70,7 @@ def work(host: Host, *, timeout: float = SOCKET_SECONDS) -> None:
         return  # the desired state of another boot may not apply to this one
     config = read_config(host)
     before = store.load_delivered_state(host)
-    if before is None and _note_if_without_cluster(host, config):
+    if _note_if_without_cluster(host, config, was_node=before is not None):
         return
     summary = _read_node_summary(host, config, desired)
     sent = before.notices if isinstance(before, store.Delivered) else ()
@@ -90,8 +90,7 @@ def work(host: Host, *, timeout: float = SOCKET_SECONDS) -> None:
             asks_retry=partial(is_retry_requested, summary=summary),
             has_left=summary is None,
         )
-        is_late = _may_have_missed_uncordon(host, before, desired)
-        _record_downtime(host, desired, result, now=api.server_time(), is_late=is_late)
+        _record_downtime(host, desired, result, now=api.server_time(), delivered=before)
     _handle_node_update_result(host, result)
     notices = (*sent, *sorted(result.notices))[-store.NOTICES_REMEMBERED :]
     why = "; ".join(str(error) for error in result.trouble)
@@ -115,9 +114,9 @@ def work(host: Host, *, timeout: float = SOCKET_SECONDS) -> None:
         raise RefusedError(why)
 
 
-def _note_if_without_cluster(host: Host, config: Config) -> bool:
-    """Store and return whether a host that has never reached an API server has none to reach."""
-    if not (config.node.kubeconfig or config.node.name or has_traces_of_kubelet(host)):
+def _note_if_without_cluster(host: Host, config: Config, *, was_node: bool) -> bool:
+    """Store and return whether nothing shows that this host is, or was, a node of a cluster."""
+    if not (was_node or config.node.kubeconfig or config.node.name or has_traces_of_kubelet(host)):
         store.NO_CLUSTER.save(host, host.timestamp())
         return True
     if host.exists(store.NO_CLUSTER):
@@ -174,17 +173,17 @@ def _read_desired_state(host: Host) -> DesiredState | None:
     return desired
 
 
-def _may_have_missed_uncordon(host: Host, before: object, desired: DesiredState) -> bool:
+def _may_have_missed_uncordon(before: object, desired: DesiredState, uptime: float) -> bool:
     """Return whether somebody else may have uncordoned the node long before this check."""
     if not isinstance(before, store.Delivered):
         return False
     if before.desired.boot != desired.boot:  # only their cordon was left when that boot ended
         return not before.desired.cordoned
-    return before.desired == desired and host.uptime() > AFTER_BOOT
+    return before.desired == desired and uptime > AFTER_BOOT
 
 
 def _record_downtime(
-    host: Host, desired: DesiredState, update: NodeUpdate, *, now: Timestamp, is_late: bool
+    host: Host, desired: DesiredState, update: NodeUpdate, *, now: Timestamp, delivered: object
 ) -> None:
     """Store since when this node is out of service, or how long it was."""
     record = store.ABSENCE.load(host)
@@ -198,7 +197,7 @@ def _record_downtime(
         cordoned=update.cordoned,
         now=now,
         earlier=uptime - ordered if isinstance(ordered, float) else 0.0,
-        late=is_late,
+        late=_may_have_missed_uncordon(delivered, desired, uptime),
     )
     if absence is None:
         service.save_if_possible(lambda: store.ABSENCE.remove(host))

@@ -119,6 +119,8 @@ def test_status_short_and_exit_code_options_reflect_state(shell: Shell) -> None:
                 "probation",
                 "second_trial",
                 "observed",
+                "differences",
+                "losses",
                 "failure",
             },
         ),

@@ -45,8 +45,8 @@ def test_contract_lines_are_marked_as_pinned_ignored_or_added() -> None:
         pin=("role: cgroup:root|*",), ignore=("remote routes: *",), add=("link: wg0",)
     )
     assert format_contract_lines(contract(), said) == [
-        "learned 2026-01-01T00:00:00Z in boot boot-0, kernel 6.1-old",
-        "CNI: no configuration seen",
+        "# learned 2026-01-01T00:00:00Z in boot boot-0, kernel 6.1-old",
+        "# CNI: no configuration seen",
         "role: cgroup:root|cgroup|inet4_connect|cil_sock4_connect  (pinned)",
         "role: dev:eth0|skb|ingress|cil_from_netdev",
         "pods: lxc*|skb|ingress|cil_from_container: on 5",
@@ -67,7 +67,7 @@ def test_reached_ping_targets_are_listed_in_contract_and_can_be_ignored() -> Non
         "reach: cluster DNS over IPv4: from any pod  (ignored)",
     ]
     lost = format_contract_lines(contract(), amendments, Unknown("torn"))
-    assert lost[-1] == "What answered this node's pings cannot be read: torn."
+    assert lost[-1] == "# What answered this node's pings cannot be read: torn."
 
 
 def test_missing_or_unreadable_contract_is_explained() -> None:

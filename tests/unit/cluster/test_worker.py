@@ -6,7 +6,7 @@ from dataclasses import replace
 import pytest
 
 from tests.fakes.apiserver import ApiServer
-from tests.fakes.folder import write
+from tests.fakes.folder import folder_host, write
 from tests.fakes.kube_answers import Refused, failure
 from tests.fakes.kube_cluster import Pods
 from tests.unit.cluster.desired_states import NOTICE, PROVEN, TRIAL
@@ -337,3 +337,41 @@ def test_node_downtime_is_measured_by_api_server_clock(host: Host, server: ApiSe
     absence = store.load(host, store.ABSENCE, Absence)
     assert isinstance(absence, Absence)
     assert (absence.boot, absence.seconds) == ("next", 150.0)
+
+
+def test_downtime_is_unknown_if_a_crash_follows_an_uncordon_by_hand(
+    host: Host, server: ApiServer
+) -> None:
+    write(host.root, "/proc/uptime", "30.00 0.00\n")
+    server.cordon_as("kubectl-drain")
+    ahead = replace(TRIAL, reason="TrialAhead")
+    for boot, desired in (("old", ahead), ("trial", PROVEN), ("crashed", PROVEN)):
+        write(host.root, "/proc/sys/kernel/random/boot_id", boot)
+        store.save_desired_state(host, replace(desired, boot=boot))
+        node.work(host)
+        if boot == "trial":
+            server.uncordon_as("kubectl-uncordon")
+    assert store.ABSENCE.load(host) is None
+
+
+@pytest.mark.parametrize(
+    ("path", "text"),
+    [
+        ("/var/lib/kubelet/pods/a", ""),
+        ("/etc/trialboot/trialboot.toml", 'node.name = "node-a"'),
+        (store.DELIVERED, ""),
+    ],
+)
+def test_missing_credential_is_trouble_only_on_a_node(tmp_path, path: str, text: str) -> None:
+    plain = folder_host(tmp_path / "plain")
+    write(plain.root, "/proc/sys/kernel/random/boot_id", TRIAL.boot)
+    store.save_desired_state(plain, TRIAL)
+    node.work(plain)
+    assert plain.exists(store.NO_CLUSTER)
+    if path == store.DELIVERED:
+        store.DELIVERED.save(plain, store.Delivered(desired=TRIAL, cordoned=True, foreign=False))
+    else:
+        write(plain.root, path, text)
+    with pytest.raises(ClusterError, match=r"node\.enabled = false"):
+        node.work(plain)
+    assert not plain.exists(store.NO_CLUSTER)

@@ -279,3 +279,10 @@ def test_disabling_node_integration_stops_polling_and_clears_error(desk: NodeDes
     desk.enabled = False
     assert desk.later(HOUR) == 0
     assert desk.publisher.trouble_lines == ()
+
+
+def test_host_without_a_cluster_waits_for_no_api_server(desk: NodeDesk) -> None:
+    desk.work = lambda: store.NO_CLUSTER.save(desk.host, AT)
+    desk.node.set_desired_state(FREE)
+    assert desk.later(HOUR) == 1
+    assert (desk.node.is_delivery_pending, desk.node.seen_at) == (False, "")

@@ -29,6 +29,12 @@ from trialboot.host import record_repair
 from trialboot.host.door import Host
 from trialboot.verify import contract_store as learning
 from trialboot.verify import verification
+from trialboot.verify.readings import (
+    Baseline,
+    Judge,
+    count_deciding_samples,
+    verdict_time_limits_from_config,
+)
 from trialboot.verify.slow_checks import SlowChecks
 from trialboot.writers import store
 
@@ -177,12 +183,19 @@ def test_backup_copy_is_used_if_contract_cannot_be_restored(tmp_path: Path, host
 # --- asking -------------------------------------------------------------------------------------
 
 
+def run_checks(
+    host: Host, config: Config, baseline: Baseline, seen: Observation
+) -> tuple[Check, ...]:
+    reading = verification.complete_reading(host, config, baseline, seen, 0.0)
+    return Judge(baseline, config.verify, ()).run_checks(reading)[0]
+
+
 def ask(
     host: Debian, known: Contract | Unknown | None, network: Network = NETWORK, **verify: object
 ) -> dict[str, Check]:
     config = Config(verify=VerifyConfig(**verify))  # type: ignore[arg-type]  # a table of any keys
-    promise = verification.Baseline(contract=known, amendments=Amendments())
-    checks, _ = verification.run_checks_on_sample(host.host, config, promise, observation(network))
+    promise = Baseline(contract=known, amendments=Amendments())
+    checks = run_checks(host.host, config, promise, observation(network))
     return {check.name: check for check in checks}
 
 
@@ -207,10 +220,8 @@ def test_unreadable_contract_gives_no_verdict(tmp_path: Path) -> None:
 
 
 def test_cluster_check_has_no_verdict_before_first_api_request(host: Host) -> None:
-    promise = verification.Baseline(
-        contract=contract(), amendments=Amendments(), asks_cluster=True
-    )
-    checks, _ = verification.run_checks_on_sample(host, Config(), promise, SEEN)
+    promise = Baseline(contract=contract(), amendments=Amendments(), asks_cluster=True)
+    checks = run_checks(host, Config(), promise, SEEN)
     cluster = next(check for check in checks if check.name == "cluster")
     assert cluster.answer is CheckAnswer.NO_VERDICT
     assert cluster.reasons[0].endswith("nobody has asked it yet")
@@ -259,8 +270,8 @@ def test_slow_checks_run_only_if_all_other_checks_pass_or_are_waiting(
 def test_settle_times_and_deadline_come_from_configuration() -> None:
     short = VerifyConfig(minimum_settle_seconds=1.0, settle_seconds=2.5, deadline_seconds=3.0)
     expected = VerdictTimeLimits(minimum_settle=1.0, settle=2.5, deadline=3.0)
-    assert verification.verdict_time_limits_from_config(short) == expected
-    assert verification.verdict_time_limits_from_config(VerifyConfig()) == VerdictTimeLimits()
+    assert verdict_time_limits_from_config(short) == expected
+    assert verdict_time_limits_from_config(VerifyConfig()) == VerdictTimeLimits()
 
 
 @given(st.floats(0.1, 1000), st.floats(0, 3600))
@@ -268,7 +279,7 @@ def test_enough_samples_are_remembered_to_span_the_settling_time(
     interval: float, settle: float
 ) -> None:
     config = Config(verify=VerifyConfig(interval_seconds=interval, settle_seconds=settle))
-    assert (verification._max_samples_to_keep(config) - 1) * interval >= settle
+    assert (count_deciding_samples(config.verify) - 2) * interval >= settle
 
 
 # --- the Node, and single samples ----------------------------------------------------------------
@@ -338,15 +349,13 @@ def test_missing_contract_reason_is_not_stored_without_pod_network(host: Host) -
 def test_missing_contract_prevents_verdict_only_for_a_candidate(
     host: Host, phase: Phase, *, judged: bool
 ) -> None:
-    promise = verification.Baseline(
-        contract=None, amendments=Amendments(), is_candidate=phase is Phase.TRIAL
-    )
+    promise = Baseline(contract=None, amendments=Amendments(), is_candidate=phase is Phase.TRIAL)
     agent = Agent(name="kubelet", age=60.0, restarts=0, image="")
     seen = observation(cni=Cni(configuration=None, agents=(agent,)))
-    (first, *_), _ = verification.run_checks_on_sample(host, Config(), promise, seen)
+    (first, *_) = run_checks(host, Config(), promise, seen)
     assert (first.name == "healthy") is judged
     if not judged:
         assert first.answer is CheckAnswer.NO_VERDICT
         assert first.reasons[0].startswith("no baseline was learned before this trial")
-    without_pods, _ = verification.run_checks_on_sample(host, Config(), promise, SEEN)
+    without_pods = run_checks(host, Config(), promise, SEEN)
     assert without_pods[0].name == "healthy"

@@ -25,7 +25,7 @@ from trialboot.core.trial.actions import BootOnce, Reboot
 from trialboot.core.trial.events import Blessed, Retried, SnapshotTaken
 from trialboot.core.trial.policy import Policy
 from trialboot.core.trial.reboot import why_change_held_back
-from trialboot.core.verify.verdict import Verdict
+from trialboot.core.verify.verdict import Verdict, make_check
 from trialboot.core.words import Control, Outcome, Phase
 from trialboot.features.history.rules.boots import last_sound_boot_start_time
 from trialboot.features.history.rules.past_trial import (
@@ -36,6 +36,10 @@ from trialboot.features.history.rules.past_trial import (
 
 NO_DNS = worse_by("no DNS", elsewhere=True)
 NO_CARD_AND_DNS = worse_by("no card", "no DNS")
+NO_VLAN = replace(
+    NO_CARD,
+    checks=(*(replace(x, is_runtime_only=True) for x in NO_CARD.checks), make_check("proof")),
+)
 STRICT = Policy(armed=True, cordon_at_rest=True)
 SAME = "the known-good had the same fault"
 
@@ -46,6 +50,7 @@ SAME = "the known-good had the same fault"
         (CUT_OFF, SOUND, Phase.RECOVERED, None, "Recovered", "back on 6.1-good: trial of"),
         (CUT_OFF, CUT_OFF, Phase.RECOVERED, Control.ELSEWHERE, "FaultElsewhere", SAME),
         (NO_CARD, NO_CARD, Phase.STRANDED, Control.NODE, "Stranded", f"{SAME}: no card"),
+        (NO_VLAN, NO_VLAN, Phase.RECOVERED, Control.NODE, "NetworkWorse", "the node works"),
         (NO_DNS, NO_CARD_AND_DNS, Phase.STRANDED, Control.NODE, "Stranded", SAME),
         (CUT_OFF, NO_CARD, Phase.STRANDED, None, "Stranded", "fails too, in another way"),
         (NO_CARD, CUT_OFF, Phase.RECOVERED, None, "FaultElsewhere", "in another way"),

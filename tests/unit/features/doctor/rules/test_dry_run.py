@@ -65,3 +65,10 @@ def test_stopped_boots_are_listed_newest_first_until_the_host_is_armed() -> None
     host = replace(WELL, observed=EACH)
     assert diagnose(host).stopped == (observed(Would.NOT_TRY), observed(Would.ROLL_BACK))
     assert diagnose(replace(host, is_armed=True)).stopped == ()
+
+
+@pytest.mark.parametrize("is_being_kept", [True, False])
+def test_known_good_is_not_missed_while_it_is_being_kept(is_being_kept: bool) -> None:
+    kept = replace(WELL.kept, fingerprint="new", damage=("no entry",), is_being_kept=is_being_kept)
+    rows = diagnose(replace(WELL, kept=kept)).rows
+    assert sum("no entry" in row.found for row in rows) == (0 if is_being_kept else 2)
