@@ -26,8 +26,8 @@ from tests.unit.core.changed import (
 from tests.unit.features.doctor.rules.hosts import WELL
 from tests.vm import command
 from trialboot.core.facts import Package, Unknown
+from trialboot.core.origin import BootSetOrigin, find_boot_set_origin
 from trialboot.core.packages.change import diff_packages
-from trialboot.core.packages.origin import BootSetOrigin, find_boot_set_origin
 from trialboot.core.packages.transaction import Transaction
 from trialboot.features.doctor.kernel_updates import parse_dpkg_status
 from trialboot.features.doctor.rules.facts import DoctorRow, Severity

@@ -10,7 +10,7 @@ from trialboot.core.differences import (
     compare_releases,
     name_differences,
 )
-from trialboot.core.packages.origin import BootSetOrigin, find_boot_set_origin
+from trialboot.core.origin import BootSetOrigin, find_boot_set_origin
 from trialboot.core.packages.transaction import Journal
 from trialboot.core.trial.outlook import Outlook
 from trialboot.core.trial.state import Trial

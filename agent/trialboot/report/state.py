@@ -16,7 +16,7 @@ from trialboot.core.differences import (
 from trialboot.core.facts import Unknown
 from trialboot.core.gate.board import Asked
 from trialboot.core.nextboot.change import Change
-from trialboot.core.packages.origin import (
+from trialboot.core.origin import (
     non_boot_package_changes,
 )
 from trialboot.core.packages.transaction import (

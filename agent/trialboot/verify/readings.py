@@ -239,9 +239,9 @@ def count_deciding_samples(settings: VerifyConfig) -> int:
 def share_equal_parts(new: _T, old: Any) -> _T:
     """Return `new`, built from the equal parts of `old`, so that many readings fit in memory."""
     shared: Any = new
-    if type(new) is not type(old):
+    if not isinstance(shared, type(old)):
         return new
-    if new == old:
+    if shared == old:
         shared = old
     elif isinstance(new, tuple):
         known = {item: item for item in old}

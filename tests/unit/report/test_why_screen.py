@@ -6,8 +6,12 @@ import pytest
 from hypothesis import HealthCheck, given, settings
 from hypothesis import strategies as st
 
+from tests.unit.core.changed import FIRMWARE, INITRD, arguments, differing
 from tests.unit.report.shown import following, status, why
 from tests.unit.report.states import NEW, PROVEN, WISH, condemned, state, told, trial
+from trialboot.core.nextboot.change import Change
+from trialboot.core.packages.change import PackageChange
+from trialboot.core.packages.transaction import Transaction
 from trialboot.core.trial.outlook import Outlook
 from trialboot.core.trial.state import Trial
 from trialboot.core.words import Phase
@@ -81,3 +85,36 @@ def test_every_screen_starts_with_uppercase_status_word_in_any_state(
     for screen in (status, following, why):
         for verbose in (False, True):
             assert screen(found, verbose=verbose)[0].partition(":")[0].isupper()
+
+
+def why_after(change: Change, *, in_doubt: bool) -> str:
+    """Return the screen after a firmware update, and the failure of a boot with this change."""
+    failed = replace(condemned("eth0 is down", "the kernel wrote: oh")[0], in_doubt=in_doubt)
+    rows = (PackageChange(name="firmware-a", architecture="all", before="1", after="2"),)
+    run = Transaction(key="k", manager="apt", boot="b", opened_at=1, time=failed.at, changes=rows)
+    found = state(
+        trial(Phase.RECOVERED, condemned=(failed,), story=told("failed: worse")),
+        outlook=None,
+        transactions=(run,),
+        failed_differences=differing(change, INITRD),
+        second_trial_at=failed.at if in_doubt else "",
+    )
+    return "\n".join(why(found))
+
+
+@pytest.mark.parametrize("in_doubt", [False, True])
+def test_changed_file_is_named_with_its_run_and_one_way_to_undo_it(*, in_doubt: bool) -> None:
+    said = why_after(FIRMWARE, in_doubt=in_doubt)
+    assert "changed firmware e100/d102e_ucode.bin.zst\ncame with apt" in said
+    assert "kernel log oh" in said
+    assert said.count("apt-get install --allow-downgrades firmware-a=1") == 1
+    assert ("tries it once more" in said) is in_doubt
+
+
+@pytest.mark.parametrize("in_doubt", [False, True])
+def test_bad_argument_is_named_and_no_package_is_blamed(*, in_doubt: bool) -> None:
+    said = why_after(arguments("ro quiet cgroup_disable=memory"), in_doubt=in_doubt)
+    assert "changed argument cgroup_disable=memory (new)" in said
+    assert said.count("remove 'cgroup_disable=memory'") == 1
+    assert "came with" not in said
+    assert "newer version" not in said

@@ -8,7 +8,7 @@ from trialboot.core.cause import summarize_cause
 from trialboot.core.differences import (
     Differences,
 )
-from trialboot.core.packages.origin import find_boot_set_origin
+from trialboot.core.origin import find_boot_set_origin
 from trialboot.core.packages.transaction import Journal
 from trialboot.core.timestamp import Timestamp
 from trialboot.core.trial.observed import ObservedBoot, Would

@@ -158,3 +158,8 @@ def test_arming_does_not_excuse_a_failed_change() -> None:
 def test_only_the_newest_boots_are_kept() -> None:
     full = replace(START, boots=(KEPT,) * MAX_BOOTS)
     assert observe(CHANGED, start=full).boots == (*full.boots[1:], BOOT)
+
+
+def test_differences_count_from_the_boot_of_the_last_good_change() -> None:
+    first, second = observe(CHANGED, judged(SOUND), booted(OTHER, LATER)).boots
+    assert (first.differences.since, second.differences.since) == ("", first.at)

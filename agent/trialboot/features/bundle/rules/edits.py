@@ -36,7 +36,8 @@ def apply_edits(value: Any, edits: Any) -> Any:
     try:
         for path, new in edits:
             place: Any = root
-            *steps, last = 0, *path
+            steps: list[Any] = [0, *path]
+            last = steps.pop()
             for step in steps:
                 place = place[step]
             place[slice(*last) if isinstance(last, list) else last] = new

@@ -4,7 +4,7 @@ from collections.abc import Iterable
 from typing import Final, TypeAlias
 
 from trialboot.core.cause import summarize_cause
-from trialboot.core.packages.origin import find_boot_set_origin
+from trialboot.core.origin import find_boot_set_origin
 from trialboot.core.packages.transaction import Journal
 from trialboot.core.timestamp import Timestamp
 from trialboot.core.trial.observed import ObservedBoot, Would

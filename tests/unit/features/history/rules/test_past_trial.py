@@ -156,3 +156,9 @@ def test_observed_boots_are_chosen_like_trials(first: Would, index: int) -> None
     history = tuple(past(End.SOUND, name) for name in "abc")
     changed = (observed(first, boot="a"), observed(Would.KEEP, boot="b"))
     assert index_of_last_failure_or_trial(history, changed) == index
+
+
+def test_boot_without_recorded_changes_differs_by_its_kernel() -> None:
+    boot = PastBoot(boot=BootId("b"), at="1", release="6.12", end=End.BLESSED, known_good="6.1")
+    (change,) = PastTrial(boot=boot).differences.changes
+    assert (change.before, change.after) == ("6.1", "6.12")

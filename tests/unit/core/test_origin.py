@@ -15,8 +15,8 @@ from tests.unit.core.changed import (
     differing,
 )
 from trialboot.core.facts import Unknown
+from trialboot.core.origin import find_boot_set_origin, non_boot_package_changes
 from trialboot.core.packages.change import PackageChange
-from trialboot.core.packages.origin import find_boot_set_origin, non_boot_package_changes
 from trialboot.core.packages.transaction import Journal, Transaction
 
 NEW = "6.12.117-amd64"
