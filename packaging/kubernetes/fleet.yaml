@@ -2,6 +2,7 @@
 # other, and a candidate that fails on one node is not tried by the next.
 #
 #   kubectl apply -f fleet.yaml
+#   kubectl -n trialboot-system patch configmap trialboot-fleet -p '{"data":{"budget":"10%","servers_wait":"1d"}}'
 #
 # Apply it once in each cluster, with the rights of an administrator. It starts no pod.
 # The Helm chart has the same objects: use one of the two.
@@ -26,6 +27,8 @@ metadata:
 #   gate      asks    nodes try a change one after the other (the default)
 #             open    all nodes may try it at once: for an urgent fix
 #             closed  no node may try it
+#   budget            how many nodes may be at risk at once: 3, or 10%
+#   servers_wait      how long a change must have run before most control plane nodes get it
 #   soak      30m     how long a node runs a change in service before others may follow
 #   failures  1       how many failures stop a candidate that 16 nodes have proven; until then, one
 #   first             names or patterns of the nodes that try a change first: "worker-1, canary-*"

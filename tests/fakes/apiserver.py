@@ -290,6 +290,7 @@ class _Handler(BaseHTTPRequestHandler):
             query=dict(parse_qsl(parts.query, keep_blank_values=True)),
             content_type=self.headers.get("Content-Type") or "",
             body=json.loads(raw) if raw else None,
+            accept=self.headers.get("Accept") or "",
         )
         line: Any = self.connection
         peer = line.getpeercert() or {}

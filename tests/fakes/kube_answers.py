@@ -26,6 +26,7 @@ class Asked:
     query: Mapping[str, str] = field(default_factory=dict)
     content_type: str = ""
     body: Body | None = None
+    accept: str = ""
 
     @property
     def target(self) -> str:

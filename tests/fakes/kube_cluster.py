@@ -249,11 +249,15 @@ class Cluster:
         return Success(200, self.nodes[name])
 
     def _read_other_nodes(self, node: str, asked: Asked) -> Success:
-        """Answer for another Node, or for all that have a label."""
+        """Answer for another Node, for all that have a label, or with the table of all."""
         if not (self.has_role and self.may_read_nodes):
             raise failure(403, f"node '{node}' can read only its own Node object", kind="nodes")
         if name := asked.path.removeprefix("/api/v1/nodes").lstrip("/"):
             return self._get_node(name, asked)
+        if asked.accept == "application/json;as=Table;v=v1;g=meta.k8s.io":
+            columns = [{"name": "Name"}, {"name": "Status"}]
+            rows = [{"cells": [name, _status_column(one)]} for name, one in self.nodes.items()]
+            return Success(200, {"kind": "Table", "columnDefinitions": columns, "rows": rows})
         label = asked.query["labelSelector"]
         found = [one for one in self.nodes.values() if label in one["metadata"].get("labels", {})]
         return Success(200, {"kind": "NodeList", "items": found})
@@ -413,3 +417,9 @@ def _refuse_stale(old: Body, patch: Body) -> None:
 def _forbidden(status: int, why: str, **more: Any) -> Refused:
     text = f'configmaps "{BOARD}" is forbidden: {why}'
     return failure(status, text, name=BOARD, kind="configmaps", **more)
+
+
+def _status_column(node: Body) -> str:
+    conditions = {one["type"]: one["status"] for one in node["status"].get("conditions", ())}
+    word = {"True": "Ready", None: "Unknown"}.get(conditions.get("Ready"), "NotReady")
+    return f"{word},SchedulingDisabled" if node["spec"].get("unschedulable") else word

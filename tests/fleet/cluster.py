@@ -17,10 +17,12 @@ from tests.fleet.machine import Machine
 from tests.fleet.node import Node
 from tests.fleet.rebooters import Rebooter as Rebooter  # noqa: PLC0414  a story names one
 from tests.fleet.site import Host, Site, Update
-from trialboot.core.gate.board import Candidate, Entry, Said
+from trialboot.core.gate.board import Candidate
+from trialboot.core.gate.entries import Proven
 from trialboot.core.places import STATE
 from trialboot.core.trial.boot_end import Ending
 from trialboot.features.fleet.rules.messages import parse_board
+from trialboot.features.fleet.rules.settings import SHIPPED
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -164,7 +166,7 @@ class Rollout(Site):
             self.in_this_boot(host, self._story.crashes_after, crash)
 
     def _set_rules(self, **settings: str) -> None:
-        rules = parse_board({"soak": self._story.soak, **settings}, "").rules
+        rules = parse_board({**SHIPPED, "soak": self._story.soak, **settings}, "").rules
         self.api.board = replace(self.api.board, rules=rules)
         for host in self.hosts:
             if host.is_up:
@@ -177,7 +179,8 @@ class Rollout(Site):
     def _lie(self, name: str) -> None:
         """Report that the update was proven long ago."""
         candidate = Candidate(parts=self._update.parts[1:], like="cohort 0")
-        self.api.write(name, Entry(node=name, said=Said.SOUND, at=LONG_AGO, candidate=candidate))
+        self.api.ready[name] = True
+        self.api.write(name, Proven(node=name, at=LONG_AGO, candidate=candidate))
 
 
 class Cluster(Rollout):

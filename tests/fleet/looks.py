@@ -7,9 +7,9 @@ from typing import Any
 
 from tests.fleet.agenda import Agenda
 from trialboot.config import Config
-from trialboot.core.boot_set import Fingerprint
 from trialboot.core.errors import TrialbootError
 from trialboot.core.facts import BootId
+from trialboot.core.trial.events import Recalled
 from trialboot.core.trial.outlook import Outlook
 from trialboot.core.trial.state import Decision
 from trialboot.daemon.fleet import FleetPollScheduler
@@ -51,7 +51,7 @@ class Looks:
         boot: BootId,
         present: Callable[[], tuple[Decision, Outlook | None, Config]],
         on_poll: Callable[[], object],
-        recall: Callable[[Fingerprint, str], None],
+        recall: Callable[[Recalled], None],
     ) -> None:
         self._host = host
         self._agenda = agenda

@@ -1,4 +1,4 @@
-"""A node whose records and board are in memory: the fleet's rules without the workers around them.
+"""A node whose records and board are in memory: it runs the decisions of the fleet's workers.
 
 It skips the polls of a node that has nothing under way, until something happens to it or somebody
 asks it. `test_cluster.py` compares it with `Machine`, which runs the workers and skips nothing.
@@ -14,7 +14,6 @@ from tests.fleet.node import Node
 from trialboot.core.facts import Unknown
 from trialboot.core.gate.armed import (
     candidate_if_armed,
-    time_when_candidate_was_armed,
     wanted_boot_set_as_fleet_candidate,
     why_no_permission,
 )
@@ -23,33 +22,54 @@ from trialboot.core.gate.board import (
     Board,
     Candidate,
     Claim,
-    Entry,
     Membership,
     NodeFacts,
     Permission,
 )
-from trialboot.core.timestamp import NEVER, Timestamp, add_seconds, seconds_between
+from trialboot.core.gate.entries import Entry, Failed, Proven, Soaking
+from trialboot.core.timestamp import Timestamp, add_seconds, seconds_between
 from trialboot.core.trial.node import DesiredState
 from trialboot.core.trial.values import AT_REST, Choice
 from trialboot.core.words import Answer, Said
 from trialboot.daemon.fleet import FIRST_PAUSE
 from trialboot.features.fleet.rules import poll_times
 from trialboot.features.fleet.rules import reservation as reserving
-from trialboot.features.fleet.rules.evidence import find_soak_to_recheck
+from trialboot.features.fleet.rules.evidence import (
+    RECENT_DAYS,
+    find_following_trial,
+    is_waiting_for_work,
+)
 from trialboot.features.fleet.rules.messages import entry_key, parse_board, serialize_entry
-from trialboot.features.fleet.rules.own_entry import ThisNode, build_entry_for_permitted_trial
+from trialboot.features.fleet.rules.own_entry import ThisNode
 from trialboot.features.fleet.rules.poll import (
     Looked,
-    build_state_for_next_poll,
-    decide_entry_and_permission,
-    find_nodes_to_look_up,
+    derive_node_facts,
+    must_list_nodes,
 )
-from trialboot.features.fleet.rules.poll_times import RARELY, SHORTEST, SOON, LocalFleetState
-from trialboot.features.fleet.rules.recall import find_recall_of_known_good, why_recall_impossible
-from trialboot.features.fleet.rules.soak import MAX_DAYS, SoakObservation
+from trialboot.features.fleet.rules.poll_times import (
+    RARELY,
+    SHORTEST,
+    SOON,
+    LocalFleetState,
+    do_others_wait,
+)
+from trialboot.features.fleet.rules.recall import (
+    make_recall_event,
+    why_recall_impossible,
+)
+from trialboot.features.fleet.rules.settings import SHIPPED
+from trialboot.features.fleet.rules.soak import SoakObservation
+from trialboot.features.fleet.rules.steps import (
+    decide_poll,
+    decide_shutdown,
+    decide_unanswered_shutdown,
+    describe_this_node,
+    must_request_reboot,
+    must_reserve_turn,
+)
+from trialboot.features.fleet.rules.without_budget import MAX_DAYS
 
 _AWAY: Final = Permission(answer=Answer.AWAY, why="the API server does not answer")
-_RESERVED: Final = Permission(answer=Answer.GO, why="it has reserved its turn", claims=True)
 
 
 @dataclass
@@ -58,10 +78,10 @@ class Api:
 
     on_write: Callable[[str, str], None]
     is_away: Callable[[], bool]
-    board: Board = field(default_factory=lambda: parse_board({}, ""))
-    servers: dict[str, bool] = field(default_factory=dict)
-    """Whether each control plane node is Ready."""
-    deleted: set[str] = field(default_factory=set)
+    board: Board = field(default_factory=lambda: parse_board(SHIPPED, ""))
+    ready: dict[str, bool] = field(default_factory=dict)
+    """Whether each Node is Ready."""
+    servers: frozenset[str] = frozenset()
     idle: dict["Member", None] = field(default_factory=dict)
     """The nodes whose next report depends on those of others."""
     counting: dict["Member", float] = field(default_factory=dict)
@@ -91,13 +111,12 @@ class Api:
 
     def read(self, this: ThisNode, now: Timestamp) -> Board:
         """Return the board, with what a node would look up of the other Nodes."""
-        names = find_nodes_to_look_up(self.board, this, now) if self.deleted else ()
-        servers = self.servers if this.is_control_plane else {}
-        nodes = NodeFacts(
-            servers=frozenset(servers),
-            unready=tuple(name for name, is_ready in servers.items() if not is_ready),
-            gone=frozenset(self.deleted.intersection(names)),
-        )
+        nodes = NodeFacts()
+        if must_list_nodes(self.board, this, now):
+            nodes = derive_node_facts(self.board, this, self.ready, now)
+        if this.is_control_plane:
+            unready = tuple(sorted(name for name in self.servers if not self.ready.get(name)))
+            nodes = replace(nodes, servers=self.servers, unready=unready)
         return replace(self.board, nodes=nodes)
 
     def count_days(self, seconds: float) -> None:
@@ -140,7 +159,6 @@ class Member(Node):
 
     def installs(self, wanted: Choice, parts: tuple[str, ...]) -> None:
         self._has_flag = True
-        self._api.counting.pop(self, None)
         super().installs(wanted, parts)
 
     def set_desired_state(self, desired: DesiredState) -> None:
@@ -211,9 +229,8 @@ class Member(Node):
             max(pause, self._not_before - now), partial(self._on_timer, self._timer)
         )
 
-    def _seconds_until_poll(self) -> float:
-        now = self._agenda.timestamp()
-        known = LocalFleetState(
+    def _known(self) -> LocalFleetState:
+        return LocalFleetState(
             trial=self.trial,
             wanted=self._candidate(),
             membership=self._membership,
@@ -222,6 +239,10 @@ class Member(Node):
             share=0.5,
             reservation=reserving.reservation_for_this_boot(self._reservation, self.trial),
         )
+
+    def _seconds_until_poll(self) -> float:
+        now = self._agenda.timestamp()
+        known = self._known()
         if self._polled[:1] != (self.trial,):
             return poll_times.seconds_until_next_poll(known, now=now)
         pause = min(poll_times._applicable_poll_intervals(known, now), default=DAY)
@@ -231,7 +252,10 @@ class Member(Node):
         if timer != self._timer:
             return
         if self._polled != (self.trial, self._observe(), self._api.board.rules):
-            if not candidate_if_armed(self.trial) or self._kind() not in self._api.unmoved:
+            has_news = self._polled[1:2] != (self._observe(),) or not candidate_if_armed(
+                self.trial
+            )
+            if has_news or self._kind() not in self._api.unmoved:
                 self.poll()
         elif self._is_waiting_for_news():
             self._membership = replace(self._membership, looked_at=self._agenda.timestamp())
@@ -249,13 +273,14 @@ class Member(Node):
             return True
         board = self._api.board
         return self in self._api.idle and all(
-            one.said not in {Said.TRYING, Said.NEXT} and not find_soak_to_recheck(board, one)
+            one.said not in {Said.TRYING, Said.NEXT}
+            and not (is_waiting_for_work(one) and find_following_trial(board, one))
             for one in board.reports_by(self.name)
         )
 
     def _soak_left(self) -> float:
         entry = self._last.entry if self._last else None
-        if not (entry and entry.soaking and entry.boot):
+        if not (isinstance(entry, Soaking) and entry.boot):
             return 0.0
         return self._api.board.rules.soak - seconds_between(entry.at, self._agenda.timestamp())
 
@@ -271,126 +296,87 @@ class Member(Node):
             self._timer += 1
             self._agenda.after(5 * MINUTE, partial(self._on_timer, self._timer))
             return asked
-        asked = self.asked = self._update_entry(asked, reserve=reserve)
+        asked = self.asked = self._update_entry(reserve=reserve)
         self._membership = replace(self._membership, seen=True, looked_at=now)
-        recall = find_recall_of_known_good(
-            self._api.board.rules, self.trial, self._membership.claim
-        )
-        if recall and not why_recall_impossible(self.trial, recall):
-            self._recall(recall.fingerprint, recall.part)
-        reports = self._last.entry.all_reports if self._last and self._last.entry else ()
-        is_awaited = any(one.is_under_way or one.soaking or one.idle for one in reports)
-        self._not_before = self._agenda.seconds + (SHORTEST if is_awaited else FIRST_PAUSE)
+        if asked.recall and not why_recall_impossible(self.trial, asked.recall):
+            self._recall(make_recall_event(asked.recall, now))
+            self._stirred = self._agenda.seconds
+        pause = SHORTEST if do_others_wait(self._last) else FIRST_PAUSE
+        self._not_before = self._agenda.seconds + pause
         self._schedule()
         return asked
 
-    def _this_node(self) -> ThisNode:
-        trial, now = self.trial, self._agenda.timestamp()
-        held = self._reservation = reserving.reservation_for_this_boot(self._reservation, trial)
-        is_futile = reserving.expects_no_fleet_answer_at_shutdown(
-            held, control_plane=self._is_server
-        )
-        return ThisNode(
-            node=self.name,
-            trial=trial,
-            claim=self._membership.claim,
-            wanted=(candidate_if_armed(trial) and self._candidate())
-            or Unknown("nothing is armed"),
-            since=time_when_candidate_was_armed(trial),
-            must_call=not (is_futile or self._has_flag)
-            and (self._was_missed() or reserving.is_second_trial_armed(trial)),
-            is_control_plane=self._is_server,
-            reserved=reserving.reservation_time_if_still_valid(held, now),
-            in_vain=reserving.why_stop_requesting_reboots(held),
+    def _this_node(self, known: LocalFleetState) -> ThisNode:
+        wanted = (candidate_if_armed(self.trial) and known.wanted) or Unknown("nothing is armed")
+        now = self._agenda.timestamp()
+        return describe_this_node(
+            self.name, known, now, wanted=wanted, is_control_plane=self._is_server
         )
 
-    def _was_missed(self) -> bool:
+    def _update_entry(self, *, reserve: bool) -> Asked:
+        now, known, seen = self._agenda.timestamp(), self._known(), self._observe()
+        this, held = self._this_node(known), known.reservation
         uptime = self._agenda.seconds - self.started
-        return reserving.has_reboot_skipped_candidate(self.trial, self._agenda.timestamp(), uptime)
-
-    def _update_entry(self, asked: Asked, *, reserve: bool) -> Asked:
-        now, candidate = asked.at, candidate_if_armed(self.trial)
-        this = replace(self._this_node(), observed=self._observe())
-        board = self._api.read(this, now)
-        found = decide_entry_and_permission(board, this, now=now)
-        held = self._reservation
-        is_yes = (found.return_turn or found.permission).is_granted
-        renews = reserve and is_yes and bool(self._is_server or held or self._was_missed())
-        if renews or this.reserved:
-            reserved = now if renews else this.reserved
-            this = replace(
-                this,
-                reserved=reserved if candidate and found.permission.is_granted else NEVER,
-                leaves=renews,
-            )
-            found = decide_entry_and_permission(board, this, now=now)
-        self._reservation = held and reserving.release_reservation(held)
-        if candidate and this.reserved:
-            self._reservation = reserving.renew_reservation(
-                held, self.trial, candidate, this.reserved
-            )
-        if has_written := self._api.write(self.name, found.entry):
-            self._stirred = self._agenda.seconds
-        elif candidate and (kind := self._kind()) != self.name:
-            self._api.unmoved.add(kind)
-        polled, self._polled = self._polled, (self.trial, this.observed, board.rules)
-        if (
-            has_written
-            or polled != self._polled
-            or (self._last and self._last.calls != found.calls)
-        ):
-            self._last = build_state_for_next_poll(
-                self._api.board, this, found, boot=self.boot, now=now
-            )
-        self._note_open_reports()
-        return replace(
-            asked,
-            permission=found.permission,
-            return_turn=found.return_turn,
-            quorum_waits=found.quorum_waits,
+        was_missed = reserving.has_reboot_skipped_candidate(self.trial, now, uptime)
+        calls = must_request_reboot(this, held, was_missed=was_missed) and not self._has_flag
+        this = replace(this, must_call=calls, observed=seen)
+        decide = partial(
+            decide_poll, self._api.read(this, now), this, held, boot=self.boot, clock=now, now=now
         )
+        found = decide(renews=False)
+        is_yes = (found.asked.return_turn or found.asked.permission).is_granted
+        if (
+            reserve
+            and is_yes
+            and must_reserve_turn(this, held, was_missed=was_missed, is_armed=True)
+        ):
+            found = decide(renews=True)
+        self._reservation, self._last = found.reservation, found.looked
+        self._polled = (self.trial, seen, self._api.board.rules)
+        if self._api.write(self.name, found.entry):
+            self._stirred = self._agenda.seconds
+        elif candidate_if_armed(self.trial) and (kind := self._kind()) != self.name:
+            self._api.unmoved.add(kind)
+        self._note_open_reports()
+        return found.asked
 
     def _note_open_reports(self) -> None:
         api, claim = self._api, self._membership.claim
         reports = api.board.reports_by(self.name)
         last = next((one for one in reports if claim and one.candidate == claim.candidate), None)
-        self._is_open = any(one.soaking or one.said in {Said.TRYING, Said.NEXT} for one in reports)
+        self._is_open = isinstance(last, Failed) or any(
+            isinstance(one, Soaking)
+            or is_waiting_for_work(one)
+            or one.said in {Said.TRYING, Said.NEXT}
+            for one in reports
+        )
         api.idle.pop(self, None)
         api.counting.pop(self, None)
-        if last and last.said is Said.WORSE:
-            self._is_open = True
-        elif last and last.idle:
-            self._is_open = True
-            api.idle |= {} if last.rechecked or self.behind else {self: None}
-        elif last and last.days < MAX_DAYS and not self.behind:
+        if last and is_waiting_for_work(last):
+            api.idle[self] = None
+        if isinstance(last, Proven) and last.days < (
+            RECENT_DAYS if api.board.rules.budget else MAX_DAYS
+        ):
             age = seconds_between(last.at, self._agenda.timestamp())
             api.counting[self] = self._agenda.seconds + DAY - age % DAY + RARELY
 
     def _ask_at_shutdown(self) -> Asked | None:
         """Ask as trialboot-ask.service does. A server has stopped its own API server by then."""
-        armed, wanted, now = (
-            candidate_if_armed(self.trial),
-            self._candidate(),
-            self._agenda.timestamp(),
-        )
-        if not (armed and wanted and self._is_waiting()):
+        known, armed, now = self._known(), candidate_if_armed(self.trial), self._agenda.timestamp()
+        if not (armed and known.wanted and self._is_waiting()):
             return None
         self._api.count_days(self._agenda.seconds)
-        this = replace(self._this_node(), must_call=False)
-        board = self._api.read(this, now)
-        claim = Claim(fingerprint=armed.boot_set.fingerprint, candidate=wanted, at=now)
+        claim = Claim(fingerprint=armed.boot_set.fingerprint, candidate=known.wanted, at=now)
         if self._is_server or self._api.is_away():
-            permission = _RESERVED if this.reserved else _AWAY
-            if not this.reserved and self.asked and self.asked.permission.is_granted:
-                self._reservation = reserving.increment_unanswered_shutdowns(
-                    self._reservation, self.trial, armed, now
-                )
+            permission, self._reservation = decide_unanswered_shutdown(
+                known, armed, _AWAY.why, now, is_unreached=True
+            )
         else:
-            permission = decide_entry_and_permission(board, this, now=now).permission
-            if permission.claims:
-                self._api.write(self.name, build_entry_for_permitted_trial(board, this, claim))
-            if self._reservation and not permission.is_granted:
-                self._reservation = reserving.release_reservation(self._reservation)
+            this = self._this_node(known)
+            permission, entry = decide_shutdown(self._api.read(this, now), this, claim)
+            self._api.write(self.name, entry)
+            if known.reservation and not permission.is_granted:
+                self._reservation = reserving.release_reservation(known.reservation)
         if permission.is_granted:
             self._membership = replace(self._membership, claim=claim)
         return Asked(at=now, permission=permission, fingerprint=claim.fingerprint)

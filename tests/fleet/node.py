@@ -230,8 +230,8 @@ class Node(ABC):
             like=self.like if parts else "",
         )
 
-    def _recall(self, fingerprint: Fingerprint, why: str) -> None:
-        self._advance(Recalled(at=self._agenda.timestamp(), fingerprint=fingerprint, why=why))
+    def _recall(self, event: Recalled) -> None:
+        self._advance(event)
         self._snapshot()
 
     def _advance(self, event: Event) -> None:

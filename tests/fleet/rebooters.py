@@ -22,7 +22,7 @@ PACKAGING: Final = Path(__file__).parents[2] / "packaging"
 NIGHT: Final = 14 * HOUR
 """The first 02:00: the clock starts on a Thursday at noon."""
 SUNDAY: Final = NIGHT + 2 * DAY
-WINDOW: Final = 4 * HOUR
+WINDOW: Final = 5 * HOUR
 
 
 class Rebooter(Word):

@@ -33,6 +33,8 @@ class Update:
     fault: Fault | None = None
     firmware: int = 0
     """The version of a firmware file that it is installed with."""
+    ends_after: float = 0.0
+    """The uptime at which it hangs or panics; 0: never."""
     at: float = 0.0
     trials: list["Host"] = field(default_factory=list)
     most_at_once: int = 0
@@ -130,9 +132,11 @@ class Site:
         self.changed(None)
 
     def _publish_nodes(self, host: Host) -> None:
-        if host.is_server:
-            self.api.servers = {server.name: server.is_up for server in self.servers}
-            self.api.refused.clear()
+        self.api.ready[host.name] = host.is_up
+        if host not in self.hosts:
+            del self.api.ready[host.name]
+        self.api.servers = frozenset(server.name for server in self.servers)
+        self.api.refused.clear()
 
     def _is_api_away(self) -> bool:
         up = sum(server.is_up for server in self.servers)
@@ -169,9 +173,8 @@ class Site:
         self.hang(host)
         self._trying.discard(host)
         self.hosts.remove(host)
-        self.api.deleted.add(host.name)
-        self.api.refused.clear()
         self.servers = [server for server in self.servers if server is not host]
+        self._publish_nodes(host)
         self.changed(host)
         new = self.add_host(image, host.node.like, is_server=host.is_server)
         new.load = 0
@@ -311,7 +314,8 @@ class Site:
             self._place_pods()
         self.changed(host)
         uptime = self.agenda.seconds - node.started
-        is_settled = is_sound and phase in {Phase.STEADY, Phase.ARMED}
+        is_pausing = any(one.in_doubt and one.in_soak for one in node.trial.condemned[-1:])
+        is_settled = is_sound and phase in {Phase.STEADY, Phase.ARMED} and not is_pausing
         if scene != self.scene(host):
             self.in_this_boot(host, REPEAT, partial(self._verify, host))
         elif not is_settled and uptime < 2 * DAY:

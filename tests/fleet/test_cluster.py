@@ -11,6 +11,7 @@ from tests.fleet.agenda import MINUTE
 from tests.fleet.cluster import Cluster, Rebooter, Rollout, Story, make_keys, play
 from tests.mutation.mutants import mutants_of
 from trialboot.features.fleet.rules import decision
+from trialboot.features.fleet.rules.settings import SHIPPED
 
 NODES = 4
 GOOD = Story(rebooter=Rebooter.PLAY, days=2, nodes=NODES, spread=0.1)
@@ -73,7 +74,7 @@ def test_nodes_in_memory_do_what_the_real_workers_do(keys, tmp_path, story):
     story = replace(story, rebooter=Rebooter.PLAY, nodes=2, servers=1, days=0.06)
     in_memory = Rollout(replace(story, load=0))
     with ApiServer(keys) as server:
-        server.add_board()
+        server.add_board(SHIPPED)
         wired = Cluster(story, keys, server, tmp_path)
         assert wired.run() == in_memory.run()
     real, simulated = (re.sub(r'"boot":"\w+"', "", one.trace()) for one in (wired, in_memory))
@@ -82,7 +83,7 @@ def test_nodes_in_memory_do_what_the_real_workers_do(keys, tmp_path, story):
 
 def test_only_one_node_tries_update_when_all_reboot_at_once(keys, tmp_path):
     with ApiServer(keys) as server:
-        server.add_board()
+        server.add_board(SHIPPED)
         cluster = Cluster(replace(GOOD, nodes=12), keys, server, tmp_path)
         cluster.rest()
         machines = cluster.machines.values()
@@ -95,5 +96,8 @@ def test_only_one_node_tries_update_when_all_reboot_at_once(keys, tmp_path):
 
 def test_simulation_detects_injected_bug_that_allows_concurrent_trials():
     mutants = {mutant.name: mutant for mutant in mutants_of(decision)}
-    with mutants["decision._holds_turn: return entry.is_under_way -> return ()"].alive():
+    with mutants[
+        "decision._holds_turn: return other.is_under_way or "
+        "_has_requested_reboot_first(asked, other) -> return ()"
+    ].alive():
         assert play(replace(BAD, rebooter=Rebooter.NIGHTLY, days=2)).tried > 1

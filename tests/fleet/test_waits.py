@@ -14,7 +14,7 @@ from trialboot.core.trial.behind import Wait
 from trialboot.core.trial.doubt import UNWELL_PAUSE
 from trialboot.core.words import IN_VAIN
 from trialboot.features.fleet.rules.decision import NEXT_LASTS
-from trialboot.features.fleet.rules.evidence import PAUSE, RETRY_LASTS
+from trialboot.features.fleet.rules.failures import PAUSE, RETRY_LASTS
 from trialboot.features.fleet.rules.waits import FleetWait
 
 PAGE = (PACKAGING.parent / "docs/operations/waits.md").read_text()

@@ -19,6 +19,7 @@ TRIALS = {
     "DaemonSet needs what was drained": 2,
     "DaemonSet exits under the cordon": 2,
     "soft lockup in the trial": 2,
+    "soft lockup in the soak": 2,
     "disk dies in the reboot": 2,
     "API server is 15 minutes late": 2,
     "DaemonSet's backend is down for an hour": 2,
@@ -61,7 +62,7 @@ def test_good_update_arrives_after_an_accident(accident):
         (Fault.BACKEND_DOWN, 2),
         (Fault.PEERS_SILENT, 2),
         (Fault.KILLS, 2),
-        (Fault.APPS_CRASH, 2),
+        (Fault.APPS_CRASH, 4),
     ],
 )
 def test_bad_kernel_is_stopped_and_its_firmware_arrives_with_the_next(fault, trials):
@@ -69,8 +70,11 @@ def test_bad_kernel_is_stopped_and_its_firmware_arrives_with_the_next(fault, tri
     assert (fate.trials, fate.most_at_once, fate.is_stopped) == (trials, 1, True)
 
 
-def test_weekly_window_keeps_up():
-    assert play(Year(12, Rebooter.WEEKLY), Plan(), Plan()).days < 17
+@pytest.mark.parametrize(
+    ("rebooter", "days"), [(Rebooter.KURED, 1.5), (Rebooter.TIMER, 4), (Rebooter.KURED_WINDOW, 17)]
+)
+def test_shipped_budget_keeps_up_on_twelve_nodes(rebooter, days):
+    assert play(Year(12, rebooter), Plan(), Plan()).days < days
 
 
 def test_pool_whose_driver_builds_too_long_does_not_stop_the_other():
@@ -94,7 +98,7 @@ def test_servers_go_down_one_at_a_time(rebooter):
 
 def test_no_turn_is_held_while_kureds_window_is_closed():
     year = Year(3, Rebooter.KURED_WINDOW)
-    assert play(year, Plan()).days < 3
+    assert 9 < play(year, Plan()).days < 10, "two of three servers wait for the second window"
     assert "writes" not in year.trace(until=SUNDAY)
 
 

@@ -14,6 +14,7 @@ from tests.system import helm as helms
 from tests.system.helm import CHART
 from tests.system.kubeserver import MANIFEST, KubeServer, kube_server
 from trialboot import __version__
+from trialboot.features.fleet.rules.settings import SHIPPED
 
 ROOT: Final = CHART.parents[2]
 BOARD: Final = "/api/v1/namespaces/trialboot-system/configmaps/trialboot-fleet"
@@ -165,10 +166,10 @@ def test_helm_upgrade_rollback_and_uninstall_preserve_board_state(
 ) -> None:
     succeed(helm(*INSTALL, "--set=board.soak=1h,board.failures=3,board.first={n1,canary-*}"))
     write(server, STATE)
-    settings = {"soak": "1h", "failures": "3", "first": "n1, canary-*"}
+    settings = SHIPPED | {"soak": "1h", "failures": "3", "first": "n1, canary-*"}
     assert board(server) == STATE | settings
     succeed(helm(*INSTALL, "--reset-values"))
-    assert board(server) == STATE
+    assert board(server) == STATE | SHIPPED
     succeed(helm("rollback", "trialboot"))
     assert board(server) == STATE | settings
 

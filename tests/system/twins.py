@@ -12,6 +12,7 @@ from urllib.parse import urlencode
 from tests.fakes.kube_answers import Asked, Body, Refused, Success
 from tests.fakes.kube_cluster import BOARD, BOARD_PATH, MERGE, NAMESPACE, SYSTEM, Cluster, Pods
 from tests.system.kubeserver import KubeServer
+from trialboot.features.fleet.rules.cluster_nodes import parse_node_table
 
 _NODES: Final = "/api/v1/nodes"
 _PODS: Final = "/api/v1/namespaces/default/pods"
@@ -191,6 +192,7 @@ class TwinCluster(Cluster):
             metadata = {**body["metadata"], "resourceVersion": versions.get(version, version)}
             body = {**body, "metadata": metadata}
         path, kind = f"{asked.path}?{urlencode(query)}", {"Content-Type": asked.content_type}
+        kind["Accept"] = asked.accept
         status, answer = self._real.ask(user, asked.method, path, body, kind)
         if status != expected:
             self.differences.append(f"{asked.method} {asked.target}: {status}, not {expected}")
@@ -270,6 +272,7 @@ def _service(service: Body) -> Any:
 
 _READ: Final[Mapping[str | None, Callable[[Body], Any]]] = {
     "Node": _node,
+    "Table": parse_node_table,
     "ConfigMap": lambda board: board.get("data"),
     "Event": lambda event: {key: event[key] for key in event if key != "metadata"},
     "PodList": lambda pods: [*map(_pod, pods["items"]), "continue" in pods["metadata"]],

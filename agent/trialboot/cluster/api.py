@@ -37,6 +37,8 @@ Body: TypeAlias = dict[str, Any]
 JSON: Final = "application/json"
 MERGE: Final = "application/merge-patch+json"
 STRATEGIC: Final = "application/strategic-merge-patch+json"
+TABLE: Final = "application/json;as=Table;v=v1;g=meta.k8s.io"
+"""As the kind of a request without a body, it asks for the columns that kubectl shows."""
 
 MANAGER: Final = "trialboot"
 SOCKET_SECONDS: Final = 10.0
@@ -207,8 +209,7 @@ class Api:
             self._connection = _Connection(self._host, kubeconfig, self._timeout)
         data = None if body is None else json.dumps(body).encode()
         headers = _build_request_headers(self._host, kubeconfig)
-        if data is not None:
-            headers["Content-Type"] = kind
+        headers["Accept" if data is None else "Content-Type"] = kind
         url = urlsplit(kubeconfig.server).path + _add_timeout_and_field_manager(method, path)
         self._connection.request(method, url, body=data, headers=headers)
         response = self._connection.getresponse()

@@ -200,6 +200,8 @@ def _restart_time(status: Body) -> Timestamp:
     if status.get("restartCount", 0) in (0, 1):
         return NEVER
     ended = dict_or_empty(dict_or_empty(status.get("lastState")).get("terminated"))
+    if ended.get("reason") in {"Unknown", "ContainerStatusUnknown"}:  # it ended with a boot
+        return NEVER
     return parse_rfc3339_time(str(ended.get("finishedAt")))
 
 

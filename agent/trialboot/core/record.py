@@ -8,7 +8,7 @@ A class can have these class variables:
 
 - `STORED_AS`: its name on disk.
 - `STORED_FORM`: another dataclass that is stored in its place. Each has the fields of the other,
-  as fields or as properties.
+  as fields or as properties, unless it has `to_stored_form` and `from_stored_form`.
 - `STORED_KEYS`: the key on disk of each field that was renamed.
 - `SKIPS_UNKNOWN`: unknown keys are ignored, such as those of a newer release after a downgrade.
 - `LEFT_OUT`: keys that are not written while they are empty, so that a release which does not
@@ -55,6 +55,8 @@ def to_shallow_json(value: Any) -> Any:
     """
     if isinstance(value, frozenset):
         return list(value)
+    if hasattr(value, "to_stored_form"):
+        value = value.to_stored_form()
     kind: Any = getattr(value, "STORED_FORM", type(value))
     inner = {key: getattr(value, name) for key, name in field_names_by_stored_key(kind).items()}
     for name in getattr(kind, "LEFT_OUT", ()):
@@ -209,7 +211,8 @@ def convert(value: object, kind: type[_T]) -> _T:
 
 def _make_dataclass_reader(kind: Any) -> _Reader:
     if form := getattr(kind, "STORED_FORM", None):
-        return lambda value: convert(_make_reader_for_type(form)(value), kind)
+        restore = getattr(kind, "from_stored_form", lambda stored: convert(stored, kind))
+        return lambda value: restore(_make_reader_for_type(form)(value))
     name, names = stored_class_name(kind), field_names_by_stored_key(kind)
     skips_unknown = getattr(kind, "SKIPS_UNKNOWN", False)
 

@@ -8,7 +8,6 @@ from dataclasses import replace
 from typing import Final
 
 from trialboot.config import Config
-from trialboot.core.boot_set import Fingerprint
 from trialboot.core.errors import HostError, TrialbootError
 from trialboot.core.facts import BootId
 from trialboot.core.gate.armed import (
@@ -17,6 +16,7 @@ from trialboot.core.gate.armed import (
     why_no_permission,
 )
 from trialboot.core.gate.board import Asked
+from trialboot.core.trial.events import Recalled
 from trialboot.core.trial.outlook import Outlook
 from trialboot.core.trial.state import Decision, is_exempt_from_permission
 from trialboot.daemon.jobs import DaemonContext
@@ -25,10 +25,11 @@ from trialboot.features.fleet.rules.poll_times import (
     SHORTEST,
     SOON,
     LocalFleetState,
+    do_others_wait,
     seconds_until_next_poll,
     seconds_until_slot_release,
 )
-from trialboot.features.fleet.rules.recall import why_recall_impossible
+from trialboot.features.fleet.rules.recall import make_recall_event, why_recall_impossible
 from trialboot.features.fleet.rules.reservation import (
     has_reboot_skipped_candidate,
     is_second_trial_armed,
@@ -51,7 +52,7 @@ class FleetPollScheduler:
         tools: DaemonContext,
         boot: BootId,
         present: Callable[[], tuple[Decision, Outlook | None, Config]],
-        recall: Callable[[Fingerprint, str], object],
+        recall: Callable[[Recalled], object],
     ) -> None:
         """`present` returns the current values that determine when the worker is started.
 
@@ -103,7 +104,11 @@ class FleetPollScheduler:
             self._handle_board_errors_and_recall()
         elif is_member:  # a node without a fleet misses nothing
             self._publisher.add_worker_trouble("fleet", result, None)
-        pause = SHORTEST if result == "done" and self._do_others_wait() else self._pause
+        pause = (
+            SHORTEST
+            if result == "done" and do_others_wait(self._read_local_state().last)
+            else self._pause
+        )
         self._not_before = self._host.monotonic() + pause
         if result != "done":
             longest = (
@@ -115,12 +120,6 @@ class FleetPollScheduler:
         self._update_reboot_required_flag()
         self._schedule_next_poll()
         self._publisher.write_state_file()
-
-    def _do_others_wait(self) -> bool:
-        """Return whether other nodes may be waiting for this node's next report."""
-        last = self._read_local_state().last
-        reports = last.entry.all_reports if last and last.entry else ()
-        return any(each.is_under_way or each.soaking or each.idle for each in reports)
 
     def _is_early_poll_useful(self) -> bool:
         """Return whether a poll that is not due is of use. It may find a board that is new."""
@@ -202,10 +201,12 @@ class FleetPollScheduler:
         self._publisher.set_trouble("rollout board", "; ".join(asked.mistakes) if asked else "")
         recall = asked.recall if asked else None
         why = why_recall_impossible(trial, recall) if recall else ""
-        stuck = f"{recall.part} is recalled, but this node cannot go back: {why}" if recall else ""
-        self._publisher.set_trouble("recall", stuck if why else "")
+        what = f"{recall.part} is recalled" if recall and recall.part else "its soak stays bad"
+        self._publisher.set_trouble(
+            "recall", why and f"{what}, but this node cannot go back: {why}"
+        )
         if recall and not why:
-            self._recall(recall.fingerprint, f"the rollout board says «recall: {recall.part}»")
+            self._recall(make_recall_event(recall, self._host.timestamp()))
 
     @property
     def why_no_permission(self) -> str:

@@ -9,7 +9,6 @@ from dataclasses import replace
 from typing import Final, Protocol
 
 from trialboot.config import Mode
-from trialboot.core.boot_set import Fingerprint
 from trialboot.core.errors import (
     HostError,
     NotGivenBackError,
@@ -182,13 +181,11 @@ class TrialRunner:
             return f"a package run is under way ({self._snapshots.runs.active_package_manager})"
         return requests.why_request_refused(self.decision.trial, event, self._policy)
 
-    def handle_recall(self, fingerprint: Fingerprint, why: str) -> bool:
+    def handle_recall(self, event: events.Recalled) -> bool:
         """Pass on that the board recalls a boot set; return whether that changed anything."""
         before = self.decision.trial
         if self.is_running_boot_set_known:
-            self.process_event(
-                events.Recalled(at=self._host.timestamp(), fingerprint=fingerprint, why=why)
-            )
+            self.process_event(event)
         if self.decision.trial == before:
             return False
         self._snapshots.request()

@@ -3,7 +3,8 @@
 from collections import Counter
 from typing import Any, Final
 
-from trialboot.core.gate.board import Asked, Entry, Permission, is_soak_confirmation_overdue
+from trialboot.core.gate.board import Asked, Permission, is_soak_confirmation_overdue
+from trialboot.core.gate.entries import Entry, Soaking
 from trialboot.core.timestamp import NEVER, add_seconds
 from trialboot.core.words import Answer, Said
 
@@ -45,10 +46,11 @@ def fleet_answer_to_json(asked: Asked | None, *, is_member: bool = False) -> dic
 
 
 def _board_entry_sort_key(entry: Entry) -> tuple[int, bool, str]:
-    return _WORST_FIRST.index(entry.said), not entry.soaking, entry.node
+    return _WORST_FIRST.index(entry.said), not isinstance(entry, Soaking), entry.node
 
 
-def _board_entry_to_json(entry: Entry, asked: Asked) -> dict[str, Any]:
+def _board_entry_to_json(report: Entry, asked: Asked) -> dict[str, Any]:
+    entry = report.to_stored_form()
     return {
         "node": entry.node,
         "says": str(entry.said),
@@ -58,7 +60,7 @@ def _board_entry_to_json(entry: Entry, asked: Asked) -> dict[str, Any]:
         "soaking": entry.soaking,
         "in_doubt": entry.said is Said.WORSE and entry.doubts == 1,
         "idle": entry.idle,
-        "silent": is_soak_confirmation_overdue(entry, asked.soak, asked.at),
+        "silent": is_soak_confirmation_overdue(report, asked.soak, asked.at),
         "changes": list(entry.candidate.parts),
         "like": entry.candidate.like,
     }
@@ -72,5 +74,7 @@ def _start_of_wait_for_other_nodes(asked: Asked) -> str | None:
     if asked.fingerprint is None:  # then this node itself may be the one that tries it
         return None
     trials = [entry.at for entry in asked.entries if entry.is_under_way and entry.at]
-    soaks = (add_seconds(entry.at, asked.soak) for entry in asked.entries if entry.soaking)
+    soaks = (
+        add_seconds(entry.at, asked.soak) for entry in asked.entries if isinstance(entry, Soaking)
+    )
     return min((*trials, *(end for end in soaks if end <= asked.at)), default=None)

@@ -105,7 +105,7 @@ def boot_set_if_last_trial_failed(state: Mapping[str, Any]) -> Mapping[str, Any]
         return None
     failed: Mapping[str, Any] = state["condemned"][-1]
     turn = last_trial_start_or_end_event(state)
-    if failed.get("recalled"):  # not in older states
+    if failed.get("recalled") or failed.get("in_soak"):  # not in older states
         is_last = any(moment["text"] == failed["why"] for moment in state["story"])
         return failed if is_last and (not turn or turn["at"] <= failed["at"]) else None
     if turn:

@@ -247,7 +247,8 @@ def _failed_boot_set_to_json(failed: Condemned) -> dict[str, Any]:
     return {
         **row,
         "control": str(failed.control) if failed.control else None,
-        "recalled": failed.recalled,
+        "recalled": failed.recalled and not failed.in_soak,
+        "in_soak": failed.in_soak,
         "in_doubt": failed.in_doubt,
     }
 

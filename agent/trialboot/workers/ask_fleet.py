@@ -21,31 +21,36 @@ from trialboot.core.errors import (
     TrialbootError,
 )
 from trialboot.core.facts import Unknown
-from trialboot.core.gate.armed import armed_candidate_if_pinned, time_when_candidate_was_armed
-from trialboot.core.gate.board import Asked, Board, Claim, Entry, Permission, Waiting
+from trialboot.core.gate.armed import armed_candidate_if_pinned
+from trialboot.core.gate.board import Asked, Board, Claim, Permission, Waiting
+from trialboot.core.gate.entries import Entry
 from trialboot.core.trial.node import DesiredState, merge_with_previous_desired_state
 from trialboot.core.trial.reboot_cordon import desired_state_before_trial
-from trialboot.core.trial.state import Decision, Trial, is_exempt_from_permission
+from trialboot.core.trial.state import Decision, Trial
 from trialboot.core.trial.values import Choice
 from trialboot.core.words import Answer
 from trialboot.features.fleet import fleetlock_client
 from trialboot.features.fleet.board_client import read_board, update_entry_with_retries
 from trialboot.features.fleet.node_facts import read_node_facts
-from trialboot.features.fleet.rules.decision import grant_by_operator_override
 from trialboot.features.fleet.rules.evidence import reports_for_change_parts
-from trialboot.features.fleet.rules.own_entry import ThisNode, build_entry_for_permitted_trial
-from trialboot.features.fleet.rules.poll import decide_entry_and_permission
+from trialboot.features.fleet.rules.poll_times import LocalFleetState
 from trialboot.features.fleet.rules.reservation import (
-    increment_unanswered_shutdowns,
+    RESERVED,
     release_reservation,
     reservation_time_if_still_valid,
     why_stop_requesting_reboots,
+)
+from trialboot.features.fleet.rules.steps import (
+    apply_go_alone,
+    decide_shutdown,
+    decide_unanswered_shutdown,
+    describe_this_node,
 )
 from trialboot.features.fleet.stored_state import (
     RESERVATION,
     read_change_for_armed_candidate,
     read_control_plane_flag,
-    read_last_fleet_answer,
+    read_local_fleet_state,
     read_reservation,
 )
 from trialboot.host.door import Host
@@ -59,9 +64,6 @@ from trialboot.writers import store
 _SOCKET_SECONDS: Final = 5.0
 """The timeout of each wait for the API server; the unit's own limit is 45 seconds."""
 _OFF: Final = Permission(answer=Answer.OFF, why="this cluster has no board")
-_RESERVED: Final = Permission(
-    answer=Answer.GO, why="this node reserved its turn before it went down", claims=True
-)
 
 
 class _UnreachedError(ClusterAwayError):
@@ -131,33 +133,23 @@ def _request_permission(host: Host, trial: Trial, armed: Choice) -> Asked:
     if config.fleet.lock:
         return replace(
             asked,
-            permission=_apply_go_alone_override(
-                trial, _request_fleetlock_slot(host, config, trial)
-            ),
+            permission=apply_go_alone(trial, _request_fleetlock_slot(host, config, trial)),
         )
     claim = Claim(fingerprint=armed.boot_set.fingerprint, candidate=candidate, at=asked.at)
-    reservation = read_reservation(host, trial)
+    known = read_local_fleet_state(host, trial, None)
+    reservation = known.reservation
     try:
-        asked = _request_turn_on_board(host, config, asked, claim, trial)
+        asked = _request_turn_on_board(host, config, asked, claim, known)
     except (ClusterError, HostError) as error:
-        if reservation_time_if_still_valid(reservation, asked.at):
-            return replace(asked, permission=_RESERVED)
-        away = Permission(answer=Answer.AWAY, why=str(error))
-        last = read_last_fleet_answer(host)
-        if isinstance(error, _UnreachedError) and last and last.permission.is_granted:
-            missed = increment_unanswered_shutdowns(reservation, trial, armed, asked.at)
+        permission, missed = decide_unanswered_shutdown(
+            known, armed, str(error), asked.at, is_unreached=isinstance(error, _UnreachedError)
+        )
+        if missed and missed != reservation:
             service.save_if_possible(lambda: RESERVATION.save(host, missed))
-        return replace(asked, permission=_apply_go_alone_override(trial, away))
+        return replace(asked, permission=permission)
     if reservation and not asked.permission.is_granted:
         service.save_if_possible(lambda: RESERVATION.save(host, release_reservation(reservation)))
     return asked
-
-
-def _apply_go_alone_override(trial: Trial, permission: Permission) -> Permission:
-    """Return the effective answer: the operator's `go-alone` overrules the fleet."""
-    return (
-        grant_by_operator_override(permission) if is_exempt_from_permission(trial) else permission
-    )
 
 
 def _request_fleetlock_slot(host: Host, config: Config, trial: Trial) -> Permission:
@@ -171,41 +163,32 @@ def _request_fleetlock_slot(host: Host, config: Config, trial: Trial) -> Permiss
     if permission.answer is Answer.AWAY and reservation_time_if_still_valid(
         reservation, host.timestamp()
     ):
-        return _RESERVED
+        return RESERVED
     if reservation and not permission.is_granted:
         service.save_if_possible(lambda: RESERVATION.save(host, release_reservation(reservation)))
     return permission
 
 
 def _request_turn_on_board(
-    host: Host, config: Config, asked: Asked, claim: Claim, trial: Trial
+    host: Host, config: Config, asked: Asked, claim: Claim, known: LocalFleetState
 ) -> Asked:
     """Decide by the board; if the answer is yes, first record this node's trial on it."""
-    answers, reservation = [_OFF], read_reservation(host, trial)
+    answers = [_OFF]
     with Api(host, config.node.kubeconfig or None, timeout=_SOCKET_SECONDS) as api:
-        this = ThisNode(
-            node=resolve_node_name(api, config.node.name or None),
-            trial=trial,
-            claim=store.load_fleet_membership(host).claim,
+        this = describe_this_node(
+            resolve_node_name(api, config.node.name or None),
+            known,
+            asked.at,
             wanted=claim.candidate,
-            since=time_when_candidate_was_armed(trial),
+            is_control_plane=read_control_plane_flag(host),
             late=config.fleet.late_seconds,
             second_trial=config.boot.second_trial,
-            is_control_plane=read_control_plane_flag(host),
-            reserved=reservation_time_if_still_valid(reservation, asked.at),
-            in_vain=why_stop_requesting_reboots(reservation),
         )
 
         def decide(board: Board) -> Entry | None:
-            now = api.server_time()
-            answers.append(
-                _apply_go_alone_override(
-                    trial, decide_entry_and_permission(board, this, now=now).permission
-                )
-            )
-            if not (answers[-1].claims or (this.is_control_plane and answers[-1].is_granted)):
-                return board.entry_for_node(this.node)
-            return build_entry_for_permitted_trial(board, this, replace(claim, at=now))
+            permission, entry = decide_shutdown(board, this, replace(claim, at=api.server_time()))
+            answers.append(permission)
+            return entry
 
         try:
             board = read_board(api)

@@ -17,9 +17,9 @@ from trialboot.core.facts import Unknown
 from trialboot.core.gate.armed import (
     candidate_if_armed,
     has_fleet_answer_for_candidate,
-    time_when_candidate_was_armed,
 )
-from trialboot.core.gate.board import Asked, Board, Candidate, Entry, Membership, Permission
+from trialboot.core.gate.board import Asked, Board, Membership, Permission
+from trialboot.core.gate.entries import Entry
 from trialboot.core.timestamp import NEVER, Timestamp, seconds_between
 from trialboot.core.trial.outlook import Outlook
 from trialboot.core.trial.state import Trial
@@ -31,30 +31,27 @@ from trialboot.features.fleet.board_client import (
     update_entry_with_retries,
 )
 from trialboot.features.fleet.node_facts import read_node_facts
-from trialboot.features.fleet.rules.evidence import reports_for_change_parts
 from trialboot.features.fleet.rules.own_entry import (
     ThisNode,
-    build_own_entry,
-    build_rehearsal_refusal_report,
-    is_soaking,
 )
 from trialboot.features.fleet.rules.poll import (
     Looked,
-    build_state_for_next_poll,
-    decide_entry_and_permission,
     without_stale_running_boot_set,
 )
 from trialboot.features.fleet.rules.poll_times import why_keep_fleetlock_slot
-from trialboot.features.fleet.rules.recall import find_recall_of_known_good
 from trialboot.features.fleet.rules.reservation import (
     Reservation,
-    expects_no_fleet_answer_at_shutdown,
     has_reboot_skipped_candidate,
-    is_second_trial_armed,
-    release_reservation,
-    renew_reservation,
     reservation_time_if_still_valid,
+    update_reservation,
     why_stop_requesting_reboots,
+)
+from trialboot.features.fleet.rules.steps import (
+    decide_poll,
+    describe_this_node,
+    must_observe_work,
+    must_request_reboot,
+    must_reserve_turn,
 )
 from trialboot.features.fleet.soak import judge_soak
 from trialboot.features.fleet.stored_state import (
@@ -63,6 +60,7 @@ from trialboot.features.fleet.stored_state import (
     read_change_for_armed_candidate,
     read_control_plane_flag,
     read_last_fleet_answer,
+    read_local_fleet_state,
     read_reservation,
     was_control_plane,
 )
@@ -119,7 +117,7 @@ def _poll_board(host: Host, config: Config) -> None:
             seen = board is not None
             if board is not None:
                 member = _with_node_health_if_soaking(
-                    host, api, board, _read_local_node_state(host, config, api, trial, before)
+                    host, api, board, _read_local_node_state(host, config, api, trial)
                 )
                 board = replace(board, nodes=read_node_facts(api, board, member))
                 found = _update_entry_and_reservation(host, api, board, member, result)
@@ -147,42 +145,21 @@ def _without_answer(host: Host, asked: Asked, error: ClusterError) -> Asked:
     )
 
 
-def _read_local_node_state(
-    host: Host, config: Config, api: Api, trial: Trial, before: Membership
-) -> ThisNode:
-    since, candidate = time_when_candidate_was_armed(trial), candidate_if_armed(trial)
-    outlook = store.OUTLOOK.load(host)
-    node, reservation = (
-        resolve_node_name(api, config.node.name or None),
-        read_reservation(host, trial),
-    )
+def _read_local_node_state(host: Host, config: Config, api: Api, trial: Trial) -> ThisNode:
+    armed, outlook = candidate_if_armed(trial), store.OUTLOOK.load(host)
+    node = resolve_node_name(api, config.node.name or None)
     is_control_plane = read_control_plane_flag(host)
     if is_control_plane is None or _has_new_reason_to_reboot(host, trial):
         is_control_plane = has_control_plane_role(api, node)
-    # Package hooks requested the reboot that did not try the candidate, and will not ask again.
-    can_call = not expects_no_fleet_answer_at_shutdown(
-        reservation, control_plane=bool(is_control_plane)
-    )
-    is_missed = has_reboot_skipped_candidate(
-        trial, api.server_time(), host.uptime()
-    ) or is_second_trial_armed(trial)
-    return ThisNode(
-        node=node,
-        trial=trial,
-        claim=before.claim,
-        wanted=read_change_for_armed_candidate(host, candidate)
-        if candidate
-        else Unknown("nothing is armed"),
-        since=since,
-        refused=build_rehearsal_refusal_report(
-            trial, outlook if isinstance(outlook, Outlook) else None
-        ),
+    wanted = read_change_for_armed_candidate(host, armed) if armed else Unknown("nothing is armed")
+    return describe_this_node(
+        node,
+        read_local_fleet_state(host, trial, outlook if isinstance(outlook, Outlook) else None),
+        host.timestamp(),
+        wanted=wanted,
+        is_control_plane=is_control_plane,
         late=config.fleet.late_seconds,
         second_trial=config.boot.second_trial,
-        must_call=can_call and is_missed and not reboot_flag.is_reboot_requested_by_others(host),
-        is_control_plane=is_control_plane,
-        reserved=reservation_time_if_still_valid(reservation, host.timestamp()),
-        in_vain=why_stop_requesting_reboots(reservation),
     )
 
 
@@ -196,8 +173,7 @@ def _has_new_reason_to_reboot(host: Host, trial: Trial) -> bool:
 def _with_node_health_if_soaking(host: Host, api: Api, board: Board, member: ThisNode) -> ThisNode:
     """Add what the API server shows of this node's work, if it soaks or watches a change."""
     now, claim = api.server_time(), member.claim
-    after = board.with_entry(member.node, build_own_entry(board, member, now=now))
-    if claim is None or not is_soaking(after, member.node, claim, now):
+    if claim is None or not must_observe_work(board, member, now):
         return member
     view = read_node_and_pods(api, member.node, host.boot_id())
     observed = judge_soak(host, view, claim.fingerprint, soak=board.rules.soak, now=now)
@@ -211,52 +187,36 @@ def _update_entry_and_reservation(
 
     None if the board was deleted meanwhile.
     """
-    now, trial, findings = api.server_time(), member.trial, []
-    candidate, reservation = candidate_if_armed(trial), read_reservation(host, trial)
+    now, trial, results = api.server_time(), member.trial, []
+    candidate, held = candidate_if_armed(trial), read_reservation(host, trial)
     was_missed = has_reboot_skipped_candidate(trial, now, host.uptime())
-    if candidate:
-        must_reserve = bool(member.is_control_plane or reservation or was_missed)
-    else:  # observe mode writes nothing on the board
-        must_reserve = bool(member.is_control_plane) and is_armed(host) is True
-    renews = must_reserve and _consume_reservation_request(host)
+    if must_request_reboot(member, held, was_missed=was_missed):
+        member = replace(member, must_call=not reboot_flag.is_reboot_requested_by_others(host))
+    must_reserve = must_reserve_turn(
+        member, held, was_missed=was_missed, is_armed=is_armed(host) is True
+    )
+    renews, boot = must_reserve and _consume_reservation_request(host), empty.looked.boot
 
     def decide(board: Board) -> Entry | None:
-        reserved = host.timestamp() if renews else member.reserved
-        is_given = decide_entry_and_permission(board, member, now=now).permission.is_granted
-        this = replace(
-            member, reserved=reserved if candidate and is_given else NEVER, leaves=renews
+        clock = host.timestamp()
+        results.append(
+            decide_poll(board, member, held, renews=renews, boot=boot, clock=clock, now=now)
         )
-        findings.append((this, decide_entry_and_permission(board, this, now=now)))
-        return findings[-1][1].entry
+        return results[-1].entry
 
-    settled = update_entry_with_retries(api, board, member.node, decide)
-    if settled is None:
+    if update_entry_with_retries(api, board, member.node, decide) is None:
         return None
-    (this, finding), subject = findings[-1], _select_candidate_to_report_on(member)
-    _store_reservation(host, trial, this.reserved, reservation)
-    has_turn = renews and member.is_control_plane and not finding.quorum_waits
-    parts = subject.parts if subject else ()
+    result = results[-1]
+    _store_reservation(host, held, result.reservation)
     asked = replace(
-        empty.asked,
-        permission=finding.permission,
-        candidate=subject,
-        entries=reports_for_change_parts(settled, parts) if parts else (),
-        soak=settled.rules.soak,
-        mistakes=settled.unread,
-        recall=find_recall_of_known_good(settled.rules, trial, member.claim),
-        return_turn=finding.return_turn,
-        must_reserve=must_reserve,
-        reserved_at=host.timestamp() if has_turn else this.reserved,
-        was_missed=was_missed,
-        control_plane=bool(member.is_control_plane),
-        quorum_waits=finding.quorum_waits,
+        result.asked, at=empty.asked.at, must_reserve=must_reserve, was_missed=was_missed
     )
     # This query is not urgent, and a waiting node sends enough requests already.
     policies = store.load_fleet_membership(host).has_policies
     should_ask = policies is not True and candidate is None
     return _PollOutcome(
         asked=asked,
-        looked=build_state_for_next_poll(settled, this, finding, boot=empty.looked.boot, now=now),
+        looked=result.looked,
         has_policies=_query_admission_policy_support(api) if should_ask else policies,
     )
 
@@ -270,13 +230,7 @@ def _consume_reservation_request(host: Host) -> bool:
     return seconds_between(Timestamp(asked_at), host.timestamp()) < _INTENT_LASTS
 
 
-def _store_reservation(
-    host: Host, trial: Trial, reserved: Timestamp, before: Reservation | None
-) -> None:
-    """Store since when this node holds its turn; `reserved` is empty if it does not."""
-    candidate, after = candidate_if_armed(trial), before and release_reservation(before)
-    if candidate and reserved:
-        after = renew_reservation(before, trial, candidate, reserved)
+def _store_reservation(host: Host, before: Reservation | None, after: Reservation | None) -> None:
     if after is None and host.exists(RESERVATION):
         RESERVATION.remove(host)
     elif after and after != before:
@@ -290,14 +244,6 @@ def _query_admission_policy_support(api: Api) -> bool | None:
     except ClusterError as error:
         print_error(f"whether this cluster can guard its board is not known: {error}")
         return None
-
-
-def _select_candidate_to_report_on(member: ThisNode) -> Candidate | None:
-    """Return the candidate to report on: the armed one, the refused one, or the last tried."""
-    if candidate_if_armed(member.trial) is None:
-        last = member.refused or member.claim
-        return last.candidate if last else None
-    return member.wanted if isinstance(member.wanted, Candidate) else None
 
 
 def _store_fleet_answer(host: Host, asked: Asked) -> None:
@@ -338,7 +284,7 @@ def _reserve_slot_if_requested(host: Host, config: Config) -> bool:
     candidate, before = candidate_if_armed(trial), read_reservation(host, trial)
     reserved = reservation_time_if_still_valid(before, now)
     if candidate is None or not has_reboot_skipped_candidate(trial, now, host.uptime()):
-        _store_reservation(host, trial, reserved, before)
+        _store_reservation(host, before, update_reservation(before, trial, reserved))
         return bool(reserved)
     permission = _HAS_SLOT if reserved else _NOT_ASKED
     if why := why_stop_requesting_reboots(before):
@@ -349,7 +295,7 @@ def _reserve_slot_if_requested(host: Host, config: Config) -> bool:
             host, config.fleet.lock, config.fleet.group
         )
         reserved = now if permission.is_granted else NEVER
-    _store_reservation(host, trial, reserved, before)
+    _store_reservation(host, before, update_reservation(before, trial, reserved))
     asked = Asked(at=now, permission=permission, fingerprint=candidate.boot_set.fingerprint)
     _store_fleet_answer(
         host, replace(asked, must_reserve=True, was_missed=True, reserved_at=reserved)

@@ -1,6 +1,11 @@
 # The settings of the rollout board. A setting that is null is left as it is on the board.
 # A pause (gate) and a recall are not values, so that no upgrade or rollback undoes them.
 board:
+  # How many nodes may be at risk at once: a number, or a share. A new board gets 10%.
+  budget: null
+  # How long a change must have run before most control plane nodes get it. A new board gets 1d.
+  # Argo CD and «helm template» cannot see that a board is new: set both there.
+  servers_wait: null
   # How long a node runs a change in service before others may follow. The nodes' default is 30m.
   soak: null
   # How many failures stop a change that 16 nodes have proven. The nodes' default is 1.

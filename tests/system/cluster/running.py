@@ -115,7 +115,7 @@ class Cluster:
 
     def reset(self) -> None:
         """Bring back the default settings, and wait until all pods are ready."""
-        self.set_board(gate="asks", soak="0")
+        self.set_board(gate="asks", soak="0", servers_wait="0")
         self.place_dns(STEADY)
         for name in self.nodes:
             self.configure(name, "")

@@ -1,45 +1,21 @@
 """The rollout board on a real cluster: the soak, a recall, and the only control plane node."""
 
-import os
-import signal
-from collections.abc import Iterator
-from contextlib import contextmanager
-
 import pytest
 
 from tests.system import toys
 from tests.system.cluster.reboots import Kured
 from tests.system.cluster.running import Cluster
+from tests.system.cluster.silence import frozen, waits_because
 from tests.system.switch import SERVER
 
 pytestmark = pytest.mark.long
 
-NOT_ITS_TURN = 3
 PODS = "/api/v1/namespaces/default/pods"
-
-
-def waits_because(cluster: Cluster, name: str, reason: str) -> bool:
-    code, said = cluster.nodes[name].ask("may-reboot")
-    return code == NOT_ITS_TURN and reason in said
 
 
 def try_change(kured: Kured, name: str) -> None:
     kured.reboot(name)
     kured.wait_until_unlocked()
-
-
-@contextmanager
-def frozen(cluster: Cluster, name: str) -> Iterator[None]:
-    """Stop systemd, and all that speaks to the cluster on a node, as a hung kernel does."""
-    machine, units = cluster.nodes[name].machine, ("trialbootd", "kubelet", "containerd")
-    machine.run(("systemctl", "kill", "--signal=STOP", *units))
-    init = int(machine.inside().parent.name)
-    os.kill(init, signal.SIGSTOP)  # or systemd's watchdog would restart the daemon
-    try:
-        yield
-    finally:
-        os.kill(init, signal.SIGCONT)
-        machine.run(("systemctl", "kill", "--signal=CONT", *units))
 
 
 def lose_api_server_at_shutdown(cluster: Cluster, name: str) -> None:
@@ -143,7 +119,7 @@ def test_soak_is_blocked_only_if_at_least_two_pods_cannot_mount_volumes(
     cluster: Cluster, kured: Kured
 ) -> None:
     release, applications = cluster.new_release(), ("database", "queue")
-    cluster.set_board(soak="1m")
+    cluster.set_board(soak="2m")  # after one more soak of trouble n1 would go back
     try:
         cluster.install("n1", toys.kernel(release))
         try_change(kured, "n1")
@@ -151,7 +127,9 @@ def test_soak_is_blocked_only_if_at_least_two_pods_cannot_mount_volumes(
             add_pod_whose_volume_does_not_mount(cluster, name, "n1")
         cluster.install("n2", toys.kernel(release))
         reason = "n1 cannot confirm its soak: pods with volumes do not start: default/database"
-        cluster.wait("n2 names the pods", lambda: waits_because(cluster, "n2", reason))
+        cluster.wait(
+            "n2 names the pods", lambda: waits_because(cluster, "n2", reason), timeout=420
+        )
         assert cluster.booted["n1"] == [release]
         delete_pod(cluster, "queue")
         cluster.wait("n1 confirms", lambda: cluster.has_proven("n1", release), timeout=420)

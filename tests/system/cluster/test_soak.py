@@ -1,6 +1,7 @@
 """Rollouts with drains and a soak, on nodes that have applications."""
 
 from collections.abc import Iterator
+from functools import partial
 from typing import Any
 
 import pytest
@@ -9,6 +10,7 @@ from tests.system import toys
 from tests.system.cluster import faults, registry
 from tests.system.cluster.reboots import Kured
 from tests.system.cluster.running import QUICK, TRYING, Cluster, is_ready
+from tests.system.cluster.silence import frozen, waits_because
 from tests.system.packages import Installed
 from trialboot.core.verify.usual_work import START_SECONDS
 
@@ -91,18 +93,36 @@ def test_bad_deployment_does_not_stop_good_update(cluster: Cluster, kured: Kured
 
 
 @pytest.mark.usefixtures("applications")
-def test_kernel_under_which_applications_fail_reaches_two_nodes(
+def test_budget_bounds_a_bad_kernel_and_the_next_one_arrives(
     cluster: Cluster, kured: Kured
 ) -> None:
-    release = cluster.new_release()
-    cluster.install_on(TRYING, faults.kernel_with(faults.APPLICATIONS_FAIL, release))
-    cluster.wait_until_armed(TRYING, release)
+    """The first node freezes for a while, and no application runs under the bad kernel."""
+    bad, old = cluster.new_release(), cluster.known_good("n1")
+    cluster.install_on(TRYING, faults.kernel_with(faults.APPLICATIONS_FAIL, bad))
+    cluster.wait_until_armed(TRYING, bad)
     kured.reboot("n1")
+    cluster.wait("the soak of n1 runs", lambda: cluster.said("n1").get("boot"), timeout=600)
+    with frozen(cluster, "n1"):
+        for name in ("n2", "n3"):
+            holds = partial(waits_because, cluster, name, "n1 is silent")
+            cluster.wait(f"{name} names the silent node", holds, timeout=420)
+        status = cluster.type("kubectl trialboot status")
+        print(status)
+        assert "1 of 2 in use" in status
+
     kured.open_window(*TRYING)
-    cluster.wait("a second node goes", lambda: len(kured.rebooted) > 1, timeout=600)
-    (last,) = set(TRYING) - set(kured.rebooted)
-    kured.wait_until_unlocked()
-    cluster.sleep(3 * SOAK_SECONDS)
-    assert sorted(cluster.booted[name] for name in TRYING) == [[], [release], [release]]
-    assert "default/mail" in cluster.nodes[last].ask("fleet")[1]
-    print(cluster.type("kubectl trialboot status"))
+    cluster.wait("n1 has gone back", lambda: cluster.booted["n1"] == [bad, old], timeout=1200)
+    cluster.wait("n1 is sound", lambda: cluster.outcome("n1") == "sound")
+    why = cluster.nodes["n1"].ask("why")[1]
+    print(why, cluster.nodes["n1"].ask("status")[1], cluster.type("kubectl trialboot status"))
+    assert "default/mail" in why
+    cluster.wait(
+        "all are back",
+        lambda: not kured.lock and all(cluster.booted[name][-1:] != [bad] for name in TRYING),
+        timeout=900,
+    )
+
+    good = cluster.new_release()
+    cluster.install_on(TRYING, toys.kernel(good))
+    cluster.wait("all run the good kernel", lambda: cluster.all_run(good), timeout=1800)
+    assert sum(bad in cluster.booted[name] for name in TRYING) == 2

@@ -206,6 +206,13 @@ def test_native_sidecar_counts_as_a_container(
     assert found.restarted_at == restarted_at
 
 
+@pytest.mark.parametrize("reason", ["Unknown", "ContainerStatusUnknown", "Error"])
+def test_run_that_ended_with_a_boot_is_no_restart(reason: str) -> None:
+    last = {"terminated": {"reason": reason, "finishedAt": "2026-01-01T12:00:00Z"}}
+    found = parsed(pod(containerStatuses=[{"name": "c", "restartCount": 2, "lastState": last}]))
+    assert bool(found.restarted_at) is (reason == "Error")
+
+
 def test_labels_name_release_dns_and_template() -> None:
     labels = {"app.kubernetes.io/instance": "a", "k8s-app": "kube-dns", "pod-template-hash": "b"}
     plain, found = parsed(pod()), parsed(pod({"labels": labels}))

@@ -12,10 +12,11 @@ from prometheus_client.parser import text_string_to_metric_families
 
 from tests.unit.core.trial.flat import flat_trial
 from tests.unit.core.verify.samples import boot_set
+from tests.unit.features.fleet.rules.samples import make_entry
 from tests.unit.report.metrics_state import OUTLOOK, state
 from tests.unit.report.states import AT
 from trialboot.core.facts import BootId, EntryId, ProgramSize, Unknown
-from trialboot.core.gate.board import Asked, Candidate, Entry, Permission
+from trialboot.core.gate.board import Asked, Candidate, Permission
 from trialboot.core.packages.transaction import State, Transaction
 from trialboot.core.protection import Protection
 from trialboot.core.timestamp import Timestamp
@@ -123,7 +124,7 @@ def package_run(state_of_run: State) -> dict[str, Any]:
 def waits_for_fleet(answer: Answer, *, trying_since: str = "") -> dict[str, Any]:
     """Give an armed node that has this answer; another one may have been trying it at noon."""
     candidate = Candidate(parts=(f"kernel {NEW}",), like="")
-    tries = Entry(node="worker-1", said=Said.TRYING, at=trying_since, candidate=candidate)
+    tries = make_entry(node="worker-1", said=Said.TRYING, at=trying_since, candidate=candidate)
     asked = Asked(
         at=NOON,
         permission=Permission(answer=answer, why="w"),

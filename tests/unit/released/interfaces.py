@@ -12,7 +12,7 @@ import sys
 import types
 from collections.abc import Callable, Iterable, Iterator
 from contextlib import redirect_stderr, redirect_stdout
-from dataclasses import fields, is_dataclass, replace
+from dataclasses import fields, is_dataclass
 from enum import Enum
 from io import StringIO
 from pathlib import Path
@@ -59,7 +59,7 @@ from trialboot.core.verify.operator_checks import judge_operator_check_exit as j
 from trialboot.core.verify.proof import Proof
 from trialboot.core.verify.unlearned import Unlearned
 from trialboot.core.verify.verdict import Verdict
-from trialboot.core.words import Outcome, Said
+from trialboot.core.words import Outcome
 from trialboot.daemon import bus, journal
 from trialboot.features.doctor.screen import diagnosis_to_json as json_of
 from trialboot.features.fleet.kubectl import arguments as plugin
@@ -370,9 +370,8 @@ def _board() -> Iterator[str]:
     for setting in fields(Rules):
         yield setting.name
     yield from (f"gate: {word}" for word in Gate)
-    for said in Said:
-        entry = replace(samples.ENTRY, said=said)
-        yield f"{entry_key('NAME')}: is {said}"
+    for entry in samples.ENTRIES:
+        yield f"{entry_key('NAME')}: is {json.loads(entry_text(entry))['is']}"
         yield from (f"{entry_key('NAME')}: {key}" for key in json.loads(entry_text(entry)))
 
 

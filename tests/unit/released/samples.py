@@ -22,6 +22,7 @@ from tests.unit.report.states import (
 )
 from trialboot.core.boot_set import Fingerprint
 from trialboot.core.facts import BootId, EntryId, ProgramSize, Unknown
+from trialboot.core.gate.entries import Proven, RehearsalFailed, Requested, Stalled
 from trialboot.core.packages.change import PackageChange
 from trialboot.core.packages.transaction import Transaction
 from trialboot.core.trial.behind import Behind, Wait
@@ -53,10 +54,13 @@ REHEARSALS: Final = {
     ),
     "not known": replace(_TAKEN, unknown="u"),
 }
-ENTRY: Final = replace(
-    FAILED, shared=True, soaking=True, boot="b", volunteers=True, control_plane=True,
-    doubts=1, retries=True, local=True, idle=True, rechecked=True, days=1,
-)  # fmt: skip
+ENTRIES: Final = (
+    replace(FAILED, shared=True, doubts=1, retries=True, local=True, unwell=True),
+    FAILED.as_kind(Stalled, boot="b", relapsed=True, doubted=AT),
+    FAILED.as_kind(Requested, volunteers=True, control_plane=True),
+    FAILED.as_kind(Proven, idle=True, rechecked=True, days=1),
+    FAILED.as_kind(RehearsalFailed),
+)
 NOTICE: Final = Notification(
     event=NotifiedEvent.TEST, text="t", at=AT, boot="b", kernel="k", candidate="c", reasons=("r",)
 )

@@ -5,6 +5,7 @@
 
 import json
 import os
+import random
 import subprocess
 import sys
 from dataclasses import replace
@@ -13,9 +14,9 @@ from typing import Any, Final
 
 import pytest
 
-from tests.unit.features.fleet.rules.samples import NEW, at, board, says
+from tests.unit.features.fleet.rules.samples import NEW, altered, at, board, says
 from tests.vm.released import RELEASES
-from trialboot.core.gate.board import Entry
+from trialboot.core.gate.entries import Entry, Failed, Soaking, Stalled
 from trialboot.core.trial.state import Trial
 from trialboot.core.words import Answer, Said
 from trialboot.features.fleet.rules.decision import decide_permission as ask
@@ -54,6 +55,10 @@ def older(request: pytest.FixtureRequest, tmp_path_factory: pytest.TempPathFacto
     return root / "agent"
 
 
+def knows_doubts(older: Path) -> bool:
+    return (older / "trialboot/core/trial/doubt.py").exists()
+
+
 def asks(older: Path, *entries: Entry | None) -> Any:
     """Let a node of the release read these entries, ask, and write that it has failed."""
     data = {f"node.{entry.node}": entry_text(entry) for entry in entries if entry}
@@ -85,11 +90,62 @@ def test_a_node_of_today_keeps_off_what_failed_on_an_older_one(older: Path) -> N
 
 
 def test_an_older_node_keeps_off_a_doubt_of_a_control_plane_node(older: Path) -> None:
-    doubt = replace(says("new", Said.WORSE), doubts=1, retries=True, shared=True)
+    doubt = altered(says("new", Said.WORSE), doubts=1, retries=True, shared=True)
     entry = joined(new_quorum_turn("new", Trial(), at(5)), doubt)
-    assert asks(older, entry)[:2] == [[], "failed"]
+    assert asks(older, entry)[:2] == [[], "wait" if knows_doubts(older) else "failed"]
 
 
 def test_an_older_node_holds_back_for_faults_that_the_known_good_shares(older: Path) -> None:
-    shared = (replace(says(name, Said.TRYING), shared=True) for name in "ab")
-    assert asks(older, *shared)[:2] == [[], "wait"]
+    shared = (altered(says(name, Said.TRYING), shared=True) for name in "ab")
+    assert asks(older, *shared)[:2] == [[], "failed" if knows_doubts(older) else "wait"]
+
+
+def test_an_older_node_reads_the_reports_of_a_bad_soak_and_a_second_trial(older: Path) -> None:
+    second = replace(says("new", Said.SOUND), boot="b", doubted=at(0))
+    reports = (
+        second.as_kind(Stalled, why="pods crash", relapsed=True, days=1),
+        second.as_kind(Failed, unwell=True),
+        second,
+    )
+    answers = [asks(older, each)[:2] for each in reports]
+    assert answers == [[[], "wait"], [[], "failed"], [[], "go"]]
+
+
+_ASK_MANY: Final = """
+import json, sys
+from trialboot.core.candidate import Candidate
+from trialboot.features.fleet.rules.decision import decide_permission
+from trialboot.features.fleet.rules.messages import parse_board
+new, now = Candidate(parts=("kernel 2",), like="ice"), "2026-01-01T10:00:00Z"
+print(json.dumps([
+    decide_permission(parse_board(data, "1"), "x", new, now=now, control_plane=role).answer
+    for data, role in json.load(sys.stdin)
+]))
+"""
+
+
+def test_healthy_rollout_without_the_new_keys_gets_the_answers_of_0_5_0(tmp_path: Path) -> None:
+    """So no released play waits longer than it did, and none goes faster."""
+    release, dice = RELEASES["0.5.0"], random.Random(1)  # noqa: S311  it is no secret
+    if why := release.why_missing():
+        pytest.skip(why)
+    release.unpack(tmp_path, "agent")
+    proven, trying = says("", Said.SOUND), says("", Said.TRYING, 590)
+    reports = (
+        *(proven, proven, replace(proven, days=1), replace(proven, idle=True)),
+        *(trying, trying, trying.as_kind(Soaking, boot="b"), says("", Said.TRYING, 0, "kernel 1")),
+    )
+    questions = [
+        ({f"node.{n}": entry_text(dice.choice(reports)) for n in range(size)}, dice.random() < 0.3)
+        for size in dice.choices((1, 2, 3, 5, 12, 50), k=300)
+    ]
+    old, new = (
+        subprocess.check_output(
+            [sys.executable, "-c", _ASK_MANY],
+            env={**os.environ, "PYTHONPATH": str(root / "agent")},
+            input=json.dumps(questions).encode(),
+        )
+        for root in (tmp_path, Path(__file__).parents[3])
+    )
+    assert set(json.loads(old)) == {"go", "wait"}
+    assert json.loads(new) == json.loads(old)

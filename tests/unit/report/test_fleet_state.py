@@ -2,7 +2,7 @@
 
 from dataclasses import replace
 
-from tests.unit.features.fleet.rules.samples import at, says
+from tests.unit.features.fleet.rules.samples import altered, at, says
 from tests.unit.report.fleet_states import ASKED, FAILED
 from trialboot.core.words import Said
 from trialboot.report.fleet_state import MAX_ENTRIES, fleet_answer_to_json
@@ -59,7 +59,7 @@ def test_fleet_member_before_first_poll_has_null_answer() -> None:
 
 
 def test_node_that_has_not_confirmed_by_end_of_its_soak_is_reported_as_silent() -> None:
-    soaking = (replace(says("worker-1", Said.SOUND), soaking=True),)
+    soaking = (altered(says("worker-1", Said.SOUND), soaking=True),)
     states = (
         fleet_answer_to_json(replace(ASKED, at=at(minute), soak=soak, entries=soaking))
         for minute, soak in ((29, 1800.0), (40, 1800.0), (40, 1e12))

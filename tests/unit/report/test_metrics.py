@@ -10,6 +10,7 @@ from prometheus_client.parser import text_string_to_metric_families
 
 from tests.unit.core.trial.flat import flat_trial
 from tests.unit.core.verify.samples import boot_set
+from tests.unit.features.fleet.rules.samples import make_entry
 from tests.unit.report.metrics_state import OUTLOOK, state
 from tests.unit.report.states import AT, GOOD, WISH
 from trialboot import __version__
@@ -21,7 +22,7 @@ from trialboot.core.trial.outlook import Outlook
 from trialboot.core.trial.state import Trial
 from trialboot.core.trial.values import Choice, Condemned, Refused
 from trialboot.core.verify.verdict import Check, CheckAnswer, Verdict
-from trialboot.core.words import Outcome, Phase
+from trialboot.core.words import Outcome, Phase, Said
 from trialboot.report.metrics import MAX_CONDEMNED, render_metrics_page
 from trialboot.writers.store import Delivered
 
@@ -232,9 +233,7 @@ def test_metrics_page_parses_for_any_state(trial: Trial, seen: Outlook) -> None:
 
 def asked(answer: board.Answer, *, trying_since: str = "") -> dict[str, Any]:
     candidate = board.Candidate(parts=("kernel 2",), like="")
-    tries = board.Entry(
-        node="worker-1", said=board.Said.TRYING, at=trying_since, candidate=candidate
-    )
+    tries = make_entry(node="worker-1", said=Said.TRYING, at=trying_since, candidate=candidate)
     last = board.Asked(
         at="2026-01-01T02:00:00Z",
         permission=board.Permission(answer=answer, why="w"),

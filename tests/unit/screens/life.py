@@ -14,6 +14,7 @@ from datetime import datetime, timedelta, timezone
 from pathlib import Path
 from typing import Any, Final
 
+from tests.unit.features.fleet.rules.samples import altered, make_entry
 from tests.unit.loaders.host_folder import Mkconfig
 from tests.unit.scenarios.node import NEW, OLD, Node, furnish
 from trialboot.config import Config, read_config
@@ -24,7 +25,7 @@ from trialboot.core.gate.armed import (
     wanted_boot_set_as_fleet_candidate,
     why_no_permission,
 )
-from trialboot.core.gate.board import Asked, Board, Entry, Membership, Rules
+from trialboot.core.gate.board import Asked, Board, Membership, Rules
 from trialboot.core.loaders.grub import format_environment
 from trialboot.core.packages.transaction import Journal
 from trialboot.core.timestamp import NEVER
@@ -262,8 +263,10 @@ class Life(Node):
         candidate = wanted_boot_set_as_fleet_candidate(self.outlook)
         assert candidate
         candidate = replace(candidate, like=like or candidate.like)
-        entry = Entry(node=node, said=said, at=self.host.timestamp(), candidate=candidate, why=why)
-        entry = replace(entry, shared=shared)
+        entry = make_entry(
+            node=node, said=said, at=self.host.timestamp(), candidate=candidate, why=why
+        )
+        entry = altered(entry, shared=shared)
         self.board = replace(self.board, entries=(*self.board.entries, entry))
         self.clock += 240
         self.publish()

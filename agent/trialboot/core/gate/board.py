@@ -7,17 +7,19 @@ that tries a candidate or has a result.
 from __future__ import annotations  # Python 3.10 resolves no name in quotes within tuple[...]
 
 from dataclasses import dataclass, replace
+from math import ceil
 from typing import ClassVar, Final
 
 from trialboot.core.boot_set import Fingerprint
 from trialboot.core.candidate import Candidate as Candidate  # noqa: PLC0414  one place for all types
 from trialboot.core.facts import EntryId, Unknown
+from trialboot.core.gate.entries import Entry, Soaking
 from trialboot.core.language import Word
 from trialboot.core.timestamp import NEVER, Timestamp, seconds_between
-from trialboot.core.words import Answer, Said
+from trialboot.core.words import Answer
 
 ENOUGH: Final = 16
-"""The number of successes after which all other nodes may proceed at once, without an entry."""
+"""The number of successes of one cohort that stay on the board."""
 CONFIRMATION_GRACE: Final = 180.0
 """Seconds after the end of a soak at which a node that has not confirmed it counts as silent."""
 
@@ -30,90 +32,20 @@ class Gate(Word):
     CLOSED = "closed"
 
 
-ANY: Final = Candidate(parts=(), like="")
-"""The candidate of an entry that names no parts. It matches any candidate of any node."""
+@dataclass(frozen=True, slots=True)
+class Budget:
+    """How many nodes may be at risk at once."""
 
+    amount: int
+    is_percent: bool = False
 
-@dataclass(frozen=True, slots=True, kw_only=True)
-class Entry:
-    """One node's report on a candidate, with its earlier reports."""
+    def __str__(self) -> str:
+        """Return it as the board has it."""
+        return f"{self.amount}{'%' if self.is_percent else ''}"
 
-    LEFT_OUT: ClassVar[frozenset[str]] = frozenset(
-        {
-            "shared",
-            "soaking",
-            "boot",
-            "volunteers",
-            "control_plane",
-            "doubts",
-            "retries",
-            "local",
-            "idle",
-            "rechecked",
-            "days",
-        }
-    )
-
-    node: str
-    said: Said
-    at: Timestamp
-    """RFC 3339, UTC, seconds, ending in Z."""
-    candidate: Candidate
-    why: str = ""
-    boot_set: str = ""
-    """The first digits of the candidate's fingerprint, which is specific to that node."""
-    unless: tuple[str, ...] = ()
-    """For a failure: it does not apply to a candidate that changes all of these parts.
-
-    The candidate that is now armed on that node does so.
-    """
-    shared: bool = False
-    """The node's known-good had the same fault, so the trial decided nothing.
-
-    With `worse` the fault is on that node. With `trying` it may lie elsewhere, and still lasts.
-    Releases up to 0.3.0 ignore this, and so hold back in both cases.
-    """
-    soaking: bool = False
-    """For `sound`: the node has not confirmed it at the end of its soak yet.
-
-    On the board this is written as `trying`, so that releases up to 0.3.0 wait too. `at` is the
-    start of the soak, and `why` is what keeps the node from confirming.
-    """
-    boot: str = ""
-    """For `sound`: a digest of the boot in which the soak runs; empty while it has not begun."""
-    volunteers: bool = False
-    """For `next`: a worker is ready to go first, but no reboot was requested."""
-    control_plane: bool = False
-    """For `next` and `trying`: the report is that of a control plane node."""
-    doubts: int = 0
-    """The node's trials of this change that failed without proof. Older releases ignore this."""
-    retries: bool = False
-    """After one doubt: this node will run the second trial itself."""
-    local: bool = False
-    """The doubt is about a DaemonSet or a resource, which other cohorts may not have."""
-    idle: bool = False
-    """For `sound`: the soak has not seen the node's usual work."""
-    rechecked: bool = False
-    """For `idle`: the node was still well after the next node's drain."""
-    days: int = 0
-    """For `sound`: the whole days for which the node has seen the change work under load."""
-    earlier: tuple[Entry, ...] = ()
-    """The node's reports on other candidates that are still valid."""
-
-    @property
-    def is_under_way(self) -> bool:
-        """Whether the node's trial, or its comparison with the known-good, has no result yet."""
-        return self.said is Said.TRYING and not self.shared
-
-    @property
-    def is_stalled(self) -> bool:
-        """Whether the node has run the change in service, and does not do its work."""
-        return self.soaking and bool(self.boot and self.why)
-
-    @property
-    def all_reports(self) -> tuple[Entry, ...]:
-        """All reports of the node as a flat tuple."""
-        return (replace(self, earlier=()), *self.earlier) if self.earlier else (self,)
+    def of(self, nodes: int) -> int:
+        """Return the number for a cluster. A share is two at least: one drain loads the other."""
+        return max(2, ceil(nodes * self.amount / 100)) if self.is_percent else self.amount
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -130,6 +62,10 @@ class Rules:
     """Patterns for the names of the nodes that may try a change which no node has proven."""
     recall: tuple[str, ...] = ()
     """The withdrawn parts, or their first words, such as `kernel 6.12.9-amd64`."""
+    budget: Budget | None = None
+    """None on a board without the key, where a rollout widens as it did up to 0.5.0."""
+    servers_wait: float | None = None
+    """Seconds for which a change must have run before a majority of the control plane gets it."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -142,6 +78,10 @@ class NodeFacts:
     """Those of them that are not Ready."""
     gone: frozenset[str] = frozenset()
     """The nodes with an entry whose Node is deleted."""
+    down: frozenset[str] = frozenset()
+    """The other nodes with an entry that are not Ready."""
+    count: int | None = None
+    """The number of Nodes; None if they were not listed, so that `gone` and `down` are empty."""
     is_draining: bool = False
     """This node holds the control plane's turn, and is cordoned."""
 
@@ -172,6 +112,11 @@ class Board:
         others = tuple(each for each in self.entries if each.node != node)
         return replace(self, entries=(*others, entry) if entry else others)
 
+    @property
+    def reports(self) -> list[Entry]:
+        """The reports of all nodes. The first of each still carries its earlier ones."""
+        return [each for entry in self.entries for each in (entry, *entry.earlier)]
+
     def reports_by(self, node: str) -> tuple[Entry, ...]:
         """Return all reports of a node as a flat tuple."""
         entry = self.entry_for_node(node)
@@ -179,7 +124,7 @@ class Board:
 
     def reports_by_others(self, node: str) -> tuple[Entry, ...]:
         """Return all reports of the other nodes as a flat tuple."""
-        return tuple(said for e in self.entries if e.node != node for said in e.all_reports)
+        return tuple(each for each in self.reports if each.node != node)
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -233,10 +178,16 @@ class Waiting:
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Recall:
-    """The board's recall of a part of this node's known-good."""
+    """Why this node gives up its known-good: the board recalls a part, or its soak stays bad."""
+
+    LEFT_OUT: ClassVar[frozenset[str]] = frozenset({"trouble", "in_doubt"})
 
     fingerprint: Fingerprint
     part: str
+    trouble: str = ""
+    """What is wrong in the soak; empty if the operator has recalled `part`."""
+    in_doubt: bool = False
+    """A second trial is to follow."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -287,4 +238,4 @@ class Asked:
 def is_soak_confirmation_overdue(entry: Entry, soak: float, now: Timestamp) -> bool:
     """Return whether a node's soak is over, and it has neither confirmed it nor said why not."""
     is_due = seconds_between(entry.at, now) >= soak + CONFIRMATION_GRACE
-    return entry.soaking and not entry.why and is_due
+    return isinstance(entry, Soaking) and not entry.why and is_due

@@ -88,7 +88,7 @@ def _list_waits(trial: Trial, wanted: Choice, no_permission: str) -> Iterator[tu
         yield Wait.HOLD, f"the operator holds it: {trial.hold.why}"
     for failed in trial.condemned:
         if failed.fingerprint == wanted.boot_set.fingerprint:
-            final = Wait.RECALLED if failed.recalled else Wait.FAILED
+            final = Wait.RECALLED if failed.recalled and not failed.in_soak else Wait.FAILED
             yield Wait.DOUBT if failed.in_doubt else final, failed.why
     if trial.refused:
         yield from ((Wait.OBSTACLE, why) for why in trial.refused.obstacles)

@@ -90,7 +90,7 @@ def second_trial_at(trial: Trial, failed: Condemned, policy: Policy) -> Timestam
 def end_pause_if_due(trial: Trial, event: SnapshotTaken, policy: Policy) -> Trial:
     """Allow the second trial of the wanted boot set, if its pause is over."""
     wanted = event.wanted
-    is_at_rest = trial.phase in AT_REST and trial.running is not None
+    is_at_rest = trial.phase in AT_REST and trial.running is not None and not trial.wants_reboot
     if not (policy.second_trial and is_at_rest and isinstance(wanted, Choice)):
         return trial
     failed = first_doubt(trial, wanted.boot_set.fingerprint)

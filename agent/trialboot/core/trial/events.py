@@ -108,6 +108,9 @@ class Recalled:
     at: Timestamp
     fingerprint: Fingerprint
     why: str
+    in_soak: bool = False
+    """The reason is this node's own soak, which stays bad."""
+    in_doubt: bool = False
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)

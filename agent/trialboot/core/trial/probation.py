@@ -243,9 +243,17 @@ def on_recall(trial: Trial, event: Recalled, policy: Policy) -> Decision:
         or not (good and earlier)
     ):
         return Decision(trial=trial)
-    why = f"{good.release} is recalled: {event.why}"
+    why = (
+        f"{good.release} {'has failed its soak' if event.in_soak else 'is recalled'}: {event.why}"
+    )
     failed = Condemned(
-        fingerprint=good.fingerprint, release=good.release, why=why, at=event.at, recalled=True
+        fingerprint=good.fingerprint,
+        release=good.release,
+        why=why,
+        at=event.at,
+        recalled=True,
+        reasons=(event.why,) if event.in_soak else (),
+        in_doubt=event.in_doubt,
     )
     is_back = is_previous_known_good_running(trial)
     # It stays in the vault, because the running kernel may use its kept modules and firmware.

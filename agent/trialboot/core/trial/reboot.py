@@ -94,7 +94,7 @@ def _why_boot_set_not_retried(trial: Trial, wanted: BootSet) -> str:
     failed = next((c for c in trial.condemned if c.fingerprint == wanted.fingerprint), None)
     if failed is None:
         return ""
-    if failed.recalled:
+    if failed.recalled and not failed.in_soak:
         return f"{wanted.release} is recalled and is not booted again"
     if failed.in_doubt:
         return f"{wanted.release} is in doubt, and gets a second trial after a pause"

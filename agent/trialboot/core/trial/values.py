@@ -63,9 +63,14 @@ class Condemned:
     comparison: Comparison | None = None
     """None if the failure counts against the change."""
     recalled: bool = False
-    """The fleet's board has withdrawn it; it has not failed on this node."""
+    """It was withdrawn after it had passed its trial: by the operator, unless `in_soak`."""
     in_doubt: bool = False
     """It was a first trial, and ended without proof: a second one decides (see `doubt`)."""
+
+    @property
+    def in_soak(self) -> bool:
+        """Whether this node has withdrawn it, because its soak stayed bad."""
+        return self.recalled and bool(self.reasons)
 
     @property
     def control(self) -> Control | None:

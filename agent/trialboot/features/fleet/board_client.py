@@ -20,7 +20,8 @@ from trialboot.cluster.api import (
     raise_for_status,
 )
 from trialboot.core.errors import ClusterAwayError, RefusedError
-from trialboot.core.gate.board import Board, Entry
+from trialboot.core.gate.board import Board
+from trialboot.core.gate.entries import Entry
 from trialboot.features.fleet.rules.messages import (
     NAME,
     NAMESPACE,

@@ -7,7 +7,7 @@ from trialboot.core.errors import ConfigError
 from trialboot.core.places import STATE
 from trialboot.core.timestamp import Timestamp
 from trialboot.core.verify.cluster_view import ClusterView
-from trialboot.core.verify.contract import Contract
+from trialboot.core.verify.contract import Amendments, Contract, apply_amendments
 from trialboot.features.fleet.rules.soak import SoakObservation
 from trialboot.features.fleet.rules.soak_checks import SoakBaseline, check_workloads_during_soak
 from trialboot.host.door import Host
@@ -29,7 +29,7 @@ def judge_soak(
         ignored = ()
     return check_workloads_during_soak(
         view,
-        _load_or_create_baseline(host, fingerprint),
+        _load_or_create_baseline(host, fingerprint, ignored),
         usual=load_known_work(host).before(fingerprint),
         ignored=ignored,
         soak=soak,
@@ -37,7 +37,9 @@ def judge_soak(
     )
 
 
-def _load_or_create_baseline(host: Host, fingerprint: Fingerprint) -> SoakBaseline:
+def _load_or_create_baseline(
+    host: Host, fingerprint: Fingerprint, ignored: tuple[str, ...]
+) -> SoakBaseline:
     """Return the stored baseline; the first poll of a soak takes it from the contract."""
     stored = _BASELINE.load(host)
     if isinstance(stored, SoakBaseline) and stored.fingerprint == fingerprint:
@@ -45,6 +47,7 @@ def _load_or_create_baseline(host: Host, fingerprint: Fingerprint) -> SoakBaseli
     contract = load_newest_contract(host)
     if not isinstance(contract, Contract):
         return SoakBaseline(fingerprint=fingerprint)
+    contract = apply_amendments(contract, Amendments(ignore=ignored))  # an acceptance may end
     baseline = SoakBaseline(
         fingerprint=fingerprint, workloads=contract.workloads, resources=contract.resources
     )

@@ -25,7 +25,8 @@ spec:
     - message: Helm would empty the rollout board. Upgrade without --force and --force-replace
       expression: >-
         !has(oldObject.data) || oldObject.data.all(key,
-        key in ['soak', 'failures', 'first'] || (has(object.data) && key in object.data))
+        key in ['soak', 'failures', 'first', 'budget', 'servers_wait'] ||
+        (has(object.data) && key in object.data))
 ---
 apiVersion: admissionregistration.k8s.io/v1
 kind: ValidatingAdmissionPolicyBinding

@@ -9,6 +9,16 @@ withdraw it. That value is missing after --reuse-values, which counts as true.
 
 {{- /* Even without settings there is a table: Helm 3 would delete a missing one with all entries. */ -}}
 {{- $settings := dict }}
+{{- /*
+A new board gets a budget. One that exists keeps what it has, because older plays would time out.
+Without a cluster to ask, as under «helm template», the board may exist.
+*/ -}}
+{{- $board := lookup "v1" "ConfigMap" "trialboot-system" "trialboot-fleet" }}
+{{- if $board }}
+{{- $settings = pick ($board.data | default dict) "budget" "servers_wait" }}
+{{- else if lookup "v1" "Namespace" "" "kube-system" }}
+{{- $settings = dict "budget" "10%" "servers_wait" "1d" }}
+{{- end }}
 {{- range $key, $value := .Values.board }}
 {{- if kindIs "slice" $value }}
 {{- $_ := set $settings $key (join ", " $value) }}

@@ -31,6 +31,7 @@ from trialboot.features.doctor.rules.facts import (
     DoctorFacts,
     KnownGoodFacts,
 )
+from trialboot.features.fleet.rules.settings import SHIPPED
 from trialboot.workers import snapshot
 from trialboot.writers import store
 from trialboot.writers.vault import boot_sets
@@ -205,7 +206,7 @@ def test_board_is_not_read_if_disabled_or_fleetlock_is_used_or_config_is_invalid
 
 def test_board_is_detected_as_soon_as_configmap_exists(node: Debian, server: ApiServer) -> None:
     assert look(node).board == BoardStatus(seen=False)
-    server.add_board()
+    server.add_board(SHIPPED)
     assert look(node).board == BoardStatus(seen=True, has_policies=True)
     assert server.writes == []
     assert not node.host.exists(store.STATE)
@@ -215,7 +216,7 @@ def test_deleted_board_is_reported_missing_despite_stored_membership(
     node: Debian, server: ApiServer
 ) -> None:
     store.save(node.host, store.MEMBERSHIP, Membership(seen=True))
-    server.add_board()
+    server.add_board(SHIPPED)
     server.cluster.board = None
     assert look(node).board == BoardStatus(seen=False)
 
@@ -258,7 +259,7 @@ def test_arm_command_reports_board_and_triggers_daemon_poll(
 ) -> None:
     shell = Shell(protected(tmp_path))
     kubelet.install(tmp_path, keys, server.url)
-    server.add_board()
+    server.add_board(SHIPPED)
     assert shell.run("arm") == 0
     assert "fleet: the nodes take turns on the rollout board" in shell.err
     assert shell.asked == ["Reload", "LookAtBoard"]

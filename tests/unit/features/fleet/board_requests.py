@@ -1,8 +1,10 @@
 """Entries of the board, and the requests that read and write them."""
 
 from tests.fakes.apiserver import ApiServer
+from tests.unit.features.fleet.rules.samples import make_entry
 from trialboot.cluster.api import Api
-from trialboot.core.gate.board import Board, Candidate, Entry
+from trialboot.core.gate.board import Board, Candidate
+from trialboot.core.gate.entries import Entry
 from trialboot.core.words import Said
 from trialboot.features.fleet.board_client import read_board
 
@@ -10,7 +12,7 @@ KERNEL = Candidate(parts=("kernel 6.12.1 #1 SMP",), like="3f9c0b1d22ae")
 
 
 def entry(said: Said = Said.TRYING, node: str = "node-a", why: str = "") -> Entry:
-    return Entry(node=node, said=said, at="2026-12-18T18:31:10Z", candidate=KERNEL, why=why)
+    return make_entry(node=node, said=said, at="2026-12-18T18:31:10Z", candidate=KERNEL, why=why)
 
 
 def read(api: Api) -> Board:

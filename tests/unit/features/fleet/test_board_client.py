@@ -10,7 +10,8 @@ from tests.fakes.kube_answers import Refused, failure
 from tests.unit.features.fleet.board_requests import entry, read, sent
 from trialboot.cluster.api import Api, ConflictError
 from trialboot.core.errors import ClusterAwayError, RefusedError
-from trialboot.core.gate.board import Entry, Gate
+from trialboot.core.gate.board import Gate
+from trialboot.core.gate.entries import Entry
 from trialboot.core.words import Said
 from trialboot.features.fleet import board_client as boards
 from trialboot.features.fleet.board_client import (

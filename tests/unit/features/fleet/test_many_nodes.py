@@ -14,7 +14,8 @@ from tests.fakes.apiserver import ApiServer
 from tests.unit.features.fleet.board_requests import KERNEL, entry, read, sent
 from trialboot.cluster.api import Api, ConflictError
 from trialboot.core.errors import ClusterError
-from trialboot.core.gate.board import Board, Entry
+from trialboot.core.gate.board import Board
+from trialboot.core.gate.entries import Entry
 from trialboot.core.words import Said
 from trialboot.features.fleet.board_client import update_entry_with_retries, write_entry
 from trialboot.features.fleet.rules.decision import decide_permission
@@ -77,7 +78,7 @@ def test_concurrent_nodes_claim_exactly_the_available_turns_using_few_requests(
 
         def decide(board: Board) -> Entry | None:
             given.append(
-                decide_permission(board, name, KERNEL, now="2026-12-20T00:00:00Z").is_granted
+                decide_permission(board, name, KERNEL, now="2026-12-18T19:10:00Z").is_granted
             )
             return entry(node=name) if given[-1] else None
 

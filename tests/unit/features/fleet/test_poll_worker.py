@@ -187,15 +187,15 @@ def test_forbidden_version_request_does_not_fail_the_poll(host: Host, server: Ap
 # --- the answer, and the entry ------------------------------------------------------------------
 
 
-def test_waiting_node_learns_who_tries_first_and_stores_only_related_board_entries(
+def test_waiting_node_learns_whom_it_waits_for_and_stores_only_related_board_entries(
     host: Host, server: ApiServer
 ) -> None:
     first, other = says("worker-1", Said.TRYING), says("worker-2", Said.SOUND, 0, "kernel 1")
     server.add_board({f"node.{entry.node}": serialize_entry(entry) for entry in (first, other)})
     server.add_node("worker-1")
     poll_worker.work(host)
-    assert sent(server) == ["GET"]
-    assert read_why_candidate_lacks_permission(host, WAITING) == "worker-1 tries it first"
+    assert sent(server) == ["GET", "GET"]
+    assert read_why_candidate_lacks_permission(host, WAITING).startswith("worker-1 is silent")
     assert (asked(host).candidate, asked(host).entries) == (NEW, (first,))
 
 

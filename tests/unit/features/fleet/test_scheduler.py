@@ -312,7 +312,11 @@ def test_recall_is_applied_or_reported_as_impossible(desk: FleetDesk) -> None:
     assert desk.recalls == []
     desk.decision = Decision(trial=BLESSED)
     desk.later(2 * DAY)
-    assert desk.recalls[0] == (CLAIM.fingerprint, "the rollout board says «recall: kernel 2»")
+    (event,) = desk.recalls[0]
+    assert (event.fingerprint, event.why) == (
+        CLAIM.fingerprint,
+        "the rollout board says «recall: kernel 2»",
+    )
     assert not desk.publisher.trouble_lines
 
 

@@ -6,9 +6,10 @@ from typing import Any
 
 import pytest
 
-from tests.unit.features.fleet.rules.samples import FIRMWARE, KERNEL, at, says
+from tests.unit.features.fleet.rules.samples import FIRMWARE, KERNEL, altered, at, says
 from tests.unit.report.states import NEW, state, trial
-from trialboot.core.gate.board import Asked, Candidate, Entry, Permission
+from trialboot.core.gate.board import Asked, Candidate, Permission
+from trialboot.core.gate.entries import Entry
 from trialboot.core.words import Answer, Phase, Said
 from trialboot.features.fleet.board_reports import format_change_part
 from trialboot.features.fleet.screen import render_fleet_screen
@@ -131,7 +132,7 @@ def test_headline_gives_the_reason_if_board_is_unreachable() -> None:
 
 def test_silent_nodes_and_invalid_board_settings_are_shown() -> None:
     entries = tuple(
-        replace(says(node, Said.SOUND, minute), soaking=True)
+        altered(says(node, Said.SOUND, minute), soaking=True)
         for node, minute in (("a", 0), ("b", 6))
     )
     asked = replace(ASKED, entries=entries, soak=120.0, mistakes=("colour: no such setting",))

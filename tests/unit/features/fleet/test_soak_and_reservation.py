@@ -16,7 +16,8 @@ from tests.unit.features.fleet.rules.nodes import BLESSED, CLAIM, WAITING
 from tests.unit.features.fleet.rules.samples import NEW, says
 from trialboot.cluster.view import parse_pods_that_should_run
 from trialboot.core.errors import ClusterAwayError
-from trialboot.core.gate.board import Asked, Entry, Membership
+from trialboot.core.gate.board import Asked, Membership
+from trialboot.core.gate.entries import Entry, Soaking
 from trialboot.core.trial.state import Decision, Trial
 from trialboot.core.verify.cluster_promises import Resource
 from trialboot.core.verify.contract import Contract
@@ -89,7 +90,7 @@ def control_plane(tmp_path: Path, keys: PKI, server: ApiServer) -> Node:
 
 def why_unconfirmed(entry: Entry | None) -> str | None:
     assert entry is not None
-    return entry.why if entry.soaking else None
+    return entry.why if isinstance(entry, Soaking) else None
 
 
 def test_soak_begins_when_the_cordon_is_lifted(soaking: Node) -> None:

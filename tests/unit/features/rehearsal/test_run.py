@@ -11,11 +11,12 @@ import pytest
 
 from tests.unit.boot_hosts import BootHost
 from tests.unit.core.verify.samples import boot_set
+from tests.unit.features.fleet.rules.samples import make_entry
 from trialboot.core.boot_set import Fingerprint
 from trialboot.core.candidate import Candidate
 from trialboot.core.errors import HostError
 from trialboot.core.facts import BootId, EntryId, Unknown
-from trialboot.core.gate.board import Asked, Entry, Permission
+from trialboot.core.gate.board import Asked, Permission
 from trialboot.core.nextboot.change import Change, Kind
 from trialboot.core.record import to_json_value
 from trialboot.core.trial.outlook import Outlook
@@ -310,7 +311,7 @@ def test_refusal_of_locally_compiled_program_is_downgraded_if_other_node_passed(
     store.save(host.host, RECORD, replace(SHOWN, refused=(refused,)))
     (row, _) = add_rehearsal_result_to_changes(host.host, WANTED, (ROW,), CANDIDATE).rows
     assert row.risk is Risk.DANGER
-    entry = Entry(node="node-b", said=Said.SOUND, at="", candidate=CANDIDATE)
+    entry = make_entry(node="node-b", said=Said.SOUND, at="", candidate=CANDIDATE)
     permission = Permission(answer=Answer.GO, why="")
     store.save(host.host, store.ASKED, Asked(at="", permission=permission, entries=(entry,)))
     rows = add_rehearsal_result_to_changes(host.host, WANTED, (ROW,), CANDIDATE).rows

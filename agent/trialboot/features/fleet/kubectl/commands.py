@@ -22,16 +22,20 @@ from trialboot.features.fleet.kubectl.status_screen import (
     render_status_screen,
 )
 from trialboot.features.fleet.kubectl.why_screen import render_why_screen
-from trialboot.features.fleet.rules.decision import find_recalled_change_part
 from trialboot.features.fleet.rules.messages import entry_key
 from trialboot.features.fleet.rules.overview import (
     NodeRolloutStatus,
     RolloutStage,
     derive_node_statuses,
     find_unmatched_settings,
+    with_node_facts,
 )
 from trialboot.features.fleet.rules.quorum import is_quorum_turn
-from trialboot.features.fleet.rules.settings import parse_rollout_rules, split_recall_setting
+from trialboot.features.fleet.rules.settings import (
+    find_recalled_change_part,
+    parse_rollout_rules,
+    split_recall_setting,
+)
 from trialboot.features.fleet.rules.summary import RETRY
 from trialboot.host.kubectl import Kubectl
 from trialboot.report.layout import Block, Command, Headline, Table, Tone
@@ -137,6 +141,7 @@ def _read_statuses_and_board(kubectl: Kubectl) -> tuple[list[NodeRolloutStatus],
     board = stored.board if stored else None
     found = derive_node_statuses(nodes, board, kubectl.timestamp())
     if board:
+        board = with_node_facts(board, nodes)
         board = replace(board, unread=(*board.unread, *find_unmatched_settings(found, board)))
     return found, board
 

@@ -12,7 +12,7 @@ from trialboot.core.facts import Unknown
 from trialboot.core.gate.board import ENOUGH, Board, Gate, Rules
 from trialboot.core.timestamp import Timestamp, format_short_time, seconds_between
 from trialboot.features.fleet.board_reports import format_change, render_board_error_rows
-from trialboot.features.fleet.rules.decision import find_recalled_change_part
+from trialboot.features.fleet.kubectl.budget_rows import recommend_settings, render_budget_rows
 from trialboot.features.fleet.rules.messages import NAME, NAMESPACE
 from trialboot.features.fleet.rules.overview import (
     ChangeProgress,
@@ -20,6 +20,7 @@ from trialboot.features.fleet.rules.overview import (
     RolloutStage,
     summarize_changes,
 )
+from trialboot.features.fleet.rules.settings import find_recalled_change_part
 from trialboot.report.layout import (
     Block,
     Cell,
@@ -73,6 +74,7 @@ def render_status_screen(
     changes = [_render_change_row(each) for each in summarize_changes(found, board, now)]
     header = ("CHANGE", "PROVEN", "TRYING", "WAITING", "FAILED", "")
     rules = _describe_rollout_rules(board.rules) if board else "none: nodes take no turns"
+    budget = render_budget_rows(found, board, now) if board else ()
     has_older = any(_runs_older_trialboot(each) for each in found)
     return [
         headline,
@@ -81,10 +83,13 @@ def render_status_screen(
         "",
         Table(changes, header if changes else ()),
         "",
-        Table([("board", rules), *render_board_error_rows(board.unread if board else ())]),
+        Table(
+            [*budget, ("board", rules), *render_board_error_rows(board.unread if board else ())],
+            most=4,
+        ),
         dimmed_text(_OLDER) if has_older else "",
         "",
-        Command(command) if command else "",
+        Command(command) if command else recommend_settings(board) if board else "",
     ]
 
 
@@ -323,7 +328,7 @@ def _render_change_row(change: ChangeProgress) -> tuple[Cell, ...]:
     where = f"on {format_node_names(change.failed)}" if change.failed else ""
     return (
         format_change(change.parts),
-        f"{proven}+" if proven >= ENOUGH else str(proven),  # later nodes write no entry
+        f"{proven}+" if proven >= ENOUGH else str(proven),  # later nodes leave the board
         str(len(change.trying)),
         str(len(change.waiting)),
         ColoredText(Tone.BAD if change.failed else Tone.PLAIN, str(len(change.failed))),
@@ -335,6 +340,7 @@ def _describe_rollout_rules(rules: Rules) -> str:
     settings = (
         f"gate {'not known' if isinstance(rules.gate, Unknown) else rules.gate}",
         f"soak {_format_duration(rules.soak)}",
+        f"servers_wait {_format_duration(rules.servers_wait)}" if rules.servers_wait else "",
         f"failures {rules.failures}" if rules.failures > 1 else "",
         f"first {', '.join(rules.first)}" if rules.first else "",
         f"recall {', '.join(rules.recall)}" if rules.recall else "",

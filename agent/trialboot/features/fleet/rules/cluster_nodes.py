@@ -4,6 +4,7 @@ from collections.abc import Mapping
 from dataclasses import dataclass
 from typing import Any
 
+from trialboot.core.facts import Unknown
 from trialboot.core.trial.node import CONDITION, CONTROL_PLANE_ROLES
 from trialboot.features.fleet.rules.summary import RETRY, SUMMARY, NodeSummary, parse_summary
 
@@ -46,6 +47,17 @@ def parse_node(found: Mapping[str, Any]) -> ClusterNode:
         summary=summary,
         is_retry_requested=summary is not None and annotations.get(RETRY) == summary.token,
     )
+
+
+def parse_node_table(table: Mapping[str, Any]) -> dict[str, bool] | Unknown:
+    """Return whether each Node in the API server's table is Ready."""
+    try:
+        columns = [column["name"] for column in table["columnDefinitions"]]
+        name, status = columns.index("Name"), columns.index("Status")
+        rows = (row["cells"] for row in table["rows"])
+        return {cells[name]: "Ready" in str(cells[status]).split(",") for cells in rows}
+    except (LookupError, TypeError, ValueError):
+        return Unknown("the API server sent no table of Nodes")
 
 
 def _mapping_or_empty(found: Mapping[str, Any], key: str) -> Mapping[str, Any]:

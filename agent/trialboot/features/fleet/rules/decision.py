@@ -1,49 +1,88 @@
 """Decides whether a node may try its candidate now.
 
-The rule applies to each part that a candidate changes: one node may try it at a time, and more as
-nodes prove it under load. Once `ENOUGH` nodes of the same cohort have, all may. A failure stops
-the other nodes. After a doubt they wait for one more trial.
+The seven rules stand in the order of the seven sentences that open docs/operations/fleet.md. The
+first rule that has an answer gives it.
 """
 
 from collections.abc import Iterable, Iterator, Sequence
+from dataclasses import dataclass
 from fnmatch import fnmatchcase
 from typing import Final
 
+from trialboot.core.candidate import Candidate
 from trialboot.core.facts import Unknown
-from trialboot.core.gate.board import (
-    ENOUGH,
-    Board,
-    Candidate,
+from trialboot.core.gate.board import ENOUGH, Board, Gate, Permission, Rules
+from trialboot.core.gate.entries import (
+    Accepted,
     Entry,
-    Gate,
-    Permission,
-    Rules,
-    is_soak_confirmation_overdue,
+    Failed,
+    Proven,
+    RehearsalFailed,
+    Requested,
+    Stalled,
+    Trying,
+    Undecided,
 )
 from trialboot.core.timestamp import NEVER, Timestamp, seconds_between
-from trialboot.core.words import Answer, Said
+from trialboot.core.words import Answer
+from trialboot.features.fleet.rules.budget import (
+    Exposure,
+    budget_size,
+    describe_nodes_at_risk,
+    find_nodes_at_risk,
+    is_silent,
+)
 from trialboot.features.fleet.rules.evidence import (
-    PAUSE,
     ChangeEvidence,
     count_distinct_nodes,
-    find_failures,
-    find_soak_to_recheck,
+    count_doubts,
+    find_following_trial,
     gather_evidence,
     is_confirmed_success,
     is_same_cohort,
+    is_waiting_for_work,
+    select_living_successes,
     shares_part,
-    will_retry,
 )
-from trialboot.features.fleet.rules.quorum import why_quorum_waits
-from trialboot.features.fleet.rules.settings import matches_recall
-from trialboot.features.fleet.rules.soak import MAX_DAYS
+from trialboot.features.fleet.rules.failures import PAUSE, find_doubts, find_failures, will_retry
+from trialboot.features.fleet.rules.quorum import find_node_awaited_by_majority, why_quorum_waits
+from trialboot.features.fleet.rules.recall import find_cures
+from trialboot.features.fleet.rules.settings import find_recalled_change_part
 from trialboot.features.fleet.rules.waits import FleetWait
+from trialboot.features.fleet.rules.without_budget import count_turns, is_unlimited
 
 NEXT_LASTS: Final = 48 * 3600.0
 """Seconds after which the fleet stops waiting for a node that has requested its reboot."""
-GROWTH: Final = 3
-"""The factor by which each day under load multiplies the nodes that a success lets go."""
-_FIRST: Final = "this node tries it first"
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class _Question:
+    """The arguments of `decide_permission`, with what the board says about the candidate."""
+
+    board: Board
+    node: str
+    candidate: Candidate
+    now: Timestamp
+    late: float
+    since: Timestamp
+    calls: bool
+    control_plane: bool
+    evidence: ChangeEvidence
+    doubts: Sequence[Entry]
+
+    @property
+    def is_second_trial(self) -> bool:
+        return any(doubt.node == self.node for doubt in self.doubts)
+
+    @property
+    def open_doubts(self) -> list[Entry]:
+        """The doubts after which no node of the cohort has proven the change under load."""
+        last = max((each.at for each in self.evidence.proven if not each.idle), default=NEVER)
+        return [each for each in self.doubts if each.at >= last]
+
+    @property
+    def failure_limit(self) -> int:
+        return self.board.rules.failures if self.evidence.loaded >= ENOUGH else 1
 
 
 def decide_permission(
@@ -68,47 +107,53 @@ def decide_permission(
     - `reserved`: the node has its turn already. Only a failure or the operator can end that.
     """
     evidence = gather_evidence(board, node, candidate, now, late)
-    has_doubt = any(doubt.node == node for doubt in evidence.doubts)
-    is_enough = evidence.loaded >= ENOUGH
-
-    def refusals() -> Iterator[Permission]:
-        yield from _stop_for_trouble(board, node, candidate, evidence, now)
-        if reserved:
-            return
-        yield from _wait_for_second_trial(node, evidence, now)
-        if is_enough:
-            return
-        ages = (seconds_between(at, now) for at in (since, *(e.at for e in evidence.successes)))
-        if late and max(ages) < late:
-            yield FleetWait.LATE.answer()
-        rivals = (
-            e
-            for e in evidence.others
-            if control_plane or not (e.control_plane and e.said is Said.NEXT)
-        )
-        busy = [e for e in rivals if _holds_turn(e, board, now, calls=calls and not has_doubt)]
-        yield from _wait_for_turn(board, candidate, evidence, busy, now)
-        if not has_doubt:
-            yield from _wait_for_first_nodes(
-                board.rules, node, candidate, evidence, now, control_plane=control_plane
-            )
-
-    permission = _answer_forced_by_board_settings(board.rules, candidate) or next(
-        refusals(), _grant(evidence, reserved=reserved)
+    asked = _Question(
+        board=board,
+        node=node,
+        candidate=candidate,
+        now=now,
+        late=late,
+        since=since,
+        calls=calls,
+        control_plane=control_plane,
+        evidence=evidence,
+        doubts=find_doubts(board, evidence, now),
     )
+    rules = [_obey_operator, _stop_for_failures, _hold_for_silent_and_unwell_nodes]
+    if not reserved:
+        rules += [_wait_for_second_trial, _start_singly, _keep_budget, _keep_majority_of_servers]
+    answers = (answer for rule in rules for answer in rule(asked))
+    permission = next(answers, None) or _grant(asked, reserved=reserved)
     why = why_quorum_waits(board, node) if control_plane and permission.is_granted else ""
     return Permission(answer=Answer.WAIT, why=why) if why else permission
 
 
-def _grant(evidence: ChangeEvidence, *, reserved: bool) -> Permission:
-    if evidence.loaded >= ENOUGH:
+def _grant(asked: _Question, *, reserved: bool) -> Permission:
+    evidence, why = asked.evidence, "this node tries it first"
+    if is_unlimited(asked.board.rules, evidence):
         return Permission(answer=Answer.GO, why=f"proven by {evidence.loaded} nodes like this one")
-    why = "this node runs the second trial after a doubt" if evidence.doubts else _FIRST
     if reserved:
         why = "this node has reserved its turn"
     elif evidence.successes:
         why = f"proven by {count_distinct_nodes(evidence.successes)}: this node is next"
+    elif asked.doubts:
+        why = "this node runs the second trial after a doubt"
     return Permission(answer=Answer.GO, why=why, claims=True)
+
+
+# --- 1. the operator's word comes first ---------------------------------------------------------
+
+
+def _obey_operator(asked: _Question) -> Iterator[Permission]:
+    rules = asked.board.rules
+    if part := find_recalled_change_part(rules, asked.candidate.parts):
+        yield _failed(f"the operator has recalled {part}")
+    if isinstance(rules.gate, Unknown):
+        yield FleetWait.GATE_UNKNOWN.answer(why=rules.gate.why)
+    if rules.gate is Gate.CLOSED:
+        yield FleetWait.GATE_CLOSED.answer()
+    if rules.gate is Gate.OPEN:
+        yield Permission(answer=Answer.GO, why="the gate of the fleet is open")
 
 
 def grant_by_operator_override(permission: Permission) -> Permission:
@@ -122,126 +167,135 @@ def grant_by_operator_override(permission: Permission) -> Permission:
     return Permission(answer=Answer.GO, why=why, claims=True)
 
 
-def find_recalled_change_part(rules: Rules, parts: Iterable[str]) -> str:
-    """Return the operator's words for the first recalled one of these parts; or empty."""
-    pairs = ((recall, part) for part in parts for recall in rules.recall)
-    return next((recall for recall, part in pairs if matches_recall(recall, part)), "")
+# --- 2. a failure stops a change ----------------------------------------------------------------
 
 
-def _answer_forced_by_board_settings(rules: Rules, candidate: Candidate) -> Permission | None:
-    if part := find_recalled_change_part(rules, candidate.parts):
-        return _failed(f"the operator has recalled {part}")
-    match gate := rules.gate:
-        case Unknown():
-            return FleetWait.GATE_UNKNOWN.answer(why=gate.why)
-        case Gate.CLOSED:
-            return FleetWait.GATE_CLOSED.answer()
-        case Gate.OPEN:
-            return Permission(answer=Answer.GO, why="the gate of the fleet is open")
-        case Gate.ASKS:
-            return None
+def _stop_for_failures(asked: _Question) -> Iterator[Permission]:
+    for own in asked.board.reports_by(asked.node):
+        is_final = isinstance(own, Failed) and own.doubts != 1
+        if is_final and own.candidate.parts == asked.candidate.parts:
+            yield _failed(f"{_describe_failure(own, 'this node')}; «trialboot retry» forgives it")
+    failures = find_failures(asked.board, asked.evidence, asked.candidate, asked.now)
+    if (count := count_distinct_nodes(failures)) >= asked.failure_limit:
+        more = f", and on {count - 1} more" if count > 1 else ""
+        yield _failed(f"{_describe_failure(failures[0], failures[0].node)}{more}")
 
 
 def _failed(why: str) -> Permission:
     return Permission(answer=Answer.FAILED, why=why)
 
 
-# --- failures and doubts ------------------------------------------------------------------------
+def _describe_failure(entry: Entry, node: str) -> str:
+    match entry:
+        case RehearsalFailed():
+            what = f"a rehearsal on {node} refused it"
+        case Undecided() | Failed(shared=True):
+            what = f"its trial on {node} decided nothing"
+        case Accepted():
+            what = f"its first trial ended in doubt on {node}"
+        case _:
+            what = f"it failed on {node}"
+    return f"{what}: {entry.why}" if entry.why else what
 
 
-def _stop_for_trouble(
-    board: Board, node: str, candidate: Candidate, evidence: ChangeEvidence, now: Timestamp
-) -> Iterator[Permission]:
-    """Yield the answer for failures, and for soaks in which a node does not do its work."""
-    for own in board.reports_by(node):
-        if own.said is Said.WORSE and own.doubts != 1 and own.candidate.parts == candidate.parts:
-            yield _failed(f"{_describe_failure(own, 'this node')}; «trialboot retry» forgives it")
-    limit = board.rules.failures if evidence.loaded >= ENOUGH else 1
-    failures = find_failures(evidence, candidate, now)
-    if (count := count_distinct_nodes(failures)) >= limit:
-        more = f", and on {count - 1} more" if count > 1 else ""
-        yield _failed(f"{_describe_failure(failures[0], failures[0].node)}{more}")
-    stalled = [each for each in evidence.against if each.is_stalled]
-    if count_distinct_nodes(stalled) >= limit:
-        yield FleetWait.STALLED.answer(stalled[0].node, stalled[0].why)
+# --- 3. a silent or unwell node holds its change ------------------------------------------------
 
 
-def _find_open_doubts(evidence: ChangeEvidence) -> list[Entry]:
-    """Return the doubts after which no node of the cohort has proven the change."""
-    last = max((each.at for each in evidence.proven), default=None)
-    return [each for each in evidence.doubts if last is None or each.at >= last]
+def _hold_for_silent_and_unwell_nodes(asked: _Question) -> Iterator[Permission]:
+    others = [each for each in asked.evidence.against if each.node != asked.node]
+    stalled = [each for each in others if isinstance(each, Stalled)]
+    if count_distinct_nodes(stalled) >= asked.failure_limit:
+        yield _wait_for_node(asked, stalled[0])
+    for each in others:
+        if is_silent(asked.board, each, asked.now):
+            yield _wait_for_node(asked, each)
+    if asked.board.rules.budget and (cures := find_cures(asked.board, asked.node, asked.now)):
+        yield FleetWait.REQUESTED.answer(cures[0].node)
 
 
-def _wait_for_second_trial(
-    node: str, evidence: ChangeEvidence, now: Timestamp
-) -> Iterator[Permission]:
-    """Yield the answer while the second trial is another node's, or its pause lasts."""
-    doubts = _find_open_doubts(evidence)
-    is_outweighed = evidence.loaded >= ENOUGH and len(doubts) == 1
-    if is_outweighed or any(each.node == node for each in evidence.doubts):
-        return
-    for doubt in doubts:
-        if will_retry(doubt, now):
+def _wait_for_node(asked: _Question, other: Entry) -> Permission:
+    is_overdue = is_silent(asked.board, other, asked.now)
+    match other:
+        case _ if not other.candidate.parts:
+            wait = FleetWait.UNREADABLE
+        case Requested():
+            wait = FleetWait.REQUESTED
+        case Trying(why=""):
+            wait = FleetWait.NOT_BACK if is_overdue else FleetWait.TRYING
+        case Trying():
+            wait = FleetWait.FAULT
+        case _ if is_overdue:
+            wait = FleetWait.SILENT
+        case Proven(idle=True):
+            wait = FleetWait.RECHECK
+        case _:
+            wait = FleetWait.STALLED if other.why else FleetWait.SOAK
+    return wait.answer(other.node, other.why)
+
+
+# --- 4. a doubt gets a second trial -------------------------------------------------------------
+
+
+def _wait_for_second_trial(asked: _Question) -> Iterator[Permission]:
+    doubts = asked.open_doubts
+    is_outweighed = is_unlimited(asked.board.rules, asked.evidence) and len(doubts) == 1
+    for doubt in () if is_outweighed or asked.is_second_trial else doubts:
+        if will_retry(doubt, asked.now):
             yield FleetWait.SECOND_TRIAL.answer(doubt.node, doubt.why)
-        elif doubt.doubts and doubt.at and abs(seconds_between(doubt.at, now)) < PAUSE:
+        if count_doubts(doubt) and doubt.at and abs(seconds_between(doubt.at, asked.now)) < PAUSE:
             yield FleetWait.PAUSE.answer(doubt.node, doubt.why)
 
 
-# --- turns --------------------------------------------------------------------------------------
+# --- 5. a change starts with one node of each cohort, and each success lets one more go ---------
+
+
+def _start_singly(asked: _Question) -> Iterator[Permission]:
+    board, evidence, candidate = asked.board, asked.evidence, asked.candidate
+    if is_unlimited(board.rules, evidence):
+        return
+    times = (asked.since, *(each.at for each in evidence.successes))
+    if asked.late and max(seconds_between(at, asked.now) for at in times) < asked.late:
+        yield FleetWait.LATE.answer()
+    successes = select_living_successes(board, evidence.others, asked.now)
+    loaded = [] if asked.open_doubts else [each for each in successes if not each.idle]
+    busy = [each for each in evidence.others if _holds_turn(asked, each)]
+    for part in candidate.parts:
+        trying = [each for each in busy if shares_part(each, (part,))]
+        proofs = [each for each in loaded if part in each.candidate.parts]
+        alike = [each for each in trying if not proofs or is_same_cohort(each, candidate)]
+        if alike and all(each.candidate.like != candidate.like for each in proofs):
+            yield _wait_for_node(asked, alike[0])
+        turns = count_distinct_nodes(proofs) if board.rules.budget else count_turns(proofs)
+        if evidence.loaded < ENOUGH and count_distinct_nodes(trying) >= max(1, turns):
+            yield _wait_for_node(asked, trying[0])
+    is_chosen = asked.is_second_trial or is_named_first(board.rules, asked.node)
+    if board.rules.first and not (is_chosen or successes):
+        yield FleetWait.FIRST.answer(", ".join(board.rules.first))
+
+
+def _holds_turn(asked: _Question, other: Entry) -> bool:
+    """Return whether another node has yet to show what the change does."""
+    board = asked.board
+    if other.node in board.nodes.gone:
+        return False
+    if is_waiting_for_work(other) and not asked.evidence.loaded:
+        return isinstance(find_following_trial(board, other), Accepted)
+    if isinstance(other, Accepted):
+        return not is_confirmed_success(other, board.rules, asked.now)
+    return other.is_under_way or _has_requested_reboot_first(asked, other)
+
+
+def _has_requested_reboot_first(asked: _Question, other: Entry) -> bool:
+    """Return whether this node must not request a reboot because of another node's request."""
+    if not (asked.calls and isinstance(other, Requested)) or asked.is_second_trial:
+        return False
+    is_rival = not other.volunteers and (asked.control_plane or not other.control_plane)
+    return is_rival and is_unexpired_reboot_request(other, asked.now)
 
 
 def is_unexpired_reboot_request(entry: Entry, now: Timestamp) -> bool:
     """Return whether an entry is a `next` that has not expired."""
-    return entry.said is Said.NEXT and seconds_between(entry.at, now) < NEXT_LASTS
-
-
-def _holds_turn(entry: Entry, board: Board, now: Timestamp, *, calls: bool) -> bool:
-    match entry.said:
-        case Said.TRYING:
-            return entry.is_under_way
-        case Said.SOUND:
-            return not is_confirmed_success(entry, board.rules, now)
-        case Said.NEXT:
-            return calls and not entry.volunteers and is_unexpired_reboot_request(entry, now)
-        case Said.WORSE | Said.REFUSED:
-            return False
-
-
-def _wait_for_turn(
-    board: Board,
-    candidate: Candidate,
-    evidence: ChangeEvidence,
-    busy: Sequence[Entry],
-    now: Timestamp,
-) -> Iterator[Permission]:
-    """Yield the answer while as many nodes are `busy` with a part as may try it at once."""
-    settled = [each for each in evidence.others if is_confirmed_success(each, board.rules, now)]
-    widening = [] if _find_open_doubts(evidence) else [each for each in settled if not each.idle]
-    for part in candidate.parts:
-        trying = [each for each in busy if shares_part(each, (part,))]
-        proofs = [each for each in widening if part in each.candidate.parts]
-        width = sum({e.node: GROWTH ** min(e.days, MAX_DAYS) for e in proofs}.values())
-        alike = [each for each in trying if is_same_cohort(each, candidate)]
-        is_known = any(e.candidate.like == candidate.like or e.days >= MAX_DAYS for e in proofs)
-        if alike and not is_known:
-            yield _wait_for_node(alike[0], board.rules, now)
-        elif count_distinct_nodes(trying) >= max(1, width):
-            yield _wait_for_node(trying[0], board.rules, now)
-    for each in () if evidence.loaded else evidence.against:
-        if find_soak_to_recheck(board, each):
-            yield FleetWait.RECHECK.answer(each.node)
-
-
-# --- who goes first -----------------------------------------------------------------------------
-
-
-def find_waiting_worker_node(
-    entries: Iterable[Entry], candidate: Candidate, now: Timestamp
-) -> Entry | None:
-    """Return the entry of a worker of this cohort that waits with all parts of a candidate."""
-    workers = (e for e in entries if is_unexpired_reboot_request(e, now) and not e.control_plane)
-    alike = (e for e in workers if e.candidate.like == candidate.like)
-    return next((e for e in alike if {*candidate.parts} <= {*e.candidate.parts}), None)
+    return isinstance(entry, Requested) and seconds_between(entry.at, now) < NEXT_LASTS
 
 
 def is_named_first(rules: Rules, node: str) -> bool:
@@ -249,45 +303,44 @@ def is_named_first(rules: Rules, node: str) -> bool:
     return any(fnmatchcase(node, pattern) for pattern in rules.first)
 
 
-def _wait_for_first_nodes(
-    rules: Rules,
-    node: str,
-    candidate: Candidate,
-    evidence: ChangeEvidence,
-    now: Timestamp,
-    *,
-    control_plane: bool,
-) -> Iterator[Permission]:
-    """Yield the answer while the named nodes, or a worker, have yet to go before this node."""
-    if is_named_first(rules, node):
+# --- 6. no more nodes are at risk than the budget -----------------------------------------------
+
+
+def _keep_budget(asked: _Question) -> Iterator[Permission]:
+    board = asked.board
+    if board.rules.budget is None:
         return
-    if rules.first and not any(is_confirmed_success(e, rules, now) for e in evidence.others):
-        yield FleetWait.FIRST.answer(", ".join(rules.first))
-    worker = find_waiting_worker_node(evidence.others, candidate, now)
-    if worker and control_plane and not evidence.proven:
+    users = find_nodes_at_risk(board, asked.candidate, asked.now)
+    if users.pop(asked.node, None) is Exposure.UNWELL:  # it adds no risk, and may need the change
+        users = {n: why for n, why in users.items() if why in {Exposure.TRYING, Exposure.SOAKING}}
+    for other in board.reports_by_others(asked.node):
+        if _has_requested_reboot_first(asked, other):
+            users.setdefault(other.node, Exposure.REQUESTED)
+    if len(users) >= (size := budget_size(board)):
+        yield FleetWait.BUDGET.answer(describe_nodes_at_risk(users), f"{len(users)} of {size}")
+
+
+# --- 7. a majority of the control plane goes last -----------------------------------------------
+
+
+def _keep_majority_of_servers(asked: _Question) -> Iterator[Permission]:
+    """Yield a control plane node's wait. `why_quorum_waits` also lets them go one at a time."""
+    if not asked.control_plane:
+        return
+    board, evidence = asked.board, asked.evidence
+    is_chosen = asked.is_second_trial or is_named_first(board.rules, asked.node)
+    worker = find_waiting_worker_node(evidence.others, asked.candidate, asked.now)
+    if worker and not (is_chosen or evidence.proven):
         yield FleetWait.WORKER_FIRST.answer(worker.node)
+    if awaited := find_node_awaited_by_majority(board, asked.node, asked.candidate, asked.now):
+        yield FleetWait.MAJORITY.answer(awaited)
 
 
-# --- sentences ----------------------------------------------------------------------------------
-
-
-def _describe_failure(entry: Entry, node: str) -> str:
-    what = f"it failed on {node}"
-    if entry.said is Said.REFUSED:
-        what = f"a rehearsal on {node} refused it"
-    elif entry.shared:
-        what = f"its trial on {node} decided nothing"
-    return f"{what}: {entry.why}" if entry.why else what
-
-
-def _wait_for_node(first: Entry, rules: Rules, now: Timestamp) -> Permission:
-    wait = FleetWait.FAULT if first.why else FleetWait.TRYING
-    if not first.candidate.parts:
-        wait = FleetWait.UNREADABLE
-    elif is_soak_confirmation_overdue(first, rules.soak, now):
-        wait = FleetWait.SILENT
-    elif first.said is Said.SOUND:
-        wait = FleetWait.STALLED if first.why else FleetWait.SOAK
-    elif first.said is Said.NEXT:
-        wait = FleetWait.REQUESTED
-    return wait.answer(first.node, first.why)
+def find_waiting_worker_node(
+    entries: Iterable[Entry], candidate: Candidate, now: Timestamp
+) -> Entry | None:
+    """Return the entry of a worker of this cohort that waits with all parts of a candidate."""
+    workers = (e for e in entries if isinstance(e, Requested) and not e.control_plane)
+    waiting = (e for e in workers if is_unexpired_reboot_request(e, now))
+    alike = (e for e in waiting if e.candidate.like == candidate.like)
+    return next((e for e in alike if {*candidate.parts} <= {*e.candidate.parts}), None)

@@ -1,21 +1,16 @@
-"""Sorts the board's reports into the evidence for and against one candidate.
-
-Proof against a change is a failure. So are two doubts. A node that was deleted while others
-waited for its word is a doubt.
-"""
+"""Sorts the board's reports into the evidence for and against one candidate."""
 
 from collections.abc import Iterable, Iterator, Sequence
 from dataclasses import dataclass, replace
 from typing import Final
 
-from trialboot.core.gate.board import Board, Candidate, Entry, Rules
+from trialboot.core.gate.board import Board, Candidate, Rules
+from trialboot.core.gate.entries import Accepted, Entry, Failed, Proven, Rejected, Soaking, Trying
 from trialboot.core.timestamp import Timestamp, seconds_between
-from trialboot.core.words import Said
 
-PAUSE: Final = 3600.0
-"""Seconds from a doubt to another node's second trial. Doubts closer in time are one incident."""
-RETRY_LASTS: Final = 8 * 86400.0
-"""Seconds for which a second trial is left to the same node: it may be rebooted once a week."""
+DAY: Final = 86400.0
+RECENT_DAYS: Final = 2
+"""The days that a node must report on a change before its silence is no longer blamed on it."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -24,9 +19,9 @@ class ChangeEvidence:
 
     others: tuple[Entry, ...]
     """Those of other nodes on any of its parts."""
-    successes: tuple[Entry, ...]
-    """The confirmed ones that cover all its parts."""
-    proven: tuple[Entry, ...]
+    successes: tuple[Proven, ...]
+    """The confirmed ones of living nodes that cover all its parts."""
+    proven: tuple[Proven, ...]
     """The successes in its cohort that are old enough for this node."""
     against: tuple[Entry, ...]
     """Those whose trouble, if they have any, counts against it; with the node's own doubt."""
@@ -36,11 +31,6 @@ class ChangeEvidence:
         """The number of nodes in its cohort that have proven it under load."""
         return count_distinct_nodes(each for each in self.proven if not each.idle)
 
-    @property
-    def doubts(self) -> list[Entry]:
-        """The trials that ended without proof. `trying, shared` is one that is never repeated."""
-        return [e for e in self.against if e.doubts or (e.said is Said.TRYING and e.shared)]
-
 
 def gather_evidence(
     board: Board, node: str, candidate: Candidate, now: Timestamp, late: float = 0.0
@@ -49,13 +39,13 @@ def gather_evidence(
     reports = reports_for_change_parts(board, candidate.parts)
     others = tuple(each for each in reports if each.node != node)
     covering = (each for each in others if {*candidate.parts} <= {*each.candidate.parts})
-    successes = tuple(each for each in covering if is_confirmed_success(each, board.rules, now))
+    successes = tuple(select_living_successes(board, covering, now))
     alike = (each for each in successes if each.candidate.like == candidate.like)
     proven = tuple(each for each in alike if seconds_between(each.at, now) >= late)
     against = tuple(
         each
         for each in reports
-        if (each.node != node or each.doubts)
+        if (each.node != node or count_doubts(each))
         and (not proven or is_same_cohort(each, candidate))
         and _applies_to(each, candidate, is_gone=each.node in board.nodes.gone)
     )
@@ -66,9 +56,10 @@ def _applies_to(report: Entry, candidate: Candidate, *, is_gone: bool) -> bool:
     """Return whether trouble with a report's change is evidence against one that shares a part.
 
     It is not if the candidate replaces that change's kernel. Whether an added kernel deserves a
-    trial is left to the reporting node (`Entry.unless`), as long as there is one.
+    trial is left to the reporting node (`Rejected.unless`), as long as there is one.
     """
-    if report.unless and {*report.unless} <= {*candidate.parts}:
+    unless = report.unless if isinstance(report, Rejected) else ()
+    if unless and {*unless} <= {*candidate.parts}:
         return False
     tried, wanted = find_kernel_part(report.candidate), find_kernel_part(candidate)
     return not wanted or tried == wanted or not (tried or (is_gone and report.candidate.parts))
@@ -79,38 +70,29 @@ def find_kernel_part(candidate: Candidate) -> str:
     return next((part for part in candidate.parts if part.startswith("kernel ")), "")
 
 
-def find_failures(evidence: ChangeEvidence, candidate: Candidate, now: Timestamp) -> list[Entry]:
-    """Return the reports that stop a candidate: proof, or two doubts.
-
-    Another cohort's local doubts count as one. Once the change has worked under load, nodes try it
-    side by side and one accident can hit several; each node's own second trial then decides.
-    """
-    foreign = [e for e in evidence.doubts if e.local and not is_same_cohort(e, candidate)]
-    kinds = {Said.WORSE} if evidence.proven else {Said.WORSE, Said.REFUSED}
-    failures = [
-        each
-        for each in evidence.against
-        if each.said in kinds and (not each.doubts or (each.doubts > 1 and each not in foreign))
-    ]
-    doubts = [each for each in evidence.doubts if each not in failures]
-    if evidence.loaded:
-        doubts = [each for each in doubts if each.at and not will_retry(each, now)]
-        times = sorted(each.at for each in doubts)
-        if not times or seconds_between(times[0], times[-1]) < PAUSE:
-            return failures
-    sources = {e.candidate.like if e in foreign else e.node for e in doubts}
-    return [*failures, *doubts] if len(sources) > 1 else failures
+def select_living_successes(
+    board: Board, reports: Iterable[Entry], now: Timestamp
+) -> list[Proven]:
+    """Return the confirmed successes of nodes that are well. A dead one vouches for nothing."""
+    dead = board.nodes.gone | board.nodes.down
+    living = (e for e in reports if isinstance(e, Proven) and not e.unwell and e.node not in dead)
+    return [each for each in living if is_confirmed_success(each, board.rules, now)]
 
 
-def will_retry(doubt: Entry, now: Timestamp) -> bool:
-    """Return whether the second trial after a doubt is that of the same node."""
-    return doubt.is_under_way or (doubt.retries and seconds_between(doubt.at, now) < RETRY_LASTS)
+def count_days(report: Accepted, now: Timestamp) -> float:
+    """Return the days that a node has reported. Without a soak it reports none: age counts."""
+    return report.days if report.boot else seconds_between(report.at, now) / DAY
+
+
+def count_doubts(report: Entry) -> int:
+    """Return how many trials behind a report ended without proof, unless a later one passed."""
+    return report.doubts if isinstance(report, Trying | Failed) else 0
 
 
 def reports_for_change_parts(board: Board, parts: Sequence[str]) -> tuple[Entry, ...]:
     """Return the reports of all nodes on these parts; a deleted node's turn as a doubt."""
     return tuple(
-        _report_of_deleted_node(board, said) if said.node in board.nodes.gone else said
+        _report_of_deleted_node(said) if said.node in board.nodes.gone else said
         for said in _reports_on(board, parts)
     )
 
@@ -124,35 +106,29 @@ def _reports_on(board: Board, parts: Sequence[str]) -> Iterator[Entry]:
                 yield replace(said, earlier=()) if said.earlier else said
 
 
-def _report_of_deleted_node(board: Board, report: Entry) -> Entry:
-    if not owes_result(board, report):
-        return replace(report, retries=False)
-    why = "its Node was deleted before it had a result"
-    return Entry(
-        node=report.node,
-        said=Said.WORSE,
-        at=report.at,
-        candidate=report.candidate,
-        why=why,
-        doubts=report.doubts + 1,
-    )
+def _report_of_deleted_node(report: Entry) -> Entry:
+    if isinstance(report, Trying | Soaking):
+        why = "its Node was deleted before it had a result"
+        doubts = 2 if count_doubts(report) or report.doubted else 1
+        return report.as_kind(Failed, why=why, boot_set="", doubts=doubts)
+    return replace(report, retries=False) if isinstance(report, Failed) else report
 
 
-def owes_result(board: Board, report: Entry) -> bool:
-    """Return whether a report's node has yet to say how its trial or its soak went."""
-    return report.is_under_way or report.soaking or find_soak_to_recheck(board, report) is not None
+def is_waiting_for_work(report: Entry) -> bool:
+    """Return whether a node has soaked without load, and the next drain may still bring some."""
+    return isinstance(report, Proven) and report.idle and not report.rechecked
 
 
-def find_soak_to_recheck(board: Board, report: Entry) -> Entry | None:
-    """Return the next node's soak, whose drain may have brought load to an idle success."""
-    if not report.idle or report.rechecked:
-        return None
+def find_following_trial(board: Board, report: Entry) -> Entry | None:
+    """Return the next trial or soak of another node, with any change: its drain moves pods."""
     later = (
         each
-        for each in _reports_on(board, report.candidate.parts)
-        if each.node != report.node and each.said is Said.SOUND and each.at > report.at
+        for each in board.reports_by_others(report.node)
+        if isinstance(each, Trying | Accepted)
+        and each.at > report.at
+        and each.node not in board.nodes.gone
     )
-    return min(later, key=lambda each: each.at, default=None)
+    return min(later, key=lambda each: (each.is_under_way, each.at), default=None)
 
 
 def is_confirmed_success(entry: Entry, rules: Rules, now: Timestamp) -> bool:
@@ -160,8 +136,7 @@ def is_confirmed_success(entry: Entry, rules: Rules, now: Timestamp) -> bool:
 
     Releases up to 0.3.0 confirm nothing: their successes count by age alone.
     """
-    is_confirmed = entry.said is Said.SOUND and not entry.soaking
-    return is_confirmed and seconds_between(entry.at, now) >= rules.soak
+    return isinstance(entry, Proven) and seconds_between(entry.at, now) >= rules.soak
 
 
 def shares_part(entry: Entry, parts: Sequence[str]) -> bool:

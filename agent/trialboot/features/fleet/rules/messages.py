@@ -11,7 +11,10 @@ from itertools import islice
 from typing import Any, Final
 
 from trialboot.core.facts import Unknown
-from trialboot.core.gate.board import ANY, Board, Candidate, Entry
+from trialboot.core.gate.board import Board, Candidate
+from trialboot.core.gate.entries import ANY, Entry, StoredEntry, Trying
+from trialboot.core.masking import mask_json, mask_secrets
+from trialboot.core.plain_text import shorten
 from trialboot.core.timestamp import NEVER, parse_rfc3339_time
 from trialboot.core.words import Said
 from trialboot.features.fleet.rules.settings import parse_rollout_rules
@@ -78,7 +81,7 @@ def _describe_parse_errors(found: Mapping[str, object]) -> Iterator[str]:
 
 def _placeholder_for_unreadable_entry(key: str) -> Entry:
     """Return the placeholder for an unreadable entry: its author may be trying anything."""
-    return Entry(node=_entry_author(key), said=Said.TRYING, at=NEVER, candidate=ANY)
+    return Trying(node=_entry_author(key), at=NEVER, candidate=ANY)
 
 
 def _parse_entry(key: str, text: str) -> Entry | Unknown:
@@ -112,7 +115,7 @@ def _parse_report(key: str, found: Mapping[str, Any]) -> Entry | Unknown:
         return Unknown(f"«{said}» needs `parts`, and `at` as in 2026-01-31T12:00:00Z")
     candidate = Candidate(parts=parts, like=replace_unprintable(like))
     soaking = found.get("soaking") is True and said is Said.TRYING and bool(time and parts)
-    return Entry(
+    stored = StoredEntry(
         node=_entry_author(key),
         said=Said.SOUND if soaking else said,
         at=time,
@@ -131,7 +134,11 @@ def _parse_report(key: str, found: Mapping[str, Any]) -> Entry | Unknown:
         idle=found.get("idle") is True,
         rechecked=found.get("rechecked") is True,
         days=_parse_count(found, "days"),
+        doubted=parse_rfc3339_time(_string_or_empty(found, "doubted")),
+        unwell=found.get("unwell") is True,
+        relapsed=found.get("relapsed") is True,
     )
+    return Entry.from_stored_form(stored)
 
 
 def _parse_count(found: Mapping[str, Any], key: str) -> int:
@@ -168,7 +175,8 @@ def serialize_entry(entry: Entry) -> str:
     return _to_compact_json(_entry_to_dict(entry))
 
 
-def _entry_to_dict(entry: Entry) -> dict[str, Any]:
+def _entry_to_dict(report: Entry) -> dict[str, Any]:
+    entry = report.to_stored_form()
     row = {
         "is": Said.TRYING if entry.soaking else entry.said,
         "at": entry.at,
@@ -190,6 +198,9 @@ def _entry_to_dict(entry: Entry) -> dict[str, Any]:
         "idle": entry.idle,
         "rechecked": entry.rechecked,
         "days": entry.days,
+        "doubted": entry.doubted,
+        "unwell": entry.unwell,
+        "relapsed": entry.relapsed,
         "earlier": [_entry_to_dict(each) for each in entry.earlier],
     }
     return {key: value for key, value in row.items() if value}
@@ -210,12 +221,11 @@ def json_size(part: str) -> int:
 
 
 def _to_compact_json(value: object) -> str:
-    return json.dumps(value, ensure_ascii=False, separators=(",", ":"))
+    return json.dumps(mask_json(value), ensure_ascii=False, separators=(",", ":"))
 
 
 def _truncate_reason(text: str) -> str:
-    text = replace_unprintable(text)
-    return text if len(text) <= _LONGEST_WHY else f"{text[: _LONGEST_WHY - 1]}…"
+    return shorten(replace_unprintable(text), _LONGEST_WHY)
 
 
 def _truncate_and_sanitize(text: str) -> str:
@@ -223,7 +233,14 @@ def _truncate_and_sanitize(text: str) -> str:
 
 
 def replace_unprintable(text: str) -> str:
-    """Return a text of the board with `?` for anything unsafe for a terminal or not UTF-8."""
+    """Return a text without secrets, with `?` for what is unsafe for a terminal or not UTF-8."""
+    text = mask_secrets(text)
     if text.isprintable():
         return text
     return "".join(letter if letter.isprintable() else "?" for letter in text)
+
+
+def format_patch_command(settings: Mapping[str, str]) -> str:
+    """Return the command that writes settings on the board."""
+    patch = _to_compact_json({"data": settings})
+    return f"kubectl -n {NAMESPACE} patch configmap {NAME} -p '{patch}'"

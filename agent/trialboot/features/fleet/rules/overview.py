@@ -11,25 +11,26 @@ from typing import Final
 
 from trialboot.core.gate.board import (
     Board,
-    Entry,
     NodeFacts,
     Permission,
     Rules,
     is_soak_confirmation_overdue,
 )
+from trialboot.core.gate.entries import ANY, Entry, Proven, Rejected, Soaking, Undecided
 from trialboot.core.language import Word
 from trialboot.core.timestamp import NEVER, Timestamp, add_seconds, seconds_between
 from trialboot.core.trial.node import TRIAL_BEGINS
 from trialboot.core.trial.reboot_cordon import AHEAD, OBSERVING
 from trialboot.core.words import Answer, Phase, Said
+from trialboot.features.fleet.rules.budget import OVERDUE, find_nodes_at_risk
 from trialboot.features.fleet.rules.cluster_nodes import ClusterNode
 from trialboot.features.fleet.rules.decision import (
     decide_permission,
-    find_recalled_change_part,
     is_named_first,
     is_unexpired_reboot_request,
 )
 from trialboot.features.fleet.rules.evidence import (
+    count_doubts,
     is_confirmed_success,
     reports_for_change_parts,
     shares_part,
@@ -37,10 +38,8 @@ from trialboot.features.fleet.rules.evidence import (
 from trialboot.features.fleet.rules.messages import NOTE
 from trialboot.features.fleet.rules.quorum import is_quorum_turn
 from trialboot.features.fleet.rules.recall import is_report_on_non_trial_reboot
+from trialboot.features.fleet.rules.settings import find_recalled_change_part
 from trialboot.features.fleet.rules.summary import NodeSummary
-
-SILENT_TRIAL: Final = 900.0
-"""Seconds from its permission after which a node that is not Ready counts as silent."""
 
 
 class RolloutStage(Word):
@@ -112,20 +111,21 @@ _WAITS: Final = frozenset(
     {RolloutStage.BLOCKED, RolloutStage.CLEARED, RolloutStage.WAITING, RolloutStage.HELD}
 )
 _GONE: Final = "its Node is deleted: a doubt, to nodes that may read Nodes"
-_FAILURES: Final = frozenset({Said.WORSE, Said.REFUSED})
 
 
 def derive_node_statuses(
     nodes: Sequence[ClusterNode], board: Board | None, now: Timestamp
 ) -> list[NodeRolloutStatus]:
     """Return each node's standing by name, and that of deleted nodes whose change still waits."""
-    board = board and replace(board, nodes=_derive_node_facts(nodes, board))
+    board = board and with_node_facts(board, nodes)
     found = [_derive_node_status(node, board, now) for node in nodes]
     found = [*_with_permissions(found, board, now)]
     wanted = [*{part for each in found if each.stage in _WAITS for part in each.parts}]
     for name in board.nodes.gone if board else ():
         turns = (
-            e for e in (board.reports_by(name) if board else ()) if e.is_under_way or e.soaking
+            e
+            for e in (board.reports_by(name) if board else ())
+            if e.is_under_way or isinstance(e, Soaking)
         )
         if report := next((e for e in turns if shares_part(e, wanted)), None):
             gone, parts = ClusterNode(name=name), report.candidate.parts
@@ -135,14 +135,18 @@ def derive_node_statuses(
     return sorted(found, key=lambda each: each.node.name)
 
 
-def _derive_node_facts(nodes: Sequence[ClusterNode], board: Board) -> NodeFacts:
+def with_node_facts(board: Board, nodes: Sequence[ClusterNode]) -> Board:
+    """Return the board with what the Node objects show."""
     servers = [node for node in nodes if node.is_control_plane]
     authors = frozenset(e.node for e in board.entries if not e.node.startswith(NOTE))
-    return NodeFacts(
+    facts = NodeFacts(
         servers=frozenset(node.name for node in servers),
         unready=tuple(node.name for node in servers if not node.is_ready),
         gone=authors - {node.name for node in nodes},
+        down=authors & {node.name for node in nodes if not node.is_ready},
+        count=len(nodes),
     )
+    return replace(board, nodes=facts)
 
 
 def _with_permissions(
@@ -150,6 +154,7 @@ def _with_permissions(
 ) -> Iterator[NodeRolloutStatus]:
     """Add the board's answer to each waiting node. Nodes that ask alike share one."""
     known: dict[object, NodeRolloutStatus] = {}
+    at_risk = find_nodes_at_risk(board, ANY, now) if board else {}
     for each in found:
         node, summary = each.node, each.node.summary
         if each.stage is not RolloutStage.WAITING or summary is None:
@@ -160,7 +165,7 @@ def _with_permissions(
             if board
             else iter(())
         )
-        is_special = node.is_control_plane or any(own)
+        is_special = node.is_control_plane or any(own) or node.name in at_risk
         asks = replace(
             summary, token="", behind_since=NEVER, since=summary.since if summary.late else NEVER
         )
@@ -230,7 +235,7 @@ def _status_if_on_trial(
         else _describe_rollout_turn(turn, stage),
         since=turn.at if turn else NEVER,
     )
-    is_overdue = not node.is_ready and seconds_between(found.since, now) >= SILENT_TRIAL
+    is_overdue = not node.is_ready and seconds_between(found.since, now) >= OVERDUE
     if found.stage is RolloutStage.TRYING and is_overdue:
         found = replace(found, stage=RolloutStage.SILENT, why="it is not back from its trial")
     yield found
@@ -330,10 +335,8 @@ def _predict_permission(
 
 
 def _with_healthy_soaks_confirmed(entry: Entry) -> Entry:
-    soaking = entry.soaking and bool(entry.why)
-    return replace(
-        entry, soaking=soaking, earlier=tuple(map(_with_healthy_soaks_confirmed, entry.earlier))
-    )
+    entry = replace(entry, earlier=tuple(map(_with_healthy_soaks_confirmed, entry.earlier)))
+    return entry.as_kind(Proven) if isinstance(entry, Soaking) and not entry.why else entry
 
 
 def _times_when_permission_may_change(
@@ -345,7 +348,7 @@ def _times_when_permission_may_change(
     ]
     if any(is_soak_confirmation_overdue(each, board.rules.soak, now) for each in successes):
         return []
-    delays = (board.rules.soak, summary.late)
+    delays = (board.rules.soak, summary.late, board.rules.servers_wait or 0)
     ends = {add_seconds(each.at, delay) for each in successes for delay in delays}
     return sorted(end for end in (*ends, add_seconds(summary.since, summary.late)) if end > now)
 
@@ -361,7 +364,7 @@ def _status_from_reports(
         return replace(found, stage=RolloutStage.WORSE, why=node.message)
     for last in reports[:1]:
         about = replace(found, parts=last.candidate.parts)
-        if last.said in _FAILURES or last.shared:
+        if isinstance(last, Rejected | Undecided):
             return replace(about, stage=RolloutStage.FAILED, why=last.why)
         if is_unexpired_reboot_request(last, now):
             return replace(about, stage=RolloutStage.CLEARED, why="it has requested its reboot")
@@ -395,7 +398,9 @@ def _summarize_change(
     stages = {each.node.name: each.stage for each in found if each.parts == parts}
     proven = {each.node for each in said if is_confirmed_success(each, rules, now)}
     failed = {
-        each.node for each in said if (each.said in _FAILURES or each.shared) and each.doubts != 1
+        each.node
+        for each in said
+        if isinstance(each, Rejected | Undecided) and count_doubts(each) != 1
     }
     failed |= {
         name

@@ -11,7 +11,19 @@ from typing import Final
 
 from trialboot.core.facts import Unknown
 from trialboot.core.gate.armed import candidate_if_armed, wanted_boot_set_as_fleet_candidate
-from trialboot.core.gate.board import ENOUGH, Board, Candidate, Claim, Entry, Gate
+from trialboot.core.gate.board import ENOUGH, Board, Candidate, Claim, Gate
+from trialboot.core.gate.entries import (
+    Accepted,
+    Entry,
+    Failed,
+    Proven,
+    RehearsalFailed,
+    Rejected,
+    Soaking,
+    Stalled,
+    Trying,
+    Undecided,
+)
 from trialboot.core.nextboot.objection import objection_for_change
 from trialboot.core.timestamp import NEVER, Timestamp
 from trialboot.core.trial.doubt import open_doubts
@@ -21,10 +33,13 @@ from trialboot.core.trial.state import Trial
 from trialboot.core.words import Outcome, Phase, Said, short_fingerprint
 from trialboot.features.fleet.rules.decision import is_unexpired_reboot_request
 from trialboot.features.fleet.rules.evidence import (
+    RECENT_DAYS,
+    count_days,
     count_distinct_nodes,
     find_kernel_part,
     gather_evidence,
     is_confirmed_success,
+    is_waiting_for_work,
 )
 from trialboot.features.fleet.rules.messages import MAX_BYTES, serialize_entry
 from trialboot.features.fleet.rules.quorum import is_quorum_turn, new_quorum_turn
@@ -39,11 +54,12 @@ from trialboot.features.fleet.rules.trial_report import (
     build_trial_result_report,
     build_trial_started_report,
 )
+from trialboot.features.fleet.rules.without_budget import is_unlimited
 
 MAX_SUCCESSES: Final = 4
 """The successes that an entry keeps, for nodes that are a few updates behind."""
 CROWDED: Final = 450_000
-"""The size of a board, in bytes, above which nodes drop their earlier successes."""
+"""The size of a board, in bytes, above which nodes drop all successes that they can spare."""
 
 _ORDER: Final = (Said.TRYING, Said.WORSE, Said.REFUSED, Said.NEXT, Said.SOUND)
 """The order of reports: first whom to wait for, then failures.
@@ -82,6 +98,8 @@ class ThisNode:
     """`may-reboot` asks for the control plane's turn."""
     second_trial: bool = True
     """The setting `boot.second_trial`."""
+    last: Entry | None = None
+    """As `Looked.entry`."""
 
 
 def build_own_entry(board: Board, this: ThisNode, *, now: Timestamp) -> Entry | None:
@@ -116,7 +134,7 @@ def build_own_entry(board: Board, this: ThisNode, *, now: Timestamp) -> Entry | 
         this.refused,
     )
     named = (replace(entry, node=node) for entry in due if entry)
-    new = list(_drop_redundant_reports(board, said, named, now))
+    new = list(_drop_redundant_reports(board, this, said, named, now))
     back = filter(None, (own_report_on_non_trial_reboot(board, node, trial, now),))
     return merge_reports_into_entry(
         *new, *select_still_valid_reports(said, new, board, trial, now), *back
@@ -127,7 +145,7 @@ def is_soaking(board: Board, node: str, claim: Claim | None, now: Timestamp) -> 
     """Return whether a node's success with its last candidate is still soaking, or watched."""
     own = (each for each in board.reports_by(node) if claim and each.candidate == claim.candidate)
     return any(
-        each.said is Said.SOUND
+        isinstance(each, Accepted)
         and (
             is_watched(each, board.rules, now) or not is_confirmed_success(each, board.rules, now)
         )
@@ -165,18 +183,54 @@ def build_entry_for_permitted_trial(board: Board, this: ThisNode, claim: Claim) 
 
 
 def _drop_redundant_reports(
-    board: Board, said: Sequence[Entry], due: Iterable[Entry], now: Timestamp
+    board: Board, this: ThisNode, said: Sequence[Entry], due: Iterable[Entry], now: Timestamp
 ) -> Iterator[Entry]:
     """Yield the due reports: existing ones with their old time, and new ones only if needed."""
     for entry in due:
         about = (entry.said, entry.candidate)
         before = next((each for each in said if (each.said, each.candidate) == about), None)
-        has_failed_again = before and entry.said is Said.WORSE and before.at < entry.at
-        has_result = before and (before.shared, bool(before.why)) < (entry.shared, bool(entry.why))
-        if before and entry.said is not Said.SOUND and not has_failed_again and not has_result:
+        if isinstance(entry, Accepted):
+            if _is_success_needed(board, this, entry, before, now):
+                yield entry
+        elif before and not _says_more(entry, before):
             yield replace(entry, at=before.at, why=before.why)
         elif before or not _is_redundant_report(board, entry, now):
             yield entry
+
+
+def _says_more(new: Entry, before: Entry) -> bool:
+    """Return whether a report has a later failure or more of a result than the one before it."""
+    if isinstance(new, Failed) and isinstance(before, Failed):
+        return before.at < new.at or (before.shared, bool(before.why)) < (
+            new.shared,
+            bool(new.why),
+        )
+    return (isinstance(before, Undecided), bool(before.why)) < (
+        isinstance(new, Undecided),
+        bool(new.why),
+    )
+
+
+def _is_success_needed(
+    board: Board, this: ThisNode, entry: Accepted, before: Entry | None, now: Timestamp
+) -> bool:
+    """Return whether a success belongs on the board. One that has left it does not soak again."""
+    if before:
+        is_recent = count_days(entry, now) < RECENT_DAYS and board.size <= CROWDED
+        is_spare = isinstance(entry, Proven) and _is_spare_success(board, entry, now)
+        return is_recent or bool(this.is_control_plane) or not is_spare
+    known = this.last.all_reports if this.last else ()
+    has_soaked = any(isinstance(e, Proven) and e.boot_set == entry.boot_set for e in known)
+    return not has_soaked or not _is_spare_success(board, entry.as_kind(Proven), now)
+
+
+def _is_spare_success(board: Board, own: Proven, now: Timestamp) -> bool:
+    """Return whether `ENOUGH` older successes of the cohort say all that this one says."""
+    if own.doubted or own.unwell or is_waiting_for_work(own) or len(board.entries) < ENOUGH:
+        return False
+    proven = gather_evidence(board, own.node, own.candidate, now).proven
+    older = (e for e in proven if e.at <= own.at and e.days >= min(own.days, RECENT_DAYS))
+    return count_distinct_nodes(each for each in older if not each.idle) >= ENOUGH
 
 
 def _pending_reboot_request(said: Iterable[Entry], trial: Trial, now: Timestamp) -> Entry | None:
@@ -188,17 +242,21 @@ def _pending_reboot_request(said: Iterable[Entry], trial: Trial, now: Timestamp)
 
 def _is_redundant_report(board: Board, entry: Entry, now: Timestamp) -> bool:
     """Return whether enough other nodes have reported the same, or nobody has to wait for it."""
-    if entry.said is Said.WORSE:
+    if isinstance(entry, Failed):
         told = (
             e
             for e in board.reports_by_others(entry.node)
-            if e.said is Said.WORSE and e.doubts == entry.doubts
+            if isinstance(e, Failed) and e.doubts == entry.doubts
         )
         parts, like = {*entry.candidate.parts}, entry.candidate.like
         same = (e for e in told if e.candidate.like == like and parts <= {*e.candidate.parts})
-        return count_distinct_nodes(same) >= max(ENOUGH, board.rules.failures)
+        is_settled = not (entry.unwell or entry.retries)
+        return is_settled and count_distinct_nodes(same) >= max(ENOUGH, board.rules.failures)
+    evidence = gather_evidence(board, entry.node, entry.candidate, now)
+    if isinstance(entry, Trying) and (entry.why or entry.doubted):
+        return False
     is_open = board.rules.gate is Gate.OPEN and entry.said is Said.TRYING
-    return is_open or gather_evidence(board, entry.node, entry.candidate, now).loaded >= ENOUGH
+    return is_open or is_unlimited(board.rules, evidence)
 
 
 # --- the report of a rehearsal ------------------------------------------------------------------
@@ -218,7 +276,7 @@ def build_rehearsal_refusal_report(trial: Trial, outlook: Outlook | None) -> Ent
     why = next(filter(None, map(objection_for_change, rows)), "")
     at = trial.refused.at
     digits = short_fingerprint(trial.refused.fingerprint)
-    entry = Entry(node="", said=Said.REFUSED, at=at, candidate=candidate, why=why, boot_set=digits)
+    entry = RehearsalFailed(node="", at=at, candidate=candidate, why=why, boot_set=digits)
     return entry if why else None
 
 
@@ -250,8 +308,8 @@ def _report_sort_key(report: Entry) -> int:
     """Return a report's place in its entry. A fault from elsewhere must not hide a failure."""
     if is_quorum_turn(report):
         return len(_ORDER)
-    is_elsewhere = report.said is Said.TRYING and report.shared
-    said = Said.TRYING if report.soaking else report.said
+    is_elsewhere = isinstance(report, Undecided)
+    said = Said.TRYING if isinstance(report, Soaking) else report.said
     return _ORDER.index(Said.SOUND if is_elsewhere else said)
 
 
@@ -267,13 +325,14 @@ def select_still_valid_reports(
         if failed := failures.get(each.boot_set):
             if report := build_failure_report(trial, failed, each):
                 yield each if replace(report, at=each.at, why=each.why) == each else report
-        elif each.is_stalled and each.at > trial.forgiven_at:
+        elif isinstance(each, Stalled) and each.at > trial.forgiven_at:
             yield _failure_from_stalled_soak(each)
-        elif each.said is Said.SOUND:
-            if is_confirmed_success(each, board.rules, now) and board.size <= CROWDED:
-                yield replace(each, rechecked=each.idle)  # the node no longer watches it
-        elif each.said in {Said.WORSE, Said.REFUSED} and not _is_failure_withdrawn(each, trial):
-            yield replace(each, retries=False)
+        elif isinstance(each, Proven):
+            has_room = board.size <= CROWDED and not _is_spare_success(board, each, now)
+            if has_room and is_confirmed_success(each, board.rules, now):
+                yield replace(each, rechecked=each.idle, unwell=False)  # it is no longer watched
+        elif isinstance(each, Rejected) and not _is_failure_withdrawn(each, trial):
+            yield replace(each, retries=False, unwell=False) if isinstance(each, Failed) else each
 
 
 def _failure_from_stalled_soak(report: Entry) -> Entry:
@@ -282,7 +341,7 @@ def _failure_from_stalled_soak(report: Entry) -> Entry:
     Without a kernel it is a doubt, because such a change comes along with each later one.
     """
     doubts = 0 if find_kernel_part(report.candidate) else 1
-    return replace(report, said=Said.WORSE, soaking=False, boot="", boot_set="", doubts=doubts)
+    return report.as_kind(Failed, boot_set="", doubts=doubts)
 
 
 def _supersedes_report(new: Entry, before: Entry) -> bool:
@@ -320,7 +379,7 @@ def narrow_failure_to_allow_candidate(bad: Entry, wanted: Candidate | None) -> E
     in another boot set, for example with a rebuilt initrd, stays blocked.
     """
     parts = bad.candidate.parts
-    if wanted is None or wanted.parts == parts or bad.said not in {Said.WORSE, Said.REFUSED}:
+    if wanted is None or wanted.parts == parts or not isinstance(bad, Rejected):
         return bad
     rest = tuple(part for part in parts if part not in wanted.parts)
     if rest:

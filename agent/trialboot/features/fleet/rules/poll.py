@@ -3,23 +3,22 @@
 Between two polls, `has_own_entry_changed` returns whether this node has anything new to report.
 """
 
-from collections.abc import Callable, Sequence
+from collections.abc import Callable, Mapping, Sequence
 from dataclasses import dataclass, replace
 from functools import partial
 from typing import ClassVar, Final
 
 from trialboot.core.facts import BootId, Unknown
 from trialboot.core.gate.armed import candidate_if_armed
-from trialboot.core.gate.board import Board, Candidate, Claim, Entry, Permission, Rules
+from trialboot.core.gate.board import Board, Candidate, Claim, NodeFacts, Permission, Rules
+from trialboot.core.gate.entries import Accepted, Entry, Proven, Requested
 from trialboot.core.timestamp import Timestamp, seconds_between
 from trialboot.core.trial.state import Trial
-from trialboot.core.words import Answer, Said
+from trialboot.core.words import Answer
+from trialboot.features.fleet.rules.budget import OVERDUE
 from trialboot.features.fleet.rules.decision import decide_permission, find_waiting_worker_node
 from trialboot.features.fleet.rules.evidence import (
-    find_kernel_part,
     gather_evidence,
-    owes_result,
-    reports_for_change_parts,
 )
 from trialboot.features.fleet.rules.messages import NOTE
 from trialboot.features.fleet.rules.own_entry import (
@@ -40,8 +39,6 @@ from trialboot.features.fleet.rules.recall import (
 
 CONTROL_PLANE: Final = "control plane"
 WORKER: Final = "worker"
-OVERDUE: Final = 900.0
-"""The age of a turn, in seconds, from which others check whether its Node still exists."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -87,26 +84,30 @@ def without_stale_running_boot_set(trial: Trial, boot: BootId) -> Trial:
     return trial if trial.boot == boot else replace(trial, running=None, judged=None)
 
 
-def find_nodes_to_look_up(board: Board, this: ThisNode, now: Timestamp) -> list[str]:
-    """Return the overdue nodes for which this one may be waiting: their Node may be deleted."""
-    reports = (
-        reports_for_change_parts(board, this.wanted.parts)
-        if isinstance(this.wanted, Candidate) and this.second_trial
-        else ()
+def must_list_nodes(board: Board, this: ThisNode, now: Timestamp) -> bool:
+    """Return whether an answer depends on which Nodes are there and Ready. At rest none does."""
+    others = board.reports_by_others(this.node)
+    if isinstance(this.wanted, Candidate):
+        return any(not isinstance(each, Requested) for each in others)
+    overdue = (e for e in others if e.is_under_way and seconds_between(e.at, now) >= OVERDUE)
+    return bool(this.is_control_plane) and any(overdue)
+
+
+def derive_node_facts(
+    board: Board, this: ThisNode, ready: Mapping[str, bool], now: Timestamp
+) -> NodeFacts:
+    """Return what a list of Nodes says about the board's authors. It may lack the newest Nodes.
+
+    To a worker that repeats no trial (`boot.second_trial`), a deleted node stays silent.
+    """
+    others = [e for e in board.entries if e.node != this.node and not e.node.startswith(NOTE)]
+    gone = frozenset(
+        entry.node
+        for entry in (others if this.second_trial or this.is_control_plane else ())
+        if entry.node not in ready and seconds_between(entry.at, now) >= OVERDUE
     )
-    waits = [e for e in reports if _may_end_with_its_node(board, e, now)]
-    if this.is_control_plane:
-        waits += [e for e in board.reports_by_others(this.node) if e.is_under_way]
-    overdue = {e.node for e in waits if seconds_between(e.at, now) >= OVERDUE}
-    return sorted(name for name in overdue if name != this.node and not name.startswith(NOTE))
-
-
-def _may_end_with_its_node(board: Board, report: Entry, now: Timestamp) -> bool:
-    if report.soaking:
-        return seconds_between(report.at, now) >= board.rules.soak
-    if report.said in {Said.WORSE, Said.REFUSED}:
-        return report.retries or not find_kernel_part(report.candidate)
-    return owes_result(board, report)
+    down = frozenset(entry.node for entry in others if not ready.get(entry.node)) - gone
+    return NodeFacts(gone=gone, down=down, count=len(ready))
 
 
 def decide_entry_and_permission(board: Board, this: ThisNode, *, now: Timestamp) -> PollDecision:
@@ -173,14 +174,14 @@ def _decide_candidate_permission(board: Board, this: ThisNode, now: Timestamp) -
 
 
 def _is_reboot_request(report: Entry) -> bool:
-    return report.said is Said.NEXT and not is_report_on_non_trial_reboot(report)
+    return isinstance(report, Requested)
 
 
 def _find_reboot_request(entry: Entry | None) -> Entry | None:
     """Return the reboot request in a node's entry; None if there is none."""
     reports = entry.all_reports if entry else ()
     return next(
-        (each for each in reports if _is_reboot_request(each) and not each.volunteers), None
+        (each for each in reports if isinstance(each, Requested) and not each.volunteers), None
     )
 
 
@@ -202,9 +203,8 @@ def _with_reboot_request(
     if not claims and not this.is_control_plane:  # the control plane's turn ends with the request
         return replace(result, calls=True)
     before = _find_reboot_request(entry)
-    called = Entry(
+    called = Requested(
         node=this.node,
-        said=Said.NEXT,
         at=before.at if before else now,
         candidate=wanted,
         control_plane=bool(this.is_control_plane),
@@ -230,8 +230,8 @@ def _update_offer_to_go_first(
     )
     report = None
     if is_ready and is_needed and not is_leaving:
-        report = own or Entry(node=node, said=Said.NEXT, at=now, candidate=wanted, volunteers=True)
-    elif entry is None or not any(each.volunteers for each in entry.all_reports):
+        report = own or Requested(node=node, at=now, candidate=wanted, volunteers=True)
+    elif entry is None or not any(map(_is_reboot_request, entry.all_reports)):
         return result
     return replace(result, entry=_with_report_replaced(entry, report, _is_reboot_request))
 
@@ -256,9 +256,9 @@ def build_state_for_next_poll(
 
 
 def _backdate_unreported_success(claim: Claim, said: Entry, written: Sequence[Entry]) -> Entry:
-    """Date a success that was never written from its permission: nobody waits for it."""
-    is_new = said.said is Said.SOUND and said not in written
-    return replace(said, at=claim.at, soaking=False) if is_new else said
+    """Date a success that is not on the board from its permission: nobody waits for it."""
+    is_new = isinstance(said, Accepted) and said not in written
+    return said.as_kind(Proven, at=claim.at) if is_new else said
 
 
 # --- between two polls --------------------------------------------------------------------------

@@ -12,12 +12,14 @@ from typing import Final
 
 from trialboot.core.facts import BootId, Unknown
 from trialboot.core.gate.armed import candidate_if_armed, has_fleet_answer_for_candidate
-from trialboot.core.gate.board import Asked, Candidate, Claim, Entry, Membership, Rules
+from trialboot.core.gate.board import Asked, Candidate, Claim, Membership, Rules
+from trialboot.core.gate.entries import Entry, Failed, Proven, Soaking, Trying
 from trialboot.core.timestamp import Timestamp, seconds_between
 from trialboot.core.trial.doubt import first_doubt, open_doubts
 from trialboot.core.trial.probation import why_crashes_block_fleet
 from trialboot.core.trial.state import Trial, is_known_good
-from trialboot.core.words import Answer, Control, Outcome, Phase
+from trialboot.core.words import Answer, Control, Outcome, Phase, short_fingerprint
+from trialboot.features.fleet.rules.evidence import DAY, is_waiting_for_work
 from trialboot.features.fleet.rules.own_entry import LEAVE_LASTS, ThisNode
 from trialboot.features.fleet.rules.poll import CONTROL_PLANE, Looked, has_own_entry_changed
 from trialboot.features.fleet.rules.reservation import Reservation, reservation_time_if_still_valid
@@ -25,7 +27,6 @@ from trialboot.features.fleet.rules.soak import is_watched
 
 SOON, RARELY = 600.0, 3600.0
 """Seconds between two polls while a candidate waits; `RARELY` once it has failed somewhere."""
-DAY: Final = 86400.0
 RECALL_WATCH: Final = 7 * DAY
 """Seconds after its permission for which a node that has accepted a change polls each hour."""
 SHORTEST: Final = 15.0
@@ -105,15 +106,35 @@ def _applicable_poll_intervals(known: LocalFleetState, now: Timestamp) -> Iterat
     if claim and claim.fingerprint == good and seconds_between(claim.at, now) < RECALL_WATCH:
         yield RARELY
     for report in last.entry.all_reports if last and last.entry else ():
-        if last and report.soaking:
+        if last and isinstance(report, Soaking):
             yield _soak_poll_interval(report, last, trial, known.membership.looked_at)
-        elif last and _awaits_load(report, last, claim, now):
+        elif last and (_awaits_load(report, last, claim, now) or _may_go_back(report, trial)):
             yield _idle_poll_interval(report, last, now)
+
+
+def do_others_wait(last: Looked | None) -> bool:
+    """Return whether other nodes may be waiting for this node's next report."""
+    reports = last.entry.all_reports if last and last.entry else ()
+    is_unwell = any(isinstance(each, Failed) and each.unwell for each in reports)
+    return is_unwell or any(
+        e.is_under_way or isinstance(e, Soaking) or is_waiting_for_work(e) for e in reports
+    )
+
+
+def _may_go_back(report: Entry, trial: Trial) -> bool:
+    """Return whether a report is that of a fault in the soak of the known-good."""
+    good = short_fingerprint(trial.known_good.fingerprint) if trial.known_good else None
+    return report.boot_set == good and isinstance(report, Trying | Failed)
 
 
 def _awaits_load(report: Entry, last: Looked, claim: Claim | None, now: Timestamp) -> bool:
     is_current = claim is not None and claim.candidate == report.candidate
-    return report.idle and is_current and is_watched(report, Rules(soak=last.soak), now)
+    return (
+        isinstance(report, Proven)
+        and report.idle
+        and is_current
+        and is_watched(report, Rules(soak=last.soak), now)
+    )
 
 
 def _idle_poll_interval(report: Entry, last: Looked, now: Timestamp) -> float:
@@ -121,7 +142,9 @@ def _idle_poll_interval(report: Entry, last: Looked, now: Timestamp) -> float:
     return min(SOON, max(SHORTEST, last.soak / 3, seconds_between(report.at, now) / 10))
 
 
-def _soak_poll_interval(report: Entry, last: Looked, trial: Trial, looked_at: Timestamp) -> float:
+def _soak_poll_interval(
+    report: Soaking, last: Looked, trial: Trial, looked_at: Timestamp
+) -> float:
     """Return the pause in a soak: up to its end, or growing while it cannot begin or end."""
     if last.boot != trial.boot:
         return 0.0

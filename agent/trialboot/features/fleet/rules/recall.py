@@ -1,4 +1,4 @@
-"""Decides whether the board recalls this node's known-good, and in which order nodes go back.
+"""Decides whether this node gives up its known-good, and in which order nodes go back.
 
 Reboots that try nothing take turns as a change does, but without a soak: 1, 1, 2, 4, 8, then all.
 A node reports them under a part of their own, which concerns no candidate.
@@ -12,27 +12,29 @@ from trialboot.core.gate.board import (
     Board,
     Candidate,
     Claim,
-    Entry,
     Gate,
     Permission,
     Recall,
     Rules,
 )
+from trialboot.core.gate.entries import RETURN, Entry, Failed, Returned, Returning, Stalled, Trying
 from trialboot.core.timestamp import Timestamp, seconds_between
+from trialboot.core.trial.events import Recalled
 from trialboot.core.trial.probation import why_cannot_recall_now
 from trialboot.core.trial.state import Trial
-from trialboot.core.words import Answer, Outcome, Said
-from trialboot.features.fleet.rules.decision import find_recalled_change_part
+from trialboot.core.words import Answer, Outcome, Said, short_fingerprint
 from trialboot.features.fleet.rules.evidence import count_distinct_nodes
 from trialboot.features.fleet.rules.quorum import why_quorum_waits
-from trialboot.features.fleet.rules.settings import matches_recall
+from trialboot.features.fleet.rules.settings import find_recalled_change_part, matches_recall
+from trialboot.features.fleet.rules.trial_report import is_returning_from_soak
 from trialboot.features.fleet.rules.waits import FleetWait
 
 TURN_LASTS: Final = 26 * 3600.0
 """Seconds for which the others wait for a node's return: it may be rebooted only at night."""
 RETURN_COUNTS: Final = 7 * 86400.0
 """Seconds for which a finished return lets more nodes go at once."""
-_RETURN: Final = "return to "
+BAD_SOAK_LASTS: Final = 1800.0
+"""Seconds of trouble after which a soaking node goes back; one more soak if that is less."""
 
 
 def find_recall_of_known_good(rules: Rules, trial: Trial, claim: Claim | None) -> Recall | None:
@@ -45,9 +47,56 @@ def find_recall_of_known_good(rules: Rules, trial: Trial, claim: Claim | None) -
     return Recall(fingerprint=good.fingerprint, part=part) if part else None
 
 
+def find_bad_soak(
+    board: Board, node: str, trial: Trial, now: Timestamp, *, second_trial: bool
+) -> Recall | None:
+    """Return why a node whose soak stays bad goes back; None if it stays.
+
+    Trouble that comes after real work on the change, or a verdict that is only unsure, is too
+    little to blame it. Crashes are left to the probation.
+    """
+    good, soak, verdict = trial.known_good, board.rules.soak, trial.judged
+    if not (good and soak and verdict) or verdict.outcome is Outcome.UNSURE:
+        return None
+    for own in board.reports_by(node):
+        lasted = seconds_between(own.at, now)
+        match own:
+            case Stalled(relapsed=False):
+                lasted, is_first = lasted - soak, not own.doubted
+            case Trying() if own.why and verdict.outcome is Outcome.WORSE:
+                is_first = not own.doubted
+            case Failed() if verdict.outcome is Outcome.WORSE:
+                is_first = own.doubts == 1
+            case _:
+                continue
+        is_current = own.boot_set == short_fingerprint(good.fingerprint)
+        if is_current and lasted >= min(soak, BAD_SOAK_LASTS):
+            in_doubt = is_first and second_trial
+            return Recall(
+                fingerprint=good.fingerprint, part="", trouble=own.why, in_doubt=in_doubt
+            )
+    return None
+
+
+def make_recall_event(recall: Recall, now: Timestamp) -> Recalled:
+    """Return the event that takes a node's known-good back."""
+    why = f"the rollout board says «recall: {recall.part}»"
+    return Recalled(
+        at=now,
+        fingerprint=recall.fingerprint,
+        why=recall.trouble or why,
+        in_soak=bool(recall.trouble),
+        in_doubt=recall.in_doubt,
+    )
+
+
 def why_recall_impossible(trial: Trial, recall: Recall) -> str:
     """Return why a recall cannot take this node off the recalled part; empty if it can."""
-    if trial.previous and matches_recall(recall.part, f"kernel {trial.previous.release}"):
+    if (
+        recall.part
+        and trial.previous
+        and matches_recall(recall.part, f"kernel {trial.previous.release}")
+    ):
         return (
             "the known-good before it has the same kernel"
             if recall.part == f"kernel {trial.previous.release}"
@@ -58,7 +107,7 @@ def why_recall_impossible(trial: Trial, recall: Recall) -> str:
 
 def is_report_on_non_trial_reboot(report: Entry) -> bool:
     """Return whether a report is about a reboot that tries nothing."""
-    return any(part.startswith(_RETURN) for part in report.candidate.parts)
+    return isinstance(report, Returning | Returned)
 
 
 def own_report_on_non_trial_reboot(
@@ -75,7 +124,7 @@ def own_report_on_non_trial_reboot(
         return None
     is_sound = trial.judged is not None and trial.judged.outcome is Outcome.SOUND
     if own.said is Said.NEXT and is_sound and trial.running and not trial.wants_reboot:
-        return replace(own, said=Said.SOUND, at=now)
+        return own.as_kind(Returned, at=now)
     return own
 
 
@@ -87,30 +136,49 @@ def decide_non_trial_reboot_permission(
         return None, None
     if control_plane and (why := why_quorum_waits(board, node)):
         return Permission(answer=Answer.WAIT, why=why), None
-    target = Candidate(parts=(f"{_RETURN}{trial.known_good.release}",), like="")
-    return _decide_return_turn(board, node, target, now, control_plane=control_plane)
+    target = Candidate(parts=(f"{RETURN}{trial.known_good.release}",), like="")
+    is_worse = trial.judged is not None and trial.judged.outcome is Outcome.WORSE
+    unwell = is_worse or any(is_returning_from_soak(trial, each) for each in trial.condemned[-1:])
+    if (
+        not unwell
+        and board.rules.gate is not Gate.OPEN
+        and (cures := find_cures(board, node, now))
+    ):
+        return FleetWait.REQUESTED.answer(cures[0].node), None
+    wanted = Returning(node=node, at=now, candidate=target, unwell=unwell)
+    return _decide_return_turn(board, wanted, control_plane=control_plane)
+
+
+def find_cures(board: Board, node: str, now: Timestamp) -> list[Entry]:
+    """Return the turns of other nodes that are broken until they go back.
+
+    Healthy nodes wait for them, so that kured's gates can open for these alone.
+    """
+    turns = (e for e in board.reports_by_others(node) if isinstance(e, Returning) and e.unwell)
+    return [e for e in turns if _is_report_unexpired(e, now) and e.node not in board.nodes.gone]
 
 
 def _decide_return_turn(
-    board: Board, node: str, target: Candidate, now: Timestamp, *, control_plane: bool
+    board: Board, wanted: Returning, *, control_plane: bool
 ) -> tuple[Permission, Entry | None]:
+    node, target, now = wanted.node, wanted.candidate, wanted.at
     go = Permission(answer=Answer.GO, why="it is this node's turn to reboot")
     own = next(
-        (
-            e
-            for e in board.reports_by(node)
-            if is_report_on_non_trial_reboot(e) and e.said is Said.NEXT
-        ),
+        (e for e in board.reports_by(node) if isinstance(e, Returning)),
         None,
     )
     if own and _is_report_unexpired(own, now):
-        return go, None
+        return go, None if own.unwell == wanted.unwell else replace(own, unwell=wanted.unwell)
     others = [
         e
         for e in board.reports_by_others(node)
         if is_report_on_non_trial_reboot(e) and _is_report_unexpired(e, now)
     ]
-    going = [each for each in others if each.said is Said.NEXT]
+    going = (
+        find_cures(board, node, now)
+        if wanted.unwell
+        else [each for each in others if each.said is Said.NEXT]
+    )
     back = count_distinct_nodes(
         e for e in others if e.said is Said.SOUND and e.candidate == target
     )
@@ -121,7 +189,7 @@ def _decide_return_turn(
         return FleetWait.REQUESTED.answer(going[0].node), None
     if own:
         return FleetWait.TURN_UNUSED.answer(), None
-    return go, Entry(node=node, said=Said.NEXT, at=now, candidate=target)
+    return go, wanted
 
 
 def _is_report_unexpired(report: Entry, now: Timestamp) -> bool:

@@ -11,14 +11,18 @@ from typing import Final
 from trialboot.core.boot_set import Fingerprint
 from trialboot.core.facts import BootId
 from trialboot.core.gate.armed import candidate_if_armed, time_when_candidate_was_armed
+from trialboot.core.gate.board import Permission
 from trialboot.core.timestamp import NEVER, Timestamp, seconds_between
 from trialboot.core.trial.doubt import first_doubt
 from trialboot.core.trial.state import Trial
 from trialboot.core.trial.values import Choice
-from trialboot.core.words import IN_VAIN, Phase
+from trialboot.core.words import IN_VAIN, Answer, Phase
 
 RESERVATION_LASTS: Final = 3600.0
 """Seconds from `may-reboot` to the shutdown, which include a drain."""
+RESERVED: Final = Permission(
+    answer=Answer.GO, why="this node reserved its turn before it went down", claims=True
+)
 MAX_MISSED: Final = 2
 """Reboots with a reservation that may miss the candidate. A lost one-shot is set once more."""
 
@@ -94,6 +98,15 @@ def renew_reservation(
 ) -> Reservation:
     """Return a reservation that is held from now on."""
     return replace(before or _new_reservation(trial, candidate), at=now, is_held=True)
+
+
+def update_reservation(
+    before: Reservation | None, trial: Trial, reserved: Timestamp
+) -> Reservation | None:
+    """Return the record of a node that holds its turn since `reserved`; empty: it does not."""
+    if reserved and (candidate := candidate_if_armed(trial)):
+        return renew_reservation(before, trial, candidate, reserved)
+    return before and release_reservation(before)
 
 
 def release_reservation(before: Reservation) -> Reservation:

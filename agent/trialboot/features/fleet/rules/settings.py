@@ -1,21 +1,26 @@
 """Parses the operator's settings on the board. A mistake is reported, and read conservatively."""
 
 import re
-from collections.abc import Mapping
+from collections.abc import Iterable, Mapping
 from fnmatch import fnmatchcase
 from typing import Final
 
 from trialboot.core.duration import parse_duration
 from trialboot.core.facts import Unknown
-from trialboot.core.gate.board import Gate, Rules
+from trialboot.core.gate.board import Budget, Gate, Rules
+
+SHIPPED_BUDGET: Final = Budget(10, is_percent=True)
+SHIPPED: Final = {"budget": str(SHIPPED_BUDGET), "servers_wait": "1d"}
+"""The settings of a new board. They are no defaults, because released plays would time out."""
 
 _DEFAULT: Final = Rules()
-_SETTINGS: Final = ("gate", "soak", "failures", "first", "recall")
+_SETTINGS: Final = ("gate", "soak", "failures", "first", "recall", *SHIPPED)
 _SOAK_OF_ONE_UNIT: Final = re.compile(r"([0-9]{1,6}) ?([smhd])")
 """The form of releases up to 0.3.0, which allows a space and more digits."""
 _CAREFUL_SOAK: Final = 86400.0
 """Seconds used for an unreadable soak: longer than any useful one, but the rollout continues."""
 _FAILURES: Final = re.compile(r"[1-9][0-9]{0,5}")
+_BUDGET: Final = re.compile(r"([1-9][0-9]{0,5})|([1-9][0-9]?|100) ?%")
 _KINDS: Final = "kernel|firmware|modules?|argument|initrd|no module|no argument"
 _NAME: Final = r"[\w.+~*?-]+"
 _PART: Final = re.compile(rf"kernel {_NAME}( [0-9a-f]{{6,}}| #[0-9].*)?|(?!kernel)({_KINDS}) \S.*")
@@ -33,8 +38,10 @@ _LONGEST_QUOTE: Final = 40
 def parse_rollout_rules(data: Mapping[str, str]) -> tuple[Rules, dict[str, Unknown]]:
     """Return the rules, and the mistakes by their keys."""
     gate = _parse_gate_setting(data.get("gate", Gate.ASKS))
-    soak = _parse_soak_duration(data["soak"]) if "soak" in data else _DEFAULT.soak
+    soak = _parse_duration_setting(data["soak"]) if "soak" in data else _DEFAULT.soak
     failures = _parse_failure_limit(data["failures"]) if "failures" in data else _DEFAULT.failures
+    budget = _parse_budget(data["budget"]) if "budget" in data else None
+    wait = _parse_duration_setting(data["servers_wait"]) if "servers_wait" in data else None
     recall = [*map(_parse_recall_item, split_recall_setting(data.get("recall", "")))]
     unread = next((each for each in recall if isinstance(each, Unknown)), None)
     strange = {key: _describe_unknown_setting(key) for key in data if key not in _SETTINGS}
@@ -46,6 +53,8 @@ def parse_rollout_rules(data: Mapping[str, str]) -> tuple[Rules, dict[str, Unkno
         "soak": soak,
         "failures": failures,
         "recall": unread,
+        "budget": budget,
+        "servers_wait": wait,
         **strange,
     }
     if misspelled:
@@ -57,9 +66,16 @@ def parse_rollout_rules(data: Mapping[str, str]) -> tuple[Rules, dict[str, Unkno
         soak=_CAREFUL_SOAK if isinstance(soak, Unknown) else soak,
         failures=1 if isinstance(failures, Unknown) else failures,
         first=tuple(first),
+        budget=Budget(1) if isinstance(budget, Unknown) else budget,
+        servers_wait=_CAREFUL_SOAK if isinstance(wait, Unknown) else wait,
         recall=tuple(each for each in recall if isinstance(each, str)),
     )
     return rules, {key: value for key, value in found.items() if isinstance(value, Unknown)}
+
+
+def find_missing_settings(rules: Rules) -> dict[str, str]:
+    """Return the settings of a new board that this one lacks."""
+    return {key: text for key, text in SHIPPED.items() if getattr(rules, key) is None}
 
 
 def split_recall_setting(setting: str) -> list[str]:
@@ -77,6 +93,12 @@ def matches_recall(recall: str, part: str) -> bool:
     """Return whether a recall names a part: by its first words, or a release's start."""
     ends = "[ .+~_-]*" if recall.startswith("kernel ") else " *"
     return f"{part} ".startswith(f"{recall} ") or fnmatchcase(f"{part} ", f"{recall}{ends}")
+
+
+def find_recalled_change_part(rules: Rules, parts: Iterable[str]) -> str:
+    """Return the operator's words for the first recalled one of these parts; or empty."""
+    pairs = ((recall, part) for part in parts for recall in rules.recall)
+    return next((recall for recall, part in pairs if matches_recall(recall, part)), "")
 
 
 def _without_decoration(setting: str) -> str:
@@ -112,7 +134,7 @@ def _parse_gate_setting(text: str) -> Gate | Unknown:
         return Unknown(f"{_truncate_and_quote(text)} is none of {', '.join(Gate)}, so nobody goes")
 
 
-def _parse_soak_duration(text: str) -> float | Unknown:
+def _parse_duration_setting(text: str) -> float | Unknown:
     count, duration = 1, text.strip()
     if found := _SOAK_OF_ONE_UNIT.fullmatch(duration):
         count, duration = int(found[1]), f"1{found[2]}"
@@ -128,6 +150,12 @@ def _parse_failure_limit(text: str) -> int | Unknown:
     if not _FAILURES.fullmatch(text.strip()):
         return Unknown(f"{_truncate_and_quote(text)} is not a positive number, so 1 is used")
     return int(text)
+
+
+def _parse_budget(text: str) -> Budget | Unknown:
+    if found := _BUDGET.fullmatch(text.strip()):
+        return Budget(int(found[1] or found[2]), is_percent=not found[1])
+    return Unknown(f"{_truncate_and_quote(text)} is not a budget such as 3 or 10%, so 1 is used")
 
 
 def _parse_recall_item(text: str) -> str | Unknown:

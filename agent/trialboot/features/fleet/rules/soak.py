@@ -8,17 +8,21 @@ from dataclasses import dataclass, replace
 from hashlib import sha256
 from typing import Final
 
-from trialboot.core.gate.board import Board, Entry, Rules
+from trialboot.core.gate.board import Board, Rules
+from trialboot.core.gate.entries import Accepted, Proven, Soaking, Stalled
 from trialboot.core.timestamp import Timestamp, add_seconds, seconds_between
 from trialboot.core.trial.state import Trial, is_known_good
 from trialboot.core.words import Outcome, short_fingerprint
-from trialboot.features.fleet.rules.evidence import find_soak_to_recheck
+from trialboot.features.fleet.rules.evidence import (
+    DAY,
+    RECENT_DAYS,
+    find_following_trial,
+    is_waiting_for_work,
+)
+from trialboot.features.fleet.rules.without_budget import MAX_DAYS
 
-_DAY: Final = 86400.0
-WATCH_LASTS: Final = 15 * _DAY
+WATCH_LASTS: Final = 15 * DAY
 """Seconds for which a success can be taken back. They cover two weekly reboot windows."""
-MAX_DAYS: Final = 6
-"""The days under load that are counted, so that the count is complete within a week."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -34,60 +38,79 @@ class SoakObservation:
 
 
 def advance_soak(
-    report: Entry, trial: Trial, seen: SoakObservation | None, rules: Rules, now: Timestamp
-) -> Entry:
+    report: Accepted, trial: Trial, seen: SoakObservation | None, rules: Rules, now: Timestamp
+) -> Accepted:
     """Return a success after one more poll of its soak; `seen` is None if nothing was observed."""
     if not rules.soak:
-        return replace(report, soaking=False, why="", idle=False)
+        return report.as_kind(Proven, why="", idle=False)
     why = _why_change_not_running(trial) or (seen.out_of_service if seen else "")
-    if seen is None or (why and report.is_stalled):  # a drain does not end a trouble
+    if seen is None or (why and isinstance(report, Stalled)):  # a drain does not end a trouble
         return report
     if why:
-        at = now if report.boot or not report.soaking else report.at
-        return replace(report, soaking=True, boot="", at=at, why=why, days=0)
+        at = report.at if isinstance(report, Soaking) and not report.boot else now
+        return report.as_kind(Soaking, boot="", at=at, why=why, days=0)
     boot = boot_digest(trial)
     if report.boot != boot:
-        return replace(report, soaking=True, boot=boot, at=now, why="", days=0)
+        return report.as_kind(Soaking, boot=boot, at=now, why="", days=0)
     if seconds_between(report.at, now) < rules.soak:
-        return replace(report, soaking=True, why="")
+        return report.as_kind(Soaking, why="")
+    return _end_soak(report, trial, seen, add_seconds(now, -rules.soak))
+
+
+def _end_soak(
+    report: Accepted, trial: Trial, seen: SoakObservation, one_soak_ago: Timestamp
+) -> Accepted:
+    """Return the result of a soak. Both the start and the end of a trouble date it anew."""
     why = seen.trouble if _is_sound(trial) else "its last verdict is not sound"
-    # The time of a trouble that is over does not count as days under load.
-    at = add_seconds(now, -rules.soak) if report.why and not why else report.at
-    return replace(
-        report, at=at, soaking=bool(why), why=why, idle=bool(seen.missing_work) and not why
-    )
+    at = report.at if bool(why) == isinstance(report, Stalled) else one_soak_ago
+    if why:
+        return report.as_kind(Stalled, at=at, why=why)
+    return report.as_kind(Proven, at=at, why="", idle=bool(seen.missing_work), days=0)
 
 
-def is_watched(report: Entry, rules: Rules, now: Timestamp) -> bool:
+def is_watched(report: Accepted, rules: Rules, now: Timestamp) -> bool:
     """Return whether a node still checks its work for a success that it has confirmed."""
     is_recent = seconds_between(report.at, now) < WATCH_LASTS
     return bool(rules.soak and report.boot) and is_recent
 
 
 def watch_success(
-    board: Board, report: Entry, trial: Trial, seen: SoakObservation | None, now: Timestamp
-) -> Entry:
+    board: Board, report: Proven, trial: Trial, seen: SoakObservation | None, now: Timestamp
+) -> Accepted:
     """Return a confirmed success after one more poll.
 
     Trouble takes it back until that is over. An idle one soaks again once its load has come.
     """
     if not is_watched(report, board.rules, now):
-        return replace(report, rechecked=report.idle)
-    if seen is None or seen.out_of_service or _why_change_not_running(trial):
+        return replace(report, rechecked=report.idle, unwell=False)
+    if seen is None or _why_change_not_running(trial):
         return report
-    again = replace(report, soaking=True, idle=False, rechecked=False, days=0)
     if seen.trouble:
-        at = add_seconds(now, -board.rules.soak)  # others wait from the end of a soak on
-        return replace(again, at=at, boot=boot_digest(trial), why=seen.trouble)
-    if seen.missing_work:
-        following = find_soak_to_recheck(board, report)
-        is_due = following and seconds_between(following.at, now) >= board.rules.soak / 2
-        return replace(report, rechecked=True) if is_due else report
-    if report.idle:
-        return replace(again, at=now, boot=boot_digest(trial))
+        at, boot = add_seconds(now, -board.rules.soak), boot_digest(trial)
+        return report.as_kind(
+            Stalled, at=at, boot=boot, why=seen.trouble, relapsed=not report.idle
+        )
+    if report.idle and not (seen.missing_work or seen.out_of_service):
+        return report.as_kind(Soaking, at=now, boot=boot_digest(trial), days=0)
+    is_worse = trial.judged is not None and trial.judged.outcome is Outcome.WORSE
+    report = replace(report, unwell=is_worse and report.days < RECENT_DAYS)
+    if is_waiting_for_work(report):
+        report = replace(report, rechecked=_has_drain_passed_by(board, report, seen, now))
     resets = trial.probation.abrupt_ends if trial.probation else 0  # one may be a power cut
-    days = min(MAX_DAYS, int(seconds_between(report.at, now) / _DAY))
-    return replace(report, days=days) if _is_sound(trial) and resets <= 1 else report
+    days = min(MAX_DAYS, int(seconds_between(report.at, now) / DAY))
+    # Without a budget the days widen a rollout, so only those under load count there.
+    has_worked = board.rules.budget or not seen.missing_work or report.idle
+    is_well = _is_sound(trial) and resets <= 1 and has_worked and not seen.out_of_service
+    return replace(report, days=days) if is_well else report
+
+
+def _has_drain_passed_by(
+    board: Board, report: Proven, seen: SoakObservation, now: Timestamp
+) -> bool:
+    """Return whether the next node's pods have had time to come here. A cordon may last."""
+    following = find_following_trial(board, report)
+    patience = DAY if seen.out_of_service else board.rules.soak / 2
+    return isinstance(following, Accepted) and seconds_between(following.at, now) >= patience
 
 
 def _is_sound(trial: Trial) -> bool:

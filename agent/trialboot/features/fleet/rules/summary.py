@@ -15,6 +15,8 @@ from typing import Any, Final
 from trialboot.core.candidate import Candidate
 from trialboot.core.facts import Unknown
 from trialboot.core.gate.armed import candidate_if_armed, time_when_candidate_was_armed
+from trialboot.core.masking import mask_json
+from trialboot.core.plain_text import shorten
 from trialboot.core.timestamp import NEVER, Timestamp, parse_rfc3339_time
 from trialboot.core.trial.behind import Behind
 from trialboot.core.trial.outlook import Outlook
@@ -91,8 +93,8 @@ def build_node_summary(
     summary = NodeSummary(
         phase=trial.phase,
         known_good=good.release if good else "",
-        failure=why_crashes_block_fleet(trial)[:_LONGEST_REASON],
-        returns=trial.wants_reboot[:_LONGEST_REASON],
+        failure=shorten(why_crashes_block_fleet(trial), _LONGEST_REASON),
+        returns=shorten(trial.wants_reboot, _LONGEST_REASON),
         token=short_fingerprint(sha256(repr(history).encode()).hexdigest()),
         behind_since=behind.since if behind else NEVER,
         behind_reason=str(behind.reason) if behind else "",
@@ -109,7 +111,9 @@ def build_node_summary(
         summary = replace(summary, parts=outlook.parts, like=outlook.like)
     if is_failed_boot_set(trial, change.boot_set):
         failed = {each.fingerprint: each for each in trial.condemned}[change.boot_set.fingerprint]
-        return replace(summary, failure=failed.why[:_LONGEST_REASON], in_doubt=failed.in_doubt)
+        return replace(
+            summary, failure=shorten(failed.why, _LONGEST_REASON), in_doubt=failed.in_doubt
+        )
     if trial.phase not in AT_REST:
         return summary
     is_exempt = is_exempt_from_permission(trial)
@@ -117,7 +121,7 @@ def build_node_summary(
     return replace(
         summary,
         waits=True,
-        held=held[:_LONGEST_REASON],
+        held=shorten(held, _LONGEST_REASON),
         alone=has_lock or is_exempt,
         since=time_when_candidate_was_armed(trial) if candidate_if_armed(trial) else NEVER,
         late=int(late),
@@ -153,7 +157,7 @@ def kernel_release_to_label_value(release: str) -> str:
 def format_summary_annotation(summary: NodeSummary) -> str:
     """Return the value of the annotation: JSON, without the empty fields."""
     filled = {key: value for key, value in asdict(summary).items() if value}
-    return json.dumps(filled, separators=(",", ":"))
+    return json.dumps(mask_json(filled), separators=(",", ":"))
 
 
 def parse_summary(text: str) -> NodeSummary | None:

@@ -6,15 +6,25 @@ from dataclasses import replace
 from typing import Final
 
 from trialboot.core.gate.armed import candidate_if_armed
-from trialboot.core.gate.board import Board, Claim, Entry
-from trialboot.core.timestamp import Timestamp, seconds_between
+from trialboot.core.gate.board import Board, Claim
+from trialboot.core.gate.entries import (
+    Accepted,
+    Entry,
+    Failed,
+    Proven,
+    Rejected,
+    Soaking,
+    Trying,
+    Undecided,
+)
+from trialboot.core.timestamp import NEVER, Timestamp, seconds_between
 from trialboot.core.trial.doubt import first_doubt
 from trialboot.core.trial.probation import why_crashes_block_fleet
 from trialboot.core.trial.state import Trial, summarize_verdict_reasons
 from trialboot.core.trial.values import Condemned
 from trialboot.core.verify.verdict import Verdict
-from trialboot.core.words import Control, Outcome, Phase, Said, short_fingerprint
-from trialboot.features.fleet.rules.evidence import is_confirmed_success
+from trialboot.core.words import Control, Outcome, Phase, short_fingerprint
+from trialboot.features.fleet.rules.evidence import count_doubts, is_confirmed_success
 from trialboot.features.fleet.rules.soak import (
     SoakObservation,
     advance_soak,
@@ -28,17 +38,16 @@ _OF_A_POOL: Final = re.compile(r"daemonset |[0-9]+ of \S+ are allocatable")
 """Matches a verdict's reason that names a DaemonSet, or a resource such as a GPU."""
 
 
-def build_trial_started_report(trial: Trial, claim: Claim) -> Entry:
+def build_trial_started_report(trial: Trial, claim: Claim) -> Trying:
     """Return the report with which a node takes its turn, without the node's name."""
-    doubts = 1 if first_doubt(trial, claim.fingerprint) else 0
-    digits = short_fingerprint(claim.fingerprint)
-    return Entry(
+    doubt = first_doubt(trial, claim.fingerprint)
+    return Trying(
         node="",
-        said=Said.TRYING,
         at=claim.at,
         candidate=claim.candidate,
-        boot_set=digits,
-        doubts=doubts,
+        boot_set=short_fingerprint(claim.fingerprint),
+        doubts=1 if doubt else 0,
+        doubted=doubt.at if doubt else NEVER,
     )
 
 
@@ -64,17 +73,23 @@ def build_trial_result_report(
         return None
     same = (each for each in said if each.boot_set in {"", entry.boot_set})
     before = next((each for each in same if each.candidate == claim.candidate), None)
-    sound = replace(entry, said=Said.SOUND, at=now)
+    sound = entry.as_kind(Soaking, at=now, doubted=_time_of_earlier_doubt(before, trial))
     if crash := why_crashes_block_fleet(trial):
-        return (
-            before if before and _is_final(before) else replace(sound, said=Said.WORSE, why=crash)
-        )
+        return before if _is_final(before) else sound.as_kind(Failed, why=crash, unwell=True)
     report = _build_soak_report(board, before, trial, claim, sound, seen=seen)
-    return report if second_trial or report is None else replace(report, doubts=0)
+    return replace(report, doubts=0) if isinstance(report, Failed) and not second_trial else report
+
+
+def _time_of_earlier_doubt(before: Entry | None, trial: Trial) -> Timestamp:
+    """Return when a blessed change had a doubt. The trial forgets that, and the board does not."""
+    at = before.doubted if isinstance(before, Trying | Accepted) else NEVER
+    if before and count_doubts(before):
+        at = at or before.at
+    return at if at > trial.forgiven_at else NEVER
 
 
 def build_failure_report(trial: Trial, failed: Condemned, entry: Entry) -> Entry | None:
-    """Return the report of a failed trial; None after a recall.
+    """Return the report of a failed trial; None after the operator's recall.
 
     A node that repeats no trial (`boot.second_trial`) reports a fault that may lie elsewhere as
     `trying`, and only while it lasts.
@@ -82,27 +97,33 @@ def build_failure_report(trial: Trial, failed: Condemned, entry: Entry) -> Entry
     doubts = 0
     if first_doubt(trial, failed.fingerprint):
         doubts = 1 if failed.in_doubt else 2
-    if failed.recalled or (failed.control is Control.OVER and not doubts):
+    if (failed.recalled and not failed.in_soak) or (failed.control is Control.OVER and not doubts):
         return None
-    is_open = failed.control in {Control.DOUBTED, Control.ELSEWHERE} and not doubts
-    return Entry(
-        node=entry.node,
-        said=Said.TRYING if is_open else Said.WORSE,
-        at=failed.at,
-        candidate=entry.candidate,
-        why=failed.why,
-        boot_set=short_fingerprint(failed.fingerprint),
-        unless=entry.unless,
+    digits = short_fingerprint(failed.fingerprint)
+    about = entry.as_kind(Rejected, at=failed.at, why=failed.why, boot_set=digits)
+    if failed.control in {Control.DOUBTED, Control.ELSEWHERE} and not doubts:
+        return about.as_kind(Undecided) if failed.is_shared else about.as_kind(Trying)
+    is_last = failed in trial.condemned[-1:]
+    return about.as_kind(
+        Failed,
         shared=failed.is_shared,
         doubts=doubts,
         local=bool(doubts) and any(map(_OF_A_POOL.match, failed.reasons[:1])),
         retries=failed.in_doubt and _can_retry(trial, failed),
+        unwell=is_last
+        and (trial.phase is Phase.CONDEMNED or is_returning_from_soak(trial, failed)),
     )
+
+
+def is_returning_from_soak(trial: Trial, failed: Condemned) -> bool:
+    """Return whether a node that has given a change up in its soak has yet to come back."""
+    return failed.in_soak and bool(trial.wants_reboot) and trial.probation is None
 
 
 def _can_retry(trial: Trial, doubt: Condemned) -> bool:
     """Return whether a node is on its way to the second trial of a boot set."""
-    if trial.hold or trial.refused or trial.phase in {Phase.STEADY, Phase.STRANDED}:
+    has_moved_on = trial.phase is Phase.STEADY and not (doubt.in_soak and doubt in trial.condemned)
+    if trial.hold or trial.refused or has_moved_on or trial.phase is Phase.STRANDED:
         return False
     return trial.candidate is None or trial.candidate.boot_set.fingerprint == doubt.fingerprint
 
@@ -140,7 +161,7 @@ def _build_soak_report(
     before: Entry | None,
     trial: Trial,
     claim: Claim,
-    sound: Entry,
+    sound: Soaking,
     *,
     seen: SoakObservation | None,
 ) -> Entry | None:
@@ -148,9 +169,9 @@ def _build_soak_report(
     now, rules = sound.at, board.rules
     runs = trial.running and trial.running.boot_set.fingerprint == claim.fingerprint
     verdict = trial.judged if runs else None
-    success = before if before and before.said is Said.SOUND else None
+    success = replace(before, doubted=sound.doubted) if isinstance(before, Accepted) else None
     broke = (
-        before if before and not success and (before.said is Said.WORSE or before.why) else None
+        before if before and not success and (isinstance(before, Failed) or before.why) else None
     )
     if broke and verdict and verdict.outcome is Outcome.SOUND:
         broke = None
@@ -159,25 +180,27 @@ def _build_soak_report(
     ):
         return None  # «retry» has withdrawn the trouble, although it lasts
     is_fresh = seconds_between(before.at if before else claim.at, now) < rules.soak
-    is_open = success and (success.soaking or (success.idle and is_watched(success, rules, now)))
+    is_idle = isinstance(success, Proven) and success.idle and is_watched(success, rules, now)
+    is_open = is_idle or isinstance(success, Soaking)
     if verdict and verdict.outcome is Outcome.WORSE and (broke or is_fresh or is_open):
         return _build_worse_report(broke, verdict, sound)
     if broke:
         return broke
-    if success and is_confirmed_success(success, rules, now):
+    if isinstance(success, Proven) and is_confirmed_success(success, rules, now):
         return watch_success(board, success, trial, seen, now)
-    return advance_soak(success or replace(sound, soaking=True), trial, seen, rules, now)
+    return advance_soak(success or sound, trial, seen, rules, now)
 
 
-def _build_worse_report(before: Entry | None, verdict: Verdict, sound: Entry) -> Entry:
+def _build_worse_report(before: Entry | None, verdict: Verdict, sound: Soaking) -> Entry:
     """Return the report of a worse verdict in a soak. Only stronger evidence replaces one."""
     why = summarize_verdict_reasons(verdict)
     if verdict.elsewhere:
-        return before or replace(sound, said=Said.TRYING, why=why)
-    if before and (_is_final(before) or (before.doubts and verdict.in_doubt)):
+        return before or sound.as_kind(Trying, why=why)
+    if before and (_is_final(before) or (count_doubts(before) and verdict.in_doubt)):
         return before
-    return replace(sound, said=Said.WORSE, why=why, doubts=int(verdict.in_doubt))
+    doubts = 1 + bool(sound.doubted) if verdict.in_doubt else 0
+    return sound.as_kind(Failed, why=why, doubts=doubts, unwell=True)
 
 
-def _is_final(report: Entry) -> bool:
-    return report.said is Said.WORSE and not report.doubts
+def _is_final(report: Entry | None) -> bool:
+    return isinstance(report, Failed) and not report.doubts

@@ -1,6 +1,7 @@
 """Lists each reason for which the board makes a node wait, with its sentence."""
 
 from enum import Enum
+from fnmatch import fnmatchcase
 
 from trialboot.core.gate.board import Permission
 from trialboot.core.words import Answer
@@ -22,6 +23,9 @@ class FleetWait(Enum):
     SOAK = "{node} has just proven it, and its soak time has not passed"
     STALLED = "{node} cannot confirm its soak: {why}"
     SILENT = "{node} is silent: it has not confirmed its soak, and may hang"
+    NOT_BACK = "{node} is silent: it is not back from its trial, and may hang"
+    BUDGET = "the budget is in use by {node}: {why}"
+    MAJORITY = "most of the control plane waits until it has run for «servers_wait» on {node}"
     RECHECK = "{node} soaked without load, and has not reported since the next node's reboot"
     SECOND_TRIAL = "{node} is to try it a second time: {why}"
     PAUSE = "its trial on {node} ended in doubt less than an hour ago: {why}"
@@ -32,6 +36,10 @@ class FleetWait(Enum):
     def describe(self, node: str = "", why: str = "") -> str:
         """Return the sentence."""
         return self.value.format(node=node, why=why).removesuffix(": ")
+
+    def matches(self, sentence: str) -> bool:
+        """Return whether a sentence gives this reason."""
+        return fnmatchcase(sentence, self.describe("*", "*"))
 
     def answer(self, node: str = "", why: str = "") -> Permission:
         """Return the answer `wait` for this reason."""

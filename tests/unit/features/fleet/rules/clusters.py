@@ -3,10 +3,11 @@
 from dataclasses import replace
 from typing import Any, NamedTuple
 
-from tests.unit.features.fleet.rules.samples import at, says
-from trialboot.core.gate.board import Entry
+from tests.unit.features.fleet.rules.samples import altered, at, says
+from trialboot.core.gate.entries import Entry
 from trialboot.core.words import Phase, Said
 from trialboot.features.fleet.rules.messages import entry_key, serialize_entry
+from trialboot.features.fleet.rules.settings import SHIPPED
 from trialboot.features.fleet.rules.summary import (
     RETRY,
     SUMMARY,
@@ -63,7 +64,7 @@ def node(
 
 
 def report(name: str, said: Said, minute: int, part: str = PART, **more: Any) -> Entry:
-    return replace(says(name, said, minute, part), **more)
+    return altered(says(name, said, minute, part), **more)
 
 
 def data(*entries: Entry, **settings: str) -> dict[str, str]:
@@ -74,6 +75,7 @@ def soaking(name: str, minute: int, why: str = "") -> Entry:
     return report(name, Said.SOUND, minute, soaking=True, boot="b", why=why)
 
 
+LONG_AGO = "2025-12-22T00:00:00Z"
 WAITERS = [node("w2", ARMED), node("w3", ARMED)]
 TRYING = node("w1", ON_TRIAL, "TrialRunning", f"first boot of {NEW}", kernel=NEW)
 FAILURE = report("w1", Said.WORSE, 50, why=REFUSED)
@@ -157,5 +159,17 @@ SAMPLES = {
             *(node(f"x{n:03}", ARMED) for n in range(180)),
         ],
         data(*(report(f"w{n}", Said.SOUND, n) for n in range(1, 17))),
+    ),
+    "budget_in_use": Sample(
+        [TRYING, *WAITERS, node("w4", BLESSED), node("w5", BLESSED, ready=False)],
+        data(
+            report("w1", Said.TRYING, 58),
+            *(report(n, Said.SOUND, 5) for n in ("w4", "w5")),
+            **SHIPPED,
+        ),
+    ),
+    "budget_too_small": Sample(
+        [node("w1", BLESSED), *(node(f"w{n}", replace(ARMED, since=LONG_AGO)) for n in (2, 3, 4))],
+        data(report("w1", Said.SOUND, 0, at=LONG_AGO), **SHIPPED),
     ),
 }

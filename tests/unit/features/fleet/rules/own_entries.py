@@ -3,8 +3,9 @@
 from dataclasses import replace
 
 from tests.unit.core.trial import samples as trials
-from tests.unit.features.fleet.rules.samples import NEW, at, says
-from trialboot.core.gate.board import ENOUGH, Claim, Entry
+from tests.unit.features.fleet.rules.samples import NEW, altered, at, says
+from trialboot.core.gate.board import ENOUGH, Claim
+from trialboot.core.gate.entries import Entry
 from trialboot.core.words import Said, short_fingerprint
 
 CLAIM = Claim(fingerprint=trials.NEW.boot_set.fingerprint, candidate=NEW, at=at(10))
@@ -16,7 +17,7 @@ def mine(said: Said, minute: int = 0, *parts: str) -> Entry:
 
 
 def soaking(minute: int) -> Entry:
-    return replace(mine(Said.SOUND, minute), soaking=True)
+    return altered(mine(Said.SOUND, minute), soaking=True)
 
 
 TRYING, SOUND = mine(Said.TRYING, 10), mine(Said.SOUND, 20)

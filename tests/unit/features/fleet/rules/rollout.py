@@ -15,8 +15,9 @@ from typing import Final, NamedTuple, TypeAlias
 
 from tests.unit.core.trial import samples as trials
 from tests.unit.core.trial.flat import flat_replace
-from tests.unit.features.fleet.rules.samples import FIRMWARE, NEW, at
-from trialboot.core.gate.board import Board, Candidate, Claim, Entry, Permission, Rules
+from tests.unit.features.fleet.rules.samples import FIRMWARE, NEW, at, make_entry
+from trialboot.core.gate.board import Board, Candidate, Claim, Permission, Rules
+from trialboot.core.gate.entries import Entry
 from trialboot.core.trial.state import Trial
 from trialboot.core.words import Said
 from trialboot.features.fleet.rules.decision import decide_permission
@@ -215,7 +216,7 @@ class Rollout:
 
     def _entries(self, number: int, rows: tuple[Words, ...]) -> Iterator[Entry]:
         for each in rows:
-            yield Entry(
+            yield make_entry(
                 node=str(number),
                 said=each.said,
                 at=NOW if each.fresh else LONG_AGO,
@@ -268,7 +269,7 @@ def _words(entry: Entry | None) -> tuple[Words, ...]:
             each.at == NOW,
             replace(each.candidate, like=NEW.like),
             each.boot_set,
-            each.unless,
+            each.to_stored_form().unless,
         )
         for each in (entry.all_reports if entry else ())
     )

@@ -1,6 +1,7 @@
 """Entries and boards for the tests of the fleet, with times as minutes of one day."""
 
-from trialboot.core.gate.board import Board, Candidate, Entry, Rules
+from trialboot.core.gate.board import Board, Candidate, Rules
+from trialboot.core.gate.entries import Entry, StoredEntry
 from trialboot.core.words import Said
 
 KERNEL, FIRMWARE = "kernel 2", "firmware ice 2"
@@ -11,10 +12,24 @@ def at(minute: int) -> str:
     return f"2026-01-01T{minute // 60:02}:{minute % 60:02}:00Z"
 
 
+def make_entry(**flat) -> Entry:
+    """Return the report with this flat form. A value that its kind does not have is an error."""
+    stored = StoredEntry(**flat)
+    entry = Entry.from_stored_form(stored)
+    assert entry.to_stored_form() == stored
+    return entry
+
+
+def altered(entry: Entry, **flat) -> Entry:
+    """Return a report with other values in its flat form, which may make it another kind."""
+    stored = entry.to_stored_form()
+    return make_entry(**{name: getattr(stored, name) for name in stored.__slots__} | flat)
+
+
 def says(node: str, said: Said, minute: int = 0, *parts: str, like: str = "ice") -> Entry:
     """Give what a node says; of the new kernel if no parts are named."""
     candidate = Candidate(parts=parts or NEW.parts, like=like)
-    return Entry(node=node, said=said, at=at(minute), candidate=candidate)
+    return make_entry(node=node, said=said, at=at(minute), candidate=candidate)
 
 
 def board(*entries: Entry, rules: Rules | None = None) -> Board:

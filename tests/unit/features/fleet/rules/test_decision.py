@@ -4,9 +4,19 @@ from dataclasses import replace
 
 import pytest
 
-from tests.unit.features.fleet.rules.samples import FIRMWARE, KERNEL, NEW, at, board, says
+from tests.unit.features.fleet.rules.samples import (
+    FIRMWARE,
+    KERNEL,
+    NEW,
+    altered,
+    at,
+    board,
+    make_entry,
+    says,
+)
 from trialboot.core.facts import Unknown
-from trialboot.core.gate.board import ANY, ENOUGH, Candidate, Entry, Gate, Permission, Rules
+from trialboot.core.gate.board import ENOUGH, Candidate, Gate, Permission, Rules
+from trialboot.core.gate.entries import ANY, Entry
 from trialboot.core.words import Answer, Said
 from trialboot.features.fleet.rules.decision import (
     decide_permission,
@@ -71,7 +81,7 @@ def test_node_claims_first_turn_on_empty_board() -> None:
 
 
 def test_node_waits_while_first_node_is_on_trial() -> None:
-    assert answer(says("a", Said.TRYING)) == wait("a tries it first")
+    assert answer(says("a", Said.TRYING, 590)) == wait("a tries it first")
 
 
 def test_success_permits_next_node_only_after_soak_time() -> None:
@@ -82,7 +92,7 @@ def test_success_permits_next_node_only_after_soak_time() -> None:
 
 
 def test_concurrent_trials_are_limited_to_number_of_successes() -> None:
-    trying = [says(f"trying-{n}", Said.TRYING) for n in range(3)]
+    trying = [says(f"trying-{n}", Said.TRYING, 590) for n in range(3)]
     assert answer(*proofs(4), *trying).is_granted
     assert answer(*proofs(3), *trying) == wait("trying-0 tries it first")
 
@@ -90,13 +100,13 @@ def test_concurrent_trials_are_limited_to_number_of_successes() -> None:
 def test_each_cohort_starts_with_a_single_node() -> None:
     elsewhere = proofs(ENOUGH + 1, like="mlx5")
     assert answer(*elsewhere) == turn("proven by 17: this node is next")
-    assert answer(*elsewhere, says("a", Said.TRYING)) == wait("a tries it first")
-    assert answer(*elsewhere, says("a", Said.TRYING, like="mlx5")).claims
+    assert answer(*elsewhere, says("a", Said.TRYING, 590)) == wait("a tries it first")
+    assert answer(*elsewhere, says("a", Said.TRYING, 590, like="mlx5")).claims
 
 
 def test_success_is_counted_only_if_it_covers_all_parts_of_candidate() -> None:
     firmware = [says(f"{n}", Said.SOUND, 0, FIRMWARE) for n in range(ENOUGH)]
-    kernel = says("other", Said.TRYING, like="mlx5")
+    kernel = says("other", Said.TRYING, 590, like="mlx5")
     assert answer(*firmware, candidate=BOTH) == turn("this node tries it first")
     assert answer(*firmware, kernel, candidate=BOTH) == wait("other tries it first")
     assert answer(says("a", Said.SOUND, 0, FIRMWARE, KERNEL)).why == (
@@ -105,7 +115,7 @@ def test_success_is_counted_only_if_it_covers_all_parts_of_candidate() -> None:
 
 
 def test_first_node_of_cohort_gets_turn_even_if_its_change_has_extra_part() -> None:
-    busy = [says(f"busy-{n}", Said.TRYING, like="mlx5") for n in range(3)]
+    busy = [says(f"busy-{n}", Said.TRYING, 590, like="mlx5") for n in range(3)]
     assert answer(*proofs(4, like="mlx5"), *busy, candidate=BOTH).claims
 
 
@@ -115,7 +125,7 @@ def test_entries_for_unrelated_changes_are_ignored() -> None:
 
 
 def test_node_is_not_blocked_by_its_own_trial_or_success_entry() -> None:
-    assert answer(says("me", Said.TRYING)).claims
+    assert answer(says("me", Said.TRYING, 590)).claims
     assert answer(says("me", Said.SOUND, 599)).claims
     assert answer(*proofs(ENOUGH - 1), says("me", Said.SOUND)).claims
 
@@ -160,10 +170,10 @@ def test_node_does_not_retry_its_own_failed_change() -> None:
 
 
 def test_entry_with_unknown_candidate_matches_every_change() -> None:
-    unread = Entry(node="a", said=Said.TRYING, at="", candidate=ANY)
+    unread = make_entry(node="a", said=Said.TRYING, at="", candidate=ANY)
     assert answer(unread) == wait("a may be trying it: its entry does not say what it tries")
     assert answer(*proofs(2), unread).claims
-    assert answer(replace(unread, said=Said.WORSE), *proofs(2)).answer is Answer.FAILED
+    assert answer(altered(unread, said=Said.WORSE), *proofs(2)).answer is Answer.FAILED
 
 
 def test_handwritten_note_without_cohort_can_block_but_not_fully_prove_a_change() -> None:

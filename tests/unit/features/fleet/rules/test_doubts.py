@@ -7,10 +7,11 @@ import pytest
 from tests.unit.core.trial import samples as trials
 from tests.unit.core.trial.flat import flat_replace
 from tests.unit.core.verify.cluster_views import pod, view
-from tests.unit.features.fleet.rules.nodes import BLESSED, CLAIM, CRASHED, this_node, waiting_node
+from tests.unit.features.fleet.rules.nodes import BLESSED, CLAIM, CRASHED, this_node
 from tests.unit.features.fleet.rules.own_entries import TRYING, mine, others
-from tests.unit.features.fleet.rules.samples import FIRMWARE, KERNEL, NEW, at, board, says
-from trialboot.core.gate.board import ENOUGH, Candidate, Entry, NodeFacts
+from tests.unit.features.fleet.rules.samples import FIRMWARE, KERNEL, NEW, altered, at, board, says
+from trialboot.core.gate.board import ENOUGH, Candidate, NodeFacts
+from trialboot.core.gate.entries import Entry, Soaking, Trying
 from trialboot.core.trial.state import Trial
 from trialboot.core.trial.values import Comparison, Hold
 from trialboot.core.verify.cluster_checks import find_resource_shortfalls
@@ -22,7 +23,6 @@ from trialboot.features.fleet.rules.own_entry import (
     build_entry_for_permitted_trial,
     build_own_entry,
 )
-from trialboot.features.fleet.rules.poll import find_nodes_to_look_up
 from trialboot.features.fleet.rules.poll_times import why_keep_fleetlock_slot
 from trialboot.features.fleet.rules.reservation import is_second_trial_armed
 
@@ -91,7 +91,7 @@ def test_answer_after_doubts(entries: list[Entry], expected: Answer) -> None:
 
 
 @pytest.mark.parametrize(
-    "turn", [says("a", Said.TRYING), replace(says("a", Said.SOUND), soaking=True)]
+    "turn", [says("a", Said.TRYING), altered(says("a", Said.SOUND), soaking=True)]
 )
 def test_silent_turn_passes_on_only_with_its_node_and_only_once(turn: Entry) -> None:
     assert answer(turn, now=NEXT_YEAR) is WAIT
@@ -100,7 +100,8 @@ def test_silent_turn_passes_on_only_with_its_node_and_only_once(turn: Entry) -> 
     assert (
         answer(turn, replace(turn, node="b"), gone="ab", wants=replace(NEW, like="gpu")) is FAILED
     )
-    assert answer(replace(turn, doubts=1), gone="a") is FAILED
+    assert answer(turn.as_kind(Trying, doubts=1), gone="a") is FAILED
+    assert answer(turn.as_kind(Soaking, doubted=at(0)), gone="a") is FAILED
 
 
 def test_second_trial_passes_on_if_its_node_is_gone_or_never_rebooted() -> None:
@@ -123,22 +124,6 @@ def test_failure_does_not_hold_back_later_kernels_for_ever(
     assert answer(says("a", Said.WORSE, 0, *failed), gone=gone, wants=wants) is expected
 
 
-def test_only_overdue_nodes_that_hold_this_one_are_looked_up() -> None:
-    found = board(
-        says("a", Said.TRYING),
-        retrying("b"),
-        replace(says("c", Said.SOUND), soaking=True),
-        says("fresh", Said.TRYING, 590),
-        says("proven", Said.SOUND),
-        says("failed", Said.WORSE),
-        says("note.x", Said.TRYING),
-        says("other", Said.TRYING, 0, "kernel 3"),
-    )
-    assert find_nodes_to_look_up(found, waiting_node(), NOW) == ["a", "b", "c"]
-    server = waiting_node(is_control_plane=True, second_trial=False)
-    assert find_nodes_to_look_up(found, server, NOW) == ["a", "other"]
-
-
 @pytest.mark.parametrize(
     ("trial", "retries"),
     [
@@ -158,12 +143,12 @@ def test_node_reports_whether_it_will_try_again(trial: Trial, *, retries: bool) 
 
 def test_second_trial_carries_the_first_doubt_and_its_failure_lasts() -> None:
     claim = replace(CLAIM, at=at(90))
-    trying = replace(TRYING, at=at(90), doubts=1)
+    trying = replace(TRYING, at=at(90), doubts=1, doubted=at(15))
     assert build_entry_for_permitted_trial(board(DOUBT), this_node(AGAIN), claim) == trying
     assert build_own_entry(board(trying), this_node(AGAIN, claim=claim), now=NOW) == DOUBT
     second = replace(FIRST, at=at(95), in_doubt=False, comparison=Comparison(result=Control.OVER))
     failed = this_node(replace(PAUSED, forgiven=(FIRST,), condemned=(second,)), claim=claim)
-    assert build_own_entry(board(trying), failed, now=NOW) == replace(
+    assert build_own_entry(board(trying), failed, now=NOW) == altered(
         DOUBT, at=at(95), doubts=2, retries=False, shared=True
     )
 
@@ -213,7 +198,7 @@ def test_doubt_outlasts_the_claim_and_the_record_of_its_trial() -> None:
 def test_second_permission_holds_the_turn_until_its_reboot() -> None:
     this = this_node(AGAIN, claim=replace(CLAIM, at=at(599)))
     assert build_own_entry(board(DOUBT), this, now=NOW) == replace(
-        mine(Said.TRYING, 599), doubts=1
+        mine(Said.TRYING, 599), doubts=1, doubted=at(15)
     )
 
 
@@ -221,7 +206,7 @@ def test_first_doubt_about_an_outage_ends_the_turn() -> None:
     trial = replace(
         PAUSED, condemned=(replace(FIRST, comparison=Comparison(result=Control.ELSEWHERE)),)
     )
-    assert build_own_entry(board(TRYING), this_node(trial), now=NOW) == replace(DOUBT, shared=True)
+    assert build_own_entry(board(TRYING), this_node(trial), now=NOW) == altered(DOUBT, shared=True)
 
 
 def test_proof_is_reported_however_many_doubts_there_are() -> None:

@@ -15,7 +15,7 @@ from tests.unit.features.fleet.rules.nodes import (
     this_node,
 )
 from tests.unit.features.fleet.rules.own_entries import SOUND, TRYING, mine, others, soaking
-from tests.unit.features.fleet.rules.samples import FIRMWARE, KERNEL, NEW, at, board, says
+from tests.unit.features.fleet.rules.samples import FIRMWARE, KERNEL, NEW, altered, at, board, says
 from trialboot.core.gate.board import Rules
 from trialboot.core.words import Phase, Said
 from trialboot.features.fleet.rules.own_entry import build_own_entry, merge_reports_into_entry
@@ -77,7 +77,7 @@ def test_idle_success_owes_no_recheck_once_the_node_has_moved_on():
 
 @pytest.mark.parametrize(("part", "doubts"), [(KERNEL, 0), (FIRMWARE, 1)])
 def test_stalled_soak_that_was_left_becomes_a_failure_or_a_doubt(part, doubts):
-    stalled = replace(mine(Said.SOUND, 20, part), soaking=True, boot="b", why="no pods")
+    stalled = altered(mine(Said.SOUND, 20, part), soaking=True, boot="b", why="no pods")
     assert entry_after(stalled) == replace(
         says("me", Said.WORSE, 20, part), why="no pods", doubts=doubts
     )

@@ -6,7 +6,8 @@ import pytest
 
 from tests.unit.features.fleet.rules.nodes import waiting_node
 from tests.unit.features.fleet.rules.samples import NEW, at, board, says
-from trialboot.core.gate.board import Entry, Rules
+from trialboot.core.gate.board import Rules
+from trialboot.core.gate.entries import Entry
 from trialboot.core.words import Said
 from trialboot.features.fleet.rules.decision import decide_permission
 from trialboot.features.fleet.rules.messages import parse_board, serialize_entry

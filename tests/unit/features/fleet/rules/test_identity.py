@@ -6,9 +6,10 @@ import pytest
 
 from tests.unit.core.nextboot.snapshots import BEFORE, NEXT, TREE, USE
 from tests.unit.core.verify.samples import contract
+from tests.unit.features.fleet.rules.samples import make_entry
 from trialboot.core.facts import Package, Unknown
 from trialboot.core.file_tree import Tree
-from trialboot.core.gate.board import Candidate, Entry
+from trialboot.core.gate.board import Candidate
 from trialboot.core.nextboot.compare import list_boot_changes
 from trialboot.core.nextboot.facts import Interface, ModuleFile
 from trialboot.core.nextboot.snapshot import BootDetail
@@ -166,7 +167,7 @@ def test_largest_candidate_is_printable_and_fits_in_board_entry() -> None:
     assert len(found) == 24
     assert all(part.isprintable() for part in found)
     assert sum(ROOM.values()) <= MAX_PARTS_BYTES
-    entry = Entry(
+    entry = make_entry(
         node="a",
         said=Said.SOUND,
         at="2026-01-01T00:00:00Z",

@@ -7,8 +7,10 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
+from tests.unit.features.fleet.rules.samples import make_entry
 from trialboot.core.facts import Unknown
-from trialboot.core.gate.board import ANY, Board, Candidate, Entry, Gate, Rules
+from trialboot.core.gate.board import Board, Candidate, Gate, Rules
+from trialboot.core.gate.entries import ANY, Entry
 from trialboot.core.words import Said
 from trialboot.features.fleet.rules.messages import (
     MAX_BYTES,
@@ -21,7 +23,7 @@ KERNEL = "kernel 5.15.0-72-generic #79-Ubuntu SMP Wed Apr 19 08:22:18 UTC 2023"
 FIRMWARE = "firmware bnx2x/bnx2x-e2-7.13.21.0.fw 505c6d608bf4"
 CANDIDATE = Candidate(parts=(FIRMWARE, KERNEL), like="3f9c0b1d22ae")
 AT = "2026-12-18T18:31:10Z"
-FAILED = Entry(
+FAILED = make_entry(
     node="worker-1",
     said=Said.WORSE,
     at=AT,
@@ -146,7 +148,7 @@ def test_timestamps_are_converted_to_utc_or_dropped_if_invalid(at: str, read: st
 )
 def test_malformed_entry_is_treated_as_running_trial_of_any_change(text: str) -> None:
     read = board(node__a=text, node__b=serialize_entry(FAILED))
-    assert read.entries[0] == Entry(node="a", said=Said.TRYING, at="", candidate=ANY)
+    assert read.entries[0] == make_entry(node="a", said=Said.TRYING, at="", candidate=ANY)
     assert read.entries[1].said is Said.WORSE
     assert len(read.unread) == 1
     assert read.unread[0].startswith("node.a: ")
@@ -163,7 +165,7 @@ def test_many_malformed_entries_parse_quickly_with_capped_error_list() -> None:
 
 def test_oversized_entry_is_truncated_to_size_limit() -> None:
     parts = tuple(f'{n:03} «ü"\\»' * 20 for n in range(100))
-    long = Entry(
+    long = make_entry(
         node="a",
         said=Said.WORSE,
         at=AT,
@@ -188,7 +190,7 @@ def test_arbitrary_board_data_parses_without_losing_entries(data: dict[str, str]
 
 WORDS = st.text(st.characters(categories=("L", "N", "P", "S")), min_size=1, max_size=30)
 ENTRIES = st.builds(
-    Entry,
+    make_entry,
     node=WORDS,
     said=st.sampled_from(Said),
     at=st.datetimes().map(lambda time: f"{time.replace(microsecond=0).isoformat()}Z"),

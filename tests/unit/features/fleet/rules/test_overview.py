@@ -23,7 +23,7 @@ from tests.unit.features.fleet.rules.clusters import (
     soaking,
 )
 from tests.unit.features.fleet.rules.samples import at
-from trialboot.core.gate.board import Entry
+from trialboot.core.gate.entries import Entry
 from trialboot.core.words import Phase, Said
 from trialboot.features.fleet.rules.cluster_nodes import ClusterNode, parse_node
 from trialboot.features.fleet.rules.messages import parse_board
@@ -33,6 +33,12 @@ from trialboot.features.fleet.rules.overview import (
     derive_node_statuses,
     find_unmatched_settings,
     summarize_changes,
+    with_node_facts,
+)
+from trialboot.features.fleet.rules.pace import (
+    count_nodes_left_behind,
+    find_next_nodes,
+    find_users_of_budget,
 )
 
 
@@ -55,6 +61,8 @@ def standing(found: dict[str, Any], *entries: Entry, **settings: str) -> NodeRol
         "nobody_has_rebooted": "waiting, cleared, held",
         "without_a_board": "trying, cleared, cleared",
         "first_trial": "trying, waiting, waiting",
+        "budget_in_use": "trying, waiting, waiting, steady, steady",
+        "budget_too_small": "steady, cleared, cleared, cleared",
         "soak": "soaking, waiting, waiting",
         "silent": "silent, waiting, waiting",
         "stalled": "stalled, waiting, waiting",
@@ -81,7 +89,8 @@ def test_waiting_node_shows_end_time_only_for_time_based_waits(name: str, until:
 
 def test_node_configured_to_go_late_is_shown_with_end_of_its_delay() -> None:
     late = node("w2", replace(ARMED, late=7200, since=at(30)))
-    assert standing(late, report("w1", Said.SOUND, 10)).until == at(130)
+    proven = Sample([node("w1", BLESSED), late], data(report("w1", Said.SOUND, 10)))
+    assert read(proven)[0][1].until == at(130)
     assert standing(late).until == at(150)
 
 
@@ -166,3 +175,19 @@ def test_settings_that_match_nothing_are_named() -> None:
 def test_rollback_after_a_doubt_is_not_shown_as_a_failure() -> None:
     summary = replace(RECOVERED, phase=Phase.CONDEMNED, in_doubt=True)
     assert standing(node("w1", summary, "TrialFailed")).stage == "in doubt"
+
+
+@pytest.mark.parametrize(
+    ("name", "users", "following", "late"),
+    [
+        ("budget_in_use", {"w1": "trying", "w5": "silent"}, ["w2", "w3"], 0),
+        ("budget_too_small", {}, ["w2", "w3", "w4"], 3),
+        ("failed", {}, [], 0),
+    ],
+)
+def test_who_uses_the_budget_and_who_is_next(name, users, following, late):
+    found, board = read(SAMPLES[name])[0], parse_board(SAMPLES[name].board, "1")
+    board = with_node_facts(board, [each.node for each in found])
+    assert find_users_of_budget(found, board, NOW) == users
+    assert [each.node.name for each in find_next_nodes(found)] == following
+    assert count_nodes_left_behind(found, board, NOW) == late

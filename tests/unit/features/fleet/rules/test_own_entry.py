@@ -20,9 +20,19 @@ from tests.unit.features.fleet.rules.own_entries import (
     others,
     soaking,
 )
-from tests.unit.features.fleet.rules.samples import FIRMWARE, KERNEL, NEW, at, board, says
+from tests.unit.features.fleet.rules.samples import (
+    FIRMWARE,
+    KERNEL,
+    NEW,
+    altered,
+    at,
+    board,
+    make_entry,
+    says,
+)
 from trialboot.core.facts import BootId, Unknown
-from trialboot.core.gate.board import ANY, Board, Candidate, Claim, Entry, Gate, Rules
+from trialboot.core.gate.board import Board, Candidate, Claim, Gate, Rules
+from trialboot.core.gate.entries import ANY, Entry
 from trialboot.core.trial.events import Retried, RolledBack
 from trialboot.core.trial.machine import step
 from trialboot.core.trial.outlook import Outlook
@@ -106,16 +116,16 @@ def test_blessed_candidate_is_reported_as_soaking_and_sound_entry_is_kept() -> N
     assert say(replace(BLESSED, judged=None), SOUND, minute=700) == SOUND
 
 
-def test_success_is_not_written_if_cohort_has_enough_successes() -> None:
+def test_node_soaks_however_many_have_proven_the_change() -> None:
     proofs = others(Said.SOUND)
-    assert say(BLESSED, *proofs, minute=60) is None
+    assert say(BLESSED, *proofs, minute=60) == soaking(60)
     assert say(BLESSED, *proofs, SOUND, minute=60) == SOUND
     assert say(BLESSED, *proofs[1:], minute=60) == soaking(60)
     assert say(BLESSED, minute=60, rules=Rules(gate=Gate.OPEN)) == soaking(60)
 
 
 def test_worse_verdict_during_soak_is_reported_until_sound_again() -> None:
-    broke = replace(mine(Said.WORSE, 49), why="because worse")
+    broke = replace(mine(Said.WORSE, 49), why="because worse", unwell=True)
     assert say(BROKEN, SOUND, minute=49) == broke
     assert say(BROKEN, broke, minute=700) == broke
     assert say(replace(BROKEN, judged=None), broke, minute=700) == broke
@@ -138,7 +148,7 @@ def test_entry_for_earlier_candidate_is_replaced_by_new_result() -> None:
 
 def test_node_without_entry_still_reports_worse_verdict_during_soak() -> None:
     told = say(BROKEN, *others(Said.SOUND), minute=39)
-    assert told == replace(mine(Said.WORSE, 39), why="because worse")
+    assert told == replace(mine(Said.WORSE, 39), why="because worse", unwell=True)
 
 
 # --- worse --------------------------------------------------------------------------------------
@@ -146,25 +156,25 @@ def test_node_without_entry_still_reports_worse_verdict_during_soak() -> None:
 
 @pytest.mark.parametrize("trial", [trials.BACK, trials.LEAVING, trials.RECOVERED, trials.STRANDED])
 def test_failed_candidate_is_reported_as_worse(trial: Trial) -> None:
-    assert say(trial, TRYING) == BAD
-    assert say(trial, BAD, minute=700) == BAD
+    expected = replace(BAD, unwell=trial.phase is Phase.CONDEMNED)
+    assert say(trial, TRYING) == say(trial, BAD, minute=700) == expected
 
 
 def test_failure_is_not_written_if_cohort_has_enough_failures() -> None:
     bad = others(Said.WORSE)
-    assert say(trials.BACK, *bad) is None
-    assert say(trials.BACK, *bad, rules=Rules(failures=20)) == BAD
-    assert say(trials.BACK, *bad, BAD) == BAD
-    assert say(trials.BACK, *bad[1:], says("x", Said.WORSE, like="mlx5")) == BAD
-    assert say(trials.BACK, *bad[1:], says("x", Said.WORSE, 0, FIRMWARE)) == BAD
-    assert say(trials.BACK, *bad[1:], mine(Said.WORSE, 0, FIRMWARE, KERNEL)) == BAD
+    assert say(trials.RECOVERED, *bad) is None
+    assert say(trials.RECOVERED, *bad, rules=Rules(failures=20)) == BAD
+    assert say(trials.RECOVERED, *bad, BAD) == BAD
+    assert say(trials.RECOVERED, *bad[1:], says("x", Said.WORSE, like="mlx5")) == BAD
+    assert say(trials.RECOVERED, *bad[1:], says("x", Said.WORSE, 0, FIRMWARE)) == BAD
+    assert say(trials.RECOVERED, *bad[1:], mine(Said.WORSE, 0, FIRMWARE, KERNEL)) == BAD
 
 
 def test_failure_of_permitted_trial_is_reported_even_if_candidate_files_changed() -> None:
     failed = replace(trials.condemned(trials.OTHER), at=at(10))
     trial = flat_replace(trials.BACK, candidate=trials.OTHER, condemned=(failed,))
     booted = short_fingerprint(trials.OTHER.boot_set.fingerprint)
-    assert say(trial, TRYING) == replace(BAD, at=at(10), boot_set=booted)
+    assert say(trial, TRYING) == replace(BAD, at=at(10), boot_set=booted, unwell=True)
     earlier = flat_replace(trial, condemned=(replace(failed, at=at(9)),), phase=Phase.STEADY)
     assert say(earlier, TRYING) is None
     proven = replace(BLESSED, condemned=(failed,))
@@ -211,7 +221,7 @@ def test_reboot_request_entry_is_kept_for_two_days_while_candidate_waits() -> No
 
 
 def test_own_malformed_entry_is_rewritten_or_removed() -> None:
-    unread = Entry(node="me", said=Said.TRYING, at="", candidate=ANY)
+    unread = make_entry(node="me", said=Said.TRYING, at="", candidate=ANY)
     assert say(trials.TRYING, unread) == TRYING
     assert say(trials.STEADY, unread) is None
 
@@ -315,11 +325,11 @@ def test_soak_failure_is_kept_until_failed_boot_set_is_sound_again() -> None:
 
 
 def test_operator_rollback_turns_earlier_success_into_failure() -> None:
-    other = replace(TRYING_NEWER, said=Said.WORSE, earlier=(SOUND,))
+    other = altered(TRYING_NEWER, said=Said.WORSE, earlier=(SOUND,))
     wish = RolledBack(at=at(90), boot=BootId(BLESSED.boot), why="dns is slow")
     trial = step(replace(BLESSED, condemned=(trials.condemned(trials.OTHER),)), wish, trials.ARMED)
     words = "rolled back by the operator: dns is slow"
-    assert replace(mine(Said.WORSE, 90), why=words) in later(trial.trial, other)
+    assert replace(mine(Said.WORSE, 90), why=words, unwell=True) in later(trial.trial, other)
 
 
 def test_new_result_replaces_earlier_entry_for_same_change() -> None:
@@ -364,7 +374,7 @@ def test_confirmed_success_stays_in_entry_during_next_trial_unless_board_is_larg
 
 def test_node_with_several_matching_reports_is_counted_once() -> None:
     both = says("a", Said.SOUND, 1, FIRMWARE, KERNEL)
-    seen = board(replace(both, earlier=(says("a", Said.SOUND, 0),)), says("b", Said.TRYING))
+    seen = board(replace(both, earlier=(says("a", Said.SOUND, 0),)), says("b", Said.TRYING, 80))
     assert decide_permission(seen, "me", NEW, now=at(90)).why == "b tries it first"
     bad = replace(says("a", Said.WORSE), earlier=(says("a", Said.WORSE, 0, FIRMWARE, KERNEL),))
     assert decide_permission(board(bad), "me", NEW, now=at(90)).why == "it failed on a"

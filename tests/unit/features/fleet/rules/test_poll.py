@@ -19,7 +19,8 @@ from tests.unit.features.fleet.rules.own_entries import (
 from tests.unit.features.fleet.rules.samples import FIRMWARE, KERNEL, NEW, at, board, says
 from trialboot.core.facts import Unknown
 from trialboot.core.gate.armed import why_no_permission
-from trialboot.core.gate.board import Asked, Board, Entry, Permission, Rules
+from trialboot.core.gate.board import Asked, Board, Permission, Rules
+from trialboot.core.gate.entries import Entry
 from trialboot.core.trial.state import Trial
 from trialboot.core.words import Answer, Said
 from trialboot.features.fleet.rules.decision import NEXT_LASTS
@@ -58,7 +59,7 @@ def late(minutes: int) -> str:
 
 def test_poll_grants_or_denies_permission_based_on_board_entries() -> None:
     assert look(WAITING).permission.is_granted
-    taken = look(WAITING, says("worker-1", Said.TRYING))
+    taken = look(WAITING, says("worker-1", Said.TRYING, 590))
     assert (taken.permission.answer, taken.permission.why) == (
         Answer.WAIT,
         "worker-1 tries it first",

@@ -11,14 +11,15 @@ from tests.unit.features.fleet.rules.answers import GO, NO
 from tests.unit.features.fleet.rules.nodes import RECALLED
 from tests.unit.features.fleet.rules.own_entries import BLESSED, CLAIM, SOUND, soaking
 from tests.unit.features.fleet.rules.samples import NEW, at, says
-from trialboot.core.gate.board import Claim, Entry, Membership, Permission
+from trialboot.core.gate.board import Claim, Membership, Permission
+from trialboot.core.gate.entries import Entry
 from trialboot.core.trial.state import Trial
 from trialboot.core.trial.values import Choice
 from trialboot.core.verify.verdict import Verdict
 from trialboot.core.words import Answer, Phase, Said
+from trialboot.features.fleet.rules.evidence import DAY
 from trialboot.features.fleet.rules.poll import Looked
 from trialboot.features.fleet.rules.poll_times import (
-    DAY,
     RARELY,
     SHORTEST,
     SOON,

@@ -11,7 +11,8 @@ from tests.unit.features.fleet.rules.nodes import BLESSED, CLAIM, RECALLED, this
 from tests.unit.features.fleet.rules.own_entries import others
 from tests.unit.features.fleet.rules.samples import at, board, says
 from trialboot.core.facts import BootId, Unknown
-from trialboot.core.gate.board import Board, Entry, Gate, Membership, NodeFacts, Rules
+from trialboot.core.gate.board import Board, Gate, Membership, NodeFacts, Rules
+from trialboot.core.gate.entries import Entry
 from trialboot.core.trial.state import Trial
 from trialboot.core.words import Phase, Said
 from trialboot.features.fleet.rules.messages import parse_board, serialize_entry

@@ -8,9 +8,10 @@ from tests.unit.core.trial import samples as trials
 from tests.unit.core.trial.flat import flat_replace
 from tests.unit.core.trial.outlooks import OUTLOOK
 from tests.unit.features.fleet.rules.nodes import BLESSED, CLAIM, RECALLED, this_node
-from tests.unit.features.fleet.rules.samples import KERNEL, NEW, at, board, says
+from tests.unit.features.fleet.rules.samples import KERNEL, NEW, altered, at, board, says
 from trialboot.core.gate.armed import why_no_permission
-from trialboot.core.gate.board import ENOUGH, Asked, Entry, Gate, Membership, Recall, Rules
+from trialboot.core.gate.board import ENOUGH, Asked, Gate, Membership, Recall, Rules
+from trialboot.core.gate.entries import Entry
 from trialboot.core.trial.may_reboot import reboot_obstacles
 from trialboot.core.trial.state import Trial
 from trialboot.core.words import Answer, Said
@@ -44,7 +45,7 @@ def going(node: str) -> Entry:
 
 
 def returned(count: int) -> list[Entry]:
-    return [replace(going(f"back-{number}"), said=Said.SOUND) for number in range(count)]
+    return [altered(going(f"back-{number}"), said=Said.SOUND) for number in range(count)]
 
 
 def asked_of(result: PollDecision) -> Asked:
@@ -150,13 +151,13 @@ def test_turn_to_go_back_lasts_until_the_node_is_back_and_sound(trial: Trial) ->
 
 
 def test_return_is_dated_once_and_counts_for_a_week() -> None:
-    back = replace(going("a"), said=Said.SOUND, at=at(90))
+    back = altered(going("a"), said=Said.SOUND, at=at(90))
     assert poll("a", going("a"), trial=BACK, now=at(90)).entry == back
     assert poll("a", back, trial=BACK, now="2026-01-08T00:00:00Z").entry == back
     assert poll("a", back, trial=BACK, now="2026-01-09T00:00:00Z").entry is None
 
 
-@pytest.mark.parametrize("own", [says("a", Said.NEXT), replace(going("a"), said=Said.SOUND)])
+@pytest.mark.parametrize("own", [says("a", Said.NEXT), altered(going("a"), said=Said.SOUND)])
 def test_neither_a_request_nor_an_earlier_return_is_a_turn_to_go_back(own: Entry) -> None:
     assert not may_go(poll("a", own, going("b")))
 

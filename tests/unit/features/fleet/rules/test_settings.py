@@ -4,8 +4,9 @@ import pytest
 
 from tests.unit.features.fleet.rules.samples import NEW, at
 from trialboot.core.words import Answer
-from trialboot.features.fleet.rules.decision import decide_permission, find_recalled_change_part
+from trialboot.features.fleet.rules.decision import decide_permission
 from trialboot.features.fleet.rules.messages import parse_board
+from trialboot.features.fleet.rules.settings import find_recalled_change_part
 
 
 @pytest.mark.parametrize(("text", "seconds"), [("1h30m", 5400), ("30 m", 1800), ("86400s", 86400)])

@@ -1,7 +1,5 @@
 """What a node writes on the board while it compares its boots, and what the others make of it."""
 
-from dataclasses import replace
-
 import pytest
 
 from tests.unit.core.trial import faults
@@ -17,8 +15,9 @@ from tests.unit.core.trial.faults import (
     Step,
     play,
 )
-from tests.unit.features.fleet.rules.samples import NEW, at, board, says
-from trialboot.core.gate.board import Board, Claim, Entry, Permission
+from tests.unit.features.fleet.rules.samples import NEW, altered, at, board, says
+from trialboot.core.gate.board import Board, Claim, Permission
+from trialboot.core.gate.entries import Entry
 from trialboot.core.trial.events import Retried
 from trialboot.core.words import Answer, Said
 from trialboot.features.fleet.rules.decision import decide_permission
@@ -102,7 +101,7 @@ def test_verdict_of_known_good_after_rollback_is_published_promptly_and_once(
 
 
 def test_two_nodes_with_persistent_external_fault_block_the_fleet() -> None:
-    first, second = (replace(says(name, Said.TRYING), shared=True) for name in ("a", "b"))
+    first, second = (altered(says(name, Said.TRYING), shared=True) for name in ("a", "b"))
     assert answer(board(first)).answer is Answer.GO
     assert answer(board(first, second)) == Permission(
         answer=Answer.FAILED,
@@ -112,7 +111,7 @@ def test_two_nodes_with_persistent_external_fault_block_the_fleet() -> None:
 
 def test_entry_lists_failure_before_shared_fault_for_backward_compatibility() -> None:
     failed = says("a", Said.WORSE, 0, "kernel 1")
-    entry = merge_reports_into_entry(replace(says("a", Said.TRYING, 5), shared=True), failed)
+    entry = merge_reports_into_entry(altered(says("a", Said.TRYING, 5), shared=True), failed)
     assert entry
     assert entry.all_reports[0] == failed
 

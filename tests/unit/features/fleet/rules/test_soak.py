@@ -17,7 +17,8 @@ from tests.unit.features.fleet.rules.nodes import (
 )
 from tests.unit.features.fleet.rules.samples import NEW, at, board, says
 from trialboot.core.facts import BootId
-from trialboot.core.gate.board import Entry, Membership, Permission, Rules
+from trialboot.core.gate.board import Membership, Permission, Rules
+from trialboot.core.gate.entries import Entry, Proven
 from trialboot.core.trial.state import Trial
 from trialboot.core.trial.values import Probation
 from trialboot.core.words import Answer, Said
@@ -123,10 +124,10 @@ def test_pod_problems_or_unsure_verdict_delay_soak_confirmation(
     assert poll(held, 600) == replace(CONFIRMED, at=at(570))
 
 
-def test_worse_verdict_is_reported_only_until_soak_is_confirmed() -> None:
+def test_worse_verdict_is_a_failure_only_until_soak_is_confirmed() -> None:
     broken = replace(BLESSED, judged=trials.WORSE)
     assert poll(BEGUN, 600, trial=broken).said is Said.WORSE
-    assert poll(CONFIRMED, 600, WELL, broken) == CONFIRMED
+    assert poll(CONFIRMED, 600, WELL, broken) == replace(CONFIRMED, unwell=True)
 
 
 def test_increasing_soak_time_resets_confirmed_soak_to_unconfirmed() -> None:
@@ -134,7 +135,7 @@ def test_increasing_soak_time_resets_confirmed_soak_to_unconfirmed() -> None:
 
 
 def test_zero_soak_time_confirms_success_without_checks() -> None:
-    assert not poll(poll(None, 20, CORDONED), 21, None, soak=0).soaking
+    assert isinstance(poll(poll(None, 20, CORDONED), 21, None, soak=0), Proven)
 
 
 def test_crash_after_confirmed_soak_still_blocks_the_fleet() -> None:
@@ -143,7 +144,7 @@ def test_crash_after_confirmed_soak_still_blocks_the_fleet() -> None:
     assert "has crashed once" in crashed.why
     assert poll(crashed, 700, trial=CRASHED) == crashed
     moved_on = this_node(CRASHED, claim=None)
-    assert build_own_entry(board(crashed), moved_on, now=at(700)) == crashed
+    assert build_own_entry(board(crashed), moved_on, now=at(700)) == replace(crashed, unwell=False)
 
 
 def test_success_is_watched_for_fifteen_days() -> None:
@@ -203,7 +204,7 @@ def test_empty_soaks_let_one_node_go_at_a_time() -> None:
     assert poll(BEGUN, 50, EMPTY) == IDLE
     many = [replace(IDLE, node=str(n), rechecked=True) for n in range(20)]
     assert why_third(*many) == "proven by 20: this node is next"
-    assert why_third(*many, says("a", Said.TRYING)) == "a tries it first"
+    assert why_third(*many, says("a", Said.TRYING, 590)) == "a tries it first"
 
 
 def test_third_node_waits_until_the_first_has_seen_the_drain_of_the_second() -> None:
@@ -226,8 +227,9 @@ def test_trouble_takes_a_success_back_and_holds_all_until_it_ends(entry: Entry) 
     assert poll(back, 80) == replace(CONFIRMED, at=at(50))
 
 
-def test_each_day_that_a_node_reports_triples_its_followers() -> None:
-    now, trying = "2026-01-03T01:00:00Z", [says(str(n), Said.TRYING) for n in range(9)]
+def test_board_without_budget_keeps_the_released_pace() -> None:
+    now = "2026-01-03T01:00:00Z"
+    trying = [replace(says(str(n), Said.TRYING), at=now) for n in range(9)]
     aged = replace(CONFIRMED, days=2)
     assert watch(CONFIRMED, WELL, now) == aged
     once, twice = (
@@ -265,10 +267,9 @@ def test_retry_withdraws_trouble_that_lasts(trial: Trial) -> None:
         assert build_own_entry(found, retried, now=at(71)) is None
 
 
-def test_six_days_under_load_widen_other_cohorts_too() -> None:
-    other, trying = says("a", Said.SOUND, like="mlx"), says("b", Said.TRYING)
-    found = [why_third(replace(other, days=days), trying) for days in (5, 6)]
-    assert found == ["b tries it first", "proven by 1: this node is next"]
+def test_days_in_another_cohort_do_not_widen_this_one() -> None:
+    other = replace(says("a", Said.SOUND, like="mlx"), days=6)
+    assert why_third(other, says("b", Said.TRYING, 590)) == "b tries it first"
 
 
 def test_trouble_outlasts_a_drain_and_the_next_update() -> None:

@@ -7,7 +7,7 @@ import pytest
 from tests.unit.core.trial import samples as trials
 from tests.unit.features.fleet.rules.nodes import BLESSED, CLAIM, this_node
 from tests.unit.features.fleet.rules.own_entries import BROKEN, SOUND, TRYING, soaking
-from tests.unit.features.fleet.rules.samples import FIRMWARE, NEW, at, board
+from tests.unit.features.fleet.rules.samples import FIRMWARE, NEW, altered, at, board
 from trialboot.core.facts import BootId
 from trialboot.core.gate.board import Rules
 from trialboot.features.fleet.rules.own_entry import build_own_entry, is_soaking
@@ -22,8 +22,8 @@ REBOOTED = replace(BLESSED, boot=BootId("another"))
 WELL, STUCK = SoakObservation(), SoakObservation(trouble="stuck")
 CORDONED = SoakObservation(out_of_service="cordoned")
 BEGUN = replace(soaking(20), boot=boot_digest(BLESSED))
-CONFIRMED = replace(BEGUN, soaking=False)
-STALLED = replace(BEGUN, why="stuck")
+CONFIRMED = altered(BEGUN, soaking=False)
+STALLED = altered(BEGUN, why="stuck")
 NOW = at(100)
 BEGUN_AGAIN = replace(soaking(100), boot=boot_digest(REBOOTED))
 STEPS = {
@@ -37,7 +37,12 @@ STEPS = {
         replace(soaking(100), why="cordoned"),
     ),
     "a longer soak finds another boot": (replace(CONFIRMED, days=2), REBOOTED, WELL, BEGUN_AGAIN),
-    "trouble is not idleness": (BEGUN, BLESSED, replace(STUCK, missing_work="none"), STALLED),
+    "trouble is not idleness": (
+        BEGUN,
+        BLESSED,
+        replace(STUCK, missing_work="none"),
+        replace(STALLED, at=at(70)),
+    ),
     "the trouble lasts": (STALLED, BLESSED, STUCK, STALLED),
     "the trouble is over": (STALLED, BLESSED, WELL, replace(CONFIRMED, at=at(70))),
 }
@@ -46,7 +51,7 @@ WATCHES = {
         replace(CONFIRMED, days=2),
         REBOOTED,
         STUCK,
-        replace(BEGUN_AGAIN, at=at(70), why="stuck"),
+        altered(BEGUN_AGAIN, at=at(70), why="stuck", days=2, relapsed=True),
     ),
     "not on another kernel": (CONFIRMED, replace(REBOOTED, running=trials.GOOD), STUCK, CONFIRMED),
     "nor if it never soaked": (SOUND, BLESSED, STUCK, SOUND),
@@ -66,7 +71,7 @@ def test_step_of_a_watch(before, trial, seen, after):
 
 def test_soak_of_zero_ends_stall_and_watch():
     rules = Rules(soak=0)
-    assert advance_soak(replace(STALLED, idle=True), BLESSED, STUCK, rules, NOW) == CONFIRMED
+    assert advance_soak(STALLED, BLESSED, STUCK, rules, NOW) == CONFIRMED
     assert watch_success(board(rules=rules), CONFIRMED, BLESSED, STUCK, NOW) == CONFIRMED
 
 
@@ -82,7 +87,7 @@ def test_fault_after_the_watch_is_not_blamed_on_an_idle_success():
 
 
 @pytest.mark.parametrize(
-    "own", [TRYING, replace(BEGUN, candidate=replace(NEW, parts=(FIRMWARE,)))]
+    "own", [TRYING, altered(BEGUN, candidate=replace(NEW, parts=(FIRMWARE,)))]
 )
 def test_only_a_success_with_the_last_change_soaks(own):
     assert not is_soaking(board(own), "me", CLAIM, NOW)

@@ -6,12 +6,13 @@ import pytest
 
 from tests.unit.features.fleet.rules.nodes import BLESSED, waiting_node
 from tests.unit.features.fleet.rules.own_entries import others
-from tests.unit.features.fleet.rules.samples import FIRMWARE, KERNEL, NEW, at, board, says
+from tests.unit.features.fleet.rules.samples import FIRMWARE, KERNEL, NEW, altered, at, board, says
 from trialboot.core.gate.board import Rules
+from trialboot.core.gate.entries import Trying
 from trialboot.core.words import Answer, Said
 from trialboot.features.fleet.rules.decision import decide_permission
-from trialboot.features.fleet.rules.evidence import find_soak_to_recheck, owes_result
-from trialboot.features.fleet.rules.poll import decide_entry_and_permission, find_nodes_to_look_up
+from trialboot.features.fleet.rules.evidence import find_following_trial
+from trialboot.features.fleet.rules.poll import decide_entry_and_permission
 from trialboot.features.fleet.rules.quorum import new_quorum_turn
 
 GO, WAIT, FAILED = Answer.GO, Answer.WAIT, Answer.FAILED
@@ -22,12 +23,12 @@ IDLE = replace(says("a", Said.SOUND, 10), idle=True)
 FOREIGN = says("f", Said.SOUND, like="gpu")
 SERVER_NEXT = replace(says("s", Said.NEXT), control_plane=True)
 OFFER = replace(says("w", Said.NEXT), volunteers=True)
-STALLED = replace(says("s", Said.SOUND), soaking=True, boot="b", why="pods do not start")
+STALLED = altered(says("s", Said.SOUND), soaking=True, boot="b", why="pods do not start")
 SERVER, CALLS, TOLERANT = {"control_plane": True}, {"calls": True}, {"rules": Rules(failures=2)}
 
 
 def trying(count):
-    return [says(f"t{number}", Said.TRYING) for number in range(count)]
+    return [says(f"t{number}", Said.TRYING, 590) for number in range(count)]
 
 
 def twice(report):
@@ -38,7 +39,7 @@ def twice(report):
 CASES = {
     "sixteen proofs let all go": ([*PROVEN, *trying(20)], {}, GO),
     "eight nodes with two proofs each do not": ([*map(twice, PROVEN[:8]), *trying(8)], {}, WAIT),
-    "a node holds one turn": ([*PROVEN[:2], twice(says("t", Said.TRYING))], {}, GO),
+    "a node holds one turn": ([*PROVEN[:2], twice(says("t", Said.TRYING, 590))], {}, GO),
     "a node stalls once": ([*PROVEN, twice(STALLED)], TOLERANT, GO),
     "only proofs under load tolerate a failure": (
         [*(replace(each, idle=True) for each in PROVEN), says("b", Said.WORSE)],
@@ -53,7 +54,7 @@ CASES = {
     "another pool widens what this one has proven": ([PROVEN[0], FOREIGN, *trying(1)], {}, GO),
     "another pool does not overrule a rehearsal": ([FOREIGN, says("r", Said.REFUSED)], {}, FAILED),
     "a server yields to a server's request": ([SERVER_NEXT], SERVER | CALLS, WAIT),
-    "a worker waits for a server's trial": ([replace(SERVER_NEXT, said=Said.TRYING)], {}, WAIT),
+    "a worker waits for a server's trial": ([SERVER_NEXT.as_kind(Trying)], {}, WAIT),
     "a second trial yields to no request": (
         [says("a", Said.NEXT), replace(says("x", Said.WORSE), doubts=1, retries=True)],
         CALLS,
@@ -94,23 +95,7 @@ def test_idle_node_is_rechecked_after_the_next_soak_of_another_node():
     own = replace(IDLE, earlier=(says("a", Said.SOUND, 20, *BOTH.parts),))
     following = says("c", Said.SOUND, 40)
     found = board(own, says("b", Said.TRYING, 30), says("d", Said.SOUND, 50), following)
-    assert find_soak_to_recheck(found, IDLE) == following
-    assert owes_result(found, IDLE)
-
-
-@pytest.mark.parametrize(
-    ("report", "expected"),
-    [
-        (says("me", Said.TRYING), []),
-        (replace(says("a", Said.SOUND, 580), soaking=True), []),
-        (says("a", Said.WORSE, 0, FIRMWARE), ["a"]),
-        (says("a", Said.REFUSED, 0, FIRMWARE), ["a"]),
-    ],
-)
-def test_node_is_looked_up_only_if_its_deletion_would_end_the_wait(report, expected):
-    assert (
-        find_nodes_to_look_up(board(report), replace(waiting_node(), wanted=BOTH), NOW) == expected
-    )
+    assert find_following_trial(found, IDLE) == following
 
 
 def test_late_node_counts_its_delay_from_when_it_was_armed():

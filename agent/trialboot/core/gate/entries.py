@@ -1,0 +1,252 @@
+"""Defines the kinds of reports that a node writes on the rollout board.
+
+On the board and on disk all kinds share one flat form, `StoredEntry`, which every release reads.
+"""
+
+from __future__ import annotations  # Python 3.10 resolves no name in quotes within tuple[...]
+
+from dataclasses import dataclass, replace
+from typing import Any, ClassVar, Final, TypeVar
+
+from trialboot.core.candidate import Candidate
+from trialboot.core.record import field_names_by_stored_key
+from trialboot.core.timestamp import NEVER, Timestamp
+from trialboot.core.words import Said
+
+ANY: Final = Candidate(parts=(), like="")
+"""The candidate of an entry that names no parts. It matches any candidate of any node."""
+QUORUM: Final = Candidate(parts=("reboot of a control plane node",), like="")
+RETURN: Final = "return to "
+"""Reports on reboots that try nothing have the candidate `QUORUM`, or a part that begins so."""
+_Kind = TypeVar("_Kind", bound="Entry | StoredEntry")
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class StoredEntry:
+    """The flat form of a report. The kinds below say what each field means."""
+
+    STORED_AS: ClassVar[str] = "Entry"
+    LEFT_OUT: ClassVar[frozenset[str]] = frozenset(
+        {"shared", "soaking", "boot", "volunteers", "control_plane", "doubts", "retries"}
+        | {"local", "idle", "rechecked", "days", "doubted", "unwell", "relapsed"}
+    )
+
+    node: str
+    said: Said
+    at: Timestamp
+    candidate: Candidate
+    why: str = ""
+    boot_set: str = ""
+    unless: tuple[str, ...] = ()
+    shared: bool = False
+    soaking: bool = False
+    boot: str = ""
+    volunteers: bool = False
+    control_plane: bool = False
+    doubts: int = 0
+    retries: bool = False
+    local: bool = False
+    idle: bool = False
+    rechecked: bool = False
+    days: int = 0
+    doubted: Timestamp = NEVER
+    unwell: bool = False
+    relapsed: bool = False
+    earlier: tuple[Entry, ...] = ()
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class Entry:
+    """What all kinds of reports have. A node's first report carries its earlier ones."""
+
+    STORED_FORM: ClassVar[type] = StoredEntry
+    said: ClassVar[Said]
+    is_under_way: ClassVar[bool] = False
+    """The node is being rebooted or judged, and has no result yet."""
+
+    node: str
+    at: Timestamp
+    candidate: Candidate
+    why: str = ""
+    boot_set: str = ""
+    """The first digits of the candidate's fingerprint, which is specific to that node."""
+    earlier: tuple[Entry, ...] = ()
+    """The node's reports on other candidates that are still valid."""
+
+    @property
+    def all_reports(self) -> tuple[Entry, ...]:
+        """All reports of the node as a flat tuple."""
+        return (replace(self, earlier=()), *self.earlier) if self.earlier else (self,)
+
+    def as_kind(self, kind: type[_Kind], **changes: Any) -> _Kind:
+        """Return a report of another kind, with the values that both kinds have."""
+        return _copy_fields(self, kind, changes)
+
+    def to_stored_form(self) -> StoredEntry:
+        """Return the flat form."""
+        return self.as_kind(StoredEntry)
+
+    @staticmethod
+    def from_stored_form(stored: StoredEntry) -> Entry:
+        """Return the report that a flat form stands for."""
+        return _copy_fields(stored, _find_kind(stored), {})
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class Requested(Entry):
+    """The node has asked for the reboot that tries the change."""
+
+    said = Said.NEXT
+
+    volunteers: bool = False
+    """It has not asked, but is a worker that is ready to go before the control plane."""
+    control_plane: bool = False
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class Trying(Entry):
+    """The node has permission, and no result. `why` is a fault whose cause is not known yet."""
+
+    said = Said.TRYING
+    is_under_way = True
+
+    doubts: int = 0
+    """1 in a second trial."""
+    doubted: Timestamp = NEVER
+    """When the node's first trial of the change ended in doubt. Releases up to 0.5.0 omit it."""
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class Undecided(Entry):
+    """The known-good has the trial's fault too, and the node will not repeat the trial."""
+
+    said = Said.TRYING
+    shared: ClassVar[bool] = True
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class Accepted(Entry):
+    """What all reports on a change that has passed its trial have. The soak starts `at`."""
+
+    said = Said.SOUND
+
+    boot: str = ""
+    """A digest of the boot in which the soak runs; empty while it has not begun."""
+    days: int = 0
+    """The whole days for which the node has seen the change work."""
+    doubted: Timestamp = NEVER
+    """As in `Trying`."""
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class Soaking(Accepted):
+    """The soak is not confirmed. `why` is what keeps it from beginning.
+
+    On the board this is written as `trying`, so that releases up to 0.3.0 wait too.
+    """
+
+    soaking: ClassVar[bool] = True
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class Stalled(Soaking):
+    """The node is in service, and does not do its work. That began one soak after `at`."""
+
+    relapsed: bool = False
+    """It had done its work on the change before."""
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class Proven(Accepted):
+    """The node has confirmed its soak."""
+
+    idle: bool = False
+    """The soak has not seen the node's usual work."""
+    rechecked: bool = False
+    """For `idle`: the next node's drain has brought none either."""
+    unwell: bool = False
+    """Its last verdict is worse."""
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class Rejected(Entry):
+    """What the reports against a change have."""
+
+    unless: tuple[str, ...] = ()
+    """It does not apply to a candidate with all of these parts, like the one now armed there."""
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class RehearsalFailed(Rejected):
+    """A rehearsal has refused the change."""
+
+    said = Said.REFUSED
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class Failed(Rejected):
+    """The change has failed on the node."""
+
+    said = Said.WORSE
+
+    doubts: int = 0
+    """How often it failed without proof; 0 with proof. Releases up to 0.4.0 ignore this."""
+    retries: bool = False
+    """After one doubt: this node will run the second trial itself."""
+    local: bool = False
+    """The doubt is about a DaemonSet or a resource, which other cohorts may not have."""
+    shared: bool = False
+    """The node's known-good had the same fault."""
+    unwell: bool = False
+    """The node is not back from the change yet."""
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class QuorumTurn(Entry):
+    """The node holds the control plane's turn."""
+
+    said = Said.TRYING
+    is_under_way = True
+    control_plane: ClassVar[bool] = True
+
+    boot: str = ""
+    """A digest of the boot in which it took the turn."""
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class Returning(Entry):
+    """The node has asked for a reboot into its previous known-good."""
+
+    said = Said.NEXT
+
+    unwell: bool = False
+    """It does not do its work until then."""
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class Returned(Entry):
+    """The node is sound after that reboot."""
+
+    said = Said.SOUND
+
+
+def _find_kind(stored: StoredEntry) -> type[Entry]:
+    is_return = any(part.startswith(RETURN) for part in stored.candidate.parts)
+    kinds: dict[Said, type[Entry]] = {
+        Said.NEXT: Returning if is_return else Requested,
+        Said.TRYING: Undecided if stored.shared else Trying,
+        Said.SOUND: Returned if is_return else Proven,
+        Said.WORSE: Failed,
+        Said.REFUSED: RehearsalFailed,
+    }
+    if stored.soaking:
+        return Stalled if stored.boot and stored.why else Soaking
+    return QuorumTurn if stored.candidate == QUORUM else kinds[stored.said]
+
+
+def _copy_fields(source: object, kind: type[_Kind], changes: dict[str, Any]) -> _Kind:
+    make: Any = kind
+    names = field_names_by_stored_key(make)
+    values = {name: getattr(source, name) for name in names if hasattr(source, name)}
+    copy: _Kind = make(**(values | changes))
+    return copy

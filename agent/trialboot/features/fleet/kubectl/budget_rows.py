@@ -1,0 +1,53 @@
+"""Lays out the budget in `kubectl trialboot status`: its size, who uses it, and who is next."""
+
+from collections.abc import Iterator, Sequence
+from typing import Final
+
+from trialboot.core.gate.board import Board
+from trialboot.core.timestamp import Timestamp
+from trialboot.features.fleet.rules.budget import budget_size, describe_nodes_at_risk
+from trialboot.features.fleet.rules.messages import format_patch_command
+from trialboot.features.fleet.rules.overview import NodeRolloutStatus
+from trialboot.features.fleet.rules.pace import (
+    KEEP_UP_DAYS,
+    count_nodes_left_behind,
+    find_next_nodes,
+    find_users_of_budget,
+)
+from trialboot.features.fleet.rules.settings import find_missing_settings
+from trialboot.report.layout import Block, Cell, Command, warning_text
+
+_MAX_NAMES: Final = 6
+
+
+def render_budget_rows(
+    found: Sequence[NodeRolloutStatus], board: Board, now: Timestamp
+) -> Iterator[tuple[Cell, Cell]]:
+    """Yield the rows. `board` has what the Node objects show."""
+    budget, size = board.rules.budget, budget_size(board)
+    if budget is None:
+        yield warning_text("budget"), "none: nothing bounds the nodes at risk"
+        return
+    users = find_users_of_budget(found, board, now)
+    share = f" ({budget} of {board.nodes.count}, at least 2)" if budget.is_percent else ""
+    yield "budget", f"{len(users)} of {size} in use{share}"
+    if users:
+        yield "at risk", describe_nodes_at_risk(users, _MAX_NAMES)
+    if names := [each.node.name for each in find_next_nodes(found)]:
+        more = f" and {len(names) - _MAX_NAMES} more" if len(names) > _MAX_NAMES else ""
+        yield (
+            "next",
+            f"whichever is rebooted first in a free turn: {', '.join(names[:_MAX_NAMES])}{more}",
+        )
+    if late := count_nodes_left_behind(found, board, now):
+        remedy = "reboot more often, or in a longer window with kured, or raise «budget»"
+        yield (
+            warning_text("too slow"),
+            f"{late} nodes have had no turn in {KEEP_UP_DAYS} days: {remedy}",
+        )
+
+
+def recommend_settings(board: Board) -> Block:
+    """Return the command that gives an older board the settings of a new one; or nothing."""
+    missing = find_missing_settings(board.rules)
+    return Command(format_patch_command(missing), "Once all nodes run 0.6.0:") if missing else ""

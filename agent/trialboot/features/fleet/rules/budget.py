@@ -1,0 +1,137 @@
+"""Determines the budget, and which nodes count against it, over all changes together."""
+
+from collections.abc import Mapping
+from typing import Final
+
+from trialboot.core.candidate import Candidate
+from trialboot.core.gate.board import Board, is_soak_confirmation_overdue
+from trialboot.core.gate.entries import Entry, Failed, Proven, Soaking, Stalled, Trying
+from trialboot.core.language import Word
+from trialboot.core.timestamp import Timestamp, seconds_between
+from trialboot.features.fleet.rules.evidence import (
+    DAY,
+    RECENT_DAYS,
+    count_days,
+    find_following_trial,
+    is_confirmed_success,
+    is_same_cohort,
+    is_waiting_for_work,
+    select_living_successes,
+    shares_part,
+)
+from trialboot.features.fleet.rules.messages import NOTE
+from trialboot.features.fleet.rules.settings import SHIPPED_BUDGET
+
+OVERDUE: Final = 900.0
+"""Seconds from its permission after which a node that is not Ready counts as silent."""
+LONGEST_TRIAL: Final = 3600.0
+"""The same for any node without a result: nodes may lack the right to read Nodes."""
+
+
+class Exposure(Word):
+    """Why a node is at risk."""
+
+    SILENT = "silent"
+    UNWELL = "unwell"
+    TRYING = "trying"
+    SOAKING = "soaking"
+    IDLE = "without load"
+    DELETED = "deleted"
+    REQUESTED = "to be rebooted"
+
+
+def budget_size(board: Board) -> int:
+    """Return how many nodes may be at risk. If Nodes cannot be listed, entries are counted."""
+    return (board.rules.budget or SHIPPED_BUDGET).of(board.nodes.count or len(board.entries))
+
+
+def is_silent(board: Board, report: Entry, now: Timestamp) -> bool:
+    """Return whether the result of a node's trial or soak is overdue."""
+    is_down = report.node in board.nodes.down
+    if isinstance(report, Trying):
+        return seconds_between(report.at, now) >= (OVERDUE if is_down else LONGEST_TRIAL)
+    return isinstance(report, Soaking) and (
+        is_down or is_soak_confirmation_overdue(report, board.rules.soak, now)
+    )
+
+
+def find_nodes_at_risk(board: Board, candidate: Candidate, now: Timestamp) -> dict[str, Exposure]:
+    """Return the nodes that count against the budget for a node with this candidate."""
+    found = dict.fromkeys(_find_suspect_deletions(board, candidate, now), Exposure.DELETED)
+    for report in board.reports:
+        is_node = report.node not in board.nodes.gone and not report.node.startswith(NOTE)
+        if is_node and (exposure := _find_exposure(board, report, candidate, now)):
+            found.setdefault(report.node, exposure)
+    return found
+
+
+def describe_nodes_at_risk(users: Mapping[str, Exposure], most: int = 3) -> str:
+    """Return the first nodes at risk with their reasons, the most urgent first."""
+    names = sorted(users, key=lambda name: ([*Exposure].index(users[name]), name))
+    more = f" and {len(names) - most} more" if len(names) > most else ""
+    return ", ".join(f"{name} ({users[name]})" for name in names[:most]) + more
+
+
+def _find_exposure(
+    board: Board, report: Entry, candidate: Candidate, now: Timestamp
+) -> Exposure | None:
+    exposure: Exposure | None
+    match report:
+        case Stalled() if report.days >= RECENT_DAYS:
+            exposure = None
+        case Trying() | Soaking() if is_silent(board, report, now):
+            exposure = Exposure.SILENT
+        case Stalled() | Failed(unwell=True):
+            exposure = Exposure.UNWELL
+        case Trying():
+            exposure = Exposure.TRYING
+        case Soaking() if report.boot or _is_recent(report, now):  # or it is cordoned for good
+            exposure = Exposure.SOAKING
+        case Proven():
+            exposure = _find_exposure_after_soak(board, report, candidate, now)
+        case _:
+            exposure = None
+    return exposure
+
+
+def _find_exposure_after_soak(
+    board: Board, report: Proven, candidate: Candidate, now: Timestamp
+) -> Exposure | None:
+    """Return why a node that has confirmed its soak is at risk; None if it is not.
+
+    One that fell silent on a recent change counts against that change for good. It may be off for
+    another reason, so it does not starve later changes.
+    """
+    if report.unwell or report.node in board.nodes.down:
+        lasts = shares_part(report, candidate.parts) or _is_recent(report, now)
+        exposure = Exposure.SILENT if report.node in board.nodes.down else Exposure.UNWELL
+        return exposure if lasts and count_days(report, now) < RECENT_DAYS else None
+    if not is_confirmed_success(report, board.rules, now):
+        return Exposure.SOAKING
+    # Only a drain brings work, so after a day the node makes room for one.
+    if is_waiting_for_work(report) and (
+        seconds_between(report.at, now) < DAY or find_following_trial(board, report)
+    ):
+        return Exposure.IDLE
+    return None
+
+
+def _find_suspect_deletions(board: Board, candidate: Candidate, now: Timestamp) -> list[str]:
+    """Return the nodes of this cohort that were deleted soon after they had proven the change.
+
+    A late hang looks like an autoscaler's work, until a node has outlived them by a day's report.
+    """
+    alike = [
+        each
+        for each in board.reports
+        if isinstance(each, Proven)
+        and is_same_cohort(each, candidate)
+        and shares_part(each, candidate.parts)
+    ]
+    deleted = [e.node for e in alike if e.node in board.nodes.gone and _is_recent(e, now)]
+    living = select_living_successes(board, alike, now)
+    return [] if any(count_days(each, now) >= 1 for each in living) else deleted
+
+
+def _is_recent(report: Entry, now: Timestamp) -> bool:
+    return seconds_between(report.at, now) < RECENT_DAYS * DAY

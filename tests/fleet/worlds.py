@@ -1,0 +1,240 @@
+"""Clusters drawn from a seed, each checked for both laws: the bound, and progress.
+
+A world gets some kernels that share a bug, and then a good one. The bug may need hardware that
+makes no other kind, may show in some boots only, or after some time. Nobody types, but a host that
+hangs is replaced within an hour, or reset when the good kernel comes.
+"""
+
+import random
+from dataclasses import dataclass, replace
+from functools import partial
+from typing import Final
+
+from tests.fleet import accidents, rebooters
+from tests.fleet.agenda import DAY, HOUR, MINUTE, WEEK
+from tests.fleet.faults import Fault
+from tests.fleet.rebooters import Rebooter
+from tests.fleet.site import Host, Site, Update
+from trialboot.core.gate.board import Rules
+from trialboot.core.trial.boot_end import Ending
+
+_FAULTS: Final = (
+    *(Fault.LOST_DRIVER, Fault.PEERS_SILENT, Fault.BACKEND_DOWN),
+    *2 * (Fault.KILLS, Fault.APPS_CRASH),
+)
+_UPTIMES: Final = (5 * MINUTE, 25 * MINUTE)
+_LATE_UPTIMES: Final = (2 * HOUR, 20 * HOUR)
+_REBOOTERS: Final = (
+    *2 * (Rebooter.KURED, Rebooter.TIMER),
+    *(Rebooter.KURED_WINDOW, Rebooter.WEEKLY),
+)
+
+
+@dataclass(frozen=True, slots=True)
+class Bug:
+    """What is wrong with a kernel: a fault from its start on, or an end `after` some seconds."""
+
+    fault: Fault | None = None
+    after: float = 0.0
+    panics: bool = False
+    """That end is a panic, and not a hang without a watchdog."""
+    only_in_zone: bool = False
+    chance: float = 1.0
+    """Of showing in one trial, and in the later boots of what that trial has accepted."""
+
+    @property
+    def is_late(self) -> bool:
+        """Whether it can strike a node that has passed its soak, so that no budget bounds it."""
+        return self.after > Rules().soak
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class Layout:
+    """A cluster and what happens to it. The first hosts are servers, and the last are a zone."""
+
+    nodes: int
+    rebooter: Rebooter
+    bug: Bug
+    servers: int = 3
+    kinds: int = 1
+    zone: int = 0
+    """Hosts with other hardware."""
+    is_zone_a_kind: bool = False
+    zone_lag: float = 0.0
+    """Seconds by which the zone installs later."""
+    replaces: bool = False
+    bad_kernels: int = 1
+    period: float = WEEK
+    accident: str = ""
+    """What the good kernel's first trial meets."""
+    seed: int = 1
+
+    @property
+    def budget(self) -> int:
+        """The shipped budget, computed apart from the product."""
+        return max(2, (self.nodes + 9) // 10)
+
+
+def draw_layout(seed: int, *, is_late: bool = False) -> Layout:
+    dice = random.Random(f"world {seed}")  # noqa: S311  it is no secret
+    nodes = dice.choice((3, 4, 5, 6, 6, 8, 8, 10, 12, 12, 21, 32))
+    zone = dice.choice((0, nodes // 3, nodes // 2))
+    bug = Bug(dice.choice(_FAULTS))
+    if is_late or dice.random() < 1 / 4:
+        after = dice.choice(_LATE_UPTIMES if is_late else _UPTIMES)
+        bug = Bug(after=after, panics=dice.random() < 1 / 3)
+    chance, only_in_zone = dice.choice((1, 1, 1 / 2, 1 / 3)), zone > 0 and dice.random() < 2 / 3
+    return Layout(
+        nodes=nodes,
+        rebooter=dice.choice(_REBOOTERS),
+        bug=replace(bug, chance=chance, only_in_zone=only_in_zone),
+        servers=dice.choice((0, 3, 3)),
+        kinds=dice.choice((1, 1, 1, 2, nodes)),
+        zone=zone,
+        is_zone_a_kind=dice.random() < 1 / 3,
+        zone_lag=dice.choice((0, 0, DAY, 2 * DAY)),
+        replaces=dice.random() < 1 / 2,
+        bad_kernels=dice.choice((1, 1, 2, 3)),
+        period=dice.choice((3 * DAY, WEEK, 2 * WEEK)),
+        accident=dice.choice([*accidents.ACCIDENTS]) if dice.random() < 1 / 2 else "",
+        seed=seed,
+    )
+
+
+class World(Site):
+    """The course of one layout."""
+
+    def __init__(self, layout: Layout) -> None:
+        super().__init__(layout.seed)
+        self.layout = layout
+        self.hit: list[Host] = []
+        """The host of each boot that has shown the bug."""
+        self.most_broken = self.most_servers_dead = 0
+        self._broken: set[Host] = set()
+        self._dead: set[Host] = set()
+        self._accident = layout.accident
+        self._dice = random.Random(f"bug {layout.seed}")  # noqa: S311  it is no secret
+        first = layout.nodes - layout.zone
+        for number in range(layout.nodes):
+            is_apart = layout.is_zone_a_kind and number >= first
+            like = "zone" if is_apart else f"kind {number % layout.kinds}"
+            self.add_host(self.updates[0], like, is_server=number < layout.servers)
+        self._zone = set(self.hosts[first:])
+        self.agenda.run_for(HOUR)
+        self.on_trial, self.on_boot = self._begin_trial, self._plan_end
+        self.on_change.append(self._measure)
+        rebooters.start(layout.rebooter, self)
+        self.agenda.every(9 * DAY, 5 * DAY, self.redeploy)
+
+    def run_bad_kernels(self) -> None:
+        for number in range(self.layout.bad_kernels):
+            self.release(Update(number + 1), 6 * HOUR)
+            self.agenda.run_for(self.layout.period)
+
+    def run_good_kernel(self) -> list[str]:
+        """Return the hosts that it does not reach. One reboot a week serves few at a time."""
+        good = Update(self.layout.bad_kernels + 1)
+        self.release(good, 6 * HOUR)
+        weeks = 6 + self.layout.nodes if self.layout.rebooter in rebooters.WITH_WINDOW else 3
+        lacking = []
+        for _ in range(7 * weeks):
+            for host in sorted(self._dead, key=lambda one: one.name):
+                self._reset_by_hand(host)
+            self.agenda.run_for(DAY)
+            lacking = [
+                host.name
+                for host in self.hosts
+                if host.proven.number != good.number or not host.is_in_service
+            ]
+            if not lacking:
+                break
+        return lacking
+
+    def install(self, host: Host) -> None:
+        wait = self.updates[-1].at + self.layout.zone_lag - self.agenda.seconds
+        if host in self._zone and wait > 0:
+            self.agenda.after(wait + 1, partial(self.install, host))
+        elif host.menu[host.node.wanted.entry].number != self.updates[-1].number:
+            self.updates[-1] = replace(self.updates[-1], fault=None)  # each host has its own
+            super().install(host)
+
+    def replace_host(self, host: Host, image: Update) -> None:
+        self._broken.discard(host)
+        self._dead.discard(host)
+        super().replace_host(host, self.updates[0] if image.number else image)
+        self._zone |= {self.hosts[-1]} if host in self._zone else set()
+
+    def shows_bug(self, host: Host) -> bool:
+        """Draw whether the boot that a host begins shows the bug."""
+        bug, is_bad = self.layout.bug, 0 < host.runs.number <= self.layout.bad_kernels
+        is_exposed = is_bad and (host in self._zone or not bug.only_in_zone)
+        return is_exposed and self._dice.random() < bug.chance
+
+    def _begin_trial(self, host: Host) -> None:
+        bug, shows = self.layout.bug, self.shows_bug(host)
+        host.runs.fault = bug.fault if shows else None
+        host.runs.ends_after = bug.after if shows else 0.0
+        if host.runs.fault:
+            self._strike(host, is_dead=bug.fault is Fault.KILLS)
+        if host.runs.number > self.layout.bad_kernels and self._accident:
+            name, self._accident = self._accident, ""
+            self.note(host.name, f"accident: {name}")
+            accidents.ACCIDENTS[name](self, host)
+
+    def _plan_end(self, host: Host) -> None:
+        if host.runs.ends_after:
+            self.in_this_boot(host, host.runs.ends_after, partial(self._end, host))
+
+    def _end(self, host: Host) -> None:
+        if self.layout.bug.panics:
+            self.reset(host, Ending.PANIC)
+        else:
+            self.hang(host)
+        self._strike(host, is_dead=not self.layout.bug.panics)
+
+    def _strike(self, host: Host, *, is_dead: bool) -> None:
+        self.note(host.name, "meets the bug")
+        self.hit.append(host)
+        self._broken.add(host)
+        if is_dead:
+            self._dead.add(host)
+            if self.layout.replaces:
+                self.in_this_boot(host, HOUR, partial(self.replace_host, host, self.updates[0]))
+        self._measure(None)
+
+    def _reset_by_hand(self, host: Host) -> None:
+        """Reset a host that hangs, and lift kured's cordon. Replace one that keeps hanging."""
+        if self.hit[-2:] == [host, host] or self.hit.count(host) > self.layout.bad_kernels + 1:
+            self.replace_host(host, self.updates[0])
+            return
+        self._dead.discard(host)
+        host.is_drained = False
+        self._restart(host, host.node.panics(Ending.UNKNOWN))
+
+    def _measure(self, host: Host | None) -> None:
+        """Count the hosts that are down or faulty. Applications fail only where there are some."""
+        if host and host.is_at_rest and not host.runs.fault:
+            self._broken.discard(host)
+        needs_load = self.layout.bug.fault is Fault.APPS_CRASH
+        broken = sum(one.load > 0 or not needs_load for one in self._broken)
+        if broken > self.most_broken:
+            self.note("cluster", f"{broken} broken at once")
+            self.most_broken = broken
+        servers = sum(one.is_server for one in self._dead)
+        self.most_servers_dead = max(self.most_servers_dead, servers)
+
+    def find_broken_laws(self) -> list[str]:
+        """Play the world. A late hang of all hosts is bounded only among the servers."""
+        layout, bug, laws = self.layout, self.layout.bug, []
+        self.run_bad_kernels()
+        if lacking := self.run_good_kernel():
+            laws.append(f"progress: the good kernel does not reach {', '.join(lacking[:3])}")
+        if self.most_broken > layout.budget and not bug.is_late:
+            laws.append(f"bound: {self.most_broken} broken at once, of {layout.budget} allowed")
+        if self.most_servers_dead > 1 and bug.chance == 1 and not bug.only_in_zone:
+            laws.append(f"quorum: {self.most_servers_dead} servers hang at once")
+        return laws
+
+
+def check_world(seed: int, *, is_late: bool = False) -> list[str]:
+    return World(draw_layout(seed, is_late=is_late)).find_broken_laws()
