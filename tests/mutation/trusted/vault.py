@@ -10,6 +10,7 @@ TESTS = (
     "tests/unit/loaders/test_kept_devicetree.py",
     "tests/unit/nextboot/test_linked_modules.py",
     "tests/unit/nextboot/test_second_initrd.py",
+    "tests/unit/workers/test_failed_firmware.py",
     "tests/unit/writers/test_linked_modules.py",
     "tests/unit/writers/test_vault.py",
     "tests/unit/writers/test_vault_durability.py",

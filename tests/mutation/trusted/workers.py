@@ -26,6 +26,7 @@ TESTS = (
     "tests/unit/nextboot/test_second_initrd.py",
     "tests/unit/workers/test_drill.py",
     "tests/unit/workers/test_drill_hardware.py",
+    "tests/unit/workers/test_failed_firmware.py",
     "tests/unit/workers/test_giving_back.py",
     "tests/unit/workers/test_keeping.py",
     "tests/unit/workers/test_lost_partition.py",

@@ -18,13 +18,19 @@ _NO: Final = ("0", "no", "false", "off")
 
 
 def find_essential_drivers(taken: Snapshot, ahead: FactsOutsideBootSet) -> dict[str, str]:
-    """Return the drivers of the uplink and of the root disk, each with what it does."""
+    """Return the drivers of the uplink and of the root disk, each with what it does.
+
+    The modules that they use count too: qed loads the firmware for the cards of qede.
+    """
     links = () if isinstance(taken.equipment.interfaces, Unknown) else taken.equipment.interfaces
-    return dict.fromkeys(ahead.root_drivers, "drives the root disk") | {
+    drivers = dict.fromkeys(ahead.root_drivers, "drives the root disk") | {
         link.driver: f"drives {link.name}, which the default route needs"
         for link in links
         if link.default_route and link.bus
     }
+    loaded = () if isinstance(taken.modules, Unknown) else taken.modules
+    users = ((module.name, user) for module in loaded for user in module.users if user in drivers)
+    return {name: f"serves {user}, which {drivers[user]}" for name, user in users} | drivers
 
 
 def changes_for_blacklisted_modules(

@@ -13,6 +13,7 @@ import pytest
 from tests.mutation.mutants import mutants_of
 from tests.unit.core.trial import model
 from tests.unit.core.trial.explorer import DEPTH, Explorer
+from tests.unit.core.trial.firmware_model import FirmwareModel
 from tests.unit.core.trial.fleet_model import FleetModel
 from tests.unit.core.trial.probation_model import ProbationModel
 from tests.unit.core.trial.world import Family
@@ -63,6 +64,14 @@ def test_no_fault_sequence_on_probation_violates_an_invariant() -> None:
     print(seen)
     for decision in explorer.model.shelf.decisions:
         assert parse_record(Decision, json.loads(json.dumps(to_json_value(decision)))) == decision
+    assert not explorer.broken, f"{seen}\n{explorer.told()}"
+
+
+def test_no_fault_sequence_with_bad_firmware_violates_an_invariant() -> None:
+    explorer = Explorer(model=FirmwareModel())
+    explorer.explore(DEPTH - 3)
+    seen = explorer.summary(DEPTH - 3)
+    print(seen)
     assert not explorer.broken, f"{seen}\n{explorer.told()}"
 
 

@@ -1,6 +1,6 @@
 """Which actions the pin worker performs, what the vault keeps, and what a failure means."""
 
-from dataclasses import replace
+from dataclasses import MISSING, fields, replace
 
 import pytest
 
@@ -18,6 +18,7 @@ from tests.unit.core.trial.stalled_trial import GOOD, MENU, NEW, OTHER, OWN, TRI
 from tests.unit.core.verify.samples import boot_set
 from trialboot.core.errors import LoaderError, VaultError
 from trialboot.core.facts import Unknown
+from trialboot.core.loaders.menu import CANDIDATE, MenuEntry
 from trialboot.core.trial import pinning
 from trialboot.core.trial.actions import (
     BootOnce,
@@ -29,8 +30,10 @@ from trialboot.core.trial.actions import (
     SecureRollback,
     Unpin,
 )
+from trialboot.core.trial.failed_firmware import Substitution
+from trialboot.core.trial.outlook import Outlook
 from trialboot.core.trial.state import Decision, Trial
-from trialboot.core.trial.values import Condemned
+from trialboot.core.trial.values import Choice, Condemned
 from trialboot.core.words import Phase
 
 THIRD = boot_set("third")
@@ -147,3 +150,39 @@ def test_host_default_is_restored_only_after_failed_repair_in_steady_phase(trial
 @pytest.mark.parametrize(("trial", "spent"), [(STEADY, True), (DRILLING, False)])
 def test_unpin_deletes_pending_one_shot_only_during_drill(trial, spent):
     assert pinning.make_one_shot_cleanup_action(trial) == ForgetOnce(spent=spent)
+
+
+KEPT = Choice(entry=CANDIDATE, boot_set=NEW)
+
+
+@pytest.mark.parametrize(
+    ("trial", "named", "once", "is_obsolete"),
+    [
+        (STEADY, NEW.fingerprint, "", True),
+        (Trial(), NEW.fingerprint, "", True),
+        (STEADY, "", "", False),
+        (STEADY, GOOD.fingerprint, "", False),
+        (STEADY, NEW.fingerprint, CANDIDATE, False),
+        (flat_replace(STEADY, phase=Phase.ARMED, candidate=KEPT), NEW.fingerprint, "", False),
+        (
+            flat_replace(STEADY, phase=Phase.ARMED, candidate=replace(KEPT, entry="own")),
+            NEW.fingerprint,
+            "",
+            True,
+        ),
+        (flat_replace(STEADY, phase=Phase.CONDEMNED, candidate=KEPT), NEW.fingerprint, "", False),
+    ],
+)
+def test_second_entry_stays_while_it_may_be_booted(trial, named, once, is_obsolete):
+    entry = MenuEntry(id=CANDIDATE, title="", place=(1,), arguments=f"trialboot.candidate={named}")
+    menu = replace(MENU, entries=(*MENU.entries, entry), once=once)
+    assert pinning.is_candidate_entry_obsolete(trial, menu) is is_obsolete
+
+
+def test_only_a_kept_candidate_is_made_by_the_outlooks_substitution():
+    plan = Substitution(entry="own", source=GOOD, files=("a",))
+    unread = {each.name: Unknown("") for each in fields(Outlook) if each.default is MISSING}
+    outlook = Outlook(**unread, substitution=plan)
+    assert pinning.find_substitution(outlook, KEPT) == plan
+    assert pinning.find_substitution(outlook, replace(KEPT, entry="own")) is None
+    assert pinning.find_substitution(None, KEPT) is None

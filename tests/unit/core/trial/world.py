@@ -252,6 +252,10 @@ class World(NamedTuple):
     crashed: bool = False
     """FIRST has left proof of a crash."""
     crashed_before: bool = False
+    failed_elsewhere: bool = False
+    """The board says that the firmware of FIRST has failed on another node."""
+    second_entry: bool = False
+    """The menu has our entry for a kept candidate."""
 
 
 POLICIES: Final = {

@@ -224,6 +224,20 @@ def test_objects_from_agent_image_are_kept_only_if_cni_has_loaded_them(tmp_path:
     ]
 
 
+def test_objects_of_a_stopped_agent_stay_while_their_programs_are_loaded(tmp_path: Path) -> None:
+    def keep(kernel: Kernel) -> list[str]:
+        found = keep_objects_for_load_test(node(tmp_path), seconds=9, ask=kernel.ask)
+        return [one.digest for one in found.objects if one.shipped]
+
+    _calico(tmp_path)
+    other = Accepted(programs=(replace(TAIL, tag="bb"),))
+    (before,) = keep(Kernel(other, b"debug"))
+    for name in tmp_path.glob("proc/*/comm"):
+        name.unlink()
+    assert keep(Kernel(other, b"debug")) == [before]
+    assert keep(Kernel(other, b"debug", tags=("cc",))) == []
+
+
 def test_unidentifiable_running_kernel_raises_error(tmp_path: Path) -> None:
     host = node(tmp_path)
     (tmp_path / "proc/version").unlink()

@@ -1,0 +1,272 @@
+"""Failed firmware and microcode stay behind: snapshot, state machine, pin and take together."""
+
+import gzip
+import shlex
+import subprocess
+from dataclasses import replace
+
+import pytest
+
+from tests.fakes import microcode
+from tests.fakes.microcode import OTHER_XEON, XEON, intel
+from tests.unit.core.trial.samples import SOUND, WORSE
+from tests.unit.loaders.host_folder import Mkconfig, refuse_links
+from tests.unit.scenarios.node import GPU, ICE, LOADED, MICROCODE, NEW, OLD, Node, furnish
+from tests.unit.scenarios.whole_nodes import REQUIREMENTS
+from tests.unit.workers.fleet_host import GO
+from trialboot.core.errors import VaultError
+from trialboot.core.formats.newc import build_archive
+from trialboot.core.gate.board import Asked, Membership
+from trialboot.core.loaders.menu import CANDIDATE, KNOWN_GOOD, resolve_next_boot_entry
+from trialboot.core.trial.events import Judgement, Retried, SnapshotTaken
+from trialboot.core.trial.failed_firmware import FirmwareFailure
+from trialboot.core.trial.machine import step
+from trialboot.core.trial.outlook import make_booted_event
+from trialboot.core.trial.policy import Policy
+from trialboot.core.words import Phase
+from trialboot.loaders.grub import Grub
+from trialboot.readers import initrd, platform
+from trialboot.report.next_screen import failed_firmware_rows
+from trialboot.workers import keeping, pin, take_turn
+from trialboot.writers import store
+from trialboot.writers.fleet_firmware import save_fleet_firmware_failures
+from trialboot.writers.vault import layout, parts
+
+pytestmark = REQUIREMENTS
+AT = "2026-01-02T12:30:15Z"
+GOOD_ICE = "ice 1.3.30.0"
+
+
+class Server(Node):
+    """A node that lives through trials. GRUB's first own entry has the kernel `top`."""
+
+    top, starts = OLD, 0
+
+    def _run(self, argv, **_):
+        return Mkconfig(self.root, change=lambda text, _: text.replace(NEW, self.top))(argv)
+
+    def menu(self, release):
+        self.top = release
+        self.write("/boot/grub/grub.cfg", Mkconfig(self.root).menu().replace(NEW, release))
+
+    def offer(self, release, content):
+        archive = build_archive({MICROCODE: (0o644, content)}) if content else b""
+        self.write(self.initrd.format(release), archive + b"the rest")
+
+    @property
+    def trial(self):
+        return store.read_trial(self.host)
+
+    @property
+    def next_entry(self):
+        return resolve_next_boot_entry(Grub(self.host).state()).entry
+
+    def tell(self, event):
+        decision = step(self.trial, event, Policy(armed=True, probation_seconds=86400))
+        store.save_decision(self.host, decision)
+        pin.work(self.host)
+        self.remember(decision.trial)
+
+    def settle(self):
+        for _ in range(2):  # the first snapshot may only end a guard
+            seen = self.look()
+            self.tell(SnapshotTaken(at=AT, wanted=seen.wanted, once=seen.once))
+        return seen
+
+    def restart(self, release, verdict=SOUND):
+        entry = self.next_entry
+        Grub(self.host).clear_one_shot()
+        self.starts += 1
+        line = f"BOOT_IMAGE={entry.kernel} {entry.arguments}"
+        self.boots(release, boot=f"{self.starts:08}-1111-1111-1111-{1:012}", command_line=line)
+        self.write("/proc/cpuinfo", microcode.cpuinfo())
+        self.write("/run/trialboot/second-initrd-ran", "")
+        self.tell(make_booted_event(self.look()))
+        self.tell(Judgement(at=AT, boot=self.trial.boot, verdict=verdict))
+
+    def fail_trial(self, release=OLD):
+        self.settle()
+        self.restart(release, WORSE)
+        self.restart(OLD)
+        self.settle()
+        assert (self.trial.phase, self.next_entry.id) == (Phase.RECOVERED, KNOWN_GOOD)
+
+    def install_next(self, content=intel(XEON, 1), **brought):  # noqa: B008  bytes
+        super().install_next(**brought).offer(NEW, content)
+
+    def kept_file(self, path):
+        folder = layout.kept_firmware_path(self.trial.candidate.boot_set.fingerprint)
+        return self.host.path(f"{folder}/{path}")
+
+    def kept_initrds(self):
+        return parts.kept_initrd_paths(self.host, self.trial.candidate.boot_set)
+
+
+def make_server(root, prepare=lambda _: None):
+    server = furnish(Server(root), OLD)
+    server.offer(OLD, intel(XEON, 1))
+    prepare(server)
+    server.menu(OLD)
+    server.boots(OLD)
+    server.arm()
+    server.restart(OLD)
+    return server
+
+
+@pytest.fixture
+def server(tmp_path):
+    return make_server(tmp_path)
+
+
+@pytest.fixture
+def burnt(server):
+    """Bad firmware was rolled back, and a new kernel is installed."""
+    server.install_firmware({ICE: "bad"})
+    server.fail_trial()
+    server.install_next()
+    return server
+
+
+def test_later_kernel_is_kept_without_the_bad_file_until_a_package_mends_it(burnt):
+    burnt.install_firmware({GPU: "dmc 1.5"})
+    seen = burnt.settle()
+    assert burnt.next_entry.id == CANDIDATE
+    assert [part.split()[1] for part in seen.parts] == [GPU, NEW]
+    assert [burnt.kept_file(path).read_text() for path in (ICE, GPU)] == [GOOD_ICE, "dmc 1.5"]
+    assert GOOD_ICE.encode() in gzip.decompress(
+        burnt.host.path(burnt.kept_initrds()[1]).read_bytes()
+    )
+    assert burnt.host.read_text(f"/lib/firmware/{ICE}") == "bad"
+    assert not burnt.host.exists(f"{store.STATE}/unpacked")
+    for _ in range(2):  # the trial, and a boot on probation
+        burnt.restart(NEW)
+        after = burnt.settle()
+        assert (burnt.trial.phase, burnt.trial.known_good) == (Phase.STEADY, seen.wanted.boot_set)
+        assert (after.changes, after.damage, burnt.next_entry.id) == ((), (), CANDIDATE)
+    row, _ = failed_firmware_rows({"next": {"failed_firmware": after.failed_firmware}})
+    assert f"{ICE} was in a boot that failed on this node" in row[1]
+
+    burnt.install_firmware({ICE: "mended"})
+    assert not burnt.settle().failed_firmware
+    assert burnt.kept_file(ICE).read_text() == "mended"
+    burnt.restart(NEW)
+    assert CANDIDATE not in burnt.host.read_text("/boot/grub/grub.cfg")
+
+
+def test_kernel_that_fails_without_the_bad_file_is_not_tried_with_it(burnt):
+    burnt.fail_trial(NEW)
+
+
+def test_retry_tries_the_installed_firmware(burnt):
+    burnt.settle()
+    burnt.tell(Retried(at=AT))
+    burnt.settle()
+    assert burnt.kept_file(ICE).read_text() == "bad"
+
+
+@pytest.mark.parametrize("before", [intel(XEON, 1), b""], ids=["older", "none"])
+def test_initrd_offers_the_known_goods_microcode_first(tmp_path, before):
+    server = make_server(tmp_path, lambda made: made.offer(OLD, before))
+    server.offer(OLD, intel(XEON, 2))
+    assert server.look().parts[-1] == "microcode 06-55-07 0x2"
+    server.fail_trial()
+    server.install_next(intel(XEON, 2) + intel(OTHER_XEON, 9))
+    assert len(server.settle().parts) == 1
+    files = [(path, 0) for path in server.kept_initrds()]
+    assert initrd.read_microcode_file(server.host, files, "GenuineIntel.bin") == (
+        before or bytes(48)
+    )
+    server.restart(NEW)
+    assert server.settle().changes == ()
+    server.offer(NEW, intel(XEON, 3))
+    assert server.settle().parts[-1] == "microcode 06-55-07 0x3"
+
+
+@pytest.mark.parametrize("can_link", [True, False])
+def test_link_gets_its_old_target_back(tmp_path, monkeypatch, can_link):
+    def install(made, version):
+        made.remove(f"/lib/firmware/{ICE}")
+        made.install_firmware({f"{version}/ice.pkg": version})
+        made.link(f"/lib/firmware/{ICE}", f"../../../{version}/ice.pkg")
+
+    server = make_server(tmp_path, lambda made: install(made, "old"))
+    server.remove("/lib/firmware/old/ice.pkg")
+    server.host.path("/lib/firmware/old").rmdir()
+    install(server, "bad")
+    server.fail_trial()
+    server.install_next()
+    if not can_link:
+        refuse_links(monkeypatch)
+    server.settle()
+    assert server.kept_file(ICE).read_text() == "old"
+    assert (server.kept_file(ICE).stat().st_nlink > 1) is can_link
+    assert not server.kept_file("bad/ice.pkg").exists()
+
+
+def test_failure_on_another_node_counts_and_the_candidate_waits_for_permission(server):
+    store.MEMBERSHIP.save(server.host, Membership(seen=True))
+    server.install_firmware({ICE: "bad"})
+    failure = FirmwareFailure(parts=server.look().parts, is_proven=True, release="", node="b")
+    save_fleet_firmware_failures(server.host, (failure,))
+    assert server.settle().parts == failure.parts
+    server.install_next()
+    seen = server.settle()
+    assert "failed on b" in seen.failed_firmware
+    assert server.next_entry.id == KNOWN_GOOD
+    Grub(server.host).remove_candidate()
+    server.settle()
+    asked = Asked(at=AT, permission=GO, fingerprint=seen.wanted.boot_set.fingerprint)
+    store.PERMISSION.save(server.host, asked)
+    take_turn.work(server.host)
+    assert server.next_entry.id == CANDIDATE
+
+
+def test_host_that_cannot_substitute_prints_a_command_that_works(burnt):
+    burnt.remove("/run/trialboot/second-initrd-ran")
+    seen = burnt.look()
+    assert "cannot be left behind: the initrd runs no hook" in seen.failed_firmware
+    *copying, last = seen.firmware_command.split(" && ")
+    assert last == f"update-initramfs -u -k {NEW}"
+    for words in map(shlex.split, copying):
+        subprocess.run([burnt.host.path(w) if w[0] == "/" else w for w in words], check=True)
+    assert [part.split()[0] for part in burnt.look().parts] == ["kernel"]
+
+
+@pytest.mark.parametrize(
+    ("path", "why"),
+    [("/etc/grub.d/09_trialboot", "an older release"), (f"KEPT/{ICE}", "is damaged")],
+)
+def test_obstacle_is_told(burnt, path, why):
+    kept = layout.kept_firmware_path(burnt.trial.known_good.fingerprint)
+    burnt.write(path.replace("KEPT", kept), "other")
+    seen = burnt.look()
+    assert seen.failed_firmware.endswith(why)
+    assert seen.wanted.entry != CANDIDATE
+
+
+def test_candidate_is_not_kept_if_the_known_good_was_lost_since_the_snapshot(burnt):
+    wanted = burnt.look().wanted
+    burnt.remove(f"/boot/trialboot/{burnt.trial.known_good.fingerprint}/manifest.json")
+    with pytest.raises(VaultError, match="known-good's firmware cannot be read"):
+        keeping.store_menu_entry_files_in_vault(burnt.host, Grub(burnt.host), wanted, {})
+
+
+def test_file_of_a_driver_that_takes_a_card_over_is_a_part(server):
+    server.install_next(without=["i915"], other={"xe": replace(LOADED["i915"], asks=("xe.bin",))})
+    server.install_firmware({"xe.bin": "1"})
+    assert server.look().parts[0].startswith("firmware xe.bin ")
+
+
+@pytest.mark.parametrize("file", ["kubepods.slice/cgroup.controllers", "memory/kubepods/tasks"])
+def test_kernel_without_the_pods_memory_controller_is_refused(server, file):
+    server.install_next(options={"MEMCG": "n"})
+    assert not server.look().wanted.objections
+    server.write(f"/sys/fs/cgroup/{file}", "cpu memory\n")
+    assert "cgroup controller memory" in server.look().wanted.objections[0]
+
+
+def test_controller_above_the_root_disk_is_found(server):
+    disk = "devices/pci0000:00/0000:18:00.0/host0/block/sda"
+    server.write(f"/sys/{disk}/dev", "8:0\n")
+    server.link("/sys/block/sda", f"../{disk}")
+    assert platform.read_root_disk_drivers(server.host) == ("megaraid_sas",)
