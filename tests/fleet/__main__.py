@@ -1,6 +1,7 @@
-"""Simulates rollouts on 200 nodes, and years of clusters. It fails if a year breaks a law.
+"""Simulates drawn worlds, years of clusters and single rollouts. It fails if a law is broken.
 
-A year that does is shown by `python3 -m tests.fleet trace NODES REBOOTER SEED KERNEL`.
+`python3 -m tests.fleet world SEED` shows what happens in one world, and
+`python3 -m tests.fleet trace NODES REBOOTER SEED KERNEL` in one year.
 """
 
 import argparse
@@ -16,11 +17,13 @@ from tests.fleet import table
 from tests.fleet.agenda import DAY, HOUR, MINUTE
 from tests.fleet.cluster import Story, play
 from tests.fleet.rebooters import Rebooter
+from tests.fleet.traffic import describe_traffic
+from tests.fleet.worlds import World, check_world, draw_layout
 from tests.fleet.year import PERIOD, STRAY, Year, draw_plans
 
 _AWAY: Final = ((2.0, 14.0), (30.0, 34.0))
 _ROW: Final = "{:48}{:>8}{:>11}{:>17}{:>14}"
-_REBOOTERS: Final = (Rebooter.KURED, Rebooter.TIMER, Rebooter.WEEKLY)
+_REBOOTERS: Final = (Rebooter.KURED, Rebooter.TIMER, Rebooter.KURED_WINDOW)
 
 
 def rollouts() -> Iterator[tuple[str, Story]]:
@@ -55,8 +58,6 @@ def years(seeds: int) -> Iterator[tuple[int, Rebooter, range]]:
     """Yield the rows of the table: nodes, who reboots them, and the seeds."""
     for nodes in (1, 3, 12):
         yield from ((nodes, rebooter, range(1, seeds + 1)) for rebooter in _REBOOTERS)
-    yield 12, Rebooter.KURED_WINDOW, range(1, 4)
-    yield from ((200, one, range(seed, seed + 1)) for seed, one in enumerate(_REBOOTERS, 1))
 
 
 def _print_stories(pool: Executor, stories: dict[str, Story]) -> None:
@@ -87,6 +88,21 @@ def _print_years(pool: Executor, count: int) -> bool:
     return bool(broken)
 
 
+def _print_worlds(pool: Executor, count: int) -> bool:
+    """Print each broken law; return whether there is one. A tenth more have a late fault."""
+    total = 0
+    for is_late, seeds in ((False, range(count)), (True, range(count // 10))):
+        broken = 0
+        for seed, laws in enumerate(pool.map(partial(check_world, is_late=is_late), seeds)):
+            broken += bool(laws)
+            for law in laws:
+                print(f"world {seed}{' --late' * is_late}: {law}", flush=True)
+        when = "after the soak" if is_late else "in trial or soak"
+        print(f"faults {when}: {broken} of {len(seeds)} simulated worlds break a law", flush=True)
+        total += broken
+    return bool(total)
+
+
 def _print_trace(nodes: int, rebooter: Rebooter, seed: int, kernel: int) -> None:
     year = Year(nodes, rebooter, seed)
     year.run(list(draw_plans(seed, nodes))[: kernel + 1], STRAY)
@@ -96,14 +112,28 @@ def _print_trace(nodes: int, rebooter: Rebooter, seed: int, kernel: int) -> None
 def main() -> int:
     parser = argparse.ArgumentParser(prog="tests.fleet", description=__doc__)
     parser.add_argument("--seeds", type=int, default=20, help="years of each small cluster")
+    parser.add_argument("--worlds", type=int, default=2000, help="drawn worlds")
     parser.add_argument("--jobs", type=int, help="processes; by default one for each processor")
     parts = parser.add_subparsers(dest="part")
-    for name in ("rollouts", "late", "years"):
+    for name in ("worlds", "years", "rollouts", "late"):
         parts.add_parser(name)
     trace = parts.add_parser("trace")
     for name in ("nodes", "rebooter", "seed", "kernel"):
         trace.add_argument(name, type=Rebooter if name == "rebooter" else int)
+    world = parts.add_parser("world")
+    world.add_argument("seed", type=int)
+    world.add_argument("--late", action="store_true")
+    parts.add_parser("traffic").add_argument("nodes", type=int)
     asked = parser.parse_args()
+    gc.set_threshold(200_000)
+    if asked.part == "traffic":
+        print(describe_traffic(asked.nodes))
+        return 0
+    if asked.part == "world":
+        played = World(draw_layout(asked.seed, is_late=asked.late))
+        laws = played.find_broken_laws()
+        print(played.trace(), played.layout, *laws, sep="\n")
+        return int(bool(laws))
     if asked.part == "trace":
         _print_trace(asked.nodes, asked.rebooter, asked.seed, asked.kernel)
         return 0
@@ -111,7 +141,9 @@ def main() -> int:
         for name, stories in (("rollouts", rollouts), ("late", late_faults)):
             if asked.part in {None, name}:
                 _print_stories(pool, dict(stories()))
-        return int(asked.part in {None, "years"} and _print_years(pool, asked.seeds))
+        has_failed = asked.part in {None, "years"} and _print_years(pool, asked.seeds)
+        has_failed |= asked.part in {None, "worlds"} and _print_worlds(pool, asked.worlds)
+    return int(has_failed)
 
 
 if __name__ == "__main__":

@@ -240,6 +240,12 @@ class Member(Node):
             reservation=reserving.reservation_for_this_boot(self._reservation, self.trial),
         )
 
+    @property
+    def poll_interval(self) -> float:
+        """The product's pause between two polls of this node as it is now."""
+        pauses = poll_times._applicable_poll_intervals(self._known(), self._agenda.timestamp())
+        return min(pauses, default=DAY) or SOON
+
     def _seconds_until_poll(self) -> float:
         now = self._agenda.timestamp()
         known = self._known()

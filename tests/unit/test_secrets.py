@@ -12,7 +12,7 @@ from tests.fakes.folder import folder_host, write
 from tests.unit.core.planted import PLANTED, SECRET
 from tests.unit.outputs import EXITS, states
 from trialboot.core.candidate import Candidate
-from trialboot.core.gate.board import Entry
+from trialboot.core.gate.entries import Entry
 from trialboot.core.words import Said
 from trialboot.features.fleet.rules.messages import serialize_entry
 from trialboot.features.fleet.rules.summary import NodeSummary, format_summary_annotation

@@ -20,6 +20,7 @@ def test_cordoned_node_is_ready_and_deleted_node_is_gone(api, server):
         replace(says(name, Said.SOUND), at="2020-01-01T00:00:00Z")
         for name in ("cordoned", "deleted")
     )
+    server.date = "Thu, 01 Jan 2026 12:00:00 GMT"
     api.get("/version")  # for the server's time
     facts = read_node_facts(api, board(*reports), waiting_node("node-a"))
     assert facts == NodeFacts(gone={"deleted"}, count=2)

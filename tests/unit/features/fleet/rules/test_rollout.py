@@ -122,7 +122,8 @@ BAD_TWICE = {
         "node -> node"
     ),
     "nobody waits for a node that tries it": (
-        "decision._holds_turn: return entry.is_under_way -> return ()"
+        "decision._holds_turn: return other.is_under_way or "
+        "_has_requested_reboot_first(asked, other) -> return ()"
     ),
     "a failure is forgotten when its node tries a newer kernel": (
         "own_entry.select_still_valid_reports: yield (each if replace(report, at=each.at, "
@@ -133,17 +134,18 @@ BAD_TWICE = {
         "claim, now) -> False"
     ),
 }
+_AGE = "max((seconds_between(at, asked.now) for at in times))"
 STUCK = {
     "a permission that was not used is never given back": (
         "trial_report.build_trial_result_report: _is_permitted_trial_in_progress(trial, "
         "claim, now) -> True"
     ),
     "a success counts as trying for ever": (
-        "decision._holds_turn: return not is_confirmed_success(entry, "
-        "board.rules, now) -> return True"
+        "decision._holds_turn: return not is_confirmed_success(other, "
+        "board.rules, asked.now) -> return True"
     ),
     "nobody is ever late enough": (
-        "decision.decide_permission: max(ages) < late -> max(ages) >= late"
+        f"decision._start_singly: {_AGE} < asked.late -> {_AGE} >= asked.late"
     ),
 }
 
@@ -161,6 +163,6 @@ def test_rollout_model_catches_mutant_that_stalls_good_candidate(name: str) -> N
 
 
 def test_rollout_model_catches_mutant_that_deadlocks_failed_nodes() -> None:
-    rule = "report.unless and {*report.unless} <= {*candidate.parts}"
+    rule = "unless and {*unless} <= {*candidate.parts}"
     with MUTANTS[f"evidence._applies_to: {rule} -> False"].alive():
         assert _stuck(Rollout("aa", worse="a", newer="a", next=MORE))
