@@ -15,6 +15,7 @@ The parts of 0.4.0 were written by its code on folders, with given samples and a
 state machine and workers on a board. The folder's own path was taken out of them.
 
 Of 0.5.0, `hung`, `in-doubt` and `observed` are from its daemon and workers on the tour's node.
+`armed` and `rolled-back` are from its package on the real cluster.
 """
 
 from pathlib import Path

@@ -24,6 +24,7 @@ from trialboot.core.trial.boot_end import Ends
 from trialboot.core.trial.downtime import Absence
 from trialboot.core.trial.drill import Order
 from trialboot.core.trial.events import Judgement
+from trialboot.core.trial.marks import Foretold
 from trialboot.core.trial.node import DesiredState
 from trialboot.core.trial.observed import Observed
 from trialboot.core.trial.outlook import Outlook
@@ -39,6 +40,7 @@ from trialboot.features.history.rules.boots import PastBoot
 from trialboot.features.load_test.rules.result import LoadTest, Manifest
 from trialboot.features.notify.rules.notification import Delivery, Known
 from trialboot.features.rehearsal.rules.result import Rehearsal
+from trialboot.verify.work_store import KnownWork
 from trialboot.writers import store
 from trialboot.writers.worker_trouble import Trouble
 
@@ -55,8 +57,10 @@ KINDS: Final[dict[str, Any]] = {
     "delivered": store.Delivered,
     "drill": Order,
     "ends": Ends,
+    "foretold": Foretold,
     "history": tuple[PastBoot, ...],
     "judgement": Judgement,
+    "kept-boots": tuple[str, ...],
     "load-test": LoadTest,
     "looked": Looked,
     "next-unknown": str,
@@ -70,16 +74,19 @@ KINDS: Final[dict[str, Any]] = {
     "reached": tuple[str, ...],
     "rehearsal": Rehearsal,
     "reservation": Reservation,
+    "settled": float,
     "soak": SoakBaseline,
     "started": StartedPrograms,
     "transactions": tuple[Transaction, ...],
     "waiting": Waiting,
     "wish": DesiredState,
+    "work": KnownWork,
 }
 PHASES: Final = {
     "armed": Phase.ARMED,
     "reserved": Phase.ARMED,
     "recovered": Phase.RECOVERED,
+    "rolled-back": Phase.RECOVERED,
     "hung": Phase.RECOVERED,
     "in-doubt": Phase.RECOVERED,
     "unproven": Phase.RECOVERED,
