@@ -14,7 +14,7 @@ from pathlib import Path
 from typing import Any, Final
 from unittest.mock import patch
 
-from tests.bench.cost import as_installed, least, python_ms, row
+from tests.bench.cost import as_installed, least, python_ms, row, unpack_packages
 from tests.bus.conftest import new_machine, private_bus, short_folder, wait_for
 
 _ROUNDS: Final = 7
@@ -71,15 +71,15 @@ def _metrics_responder() -> dict[str, float]:
 
 
 def _node_exporter() -> dict[str, float]:
-    """Return the memory of node_exporter after a scrape; empty if it is not installed."""
+    """Return the memory of node_exporter after a scrape."""
     with socket.create_server(("127.0.0.1", 0)) as free:
         port = free.getsockname()[1]
-    try:
-        with _running([_PEER, f"--web.listen-address=127.0.0.1:{port}"]) as pid:
+    with short_folder() as folder:
+        unpack_packages(folder, [_PEER])
+        program = f"{folder}/usr/bin/{_PEER}"
+        with _running([program, f"--web.listen-address=127.0.0.1:{port}"]) as pid:
             wait_for("node_exporter", lambda: _scrape(port))
             return _memory(pid)
-    except FileNotFoundError:
-        return {}
 
 
 @contextmanager

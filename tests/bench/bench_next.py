@@ -19,7 +19,7 @@ from pathlib import Path
 from typing import Any, Final
 
 from tests.bench import next_host
-from tests.bench.cost import as_installed, cpu_ms, least, python_ms, row
+from tests.bench.cost import as_installed, cpu_ms, least, python_ms, row, unpack_packages
 from tests.fakes.module_files import program
 from tests.host.conftest import run_inside, sh
 from tests.unit.workers.debian_host import NEW, OLD
@@ -161,18 +161,10 @@ def _needrestart(folder: Path) -> tuple[list[str], dict[str, str]]:
     if installed:
         return [installed, "-b", "-k"], environment
     with suppress(OSError, subprocess.CalledProcessError):
-        for package in _PACKAGES:
-            with suppress(subprocess.CalledProcessError):  # a library that perl itself brings
-                _quietly(["apt-get", "download", package], folder)
-        for archive in sorted(folder.glob("*.deb")):
-            _quietly(["dpkg-deb", "--extract", str(archive), str(folder)], folder)
+        unpack_packages(folder, _PACKAGES)
         libraries = [*folder.glob("usr/share/perl5"), *folder.glob("usr/lib/*/perl5/*")]
         environment["PERL5LIB"] = ":".join(str(path) for path in libraries)
         script = folder / "usr/sbin/needrestart"
         settings = folder / "etc/needrestart/needrestart.conf"
         return ["perl", str(script), "-c", str(settings), "-b", "-k"], environment
     return [], environment
-
-
-def _quietly(argv: list[str], folder: Path) -> None:
-    subprocess.run(argv, cwd=folder, capture_output=True, check=True)

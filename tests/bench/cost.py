@@ -32,6 +32,16 @@ def row(
     }
 
 
+def unpack_packages(folder: Path, names: Sequence[str]) -> None:
+    """Unpack a peer from this machine's apt; installed, it would start services or hook apt."""
+    for name in names:  # a library may have no package of its own
+        subprocess.run(
+            ["/usr/bin/apt-get", "download", name], cwd=folder, capture_output=True, check=False
+        )
+    for archive in sorted(folder.glob("*.deb")):
+        subprocess.run(["/usr/bin/dpkg-deb", "--extract", archive, folder], check=True)
+
+
 def as_installed() -> dict[str, str]:
     """Return an environment in which Python finds the agent compiled, as a package installs it.
 

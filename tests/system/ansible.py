@@ -1,5 +1,6 @@
 """Runs ansible-core on the tests' nodes."""
 
+import fcntl
 import json
 import os
 import shlex
@@ -49,10 +50,13 @@ IN_CONTAINER = """
 def tools() -> Path:
     """Give the folder of Ansible's programs, in an environment of their own that is made once."""
     folder = cache() / f"ansible-{'-'.join(tool.partition('==')[2] for tool in TOOLS)}"
-    if not (folder / "complete").exists():
-        subprocess.run([sys.executable, "-m", "venv", "--clear", folder], check=True)
-        subprocess.run([folder / "bin/pip", "install", "--quiet", *TOOLS], check=True)
-        (folder / "complete").touch()
+    cache().mkdir(parents=True, exist_ok=True)
+    with (cache() / "ansible.lock").open("w") as lock:  # an environment cannot be renamed
+        fcntl.flock(lock, fcntl.LOCK_EX)
+        if not (folder / "complete").exists():
+            subprocess.run([sys.executable, "-m", "venv", "--clear", folder], check=True)
+            subprocess.run([folder / "bin/pip", "install", "--quiet", *TOOLS], check=True)
+            (folder / "complete").touch()
     return folder / "bin"
 
 
