@@ -31,7 +31,7 @@ from trialboot.core.words import Phase
 from trialboot.features.fleet.rules.soak import SoakObservation
 from trialboot.features.fleet.soak import judge_soak
 from trialboot.host.door import Host
-from trialboot.verify import cluster_poll, contract_store, proof, verification
+from trialboot.verify import cluster_request, contract_store, proof, verification
 from trialboot.writers import store
 from trialboot.writers.contracts import CONTRACTS
 
@@ -189,7 +189,7 @@ class _Verification:
             case ("StartUnit", "trialboot-view-cluster.service", _):
                 is_away = Fault.API_AWAY in self._scene.faults
                 view = Unknown("no answer") if is_away else view_of(self._scene)
-                store.save(self._host, cluster_poll._RECORD, view, is_large=True)
+                store.save(self._host, cluster_request.VIEW, view, is_large=True)
             case ("Get", _, "Job"):
                 return (0, "/")
             case ("ListUnitsByNames", _):

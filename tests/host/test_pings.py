@@ -21,6 +21,7 @@ from trialboot.core.verify.proof import (
 )
 from trialboot.core.verify.verdict import CheckAnswer
 from trialboot.host.door import Host
+from trialboot.host.shared_records import REACHED
 from trialboot.verify import proof as proving
 from trialboot.writers import store
 
@@ -51,7 +52,7 @@ def compare(
             sh("mount -t tmpfs tmpfs /var/lib")
             prepare(cluster)
             before = update_reachability_baseline(send_pings(cluster), ())
-            store.save(Host(), store.REACHED, before)
+            store.save(Host(), REACHED, before)
             change(cluster)
             began = time.monotonic()
             return before, send_pings(cluster), time.monotonic() - began

@@ -125,6 +125,13 @@ class NodeReconciler:
             self._publisher.clear_trouble("node")
             return
         self._next.set(LONGEST_RUN)
+        if (
+            self._is_running
+            and self._has_news
+            and NODE in self._jobs.ended
+            and not self.is_delivery_pending
+        ):
+            return  # the last run's end is handled next, and schedules one for the labels
         self._has_news &= self._is_running  # a worker that runs already has read the old trial
         self._is_running = True
         if not self._jobs.start(NODE):

@@ -3,10 +3,10 @@
 from trialboot.config import read_config_ignoring_errors
 from trialboot.core.verify.learning import why_trial_awaits_contract
 from trialboot.host.door import Host
+from trialboot.host.shared_records import CLUSTER_REFUSAL
 from trialboot.readers.cni.configuration import read_cni_configuration
 from trialboot.writers import store
 from trialboot.writers.contracts import CONTRACTS
-from trialboot.writers.store import CLUSTER_REFUSAL
 
 
 def why_trial_must_wait_for_contract(host: Host) -> str:

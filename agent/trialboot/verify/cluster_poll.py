@@ -1,33 +1,21 @@
 """Polls the API server for a verification, through a service that may use the network."""
 
 from collections.abc import Sequence
-from contextlib import suppress
 from dataclasses import replace
 from math import inf
-from typing import Any, Final
+from typing import Final
 
-from trialboot.config import read_config_ignoring_errors
-from trialboot.core.errors import ClusterAwayError, ClusterError, StoreError, TrialbootError
+from trialboot.core.errors import TrialbootError
 from trialboot.core.facts import Unknown
 from trialboot.core.verify.cluster_checks import is_cluster_view_refresh_due
 from trialboot.core.verify.cluster_view import ClusterView
 from trialboot.core.verify.verdict import Check
 from trialboot.host.door import Host
-from trialboot.host.records import Record
 from trialboot.readers.cni.runs import with_container_age_and_restarts
+from trialboot.verify.cluster_request import VIEW, WORKER, poll_and_store_cluster_view
 from trialboot.verify.sub_workers import run_sub_worker
 from trialboot.verify.work_store import load_known_work
-from trialboot.writers import store
-from trialboot.writers.store import CLUSTER_REFUSAL
 
-WORKER: Final = "view-cluster"
-_VIEW_OR_WHY_NOT: Final[Any] = ClusterView | Unknown
-_RECORD: Final[Record[ClusterView | Unknown]] = Record(
-    f"{store.RUN}/cluster.json", _VIEW_OR_WHY_NOT
-)
-_SERVICES: Final = Record(f"{store.RUN}/cluster-services.json", ClusterView)
-"""The Services as this boot has last seen them; it saves requests."""
-_SOCKET_SECONDS: Final = 4.0
 _LIMIT: Final = 65.0
 """Seconds to wait for the service: a little more than its own limit."""
 
@@ -64,42 +52,8 @@ def poll_cluster_view(host: Host) -> ClusterView | Unknown:
     """Return the API server's view of this node, with what this host shows of its containers."""
     try:
         view: ClusterView | Unknown = run_sub_worker(
-            host, WORKER, poll_and_store_cluster_view, _RECORD, limit=_LIMIT
+            host, WORKER, poll_and_store_cluster_view, VIEW, limit=_LIMIT
         )
     except (OSError, TrialbootError) as error:  # somebody other than root runs «trialboot verify»
         return Unknown(f"the API server cannot be asked: {error}")
     return view if isinstance(view, Unknown) else with_container_age_and_restarts(host, view)
-
-
-def poll_and_store_cluster_view(host: Host) -> None:
-    """Poll the API server once, and store the result. Raises `TrialbootError`.
-
-    No answer is a result too: a failed unit would make systemd call this host degraded.
-    """
-    try:
-        view = _fetch_cluster_view(host)
-    except ClusterError as error:
-        _RECORD.save(host, Unknown(str(error)))
-        if not isinstance(error, ClusterAwayError):
-            CLUSTER_REFUSAL.save(host, str(error))
-        return
-    _RECORD.save(host, view)
-    with suppress(StoreError):
-        if host.exists(CLUSTER_REFUSAL):
-            CLUSTER_REFUSAL.remove(host)
-        _SERVICES.save(host, replace(view, pods=()))
-
-
-def _fetch_cluster_view(host: Host) -> ClusterView:
-    # Only this service needs TLS and YAML.
-    from trialboot.cluster.api import Api  # noqa: PLC0415
-    from trialboot.cluster.node import resolve_node_name  # noqa: PLC0415
-    from trialboot.cluster.view import read_cluster_view  # noqa: PLC0415
-
-    config = read_config_ignoring_errors(host).node
-    kept = _SERVICES.load(host)
-    before = kept if isinstance(kept, ClusterView) else None
-    with Api(host, config.kubeconfig or None, timeout=_SOCKET_SECONDS) as api:
-        return read_cluster_view(
-            api, resolve_node_name(api, config.name or None), host.boot_id(), before
-        )

@@ -11,13 +11,14 @@ from trialboot.core.verify.losses import LastLosses, has_acceptance_ended
 from trialboot.core.verify.pings import contract_lines_for_ping_baseline, without_ping_groups
 from trialboot.core.words import Outcome, Phase
 from trialboot.host.door import Host
+from trialboot.host.shared_records import REACHED
 from trialboot.verify.amendments import read_contract_amendments
 from trialboot.writers import store
 
 
 def read_baseline_lines(host: Host, contract: Contract) -> list[tuple[str, str]]:
     """Return subject and line of all that `trialboot contract` prints."""
-    reached = empty_if_unknown(store.REACHED.load(host) or ())
+    reached = empty_if_unknown(REACHED.load(host) or ())
     return [*contract_lines_with_subjects(contract), *contract_lines_for_ping_baseline(reached)]
 
 
@@ -49,8 +50,8 @@ def end_acceptances(host: Host, learned: Contract) -> None:
     ]
     if not ended:
         return
-    reached = store.REACHED.load(host)
+    reached = REACHED.load(host)
     if isinstance(reached, tuple):  # accepted pings are not sent, so their loss is never learned
-        store.REACHED.save(host, without_ping_groups(reached, [one.subject for one in ended]))
+        REACHED.save(host, without_ping_groups(reached, [one.subject for one in ended]))
     # The operator may have accepted more meanwhile.
     store.ACCEPTED.save(host, tuple(x for x in store.load_acceptances(host) if x not in ended))

@@ -8,6 +8,7 @@ from typing import Final
 from trialboot.config import Config, read_config
 from trialboot.core.errors import HostError, StoreError
 from trialboot.core.facts import Unknown
+from trialboot.core.places import RUN
 from trialboot.core.verify.cni import NODE_DEVICES
 from trialboot.core.verify.facts import empty_if_unknown
 from trialboot.core.verify.ping_plan import (
@@ -37,16 +38,16 @@ from trialboot.host.door import Host
 from trialboot.host.netns import read_process_network_namespace
 from trialboot.host.output import print_line
 from trialboot.host.records import Record
+from trialboot.host.shared_records import REACHED
 from trialboot.readers.cilium_nodes import read_cilium_nodes
 from trialboot.readers.network import read_network
 from trialboot.readers.pod_networks import PodNetworkEndpoint, read_pod_network_endpoints
 from trialboot.readers.reachability import SILENCE, Door
 from trialboot.verify.packets import Answered, probe_from_namespace
 from trialboot.verify.sub_workers import run_sub_worker
-from trialboot.writers import store
 
-RECORD: Final = Record(f"{store.RUN}/proof.json", Proof)
-ORDER: Final = Record(f"{store.RUN}/proof.asked.json", PingOrder)
+RECORD: Final = Record(f"{RUN}/proof.json", Proof)
+ORDER: Final = Record(f"{RUN}/proof.asked.json", PingOrder)
 MAX_PODS: Final = 3
 _MAX_PING_SECONDS: Final = 2.0
 """Seconds; a host of the cluster answers within a few milliseconds, or never."""
@@ -79,21 +80,21 @@ def run_proof_via_systemd_service(
 
 def load_reached_targets(host: Host) -> tuple[str, ...] | Unknown | None:
     """Return the targets that were reached on the last sound boot; None on a first one."""
-    return store.REACHED.load(host)
+    return REACHED.load(host)
 
 
 def store_reached_targets(host: Host, proof: Proof) -> None:
     """Store the targets that a sound boot has reached. Raises `StoreError`."""
     before = load_reached_targets(host)
     if isinstance(before, Unknown):
-        store.REACHED.set_aside(host)
+        REACHED.set_aside(host)
     known = before if isinstance(before, tuple) else ()
-    store.REACHED.save(host, update_reachability_baseline(proof, known))
+    REACHED.save(host, update_reachability_baseline(proof, known))
 
 
 def clear_reached_targets(host: Host) -> None:
     """Forget the reached targets until a sound boot stores new ones. Raises `StoreError`."""
-    store.REACHED.save(host, ())
+    REACHED.save(host, ())
 
 
 def run_proof_and_store_result(host: Host) -> None:

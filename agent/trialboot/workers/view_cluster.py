@@ -2,10 +2,12 @@
 
 import sys
 
-from trialboot.verify import cluster_poll
+from trialboot.verify import cluster_request
 from trialboot.workers import service
 
 if __name__ == "__main__":
     sys.exit(
-        service.run_worker_main(cluster_poll.WORKER, cluster_poll.poll_and_store_cluster_view)
+        service.run_worker_main(
+            cluster_request.WORKER, cluster_request.poll_and_store_cluster_view
+        )
     )

@@ -45,8 +45,11 @@ class Desk:
         self.publisher = StatePublisher(
             self.host, self.loop.create_timer(lambda: None), lambda: view
         )
+        self.ended: dict[str, str] = {}
         jobs = SimpleNamespace(
-            start=lambda _unit: self.start(), run=lambda _unit, limit: self.run(limit)
+            ended=self.ended,
+            start=lambda _unit: self.start(),
+            run=lambda _unit, limit: self.run(limit),
         )
         return DaemonContext(self.host, self.loop, self.publisher, jobs)
 

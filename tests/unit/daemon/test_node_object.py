@@ -17,6 +17,7 @@ from trialboot.daemon.node_object import (
     FIRST_PAUSE,
     LIMIT,
     LONGEST_RUN,
+    NODE,
     SOON,
     NodeReconciler,
 )
@@ -69,6 +70,20 @@ def test_node_is_polled_frequently_while_cordon_is_desired(desk: NodeDesk, uptim
     desk.node.set_desired_state(CORDON)
     assert desk.later(1) == 1
     assert desk.later(4 * SOON) == 4
+
+
+@pytest.mark.parametrize(("desired", "at_once"), [(FREE, 0), (CORDON, 1)])
+def test_only_a_new_desired_state_starts_the_worker_before_its_last_end_is_handled(
+    desk: NodeDesk, desired: DesiredState, at_once: int
+) -> None:
+    desk.end = lambda result: desk.ended.update({NODE: result})
+    desk.node.set_desired_state(FREE)
+    desk.later(1)
+    desk.node.set_desired_state(desired)
+    desk.node.update_labels()
+    assert desk.later(1) == at_once
+    desk.node.on_worker_ended(desk.ended.pop(NODE))
+    assert desk.later(FIRST_PAUSE) == 1
 
 
 def test_polling_resumes_after_daemon_restart_and_slows_after_uncordon(

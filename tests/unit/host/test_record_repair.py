@@ -12,7 +12,7 @@ from trialboot.core.errors import StoreError
 from trialboot.core.facts import Unknown
 from trialboot.features.load_test.object_store import MANIFEST
 from trialboot.features.rehearsal.last_result import RECORD
-from trialboot.host import record_repair, records
+from trialboot.host import record_repair, records, shared_records
 from trialboot.host.door import Host
 from trialboot.writers import store
 from trialboot.writers.contracts import CONTRACTS
@@ -44,7 +44,7 @@ def copy_of(host: Host) -> Path:
 
 def test_critical_records_have_backup_copy() -> None:
     assert {
-        *(f"{store.STATE}/decision.json", CONTRACTS, store.REACHED, MANIFEST, RECORD),
+        *(f"{store.STATE}/decision.json", CONTRACTS, shared_records.REACHED, MANIFEST, RECORD),
         *(store.DESIRED, store.DELIVERED, store.MEMBERSHIP),
     } == records.COPIED
 

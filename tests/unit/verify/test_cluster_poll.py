@@ -25,7 +25,7 @@ from trialboot.core.words import Control, Outcome, Phase
 from trialboot.features.load_test.verdict import verify_with_load_test
 from trialboot.host.door import Host
 from trialboot.nextboot.contract import why_trial_must_wait_for_contract
-from trialboot.verify import cluster_poll, contract_store, work_store
+from trialboot.verify import cluster_poll, cluster_request, contract_store, work_store
 from trialboot.writers import store
 from trialboot.writers.contracts import CONTRACTS
 
@@ -146,7 +146,7 @@ def test_unreachable_api_server_gives_unknown_result_without_raising(
     host: Host, server: ApiServer
 ) -> None:
     server.refuse_connections()
-    cluster_poll.poll_and_store_cluster_view(host)
+    cluster_request.poll_and_store_cluster_view(host)
     assert cluster_poll.poll_cluster_view(host).why.startswith(f"{server.url} did not answer")
 
 

@@ -13,8 +13,8 @@ from trialboot.core.verify.ping_plan import PingOrder
 from trialboot.core.verify.proof import Proof, Reach, check_active_proof
 from trialboot.core.verify.verdict import CheckAnswer
 from trialboot.host.door import Host
+from trialboot.host.shared_records import REACHED
 from trialboot.verify import proof as proving
-from trialboot.writers import store
 
 ASKED = Config(prove=ProveConfig(enabled=True))
 PROOF = Proof(
@@ -70,7 +70,7 @@ def test_corrupt_record_of_reached_targets_is_moved_aside_and_rewritten(
     tmp_path: Path, content: str
 ) -> None:
     host = Host(root=tmp_path, now=lambda: datetime(2026, 1, 2, tzinfo=timezone.utc))
-    record = host.path(store.REACHED)
+    record = host.path(REACHED)
     record.parent.mkdir(parents=True)
     record.write_text(content)
     assert isinstance(proving.load_reached_targets(host), Unknown)

@@ -1,0 +1,58 @@
+"""Asks the API server for its view of this node.
+
+A trial starts this service for each sample, so it imports neither the checks nor the trial.
+"""
+
+from contextlib import suppress
+from dataclasses import replace
+from typing import Any, Final
+
+from trialboot.config import read_config_ignoring_errors
+from trialboot.core.errors import ClusterAwayError, ClusterError, StoreError
+from trialboot.core.facts import Unknown
+from trialboot.core.places import RUN
+from trialboot.core.verify.cluster_view import ClusterView
+from trialboot.host.door import Host
+from trialboot.host.records import Record
+from trialboot.host.shared_records import CLUSTER_REFUSAL
+
+WORKER: Final = "view-cluster"
+_VIEW_OR_WHY_NOT: Final[Any] = ClusterView | Unknown
+VIEW: Final[Record[ClusterView | Unknown]] = Record(f"{RUN}/cluster.json", _VIEW_OR_WHY_NOT)
+_SERVICES: Final = Record(f"{RUN}/cluster-services.json", ClusterView)
+"""The Services as this boot has last seen them; it saves requests."""
+_SOCKET_SECONDS: Final = 4.0
+
+
+def poll_and_store_cluster_view(host: Host) -> None:
+    """Poll the API server once, and store the result. Raises `TrialbootError`.
+
+    No answer is a result too: a failed unit would make systemd call this host degraded.
+    """
+    try:
+        view = _fetch_cluster_view(host)
+    except ClusterError as error:
+        VIEW.save(host, Unknown(str(error)))
+        if not isinstance(error, ClusterAwayError):
+            CLUSTER_REFUSAL.save(host, str(error))
+        return
+    VIEW.save(host, view)
+    with suppress(StoreError):
+        if host.exists(CLUSTER_REFUSAL):
+            CLUSTER_REFUSAL.remove(host)
+        _SERVICES.save(host, replace(view, pods=()))
+
+
+def _fetch_cluster_view(host: Host) -> ClusterView:
+    # Only this service needs TLS and YAML.
+    from trialboot.cluster.api import Api  # noqa: PLC0415
+    from trialboot.cluster.node import resolve_node_name  # noqa: PLC0415
+    from trialboot.cluster.view import read_cluster_view  # noqa: PLC0415
+
+    config = read_config_ignoring_errors(host).node
+    kept = _SERVICES.load(host)
+    before = kept if isinstance(kept, ClusterView) else None
+    with Api(host, config.kubeconfig or None, timeout=_SOCKET_SECONDS) as api:
+        return read_cluster_view(
+            api, resolve_node_name(api, config.name or None), host.boot_id(), before
+        )
