@@ -151,6 +151,8 @@ def _make_union_reader(kinds: tuple[Any, ...]) -> _Reader:
     def read(value: Any) -> Any:
         if type(value) in exact:
             return value
+        if type(value) is int and float in exact:
+            return _make_primitive_reader(float)(value)
         if isinstance(value, Mapping):
             name = value.get(_IS)
             reader = named.get(name) if isinstance(name, str) else None

@@ -252,3 +252,7 @@ def test_renamed_field_is_serialized_under_its_released_key() -> None:
 
 def test_set_is_read_from_a_list() -> None:
     assert parse_record(frozenset[str], to_json_value(frozenset("ab"))) == {"a", "b"}
+
+
+def test_whole_number_is_read_as_an_optional_float() -> None:
+    assert parse_record(tuple[float | None, ...], [3, None]) == (3.0, None)

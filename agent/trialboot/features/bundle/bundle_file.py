@@ -9,6 +9,7 @@ import json
 import zlib
 from collections.abc import Iterator
 from dataclasses import dataclass, replace
+from itertools import pairwise
 from typing import Any, Final
 
 from trialboot import __version__
@@ -54,10 +55,8 @@ class Bundle:
 
 def pack_bundle(bundle: Bundle) -> bytes:
     """Return the file of a bundle. Raises `HostError` if it would be too large to be read."""
-    samples, last = [], None
-    for sample in map(to_json_value, bundle.recording.readings):
-        samples.append(list(list_edits(last, sample)))
-        last = sample
+    pairs = pairwise((None, *bundle.recording.readings))
+    samples = to_json_value([list(list_edits(old, new)) for old, new in pairs])
     rest = to_json_value(replace(bundle, recording=replace(bundle.recording, readings=())))
     text = json.dumps(mask_json({_KEY: FORMAT, **rest, "samples": samples})).encode()
     packed = gzip.compress(text, compresslevel=6, mtime=0)

@@ -180,3 +180,12 @@ def test_readings_share_their_equal_parts(lost_gpus: bytes) -> None:
     shared = share_equal_parts(new, old)
     assert shared == new
     assert shared.seen.network is old.seen.network
+
+
+def test_samples_that_differ_are_unpacked_as_they_were(tmp_path: Path, lost_gpus: bytes) -> None:
+    one, other = unpack_bundle(lost_gpus), unpack_bundle(export(tmp_path, DEAD_UPLINK))
+    first = one.recording.readings[0]
+    young = replace(first, seen=replace(first.seen, young=frozenset("ab"), cluster=None))
+    readings = (first, *other.recording.readings, young, first)
+    mixed = replace(one, recording=replace(one.recording, readings=readings))
+    assert unpack_bundle(pack_bundle(mixed)) == mixed

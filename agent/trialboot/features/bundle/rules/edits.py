@@ -4,13 +4,17 @@ An edit is `[PATH, VALUE]`. A path lists keys and indexes, and may end with a ra
 """
 
 from collections.abc import Iterator
+from dataclasses import is_dataclass
 from typing import Any
+
+from trialboot.core.record import to_shallow_json
 
 
 def list_edits(old: Any, new: Any, path: tuple[Any, ...] = ()) -> Iterator[list[Any]]:
-    """Yield the edits that turn `old` into `new`."""
+    """Yield the edits that turn `old` into `new`. Records are converted only where they differ."""
     if old == new:
         return
+    old, new = _to_outer_json(old), _to_outer_json(new)
     if isinstance(old, dict) and isinstance(new, dict) and old.keys() == new.keys():
         for key in new:
             yield from list_edits(old[key], new[key], (*path, key))
@@ -23,6 +27,12 @@ def list_edits(old: Any, new: Any, path: tuple[Any, ...] = ()) -> Iterator[list[
         start = _count_equal_items(old, new)
         end = _count_equal_items(old[start:][::-1], new[start:][::-1])
         yield [[*path, [start, len(old) - end]], new[start : len(new) - end]]
+
+
+def _to_outer_json(value: Any) -> Any:
+    if isinstance(value, tuple):
+        return list(value)
+    return to_shallow_json(value) if is_dataclass(value) else value
 
 
 def _count_equal_items(old: list[Any], new: list[Any]) -> int:

@@ -16,7 +16,7 @@ def test_edits_turn_any_value_into_any_other() -> None:
 
 
 def test_one_new_route_is_one_small_edit() -> None:
-    old, new = {"routes": [*range(99)]}, {"routes": [*range(50), "new", *range(50, 99)]}
+    old, new = {"routes": tuple(range(99))}, {"routes": [*range(50), "new", *range(50, 99)]}
     assert list(list_edits(old, new)) == [[["routes", [50, 50]], ["new"]]]
 
 
