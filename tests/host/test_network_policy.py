@@ -28,6 +28,21 @@ def create_set(name: str) -> None:
     )
 
 
+def create_chain(family: int, table: str, chain: str) -> None:
+    """Do what «nft add table» and «nft add chain» do, in one batch."""
+
+    def message(kind: int, names: dict[int, str]) -> bytes:
+        body = struct.pack("!BxH", family, 10) + b"".join(
+            struct.pack("=HH", 5 + len(name), key) + name.encode() + bytes(4 - len(name) % 4)
+            for key, name in names.items()
+        )
+        return struct.pack("=IHHII", 16 + len(body), kind, 0x401, 0, 0) + body
+
+    batch = ((16, {}), (0xA00, {1: table}), (0xA03, {1: table, 3: chain}), (17, {}))
+    with socket.socket(socket.AF_NETLINK, socket.SOCK_RAW, 12) as line:
+        line.send(b"".join(message(*each) for each in batch))
+
+
 @pytest.mark.parametrize(
     ("commands", "ipset", "enforcers"),
     [
@@ -50,11 +65,10 @@ def test_controller_is_known_by_its_chain_or_sets(
     assert inside(read) == enforcers
 
 
-@pytest.mark.parametrize("table", ["ip kube-router-filter-ipv4", "ip6 kube-router-filter-ipv6"])
-def test_controller_is_known_in_its_nftables_mode(inside: Inside, table: str) -> None:
+@pytest.mark.parametrize(("family", "version"), [(socket.AF_INET, 4), (socket.AF_INET6, 6)])
+def test_controller_is_known_in_its_nftables_mode(inside: Inside, family, version) -> None:
     def read() -> object:
-        sh(f"nft add table {table}")
-        sh(f"nft add chain {table} KUBE-ROUTER-FORWARD")
+        create_chain(family, f"kube-router-filter-ipv{version}", "KUBE-ROUTER-FORWARD")
         return read_policy_enforcers(Host())
 
     assert inside(read) == ("kube-router",)

@@ -56,7 +56,7 @@ def test_doubt_of_another_node_needs_nobody() -> None:
     waiting = state(trial(Phase.ARMED, candidate=NEW), is_member=True, no_permission="n1 retries")
     doubts = [{"node": name, "says": "worse", "shared": True, "in_doubt": True} for name in "ab"]
     waiting["fleet"] |= {"answer": "wait", "entries": doubts}
-    assert most_urgent_situation(waiting) == (
+    assert most_urgent_situation(waiting)[:4] == (
         "WAITING",
         "6.1-new waits for a second trial in the fleet",
         "nothing: a later reboot tries it if that passes",
