@@ -308,7 +308,7 @@ def is_spare_link(case: ComparisonContext, name: str) -> bool:
 def is_ephemeral_link(case: ComparisonContext, link: NodeLink) -> bool:
     """Return whether a link comes and goes while the node is healthy."""
     if is_spare_link(case, link.name):  # unless it has taken the name of a card that is lost
-        devices = (one for one in empty_if_unknown(case.now.links) if one.name != link.name)
+        devices = empty_if_unknown(case.now.links)
         needed = (one for one in devices if not is_spare_link(case, one.name))
         return not any((one.mac, one.bus) == (link.mac, link.bus) for one in needed if one.bus)
     if not link.lasting or is_per_peer_link(link.name) or is_temporary_link(link.name):

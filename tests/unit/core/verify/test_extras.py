@@ -4,7 +4,7 @@ from dataclasses import replace
 
 import pytest
 
-from tests.unit.core.verify.cluster_views import left_over, pod, view
+from tests.unit.core.verify.cluster_views import left_over, pod, pulling, running, view
 from tests.unit.core.verify.host_states import SERVER
 from tests.unit.core.verify.nodes import ALL, BOOT, FLANNEL, KIND, Node, agent, cni, nic
 from tests.unit.core.verify.samples import INET6, KERNEL, link, observation, route, rule
@@ -43,7 +43,13 @@ USB, ETH1 = nic("usb0", 3), nic("eth1", 2)
 BMC = FLANNEL.plus(
     links=(USB,),
     addresses=(Address(link="usb0", address="169.254.3.1/24", scope=0),),
-    routes=(route("169.254.3.0/24", device="usb0", protocol=KERNEL),),
+    routes=(
+        route("169.254.3.0/24", device="usb0", protocol=KERNEL),
+        *(
+            route(to, device="usb0", protocol=KERNEL, family=INET6)
+            for to in ("fe80::/64", "ff00::/8")
+        ),
+    ),
 )
 STORAGE = route("10.7.0.0/24", device="eth1", protocol=KERNEL)
 TWO_CARDS = FLANNEL.plus(links=(ETH1,), routes=(STORAGE,))
@@ -87,6 +93,11 @@ def test_link_to_the_bmc_is_only_noted(after: Node) -> None:
 )
 def test_link_in_use_is_not_spare(before: Node, name: str) -> None:
     assert f"link: {name}" in broken_subjects(compare(before, before.without_link(name)))
+
+
+def test_spare_link_that_takes_the_name_of_a_lost_card_does_not_hide_that() -> None:
+    after = TWO_CARDS.changed("links", "eth1", mac=USB.mac, permanent_mac=USB.mac, bus=USB.bus)
+    assert broken_subjects(compare(TWO_CARDS.plus(links=(USB,)), after)) == {"link: usb0"}
 
 
 def test_spare_link_may_take_the_name_of_another_spare_one() -> None:
@@ -200,7 +211,7 @@ ENDED = replace(left_over(PROXY, "Error"), is_shut_down=True)
 
 
 def test_trial_waits_for_daemonset_that_its_controller_delays() -> None:
-    before, after = (replace(FLANNEL, cluster=view(one)) for one in (PROXY, ENDED))
+    before, after = (replace(FLANNEL, cluster=view(one, ETCD)) for one in (PROXY, ENDED))
     late, back = compare(before, after), compare(before, before)
     samples = [Sample(at=at, checks=late if at < 900 else back) for at in range(0, 931, 30)]
     *waits, last = (judge_samples(samples[: n + 1], PATIENCE) for n in range(len(samples)))
@@ -226,6 +237,12 @@ def test_trial_waits_for_daemonset_that_its_controller_delays() -> None:
 def test_shutdown_excuses_neither_a_new_pod_nor_a_static_one(pods) -> None:
     before = replace(FLANNEL, cluster=view(PROXY, ETCD))
     assert broken_subjects(compare(before, replace(FLANNEL, cluster=view(*pods))))
+
+
+def test_pings_wait_neither_for_a_young_pod_nor_for_a_pull() -> None:
+    for late in (running(PROXY, 5), pulling(PROXY)):
+        checks = compare(*(replace(FLANNEL, cluster=view(one)) for one in (PROXY, late)))
+        assert any(check.waits for check in mark_pods_and_resources_as_awaited(checks))
 
 
 def test_failed_service_is_named_until_it_is_repaired_or_reset() -> None:

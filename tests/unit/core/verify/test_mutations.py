@@ -73,6 +73,8 @@ LEAST = 1300
 Row = Callable[[], None]
 
 EQUIVALENT: dict[str, str] = {
+    "comparison.build_comparison_context: renames -> True": "the same, only slower",
+    "network_summary._find_spare_links: return set() -> return ()": "both are empty",
     (
         "route_summary.kernel_routes_for_virtual_ips: one.link in links and one not in "
         "virtual -> one not in virtual"
