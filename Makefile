@@ -96,9 +96,9 @@ test-incident:
 test-rehearsals:
 	$(VM_TESTS) -m "vm and not long" tests/vm/test_rehearsals.py
 
-# One process at a time, because the story needs the other core.
+# At a low priority, because the story needs a core to itself.
 test-beside-incident: test-rehearsals
-	$(if $(WITH_OLDEST),nice packaging/test-oldest tests/unit)
+	$(if $(WITH_OLDEST),nice -n 15 packaging/test-oldest --numprocesses=2 --dist=worksteal tests/unit)
 
 ARM = qemu-system-arm qemu-efi-aarch64 debootstrap
 
