@@ -117,6 +117,11 @@ class Kured:
         self._locked_at = 0.0
         self._has_rebooted = False
         self._alerting: set[Host] = set()
+        self._broken_since: dict[Host, float] = {}
+        self._returning_since: dict[Host, float] = {}
+        self._down: set[Host] = set()
+        self._last_boot = -inf
+        """When a host last went down or came up."""
         self._due = inf
         self._pause = 0.0
         site.on_change.append(self._on_change)
@@ -126,10 +131,44 @@ class Kured:
     def _on_change(self, host: Host | None) -> None:
         if host:
             self._alerting.add(host)
+            self._scrape(host)
         if host and host is self._lock and self._has_rebooted:
             self._resume(host)
         self._pause = 10 * MINUTE
         self._ask_in(MINUTE)
+
+    def _scrape(self, host: Host) -> None:
+        """Note what the recording rules of reboot-gate.yml look back on."""
+        trial, now = host.node.trial, self._site.agenda.seconds
+        if host.is_up == (host in self._down):
+            self._down ^= {host}
+            self._last_boot = now
+        is_worse = trial.judged and trial.judged.outcome is Outcome.WORSE
+        is_broken = is_worse or (trial.wants_reboot and trial.condemned[-1].in_soak)
+        for since, holds in (
+            (self._broken_since, is_broken),
+            (self._returning_since, trial.wants_reboot),
+        ):
+            if holds and host.is_up:
+                since.setdefault(host, now)
+            else:
+                since.pop(host, None)
+
+    def _has_lasted(self, since: float) -> bool:
+        return self._site.agenda.seconds - since >= HOUR
+
+    def _awaits_repair(self, host: Host) -> bool:
+        is_pending = host.node.trial.phase is Phase.ARMED or bool(host.node.trial.wants_reboot)
+        return is_pending and self._has_lasted(self._broken_since.get(host, inf))
+
+    def _is_overlooked(self, host: Host) -> bool:
+        return self._awaits_repair(host) or self._has_lasted(self._returning_since.get(host, inf))
+
+    def _are_only_repairs_due(self) -> bool:
+        if not (self._broken_since and self._has_lasted(self._last_boot)):
+            return False
+        healthy = (one for one in _outdated(self._site) if not self._awaits_repair(one))
+        return not any(one.is_at_rest and one.node.may_reboot(reserve=False) for one in healthy)
 
     def _resume(self, host: Host) -> None:
         """End the wait of the init container if the trial is over, and give the lock back."""
@@ -193,7 +232,7 @@ class Kured:
             if host in self._site.hosts
             and any(bool(re.search(pattern, name)) is only for name in self._alerts(host))
         }
-        return bool(self._alerting)
+        return not (all(map(self._is_overlooked, self._alerting)) or self._are_only_repairs_due())
 
     def _alerts(self, host: Host) -> Iterator[str]:
         """Yield the alerts that a host's state fires."""
