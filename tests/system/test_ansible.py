@@ -49,12 +49,13 @@ may-reboot)
   read -r code rest <now
   exit "$code" ;;
 status)
-  read -r code phase outcome <life
+  read -r code phase outcome answer <life
   [ "$(wc -l <life)" = 1 ] || sed -i 1d life
   echo "$code $phase" >now
   verdict="{\\n  \\"outcome\\": \\"$outcome\\"\\n }"
   [ "$outcome" ] || verdict=null
   printf "{\\n \\"phase\\": \\"$phase\\",\\n \\"meaning\\": \\"it is $phase\\",\\n"
+  printf ' "fleet": {"answer": "%s"},\\n' "$answer"
   printf " \\"verdict\\": $verdict\\n}\\n" ;;
 esac
 """
@@ -100,7 +101,11 @@ def upgrade(tmp_path):
         for name, files in nodes.items():
             for file, text in {"next": "1", "now": "0", **files}.items():
                 write(tmp_path, f"{name}/{file}", text)
-        reboots = {"patience": 1, "reboot_command": str(tmp_path / "bin/reboot-node")}
+        reboots = {
+            "patience": 1,
+            "turn_minutes": 1,
+            "reboot_command": str(tmp_path / "bin/reboot-node"),
+        }
         words = play(nodes, "upgrade.yml", **reboots)
         done = run(tmp_path, *FENCE, *words, "--skip-tags", "packages")
         return done, (tmp_path / "rebooted").read_text().split()
@@ -129,6 +134,8 @@ UNCHANGED = {"next": "0", "life": "0 steady\n"}
 HELD = {"now": "3", "next": "0", "life": "3 steady\n"}
 WAITS = {"now": "3", "next": "0", "life": "3 armed\n"}
 FINE, FAILS = {"trial": GOOD}, {"trial": BAD}
+SOAK_ENDS = {"now": "3", "life": "3 armed sound wait\n0 armed sound wait\n"}
+SOAK_FAILS = {"now": "3", "life": "3 armed sound wait\n3 armed sound failed\n"}
 RECALLED = {"now": "3", "life": "3 recovered sound\n"}
 SERVER = {"etcd": "/var/lib/etcd", "life": "0 armed sound\n"}
 PLAYS = {
@@ -151,6 +158,8 @@ PLAYS = {
     "a node without a change is not rebooted": ([UNCHANGED, FINE], 0, [1]),
     "a node whose change is held lets the others follow": ([HELD, FINE], 0, [1]),
     "a node that waits for its fleet is waited for": ([WAITS, FINE], 2, []),
+    "a soak may outlast the patience": ([SOAK_ENDS | FINE], 0, [0]),
+    "a failure elsewhere ends that wait": ([SOAK_FAILS | FINE], 2, []),
     "a node that must not reboot stops the play": ([{"now": "1"}, FINE], 2, []),
 }
 """The nodes in their order, how the play ends, and which of them were rebooted."""

@@ -1,6 +1,6 @@
 ---
-# Upgrades nodes and reboots those whose next boot changes. Workers go in batches: one, another one,
-# a tenth, and then half of them at a time. Control plane nodes follow one by one. No node is
+# Upgrades nodes and reboots those whose next boot changes. Workers go one by one, or in `batches`
+# that must fit the rollout board's budget. Control plane nodes follow one by one. No node is
 # drained. The play stops if a node does not prove its change.
 - name: Tell control plane nodes from workers
   hosts: "{{ nodes | default('nodes') }}"
@@ -27,7 +27,7 @@
 - name: Upgrade workers
   # The group alone has the order in which the nodes answered, not that of the inventory.
   hosts: "{{ [nodes | default('nodes'), '&trialboot_workers'] | flatten }}"
-  serial: [1, 1, 10%, 50%]
+  serial: "{{ batches | default(1) }}"
   max_fail_percentage: 0
   become: true
   gather_facts: false
@@ -57,15 +57,28 @@
 
     - name: Wait until nothing speaks against a reboot
       # Exit status 3 while nothing is armed: the change may be held or refused, and waiting would
-      # not help.
-      ansible.builtin.shell: >-
+      # not help. This script exits with 4 if other nodes go first, and 5 if one of them has failed.
+      ansible.builtin.shell: &ask >-
         trialboot may-reboot --no-reserve || { test $? = 3 &&
-        case "$(trialboot status --json)" in *'"phase": "armed"'*) false ;; esac; }
+        case "$(trialboot status --json)" in
+        *'"phase": "armed"'*'"answer": "wait"'*) exit 4 ;;
+        *'"phase": "armed"'*'"answer": "failed"'*) exit 5 ;;
+        *'"phase": "armed"'*) false ;; esac; }
       register: may_reboot
-      until: may_reboot.rc == 0
+      until: may_reboot.rc in [0, 4, 5]
+      failed_when: may_reboot.rc not in [0, 4]
       retries: "{{ patience | default(30) }}"
       delay: 10
       changed_when: false
+
+    - name: Wait until the other nodes have run the change for long enough
+      ansible.builtin.shell: *ask
+      register: waited
+      until: waited.rc in [0, 5]
+      retries: "{{ turn_minutes | default(26 * 60) }}"
+      delay: 60
+      changed_when: false
+      when: may_reboot.rc == 4
 
     - name: Ask whether a reboot changes what runs
       ansible.builtin.command: trialboot next --exit-code
