@@ -22,7 +22,7 @@ def after_bad_kernels(layout, kind=World):
     return world
 
 
-@pytest.mark.parametrize("seed", range(12))
+@pytest.mark.parametrize("seed", [*range(12), 293])
 def test_drawn_world_keeps_both_laws(seed):
     assert check_world(seed) == []
 

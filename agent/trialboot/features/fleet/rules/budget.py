@@ -5,17 +5,15 @@ from typing import Final
 
 from trialboot.core.candidate import Candidate
 from trialboot.core.gate.board import Board, is_soak_confirmation_overdue
-from trialboot.core.gate.entries import Entry, Failed, Proven, Soaking, Stalled, Trying
+from trialboot.core.gate.entries import Accepted, Entry, Failed, Proven, Soaking, Stalled, Trying
 from trialboot.core.language import Word
 from trialboot.core.timestamp import Timestamp, seconds_between
 from trialboot.features.fleet.rules.evidence import (
     DAY,
     RECENT_DAYS,
     count_days,
-    find_following_trial,
     is_confirmed_success,
     is_same_cohort,
-    is_waiting_for_work,
     select_living_successes,
     shares_part,
 )
@@ -108,12 +106,22 @@ def _find_exposure_after_soak(
         return exposure if lasts and count_days(report, now) < RECENT_DAYS else None
     if not is_confirmed_success(report, board.rules, now):
         return Exposure.SOAKING
-    # Only a drain brings work, so after a day the node makes room for one.
-    if is_waiting_for_work(report) and (
-        seconds_between(report.at, now) < DAY or find_following_trial(board, report)
-    ):
-        return Exposure.IDLE
-    return None
+    return Exposure.IDLE if report.idle and _lacks_work(board, report, candidate, now) else None
+
+
+def _lacks_work(board: Board, report: Proven, candidate: Candidate, now: Timestamp) -> bool:
+    """Return whether a node that has soaked without load still counts.
+
+    It does until a drain has passed it by, and the change has worked under load somewhere. Only a
+    drain brings work, so after a day without any trial the node makes room for one.
+    """
+    if report.rechecked and not shares_part(report, candidate.parts):
+        return False
+    runs = [each for each in board.reports if isinstance(each, Trying | Accepted)]
+    loaded = (each for each in runs if isinstance(each, Proven) and not each.idle)
+    if report.rechecked and any(shares_part(each, report.candidate.parts) for each in loaded):
+        return False
+    return seconds_between(max(each.at for each in runs), now) < DAY
 
 
 def _find_suspect_deletions(board: Board, candidate: Candidate, now: Timestamp) -> list[str]:

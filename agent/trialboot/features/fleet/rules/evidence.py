@@ -35,18 +35,19 @@ class ChangeEvidence:
 def gather_evidence(
     board: Board, node: str, candidate: Candidate, now: Timestamp, late: float = 0.0
 ) -> ChangeEvidence:
-    """Return the evidence. A success in the node's cohort outweighs trouble in others."""
+    """Return the evidence. Real work in the node's cohort outweighs trouble in others."""
     reports = reports_for_change_parts(board, candidate.parts)
     others = tuple(each for each in reports if each.node != node)
     covering = (each for each in others if {*candidate.parts} <= {*each.candidate.parts})
     successes = tuple(select_living_successes(board, covering, now))
     alike = (each for each in successes if each.candidate.like == candidate.like)
     proven = tuple(each for each in alike if seconds_between(each.at, now) >= late)
+    has_worked = any(not each.idle for each in proven)
     against = tuple(
         each
         for each in reports
         if (each.node != node or count_doubts(each))
-        and (not proven or is_same_cohort(each, candidate))
+        and (not has_worked or is_same_cohort(each, candidate))
         and _applies_to(each, candidate, is_gone=each.node in board.nodes.gone)
     )
     return ChangeEvidence(others=others, successes=successes, proven=proven, against=against)

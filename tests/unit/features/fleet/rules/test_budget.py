@@ -112,7 +112,9 @@ RISKS = {
     "long off": ([proven(at=LONG_AGO, candidate=OLD)], DOWN, None),
     "off after two good days": ([proven(days=2)], DOWN, None),
     "without load": ([proven(idle=True)], {}, "without load"),
-    "passed by a drain": ([proven(idle=True, rechecked=True)], {}, None),
+    "passed by a drain": ([proven(idle=True, rechecked=True), proven("b")], {}, None),
+    "but nobody has had load": ([proven(idle=True, rechecked=True)], {}, "without load"),
+    "on an earlier change": ([proven(idle=True, rechecked=True, candidate=OLD)], {}, None),
     "no drain for a day": ([proven(idle=True, at=YESTERDAY)], {}, None),
     "then one comes": ([proven(idle=True, at=YESTERDAY), report(Trying, "b")], {}, "without load"),
     "deleted": ([proven()], GONE, "deleted"),
@@ -175,6 +177,14 @@ def test_doubts_on_node_after_node_are_a_failure_although_each_second_trial_pass
     assert ask(cluster(*series, *PROOFS)).answer is FAILED
     assert ask(cluster(*series, *PROOFS, budget="20")).answer is GO
     assert ask(cluster(*(replace(each, doubted=at(0)) for each in series))).answer is GO
+
+
+def test_success_without_load_does_not_outweigh_the_failure_of_another_kind():
+    failed = report(Failed, "b", candidate=replace(NEW, like="gpu"))
+    assert [ask(cluster(failed, proven(idle=idle))).answer for idle in (True, False)] == [
+        FAILED,
+        GO,
+    ]
 
 
 def test_one_outage_in_two_soaks_leaves_both_their_second_trial():
