@@ -220,6 +220,13 @@ def test_shutdown_stores_no_verdict_that_this_boot_did_not_get(start, trial) -> 
     assert store.JUDGEMENT.load(rig.host) is None
 
 
+def test_last_verdict_replaces_one_that_saw_the_shutdown(start) -> None:
+    rig = start(replace(STEADY, judged=SOUND))
+    rig.bus.leaving = True
+    verify(rig, WORSE)
+    assert store.JUDGEMENT.load(rig.host).verdict == SOUND
+
+
 def test_sound_verdict_during_shutdown_blesses_candidate(start) -> None:
     rig = start(TRYING)
     rig.bus.leaving = True

@@ -1,17 +1,44 @@
-"""The services that a trial starts for each sample spend most of their time on imports."""
+"""Services load no more than they need, and start no Python without work."""
 
+import re
+import shlex
 import subprocess
 import sys
 from pathlib import Path
+from types import ModuleType
 
 import pytest
+
+from tests.fakes.folder import write
+from trialboot.features.load_test.object_store import FOLDER
+from trialboot.workers import prove, reach, view_cluster
 
 AGENT = Path(__file__).parents[3] / "agent"
 
 
-@pytest.mark.parametrize("worker", ["view_cluster", "prove", "reach"])
-def test_service_of_a_sample_does_not_load_the_trial(worker: str) -> None:
-    code = f"import sys, trialboot.workers.{worker}; print(*sys.modules)"
+@pytest.mark.parametrize("worker", [view_cluster, prove, reach])
+def test_service_of_a_sample_does_not_load_the_trial(worker: ModuleType) -> None:
+    code = f"import sys, {worker.__name__}; print(*sys.modules)"
     loaded = subprocess.check_output([sys.executable, "-c", code], cwd=AGENT, text=True).split()
     assert "trialboot.workers.service" in loaded
     assert "trialboot.core.trial.state" not in loaded
+
+
+def setting(worker: str, key: str) -> str:
+    unit = (AGENT.parent / f"systemd/trialboot-{worker}.service").read_text()
+    (value,) = re.findall(rf"^{key}=(.*)", unit, re.MULTILINE)
+    return str(value)
+
+
+def test_load_test_needs_a_kept_object() -> None:
+    assert setting("load-test", "ConditionDirectoryNotEmpty") == FOLDER
+
+
+@pytest.mark.parametrize(("active", "stop", "code"), [(0, 0, 1), (3, 0, 0), (0, 1, 0)])
+def test_late_start_is_skipped_only_if_the_daemon_runs_and_the_timer_is_stopped(
+    tmp_path: Path, active: int, stop: int, code: int
+) -> None:
+    script = f'#!/bin/sh\n[ "$1" != stop ] || exit {stop}\nexit {active}\n'
+    write(tmp_path, "systemctl", script).chmod(0o755)
+    words = shlex.split(setting("late-start", "ExecCondition"))
+    assert subprocess.call(words, env={"PATH": str(tmp_path)}) == code
