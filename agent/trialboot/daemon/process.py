@@ -42,6 +42,7 @@ from trialboot.host.record_repair import read_notes_about_lost_records
 from trialboot.report.loss_state import losses_to_json
 from trialboot.report.state import StateSources
 from trialboot.writers import store
+from trialboot.writers.fleet_firmware import load_fleet_firmware_failures
 
 RENDER: Final = "trialboot-render.service"
 WATCHDOG: Final = 60.0
@@ -76,6 +77,7 @@ class Daemon:
         """The operator's requests that have not been passed to the trial yet."""
         self._failed: dict[str, Task] = {}
         """The tasks that failed with a host error, by the name in their trouble."""
+        self._failed_firmware = load_fleet_firmware_failures(host)
         self._behind = BehindClock(host)
         self._loop = loop = Loop(host)
         self._watchdog = loop.create_timer(self._ping_watchdog)
@@ -237,7 +239,7 @@ class Daemon:
             VERIFY: self._judging.on_verification_ended,
             NODE: self._on_node_worker_ended,
             NOTIFY: self._notices.on_worker_ended,
-            FLEET: self._fleet.on_worker_ended,
+            FLEET: self._on_fleet_worker_ended,
             REHEARSE: self._on_rehearsal_ended,
         }
         ended, self._jobs.ended = self._jobs.ended, {}
@@ -251,6 +253,15 @@ class Daemon:
             journal.log(
                 f"a job of {service} has ended: the network is verified once it has settled"
             )
+
+    def _on_fleet_worker_ended(self, result: str) -> None:
+        """Take a snapshot if the poll has news of failed firmware: the candidate depends on it."""
+        failures = load_fleet_firmware_failures(self._host)
+        if failures != self._failed_firmware:
+            self._failed_firmware = failures
+            self._snapshots.mark_stale()
+            self._snapshots.request()
+        self._fleet.on_worker_ended(result)
 
     def _on_node_worker_ended(self, result: str) -> None:
         self._runner.on_node_worker_ended(result)

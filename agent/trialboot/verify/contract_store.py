@@ -32,6 +32,7 @@ from trialboot.host import record_repair
 from trialboot.host.door import Host
 from trialboot.host.output import print_error
 from trialboot.host.records import Record
+from trialboot.host.shared_records import REACHED
 from trialboot.readers import kernel
 from trialboot.verify import proof as proving
 from trialboot.verify.amendments import read_contract_amendments
@@ -77,7 +78,7 @@ def repair_contract_records(host: Host) -> None:
     with suppress(StoreError):  # on a full disk the copies are still read
         for text in (
             record_repair.repair_record(host, CONTRACTS, tuple[Contract, ...], from_older=True),
-            record_repair.repair_record(host, store.REACHED, tuple[str, ...]),
+            record_repair.repair_record(host, REACHED, tuple[str, ...]),
         ):
             if text:
                 print_error(text)

@@ -51,16 +51,12 @@ BOOT_DURATION: Final = Record(f"{RUN}/boot-duration.json", float)
 """Seconds from power-on to the first verdict on this boot."""
 API_SERVER: Final = Record(f"{RUN}/api-server.json", ApiServer)
 """Whether the API server has answered in this boot."""
-CLUSTER_REFUSAL: Final = Record(f"{RUN}/cluster-refusal.json", str)
-"""An error of the API server that waiting does not cure. A poll that succeeds deletes it."""
 ABSENCE: Final = Record(f"{STATE}/absence.json", Absence)
 """How long the last trial has kept this node out of service."""
 ORDERED: Final = Record(f"{RUN}/ordered.json", float)
 """When the shutdown that is under way was ordered, in seconds of uptime."""
 UNLEARNED: Final = Record(f"{STATE}/unlearned.json", Unlearned)
 """Why the last verification learned no contract. No file: it learned one."""
-REACHED: Final = Record(f"{STATE}/reached.json", tuple[str, ...])
-"""The targets that pods have reached on the last sound boot."""
 ACCEPTED: Final = Record(f"{STATE}/accepted.json", tuple[Acceptance, ...])
 """The losses that the operator has accepted, and that no contract has learned yet."""
 LOSSES: Final = Record(f"{STATE}/losses.json", LastLosses)
