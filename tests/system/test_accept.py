@@ -117,7 +117,7 @@ def test_pasted_command_puts_node_in_service_on_the_new_kernel(cluster) -> None:
     node.boot()
     show(node, "why", f"{NEW} passed its trial")
     wait("it is in service", lambda: not is_cordoned())
-    wait("the board knows that", lambda: json.loads(on_board()).get("is") != "trying")
+    wait("the board has its success", lambda: json.loads(on_board()).get("soaking"))
     show(node, "status", "not cordoned")
     assert (node.booted.release, node.boots, node.state()["losses"]) == (NEW, 4, None)
     baseline = node.ask("contract")[1]

@@ -350,11 +350,11 @@ STORIES: dict[str, Story] = {
         at=60,
     ),
     # --- the order of reasons
-    "a pod is named after what explains it": worse(
+    "the runtime's refusal is named before what it explains": worse(
         node(),
         replace(with_pods(refused(CSI), ETCD, APP), gateways=()).less("links", "cilium_vxlan"),
-        "link cilium_vxlan (vxlan) is gone or has no carrier",
         f"{CSI_UNREADY}{SECCOMP}",
+        "link cilium_vxlan (vxlan) is gone or has no carrier",
         at=130,
     ),
 }
