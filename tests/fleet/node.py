@@ -62,6 +62,11 @@ class Node(ABC):
     def trial(self) -> Trial:
         return self.decision.trial
 
+    @property
+    def recalled_entries(self) -> list[EntryId]:
+        recalled = {one.fingerprint for one in self.trial.condemned if one.recalled}
+        return [one.entry for one in self._menu.values() if one.boot_set.fingerprint in recalled]
+
     # --- what happens to it ---------------------------------------------------------------------
 
     def installs(self, wanted: Choice, parts: tuple[str, ...]) -> None:

@@ -213,7 +213,8 @@ class Kured:
             site.soon(MINUTE, 5 * MINUTE + self._period, partial(self._reboot, host))
         else:
             self._ask_in(self._pause)
-            self._pause = min(3 * self._pause, 12 * HOUR)
+            is_recent = site.agenda.seconds - site.updates[-1].at < 2 * DAY
+            self._pause = min(3 * self._pause, HOUR if is_open and is_recent else 12 * HOUR)
 
     def _reboot(self, host: Host) -> None:
         """Run the reboot command. If it fails, kured starts anew, and undoes its cordon."""

@@ -296,7 +296,9 @@ class Site:
             if 0 < end - now < _LONGEST and fault is not host.runs.fault
         )
         age = 30.0 if uptime < MINUTE else HOUR if uptime < DAY or not scene.faults else 2 * DAY
-        course = verdicts.Course(scene=scene, ends=ends, uptime=age)
+        recalled = [host.menu[entry] for entry in host.node.recalled_entries]
+        previous, last = (update in recalled for update in host.judged_on)
+        course = verdicts.Course(scene=scene, ends=ends, uptime=age, given_up=(previous, last))
         found = verdicts.verify(host.learned, host.node.trial, course)
         host.is_verifying = True
         self.in_this_boot(host, found.seconds, partial(self._judge, host, found, scene))

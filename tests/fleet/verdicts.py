@@ -54,6 +54,8 @@ class Course:
     ends: frozenset[tuple[Fault, float]]
     """The faults that end meanwhile, each with its seconds."""
     uptime: float
+    given_up: tuple[bool, bool] = (False, False)
+    """Whether the node has withdrawn the kernel that ran before, and the one that runs."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -96,6 +98,13 @@ def _verify(
     failed: tuple[Condemned, ...],
     course: Course,
 ) -> Verified:
+    recalled = (
+        Condemned(
+            fingerprint=one.boot_set.fingerprint, release="", why="", at=LONG_AGO, recalled=True
+        )
+        for one, is_given_up in zip((GOOD, NEW), course.given_up, strict=True)
+        if is_given_up
+    )
     trial = flat_trial(
         phase=phase,
         known_good=(GOOD if phase is Phase.TRIAL else NEW).boot_set,
@@ -104,7 +113,7 @@ def _verify(
         candidate={Phase.STEADY: None, Phase.TRIAL: NEW}.get(phase, GOOD),
         running=NEW,
         judged=judged,
-        condemned=failed,
+        condemned=(*recalled, *failed),
     )
     with TemporaryDirectory(dir=MEMORY) as folder:
         return _Verification(Path(folder), course).run(learned, trial)

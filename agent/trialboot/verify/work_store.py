@@ -51,16 +51,19 @@ def remember_work(host: Host, judgement: Judgement, view: ClusterView | Unknown 
     if trial.running is None or trial.boot != judgement.boot:
         return
     after = known = load_known_work(host)
+    fingerprint = trial.running.boot_set.fingerprint
+    given_up = {each.fingerprint for each in trial.condemned if each.recalled}
+    if known.fingerprint in given_up:  # what failed there must not be excused under the next one
+        after = replace(known, usual=known.earlier)
     if trial.phase in {Phase.TRIAL, Phase.CONDEMNED}:
         is_control = trial.phase is Phase.CONDEMNED and is_known_good(trial, trial.running)
-        after = replace(known, left_to_soak=update_left_to_soak(view, is_control=is_control))
-    elif not view.is_cordoned:  # each drain begins with a cordon
-        fingerprint = trial.running.boot_set.fingerprint
+        after = replace(after, left_to_soak=update_left_to_soak(view, is_control=is_control))
+    elif not view.is_cordoned and fingerprint not in given_up:  # a drain begins with a cordon
         after = replace(
             known,
             fingerprint=fingerprint,
-            usual=learn_usual_work(view, judgement.at, known.usual),
-            earlier=known.before(fingerprint),
+            usual=learn_usual_work(view, judgement.at, after.usual),
+            earlier=after.before(fingerprint),
         )
     if after != known:
         with suppress(StoreError):  # a full disk is reported with the contract

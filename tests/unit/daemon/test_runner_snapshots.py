@@ -26,7 +26,7 @@ from trialboot.core.errors import HostError
 from trialboot.core.trial.actions import BootOnce, ForgetOnce
 from trialboot.core.trial.boot_end import BootEnd, Ending, Ends
 from trialboot.core.trial.drill import Order
-from trialboot.core.trial.events import BootPartitionFull, DrillWanted, Held, Released
+from trialboot.core.trial.events import BootPartitionFull, DrillWanted, Held, Recalled, Released
 from trialboot.core.trial.hold_expiry import LOOK_AGAIN
 from trialboot.core.trial.node_updates import make_node_update_action
 from trialboot.core.trial.state import Decision, Trial
@@ -251,7 +251,10 @@ def test_recall_applies_only_to_known_good_and_only_after_boot_is_identified(
     start, trial, recalled, changes
 ) -> None:
     rig = start(trial)
-    assert rig.runner.handle_recall(recalled.boot_set.fingerprint, "it leaks") is changes
+    event = Recalled(
+        at="2026-01-01T12:00:00Z", fingerprint=recalled.boot_set.fingerprint, why="it leaks"
+    )
+    assert rig.runner.handle_recall(event) is changes
     assert rig.later() == (["pin", "snapshot"] if changes else [])
 
 

@@ -125,7 +125,7 @@ class Undecided(Entry):
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
-class Accepted(Entry):
+class Passed(Entry):
     """What all reports on a change that has passed its trial have. The soak starts `at`."""
 
     said = Said.SOUND
@@ -139,7 +139,7 @@ class Accepted(Entry):
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
-class Soaking(Accepted):
+class Soaking(Passed):
     """The soak is not confirmed. `why` is what keeps it from beginning.
 
     On the board this is written as `trying`, so that releases up to 0.3.0 wait too.
@@ -157,7 +157,7 @@ class Stalled(Soaking):
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
-class Proven(Accepted):
+class Proven(Passed):
     """The node has confirmed its soak."""
 
     idle: bool = False

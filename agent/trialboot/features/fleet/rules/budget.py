@@ -5,7 +5,7 @@ from typing import Final
 
 from trialboot.core.candidate import Candidate
 from trialboot.core.gate.board import Board, is_soak_confirmation_overdue
-from trialboot.core.gate.entries import Accepted, Entry, Failed, Proven, Soaking, Stalled, Trying
+from trialboot.core.gate.entries import Entry, Failed, Passed, Proven, Soaking, Stalled, Trying
 from trialboot.core.language import Word
 from trialboot.core.timestamp import Timestamp, seconds_between
 from trialboot.features.fleet.rules.evidence import (
@@ -117,7 +117,7 @@ def _lacks_work(board: Board, report: Proven, candidate: Candidate, now: Timesta
     """
     if report.rechecked and not shares_part(report, candidate.parts):
         return False
-    runs = [each for each in board.reports if isinstance(each, Trying | Accepted)]
+    runs = [each for each in board.reports if isinstance(each, Trying | Passed)]
     loaded = (each for each in runs if isinstance(each, Proven) and not each.idle)
     if report.rechecked and any(shares_part(each, report.candidate.parts) for each in loaded):
         return False

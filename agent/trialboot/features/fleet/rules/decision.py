@@ -13,9 +13,9 @@ from trialboot.core.candidate import Candidate
 from trialboot.core.facts import Unknown
 from trialboot.core.gate.board import ENOUGH, Board, Gate, Permission, Rules
 from trialboot.core.gate.entries import (
-    Accepted,
     Entry,
     Failed,
+    Passed,
     Proven,
     RehearsalFailed,
     Requested,
@@ -191,7 +191,7 @@ def _describe_failure(entry: Entry, node: str) -> str:
             what = f"a rehearsal on {node} refused it"
         case Undecided() | Failed(shared=True):
             what = f"its trial on {node} decided nothing"
-        case Accepted():
+        case Passed():
             what = f"its first trial ended in doubt on {node}"
         case _:
             what = f"it failed on {node}"
@@ -279,8 +279,8 @@ def _holds_turn(asked: _Question, other: Entry) -> bool:
     if other.node in board.nodes.gone:
         return False
     if is_waiting_for_work(other) and not asked.evidence.loaded:
-        return isinstance(find_following_trial(board, other), Accepted)
-    if isinstance(other, Accepted):
+        return isinstance(find_following_trial(board, other), Passed)
+    if isinstance(other, Passed):
         return not is_confirmed_success(other, board.rules, asked.now)
     return other.is_under_way or _has_requested_reboot_first(asked, other)
 

@@ -5,7 +5,7 @@ from dataclasses import dataclass, replace
 from typing import Final
 
 from trialboot.core.gate.board import Board, Candidate, Rules
-from trialboot.core.gate.entries import Accepted, Entry, Failed, Proven, Rejected, Soaking, Trying
+from trialboot.core.gate.entries import Entry, Failed, Passed, Proven, Rejected, Soaking, Trying
 from trialboot.core.timestamp import Timestamp, seconds_between
 
 DAY: Final = 86400.0
@@ -80,7 +80,7 @@ def select_living_successes(
     return [each for each in living if is_confirmed_success(each, board.rules, now)]
 
 
-def count_days(report: Accepted, now: Timestamp) -> float:
+def count_days(report: Passed, now: Timestamp) -> float:
     """Return the days that a node has reported. Without a soak it reports none: age counts."""
     return report.days if report.boot else seconds_between(report.at, now) / DAY
 
@@ -125,7 +125,7 @@ def find_following_trial(board: Board, report: Entry) -> Entry | None:
     later = (
         each
         for each in board.reports_by_others(report.node)
-        if isinstance(each, Trying | Accepted)
+        if isinstance(each, Trying | Passed)
         and each.at > report.at
         and each.node not in board.nodes.gone
     )

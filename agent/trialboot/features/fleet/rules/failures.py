@@ -5,7 +5,7 @@ from typing import Final
 
 from trialboot.core.candidate import Candidate
 from trialboot.core.gate.board import Board
-from trialboot.core.gate.entries import Accepted, Entry, Failed, Rejected, Trying, Undecided
+from trialboot.core.gate.entries import Entry, Failed, Passed, Rejected, Trying, Undecided
 from trialboot.core.timestamp import Timestamp, seconds_between
 from trialboot.features.fleet.rules.budget import budget_size
 from trialboot.features.fleet.rules.evidence import (
@@ -68,9 +68,11 @@ def find_failures(
     single = [*sources.values()]
     final = [each for each in single if not (evidence.loaded and will_retry(each, now))]
     is_batch = evidence.loaded or all(will_retry(each, now) for each in final)
-    if (_count_incidents(final) if is_batch else len(final)) > 1:
+    passed = [e for e in evidence.against if isinstance(e, Passed) and e.doubted]
+    count = 0 if is_batch else len(final)
+    final += () if evidence.loaded else passed  # a second trial without load has shown little
+    if max(count, _count_incidents(final)) > 1:
         return [*failures, *final]
-    passed = [e for e in evidence.against if isinstance(e, Accepted) and e.doubted]
     clean = count_distinct_nodes(each for each in evidence.successes if not each.doubted)
     is_series = _count_incidents([*single, *passed]) > max(2, min(clean, budget_size(board)))
     return [*failures, *passed, *single] if is_series else failures
@@ -78,7 +80,7 @@ def find_failures(
 
 def _count_incidents(doubts: Iterable[Entry]) -> int:
     """Count the doubts that lie `PAUSE` apart: one accident can hit all nodes that are at risk."""
-    times = ((isinstance(e, Trying | Accepted) and e.doubted) or e.at for e in doubts)
+    times = ((isinstance(e, Trying | Passed) and e.doubted) or e.at for e in doubts)
     starts: list[Timestamp] = []
     for at in sorted(times):
         if not starts or not starts[-1] or seconds_between(starts[-1], at) >= PAUSE:

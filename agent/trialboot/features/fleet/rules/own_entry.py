@@ -13,9 +13,9 @@ from trialboot.core.facts import Unknown
 from trialboot.core.gate.armed import candidate_if_armed, wanted_boot_set_as_fleet_candidate
 from trialboot.core.gate.board import ENOUGH, Board, Candidate, Claim, Gate
 from trialboot.core.gate.entries import (
-    Accepted,
     Entry,
     Failed,
+    Passed,
     Proven,
     RehearsalFailed,
     Rejected,
@@ -145,7 +145,7 @@ def is_soaking(board: Board, node: str, claim: Claim | None, now: Timestamp) -> 
     """Return whether a node's success with its last candidate is still soaking, or watched."""
     own = (each for each in board.reports_by(node) if claim and each.candidate == claim.candidate)
     return any(
-        isinstance(each, Accepted)
+        isinstance(each, Passed)
         and (
             is_watched(each, board.rules, now) or not is_confirmed_success(each, board.rules, now)
         )
@@ -189,7 +189,7 @@ def _drop_redundant_reports(
     for entry in due:
         about = (entry.said, entry.candidate)
         before = next((each for each in said if (each.said, each.candidate) == about), None)
-        if isinstance(entry, Accepted):
+        if isinstance(entry, Passed):
             if _is_success_needed(board, this, entry, before, now):
                 yield entry
         elif before and not _says_more(entry, before):
@@ -212,7 +212,7 @@ def _says_more(new: Entry, before: Entry) -> bool:
 
 
 def _is_success_needed(
-    board: Board, this: ThisNode, entry: Accepted, before: Entry | None, now: Timestamp
+    board: Board, this: ThisNode, entry: Passed, before: Entry | None, now: Timestamp
 ) -> bool:
     """Return whether a success belongs on the board. One that has left it does not soak again."""
     if before:

@@ -11,7 +11,7 @@ from typing import ClassVar, Final
 from trialboot.core.facts import BootId, Unknown
 from trialboot.core.gate.armed import candidate_if_armed
 from trialboot.core.gate.board import Board, Candidate, Claim, NodeFacts, Permission, Rules
-from trialboot.core.gate.entries import Accepted, Entry, Proven, Requested
+from trialboot.core.gate.entries import Entry, Passed, Proven, Requested
 from trialboot.core.timestamp import Timestamp, seconds_between
 from trialboot.core.trial.state import Trial
 from trialboot.core.words import Answer
@@ -257,7 +257,7 @@ def build_state_for_next_poll(
 
 def _backdate_unreported_success(claim: Claim, said: Entry, written: Sequence[Entry]) -> Entry:
     """Date a success that is not on the board from its permission: nobody waits for it."""
-    is_new = isinstance(said, Accepted) and said not in written
+    is_new = isinstance(said, Passed) and said not in written
     return said.as_kind(Proven, at=claim.at) if is_new else said
 
 

@@ -8,7 +8,7 @@ from typing import Final
 
 from trialboot.core.facts import Unknown
 from trialboot.core.gate.board import Board, Candidate
-from trialboot.core.gate.entries import QUORUM, Accepted, Entry, QuorumTurn, Trying
+from trialboot.core.gate.entries import QUORUM, Entry, Passed, QuorumTurn, Trying
 from trialboot.core.timestamp import Timestamp, seconds_between
 from trialboot.core.trial.state import Trial
 from trialboot.core.trial.values import AT_REST
@@ -64,7 +64,7 @@ def find_node_awaited_by_majority(
     if not wait:
         return ""
     others = (each for each in board.reports_by_others(node) if each.node not in board.nodes.gone)
-    running = [each for each in others if isinstance(each, Trying | Accepted)]
+    running = [each for each in others if isinstance(each, Trying | Passed)]
     # Where nobody can see that a node is Ready, its own daily word is needed.
     days = 0 if board.nodes.count else min(wait // DAY, MAX_DAYS)
     aged = {

@@ -9,7 +9,7 @@ from hashlib import sha256
 from typing import Final
 
 from trialboot.core.gate.board import Board, Rules
-from trialboot.core.gate.entries import Accepted, Proven, Soaking, Stalled
+from trialboot.core.gate.entries import Passed, Proven, Soaking, Stalled
 from trialboot.core.timestamp import Timestamp, add_seconds, seconds_between
 from trialboot.core.trial.state import Trial, is_known_good
 from trialboot.core.words import Outcome, short_fingerprint
@@ -38,8 +38,8 @@ class SoakObservation:
 
 
 def advance_soak(
-    report: Accepted, trial: Trial, seen: SoakObservation | None, rules: Rules, now: Timestamp
-) -> Accepted:
+    report: Passed, trial: Trial, seen: SoakObservation | None, rules: Rules, now: Timestamp
+) -> Passed:
     """Return a success after one more poll of its soak; `seen` is None if nothing was observed."""
     if not rules.soak:
         return report.as_kind(Proven, why="", idle=False)
@@ -58,8 +58,8 @@ def advance_soak(
 
 
 def _end_soak(
-    report: Accepted, trial: Trial, seen: SoakObservation, one_soak_ago: Timestamp
-) -> Accepted:
+    report: Passed, trial: Trial, seen: SoakObservation, one_soak_ago: Timestamp
+) -> Passed:
     """Return the result of a soak. Both the start and the end of a trouble date it anew."""
     why = seen.trouble if _is_sound(trial) else "its last verdict is not sound"
     at = report.at if bool(why) == isinstance(report, Stalled) else one_soak_ago
@@ -68,7 +68,7 @@ def _end_soak(
     return report.as_kind(Proven, at=at, why="", idle=bool(seen.missing_work), days=0)
 
 
-def is_watched(report: Accepted, rules: Rules, now: Timestamp) -> bool:
+def is_watched(report: Passed, rules: Rules, now: Timestamp) -> bool:
     """Return whether a node still checks its work for a success that it has confirmed."""
     is_recent = seconds_between(report.at, now) < WATCH_LASTS
     return bool(rules.soak and report.boot) and is_recent
@@ -76,7 +76,7 @@ def is_watched(report: Accepted, rules: Rules, now: Timestamp) -> bool:
 
 def watch_success(
     board: Board, report: Proven, trial: Trial, seen: SoakObservation | None, now: Timestamp
-) -> Accepted:
+) -> Passed:
     """Return a confirmed success after one more poll.
 
     Trouble takes it back until that is over. An idle one soaks again once its load has come.
@@ -110,7 +110,7 @@ def _has_drain_passed_by(
     """Return whether the next node's pods have had time to come here. A cordon may last."""
     following = find_following_trial(board, report)
     patience = DAY if seen.out_of_service else board.rules.soak / 2
-    return isinstance(following, Accepted) and seconds_between(following.at, now) >= patience
+    return isinstance(following, Passed) and seconds_between(following.at, now) >= patience
 
 
 def _is_sound(trial: Trial) -> bool:

@@ -8,9 +8,9 @@ from typing import Final
 from trialboot.core.gate.armed import candidate_if_armed
 from trialboot.core.gate.board import Board, Claim
 from trialboot.core.gate.entries import (
-    Accepted,
     Entry,
     Failed,
+    Passed,
     Proven,
     Rejected,
     Soaking,
@@ -82,7 +82,7 @@ def build_trial_result_report(
 
 def _time_of_earlier_doubt(before: Entry | None, trial: Trial) -> Timestamp:
     """Return when a blessed change had a doubt. The trial forgets that, and the board does not."""
-    at = before.doubted if isinstance(before, Trying | Accepted) else NEVER
+    at = before.doubted if isinstance(before, Trying | Passed) else NEVER
     if before and count_doubts(before):
         at = at or before.at
     return at if at > trial.forgiven_at else NEVER
@@ -169,7 +169,7 @@ def _build_soak_report(
     now, rules = sound.at, board.rules
     runs = trial.running and trial.running.boot_set.fingerprint == claim.fingerprint
     verdict = trial.judged if runs else None
-    success = replace(before, doubted=sound.doubted) if isinstance(before, Accepted) else None
+    success = replace(before, doubted=sound.doubted) if isinstance(before, Passed) else None
     broke = (
         before if before and not success and (isinstance(before, Failed) or before.why) else None
     )

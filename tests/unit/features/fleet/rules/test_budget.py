@@ -10,8 +10,8 @@ from tests.unit.features.fleet.rules.samples import NEW, at, board
 from trialboot.core.facts import Unknown
 from trialboot.core.gate.board import NodeFacts, Rules
 from trialboot.core.gate.entries import (
-    Accepted,
     Failed,
+    Passed,
     Proven,
     Requested,
     Soaking,
@@ -40,7 +40,7 @@ PROOFS = [replace(each, boot="b") for each in others(Said.SOUND)]
 
 
 def report(kind, node="a", **values):
-    soak = {"boot": "b"} if issubclass(kind, Accepted) else {}
+    soak = {"boot": "b"} if issubclass(kind, Passed) else {}
     return kind(**{"node": node, "at": at(590), "candidate": NEW, **soak, **values})
 
 
@@ -185,6 +185,12 @@ def test_success_without_load_does_not_outweigh_the_failure_of_another_kind():
         FAILED,
         GO,
     ]
+
+
+def test_second_trial_without_load_does_not_answer_its_doubt():
+    second = report(Failed, "x", doubts=1, retries=True)
+    found = [ask(cluster(second, proven(doubted=at(0), idle=idle))) for idle in (True, False)]
+    assert [each.answer for each in found] == [FAILED, GO]
 
 
 def test_one_outage_in_two_soaks_leaves_both_their_second_trial():
