@@ -6,6 +6,7 @@ from tests.bus.conftest import AT, NEW, SNAPSHOT, Machine, outlook, record, wait
 from tests.bus.trial_steps import EARNED
 from tests.unit.core.trial.flat import flat_replace
 from trialboot.core.gate.board import Asked, Membership, Permission
+from trialboot.core.trial.failed_firmware import FirmwareFailure
 from trialboot.core.trial.state import Decision
 from trialboot.core.words import Answer, Phase
 from trialboot.features.fleet.rules.poll import Looked
@@ -70,3 +71,11 @@ def test_board_is_not_polled_when_node_updates_are_disabled(machine: Machine) ->
     machine.runs()
     assert machine.starts(FLEET) == []
     assert machine.state()["fleet"] is None
+
+
+def test_firmware_that_failed_on_another_node_starts_a_snapshot(member: Machine) -> None:
+    failure = FirmwareFailure(parts=("firmware a 1",), is_proven=True, release="", node="worker-1")
+    news = {f"{store.STATE}/fleet-firmware.json": (failure,)}
+    member.script(fleet=[answers(Permission(answer=Answer.FAILED, why="it failed"), **news)])
+    member.runs()
+    wait_for("a second snapshot", lambda: len(member.starts(SNAPSHOT)) == 2)

@@ -6,6 +6,7 @@ hangs is replaced within an hour, or reset when the good kernel comes.
 """
 
 import random
+from collections.abc import Callable
 from dataclasses import dataclass, replace
 from functools import partial
 from typing import Final
@@ -132,9 +133,13 @@ class World(Site):
             self.agenda.run_for(self.layout.period)
 
     def run_good_kernel(self) -> list[str]:
-        """Return the hosts that it does not reach. One reboot a week serves few at a time."""
+        """Return the hosts that it does not reach."""
         good = Update(self.layout.bad_kernels + 1)
         self.release(good, 6 * HOUR)
+        return self.run_until_all_have(lambda proven: proven.number == good.number)
+
+    def run_until_all_have(self, is_wanted: Callable[[Update], bool]) -> list[str]:
+        """Return the hosts that never get an update. One reboot a week serves few at a time."""
         weeks = 6 + self.layout.nodes if self.layout.rebooter in rebooters.WITH_WINDOW else 3
         lacking = []
         for _ in range(7 * weeks):
@@ -144,7 +149,7 @@ class World(Site):
             lacking = [
                 host.name
                 for host in self.hosts
-                if host.proven.number != good.number or not host.is_in_service
+                if not is_wanted(host.proven) or not host.is_in_service
             ]
             if not lacking:
                 break
@@ -154,9 +159,15 @@ class World(Site):
         wait = self.updates[-1].at + self.layout.zone_lag - self.agenda.seconds
         if host in self._zone and wait > 0:
             self.agenda.after(wait + 1, partial(self.install, host))
-        elif host.menu[host.node.wanted.entry].number != self.updates[-1].number:
+        elif not self.has_installed(host, self.updates[-1]):
             self.updates[-1] = replace(self.updates[-1], fault=None)  # each host has its own
             super().install(host)
+
+    def has_installed(self, host: Host, update: Update) -> bool:
+        return host.menu[host.node.wanted.entry].number == update.number
+
+    def has_bug(self, update: Update) -> bool:
+        return 0 < update.number <= self.layout.bad_kernels
 
     def replace_host(self, host: Host, image: Update) -> None:
         self._broken.discard(host)
@@ -166,7 +177,7 @@ class World(Site):
 
     def shows_bug(self, host: Host) -> bool:
         """Draw whether the boot that a host begins shows the bug."""
-        bug, is_bad = self.layout.bug, 0 < host.runs.number <= self.layout.bad_kernels
+        bug, is_bad = self.layout.bug, self.has_bug(host.runs)
         is_exposed = is_bad and (host in self._zone or not bug.only_in_zone)
         return is_exposed and self._dice.random() < bug.chance
 

@@ -106,6 +106,9 @@ class Hardware:
 class Machine:
     """A machine that boots overlays of disks; what it writes is gone with its folder."""
 
+    poll_seconds = 1.0
+    """The pause in a wait. Each question takes a tenth of a second from an emulated guest."""
+
     def __init__(
         self,
         image: Image,
@@ -225,7 +228,7 @@ class Machine:
                 raise InfrastructureError(f"QEMU ended: {said or 'the guest powered off'}")
             if time.monotonic() > until:
                 return None
-            time.sleep(1)
+            time.sleep(self.poll_seconds)
 
     def wait_agent(self, timeout: float = BOOT_SECONDS) -> None:
         """Wait until the guest's agent answers."""

@@ -29,6 +29,7 @@ def node(package: Path, tmp_path: Path, say: Say) -> Iterator[Node]:
     """An armed node that runs its known-good."""
     hardware = Hardware(card="i82551")
     with Node(real_driver.build(), tmp_path / "node", say, hardware=hardware) as made:
+        made.poll_seconds = 5
         made.boot()
         made.install_trialboot(package)
         made.write(CONFIGURATION, 'mode = "armed"\n')

@@ -12,5 +12,11 @@ class Candidate:
     like: str
     """The cohort: nodes with the same value have the same hardware, CNI and operator's label.
 
-    Empty for a node that does not know its cohort yet.
+    Empty for a node that does not know its cohort yet. The id of processor, disk controllers and
+    GPUs follows after a dot; releases up to 0.5.0 have none.
     """
+
+    @property
+    def network_cohort(self) -> str:
+        """The cohort without that hardware."""
+        return self.like.partition(".")[0]

@@ -81,7 +81,7 @@ def leave_failed_firmware_behind(
     known = failed_firmware.update_brought_firmware(before, trial, seen)
     elsewhere = load_fleet_firmware_failures(host)
     if elsewhere and (change := identify(rows)):
-        installed = replace(installed, on_board=frozenset(change.parts))
+        installed = replace(installed, on_board=frozenset(change.parts), cohort=change.like)
     failures = (*failed_firmware.list_own_failures(trial, known), *elsewhere)
     sets, wanted = (good.boot_set, own.boot_set), WantedFirmware(own)
     if chosen := failed_firmware.choose_parts_to_replace(failures, installed, *sets):

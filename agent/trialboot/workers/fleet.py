@@ -21,6 +21,7 @@ from trialboot.core.gate.armed import (
 from trialboot.core.gate.board import Asked, Board, Membership, Permission
 from trialboot.core.gate.entries import Entry
 from trialboot.core.timestamp import NEVER, Timestamp, seconds_between
+from trialboot.core.trial.failed_firmware import FirmwareFailure
 from trialboot.core.trial.outlook import Outlook
 from trialboot.core.trial.state import Trial
 from trialboot.core.words import Answer
@@ -31,6 +32,7 @@ from trialboot.features.fleet.board_client import (
     update_entry_with_retries,
 )
 from trialboot.features.fleet.node_facts import read_node_facts
+from trialboot.features.fleet.rules.failed_firmware import list_firmware_failures
 from trialboot.features.fleet.rules.own_entry import (
     ThisNode,
 )
@@ -69,6 +71,7 @@ from trialboot.host.output import print_error
 from trialboot.host.record_repair import repair_record
 from trialboot.workers import service
 from trialboot.writers import reboot_flag, store
+from trialboot.writers.fleet_firmware import save_fleet_firmware_failures
 from trialboot.writers.store import REBOOT_INTENT
 
 _NO_BOARD: Final = Permission(answer=Answer.OFF, why="this cluster has no board")
@@ -87,11 +90,14 @@ class _PollOutcome:
     asked: Asked
     looked: Looked
     has_policies: bool | None = None
+    firmware: tuple[FirmwareFailure, ...] = ()
 
 
 def work(host: Host) -> None:
     """Poll the board, or reserve or return a FleetLock slot, depending on the configuration."""
     config = read_config(host)
+    if config.fleet.lock or not config.node.enabled:
+        save_fleet_firmware_failures(host, ())
     if config.fleet.lock:
         if not _reserve_slot_if_requested(host, config):
             _release_slot_if_allowed(host, config)
@@ -131,6 +137,7 @@ def _poll_board(host: Host, config: Config) -> None:
         # Otherwise there is no board: this host has no cluster, or its nodes may not read one.
     _store_fleet_answer(host, result.asked)
     LOOKED.save(host, result.looked)
+    save_fleet_firmware_failures(host, result.firmware)
     _update_fleet_membership_record(
         host, seen=seen, at=result.asked.at, policies=result.has_policies
     )
@@ -218,6 +225,7 @@ def _update_entry_and_reservation(
         asked=asked,
         looked=result.looked,
         has_policies=_query_admission_policy_support(api) if should_ask else policies,
+        firmware=list_firmware_failures(board, member.node, now),
     )
 
 

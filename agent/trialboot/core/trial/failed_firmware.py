@@ -43,6 +43,8 @@ class FirmwareFailure:
     release: str
     """The kernel that it has failed with; empty if another node kept its kernel."""
     node: str = THIS_NODE
+    works_on: tuple[str, ...] = ()
+    """The cohorts for which it does not count, because they have proven that firmware."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -56,6 +58,7 @@ class InstalledFirmware:
     """The files that the known-good lacks. A new kernel may need them."""
     on_board: frozenset[str] = frozenset()
     """All parts of the change, as the fleet names them."""
+    cohort: str = ""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -129,7 +132,8 @@ def _find_installed_parts(failure: FirmwareFailure, installed: InstalledFirmware
     parts = {*failure.parts}
     if failure.node == THIS_NODE:
         return parts if parts <= installed.changed else set()
-    if has_other_version(installed.changed | installed.on_board, parts):
+    is_mended = has_other_version(installed.changed | installed.on_board, parts)
+    if is_mended or installed.cohort in failure.works_on:
         return set()
     if any(map(is_merged_part, parts & installed.on_board)):
         parts.update(part for part in installed.used if part.startswith(FIRMWARE))

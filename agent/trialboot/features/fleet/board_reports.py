@@ -86,12 +86,12 @@ def _render_report_row(entry: Mapping[str, Any], fleet: Mapping[str, Any]) -> tu
 
 def _format_report_remarks(entry: Mapping[str, Any], fleet: Mapping[str, Any]) -> str:
     """Return an entry's reason, and how its candidate or kind of node differs from ours."""
-    kinds = {entry["like"], fleet["like"]}
+    shorter, longer = sorted((entry["like"], fleet["like"]), key=len)
     common = [part for part in fleet["changes"] if part in entry["changes"]]
     is_partial = bool(common) and len(common) < len(fleet["changes"])
     remarks = (
         entry["why"],
         f"only {format_change(common)}" if is_partial else "",
-        "another kind of node" if len(kinds) > 1 and "" not in kinds else "",
+        "another kind of node" if not longer.startswith(shorter) else "",
     )
     return "; ".join(filter(None, remarks))

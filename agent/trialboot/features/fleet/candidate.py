@@ -7,9 +7,14 @@ from trialboot.core.facts import Unknown
 from trialboot.core.gate.board import Candidate
 from trialboot.core.nextboot.change import Change
 from trialboot.core.nextboot.snapshot import BootDetail, Snapshot
-from trialboot.features.fleet.rules.identity import compute_cohort_id, identify_changed_parts
+from trialboot.features.fleet.rules.identity import (
+    compute_cohort_id,
+    compute_hardware_id,
+    identify_changed_parts,
+)
 from trialboot.host.door import Host
 from trialboot.readers.cni.configuration import read_cni_configuration
+from trialboot.readers.platform import read_processor_model
 from trialboot.writers.contracts import CONTRACTS
 
 
@@ -41,4 +46,5 @@ def read_candidate_parts_and_cohort(
     # Up to 0.2.0 no node named its architecture: x86-64 nodes still have to find each other.
     machine = "" if host.architecture is X86_64 else host.machine
     like = compute_cohort_id(taken.equipment.interfaces, newest, label, machine, has_cni=has_cni)
-    return Candidate(parts=parts, like=like)
+    hardware = compute_hardware_id(read_processor_model(host), before.modules.drivers)
+    return Candidate(parts=parts, like=like and f"{like}.{hardware}")

@@ -68,6 +68,7 @@ def test_doubt_counts_while_its_second_trial_waits_and_a_retry_ends_a_failure():
         (SUSPECT, installed(NIC, CPU), "2", []),
         (SUSPECT, installed(NIC, CPU), "1", []),
         (THERE, installed(CPU, GPU, unused=[NIC]), "3", [CPU]),
+        (replace(THERE, works_on=("a",)), replace(installed(CPU), cohort="a"), "3", []),
         (THERE, installed(MENDED, CPU), "3", []),
         (
             replace(THERE, parts=("firmware x20 ab",)),

@@ -19,6 +19,7 @@ from trialboot.core.gate.entries import (
     Proven,
     RehearsalFailed,
     Requested,
+    Soaking,
     Stalled,
     Trying,
     Undecided,
@@ -39,6 +40,7 @@ from trialboot.features.fleet.rules.evidence import (
     find_following_trial,
     gather_evidence,
     is_confirmed_success,
+    is_only_firmware,
     is_same_cohort,
     is_waiting_for_work,
     select_living_successes,
@@ -121,7 +123,13 @@ def decide_permission(
     )
     rules = [_obey_operator, _stop_for_failures, _hold_for_silent_and_unwell_nodes]
     if not reserved:
-        rules += [_wait_for_second_trial, _start_singly, _keep_budget, _keep_majority_of_servers]
+        rules += [
+            _wait_for_second_trial,
+            _start_singly,
+            _finish_own_soak,
+            _keep_budget,
+            _keep_majority_of_servers,
+        ]
     answers = (answer for rule in rules for answer in rule(asked))
     permission = next(answers, None) or _grant(asked, reserved=reserved)
     why = why_quorum_waits(board, node) if control_plane and permission.is_granted else ""
@@ -273,6 +281,13 @@ def _start_singly(asked: _Question) -> Iterator[Permission]:
         yield FleetWait.FIRST.answer(", ".join(board.rules.first))
 
 
+def _finish_own_soak(asked: _Question) -> Iterator[Permission]:
+    """Hold firmware that was kept apart from a kernel, or each would share the other's blame."""
+    for own in asked.board.reports_by(asked.node) if is_only_firmware(asked.candidate) else ():
+        if isinstance(own, Soaking) and not own.why:
+            yield _wait_for_node(asked, own)
+
+
 def _holds_turn(asked: _Question, other: Entry) -> bool:
     """Return whether another node has yet to show what the change does."""
     board = asked.board
@@ -330,7 +345,8 @@ def _keep_majority_of_servers(asked: _Question) -> Iterator[Permission]:
     board, evidence = asked.board, asked.evidence
     is_chosen = asked.is_second_trial or is_named_first(board.rules, asked.node)
     worker = find_waiting_worker_node(evidence.others, asked.candidate, asked.now)
-    if worker and not (is_chosen or evidence.proven):
+    cohorts = {each.candidate.network_cohort for each in evidence.successes}
+    if worker and not (is_chosen or asked.candidate.network_cohort in cohorts):
         yield FleetWait.WORKER_FIRST.answer(worker.node)
     if awaited := find_node_awaited_by_majority(board, asked.node, asked.candidate, asked.now):
         yield FleetWait.MAJORITY.answer(awaited)
@@ -339,8 +355,8 @@ def _keep_majority_of_servers(asked: _Question) -> Iterator[Permission]:
 def find_waiting_worker_node(
     entries: Iterable[Entry], candidate: Candidate, now: Timestamp
 ) -> Entry | None:
-    """Return the entry of a worker of this cohort that waits with all parts of a candidate."""
+    """Return the entry of a worker with the same network that waits with all these parts."""
     workers = (e for e in entries if isinstance(e, Requested) and not e.control_plane)
     waiting = (e for e in workers if is_unexpired_reboot_request(e, now))
-    alike = (e for e in waiting if e.candidate.like == candidate.like)
+    alike = (e for e in waiting if e.candidate.network_cohort == candidate.network_cohort)
     return next((e for e in alike if {*candidate.parts} <= {*e.candidate.parts}), None)

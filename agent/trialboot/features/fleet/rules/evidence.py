@@ -6,6 +6,7 @@ from typing import Final
 
 from trialboot.core.gate.board import Board, Candidate, Rules
 from trialboot.core.gate.entries import Entry, Failed, Passed, Proven, Rejected, Soaking, Trying
+from trialboot.core.nextboot.firmware_parts import has_other_version, select_firmware_parts
 from trialboot.core.timestamp import Timestamp, seconds_between
 
 DAY: Final = 86400.0
@@ -49,6 +50,8 @@ def gather_evidence(
         if (each.node != node or count_doubts(each))
         and (not has_worked or is_same_cohort(each, candidate))
         and _applies_to(each, candidate, is_gone=each.node in board.nodes.gone)
+        and not _is_explained_by_firmware(board, each, candidate)
+        and not is_firmware_due_alone(board, each, candidate)
     )
     return ChangeEvidence(others=others, successes=successes, proven=proven, against=against)
 
@@ -57,13 +60,48 @@ def _applies_to(report: Entry, candidate: Candidate, *, is_gone: bool) -> bool:
     """Return whether trouble with a report's change is evidence against one that shares a part.
 
     It is not if the candidate replaces that change's kernel. Whether an added kernel deserves a
-    trial is left to the reporting node (`Rejected.unless`), as long as there is one.
+    trial is left to the reporting node (`Rejected.unless`), as long as there is one. So is
+    whether mended firmware does.
     """
     unless = report.unless if isinstance(report, Rejected) else ()
     if unless and {*unless} <= {*candidate.parts}:
         return False
     tried, wanted = find_kernel_part(report.candidate), find_kernel_part(candidate)
+    if is_gone and has_other_version(candidate.parts, report.candidate.parts):
+        return False
     return not wanted or tried == wanted or not (tried or (is_gone and report.candidate.parts))
+
+
+def _is_explained_by_firmware(board: Board, report: Entry, candidate: Candidate) -> bool:
+    """Return whether a kernel had firmware that fails alone, and that the candidate lacks."""
+    if isinstance(report, Proven) or not find_kernel_part(report.candidate):
+        return False
+    lacked = {*select_firmware_parts(report.candidate.parts)}.difference(candidate.parts)
+    alone = (e for e in board.reports if is_final_failure(e) and is_only_firmware(e.candidate))
+    return bool(lacked) and any(
+        lacked.issuperset(select_firmware_parts(each.candidate.parts)) for each in alone
+    )
+
+
+def is_firmware_due_alone(board: Board, report: Entry, candidate: Candidate) -> bool:
+    """Return whether firmware that failed with a kernel is due alone, after another kernel."""
+    kernel = find_kernel_part(report.candidate)
+    if not (kernel and isinstance(report, Failed) and is_only_firmware(candidate)):
+        return False
+    later = (e for e in board.reports if isinstance(e, Trying | Passed) and e.at > report.at)
+    return any(find_kernel_part(each.candidate) not in {"", kernel} for each in later)
+
+
+def is_final_failure(report: Entry) -> bool:
+    """Return whether a node has found its change to blame, and will not try it again."""
+    return isinstance(report, Failed) and report.doubts != 1 and not report.shared
+
+
+def is_only_firmware(candidate: Candidate) -> bool:
+    """Return whether a change is firmware or microcode, and at most the initrd around it."""
+    firmware = select_firmware_parts(candidate.parts)
+    others = (part for part in candidate.parts if part not in firmware)
+    return bool(firmware) and all(part.startswith("initrd ") for part in others)
 
 
 def find_kernel_part(candidate: Candidate) -> str:
@@ -147,8 +185,10 @@ def shares_part(entry: Entry, parts: Sequence[str]) -> bool:
 
 
 def is_same_cohort(entry: Entry, candidate: Candidate) -> bool:
-    """Return whether an entry is from the candidate's cohort, or either names no cohort."""
-    return not candidate.like or entry.candidate.like in {"", candidate.like}
+    """Return whether an entry may be from the candidate's cohort, as far as both name theirs."""
+    other = entry.candidate
+    is_within = other.like in {"", candidate.like, candidate.network_cohort}
+    return is_within or candidate.like in {"", other.network_cohort}
 
 
 def count_distinct_nodes(entries: Iterable[Entry]) -> int:

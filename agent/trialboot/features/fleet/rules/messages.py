@@ -113,6 +113,8 @@ def _parse_report(key: str, found: Mapping[str, Any]) -> Entry | Unknown:
         return unless
     if said in {Said.SOUND, Said.NEXT} and not (time and parts):
         return Unknown(f"«{said}» needs `parts`, and `at` as in 2026-01-31T12:00:00Z")
+    hardware = _string_or_empty(found, "hardware")
+    like += f".{hardware}" if like and hardware else ""
     candidate = Candidate(parts=parts, like=replace_unprintable(like))
     soaking = found.get("soaking") is True and said is Said.TRYING and bool(time and parts)
     stored = StoredEntry(
@@ -177,10 +179,13 @@ def serialize_entry(entry: Entry) -> str:
 
 def _entry_to_dict(report: Entry) -> dict[str, Any]:
     entry = report.to_stored_form()
+    # Two keys, so that releases up to 0.5.0 still heed the trouble of nodes like them.
+    like, _, hardware = _truncate_and_sanitize(entry.candidate.like).partition(".")
     row = {
         "is": Said.TRYING if entry.soaking else entry.said,
         "at": entry.at,
-        "like": _truncate_and_sanitize(entry.candidate.like),
+        "like": like,
+        "hardware": hardware,
         "parts": list(
             _truncate_parts_to_size_limit(map(replace_unprintable, entry.candidate.parts))
         ),

@@ -39,6 +39,7 @@ from trialboot.features.fleet.rules.evidence import (
     find_kernel_part,
     gather_evidence,
     is_confirmed_success,
+    is_firmware_due_alone,
     is_waiting_for_work,
 )
 from trialboot.features.fleet.rules.messages import MAX_BYTES, serialize_entry
@@ -114,7 +115,10 @@ def build_own_entry(board: Board, this: ThisNode, *, now: Timestamp) -> Entry | 
     wanted = this.wanted if trial.phase is Phase.ARMED else None
     waits = None if isinstance(wanted, Unknown) else wanted
     said = [
-        narrow_failure_to_allow_candidate(each, waits)
+        # Such a failure stays whole, so that other nodes keep its firmware out of their kernel.
+        each
+        if waits and is_firmware_due_alone(board, each, waits)
+        else narrow_failure_to_allow_candidate(each, waits)
         for each in board.reports_by(node)
         if not is_report_on_non_trial_reboot(each)
     ]

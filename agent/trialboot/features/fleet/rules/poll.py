@@ -20,6 +20,7 @@ from trialboot.features.fleet.rules.decision import decide_permission, find_wait
 from trialboot.features.fleet.rules.evidence import (
     gather_evidence,
 )
+from trialboot.features.fleet.rules.failed_firmware import list_firmware_failures
 from trialboot.features.fleet.rules.messages import NOTE
 from trialboot.features.fleet.rules.own_entry import (
     ThisNode,
@@ -85,10 +86,15 @@ def without_stale_running_boot_set(trial: Trial, boot: BootId) -> Trial:
 
 
 def must_list_nodes(board: Board, this: ThisNode, now: Timestamp) -> bool:
-    """Return whether an answer depends on which Nodes are there and Ready. At rest none does."""
+    """Return whether an answer depends on which Nodes are there and Ready.
+
+    At rest that is rare: only living nodes can clear firmware that has failed.
+    """
     others = board.reports_by_others(this.node)
     if isinstance(this.wanted, Candidate):
         return any(not isinstance(each, Requested) for each in others)
+    if any(e.is_proven and e.works_on for e in list_firmware_failures(board, this.node, now)):
+        return True
     overdue = (e for e in others if e.is_under_way and seconds_between(e.at, now) >= OVERDUE)
     return bool(this.is_control_plane) and any(overdue)
 

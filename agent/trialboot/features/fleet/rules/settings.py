@@ -21,7 +21,7 @@ _CAREFUL_SOAK: Final = 86400.0
 """Seconds used for an unreadable soak: longer than any useful one, but the rollout continues."""
 _FAILURES: Final = re.compile(r"[1-9][0-9]{0,5}")
 _BUDGET: Final = re.compile(r"([1-9][0-9]{0,5})|([1-9][0-9]?|100) ?%")
-_KINDS: Final = "kernel|firmware|modules?|argument|initrd|no module|no argument"
+_KINDS: Final = "kernel|firmware|microcode|modules?|argument|initrd|no module|no argument"
 _NAME: Final = r"[\w.+~*?-]+"
 _PART: Final = re.compile(rf"kernel {_NAME}( [0-9a-f]{{6,}}| #[0-9].*)?|(?!kernel)({_KINDS}) \S.*")
 _RELEASE: Final = re.compile(rf"[0-9]+\.[0-9*]({_NAME})?")
