@@ -9,7 +9,7 @@ from collections.abc import Callable
 from dataclasses import dataclass, replace
 from functools import partial
 
-from tests.fleet.agenda import HOUR
+from tests.fleet.agenda import DAY, HOUR
 from tests.fleet.faults import Fault
 from tests.fleet.member import Member
 from tests.fleet.site import Host, Update
@@ -132,10 +132,14 @@ class FirmwareWorld(World):
         return update.firmware == 1 if self.package.is_bad else super().has_bug(update)
 
     def run_bad_kernels(self) -> None:
+        """Go on until bad firmware has shown: the kernel that it first fails with is lost."""
         if self.package.comes_alone:
             self.release(Update(0), 6 * HOUR)
             self.agenda.run_for(self.layout.period)
         super().run_bad_kernels()
+        for _ in range(7 * (6 + self.layout.nodes)):
+            if self.package.is_bad and not self.hit:
+                self.agenda.run_for(DAY)
 
     def run_good_kernel(self) -> list[str]:
         """Return the hosts that the good kernel does not reach, or then the good firmware."""
@@ -148,10 +152,14 @@ class FirmwareWorld(World):
 
 
 def check_firmware_world(seed: int) -> list[str]:
-    """Play a drawn layout. Bad firmware shows at once, in each boot of the hosts that it hits."""
+    """Play a drawn layout. Bad firmware shows at once, and each bug in each boot that it can hit.
+
+    A known-good that fails only now and then would be taken for bad firmware, as for any change.
+    """
     dice = random.Random(f"firmware {seed}")  # noqa: S311  it is no secret
     layout, is_bad = draw_layout(seed), dice.random() < 2 / 3
     package = Package(dice.choice((FILE, MICROCODE)), is_bad, is_bad and dice.random() < 1 / 2)
+    layout = replace(layout, bug=replace(layout.bug, chance=1))
     if is_bad:
         of_file = dice.choice((Fault.LOST_DRIVER, Fault.PEERS_SILENT))
         fault = of_file if package.subject == FILE else Fault.KILLS

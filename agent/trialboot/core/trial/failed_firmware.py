@@ -115,15 +115,21 @@ def list_own_failures(trial: Trial, known: Iterable[BroughtFirmware]) -> Iterato
 
 
 def choose_parts_to_replace(
-    failures: Iterable[FirmwareFailure], installed: InstalledFirmware, good: BootSet, own: BootSet
+    failures: Collection[FirmwareFailure],
+    installed: InstalledFirmware,
+    good: BootSet,
+    own: BootSet,
 ) -> dict[str, str]:
     """Return the parts of the host's `own` boot set to leave behind, and where each has failed."""
     chosen: dict[str, str] = {}
+    # A mere suspicion gives no second trial to a kernel that has failed here with those parts.
+    tried = (each for each in failures if (each.node, each.release) == (THIS_NODE, own.release))
+    staying = installed.added.union(*(each.parts for each in tried))
     for failure in failures:
         parts = _find_installed_parts(failure, installed)
         if not failure.is_proven:
             is_later = own.release not in {good.release, failure.release}
-            parts = parts - installed.added if is_later else set()
+            parts = parts - staying if is_later else set()
         chosen = dict.fromkeys(parts, failure.node) | chosen
     return dict(sorted(chosen.items()))
 

@@ -119,3 +119,10 @@ def test_first_view_is_remembered_while_its_boot_set_matters(trial):
     )
     assert update_brought_firmware([], Trial(), [BROUGHT]) == (BROUGHT,)
     assert update_brought_firmware([BROUGHT], Trial(), [replace(BROUGHT, parts=())]) == ()
+
+
+def test_suspicion_of_another_node_gives_a_failed_kernel_no_second_trial():
+    failures = [SUSPECT, replace(SUSPECT, node="b", release="")]
+    assert not choose_parts_to_replace(
+        failures, installed(NIC, CPU), GOOD, replace(BAD, release="2")
+    )

@@ -56,17 +56,17 @@ def _describe_failure(
         release="".join(find_kernel_part(report.candidate).split()[1:2]),
     )
     same = [each for each in reports if {*failure.parts} <= {*each.candidate.parts}]
-    cohorts = _find_cleared_cohorts(board, report, same, now, is_proven=failure.is_proven)
+    cohorts = _find_cleared_cohorts(board, report, same, now)
     return replace(failure, node=report.node, works_on=tuple(sorted(cohorts)))
 
 
 def _find_cleared_cohorts(
-    board: Board, report: Entry, same: Sequence[Entry], now: Timestamp, *, is_proven: bool
+    board: Board, report: Entry, same: Sequence[Entry], now: Timestamp
 ) -> Iterator[str]:
     """Yield the cohorts whose successes with the same firmware outweigh a report."""
     successes = select_living_successes(board, same, now)
     is_rare = count_distinct_nodes(filter(is_final_failure, same)) < board.rules.failures
     for like, candidate in {each.candidate.like: each.candidate for each in successes}.items():
         count = count_distinct_nodes(each for each in successes if each.candidate.like == like)
-        if not (is_proven and is_same_cohort(report, candidate)) or (is_rare and count >= ENOUGH):
+        if not is_same_cohort(report, candidate) or (is_rare and count >= ENOUGH):
             yield like

@@ -58,7 +58,7 @@ def test_failures_and_silences_with_firmware_are_listed(report, found):
 
 @pytest.mark.parametrize(
     ("report", "count", "limit", "is_cleared"),
-    [(ALONE, 16, 1, False), (ALONE, 15, 2, False), (ALONE, 16, 2, True), (BOTH, 1, 1, True)],
+    [(ALONE, 16, 1, False), (ALONE, 15, 2, False), (ALONE, 16, 2, True), (BOTH, 1, 1, False)],
 )
 def test_successes_clear_firmware_for_their_own_kind(report, count, limit, is_cleared):
     entries = (*proofs(count, FIRMWARE), *proofs(1, FIRMWARE, like="b"), *proofs(1, CPU, like="c"))
