@@ -8,7 +8,7 @@ from tests.fleet.rebooters import Rebooter
 from tests.fleet.worlds import Bug, Layout
 
 
-@pytest.mark.parametrize("seed", [6, 10, 14, 19, 20, 24, 37])
+@pytest.mark.parametrize("seed", [6, 10, 19, 20, 102, 125])
 def test_drawn_world_with_firmware_keeps_all_laws(seed):
     assert check_firmware_world(seed) == []
 

@@ -123,13 +123,7 @@ def decide_permission(
     )
     rules = [_obey_operator, _stop_for_failures, _hold_for_silent_and_unwell_nodes]
     if not reserved:
-        rules += [
-            _wait_for_second_trial,
-            _start_singly,
-            _finish_own_soak,
-            _keep_budget,
-            _keep_majority_of_servers,
-        ]
+        rules += [_wait_for_second_trial, _start_singly, _keep_budget, _keep_majority_of_servers]
     answers = (answer for rule in rules for answer in rule(asked))
     permission = next(answers, None) or _grant(asked, reserved=reserved)
     why = why_quorum_waits(board, node) if control_plane and permission.is_granted else ""
@@ -261,6 +255,7 @@ def _start_singly(asked: _Question) -> Iterator[Permission]:
     board, evidence, candidate = asked.board, asked.evidence, asked.candidate
     if is_unlimited(board.rules, evidence):
         return
+    yield from _finish_own_soak(asked)
     times = (asked.since, *(each.at for each in evidence.successes))
     if asked.late and max(seconds_between(at, asked.now) for at in times) < asked.late:
         yield FleetWait.LATE.answer()
