@@ -1,4 +1,4 @@
-"""Decides which installed firmware and microcode a trial replaces by the known-good's (ADR 26).
+"""Decides which installed firmware and microcode a trial replaces by the known-good's (ADR 27).
 
 Firmware that has failed alone, or that the kernel has named, stays out of each later boot set.
 Firmware that has failed in company, or in doubt, stays out of the next kernel's trial only, and

@@ -64,7 +64,7 @@ def _find_cleared_cohorts(
     board: Board, report: Entry, same: Sequence[Entry], now: Timestamp
 ) -> Iterator[str]:
     """Yield the cohorts whose successes with the same firmware outweigh a report."""
-    successes = select_living_successes(board, same, now)
+    successes = [each for each in select_living_successes(board, same, now) if not each.idle]
     is_rare = count_distinct_nodes(filter(is_final_failure, same)) < board.rules.failures
     for like, candidate in {each.candidate.like: each.candidate for each in successes}.items():
         count = count_distinct_nodes(each for each in successes if each.candidate.like == like)

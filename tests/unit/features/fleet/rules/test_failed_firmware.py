@@ -62,7 +62,8 @@ def test_failures_and_silences_with_firmware_are_listed(report, found):
 )
 def test_successes_clear_firmware_for_their_own_kind(report, count, limit, is_cleared):
     entries = (*proofs(count, FIRMWARE), *proofs(1, FIRMWARE, like="b"), *proofs(1, CPU, like="c"))
-    found = board(report, *entries, rules=Rules(failures=limit))
+    idle = altered(says("i", Said.SOUND, 0, FIRMWARE, like="d"), idle=True)
+    found = board(report, idle, *entries, rules=Rules(failures=limit))
     (failure,) = list_firmware_failures(found, "me", at(600))
     assert failure.works_on == ("b", "ice")[: 1 + is_cleared]
 
