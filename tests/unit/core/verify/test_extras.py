@@ -206,7 +206,7 @@ def test_pings_are_sent_without_a_vlan_but_prove_nothing() -> None:
     assert "is_runtime_only" not in to_json_value(pings[0])
 
 
-PROXY, ETCD = pod("proxy"), pod("etcd", "static")
+PROXY, ETCD = pod("proxy"), pod("etcd", "static", in_host_network=True)
 ENDED = replace(left_over(PROXY, "Error"), is_shut_down=True)
 
 
