@@ -7,7 +7,7 @@ import pytest
 
 from tests.fakes.folder import folder_host
 from tests.unit.core.trial.flat import flat_replace, flat_trial
-from tests.unit.core.trial.samples import choice
+from tests.unit.core.trial.samples import choice, condemned
 from tests.unit.core.verify.cluster_views import pod, unready, view
 from tests.unit.core.verify.nodes import FLANNEL
 from tests.unit.core.verify.stories import promise
@@ -71,3 +71,13 @@ def test_only_the_known_good_shows_what_the_cordon_causes(host: Host) -> None:
     assert load_known_work(host) == KnownWork()
     verify(host, "old", waiting, phase=Phase.CONDEMNED)
     assert load_known_work(host) == KnownWork(left_to_soak=("daemonset ns/logs",))
+
+
+@pytest.mark.parametrize("between", ["new", "old"])
+def test_failures_under_a_withdrawn_kernel_excuse_none_under_the_next(host, between):
+    failing = view(*broken("ab"))
+    verify(host, "old", view(*apps("ab")))
+    verify(host, "new", failing)
+    withdrawn = (replace(condemned(choice("new")), recalled=True),)
+    verify(host, between, failing if between == "new" else view(), condemned=withdrawn)
+    assert soak(host, "newer", failing).trouble == f"{FALL}a, b"
