@@ -4,6 +4,7 @@ The bundle and the verify worker's files are searched in features/bundle/test_bu
 """
 
 import json
+from dataclasses import replace
 from pathlib import Path
 
 import pytest
@@ -12,9 +13,7 @@ from tests.fakes.folder import folder_host, write
 from tests.unit.core.planted import PLANTED, SECRET
 from tests.unit.outputs import EXITS, states
 from trialboot.core.candidate import Candidate
-from trialboot.core.gate.entries import Entry
-from trialboot.core.words import Said
-from trialboot.features.fleet.rules.messages import serialize_entry
+from trialboot.features.fleet.rules.messages import entry_key, parse_board, serialize_entry
 from trialboot.features.fleet.rules.summary import NodeSummary, format_summary_annotation
 from trialboot.report import state_file
 
@@ -47,8 +46,9 @@ def test_state_file_of_an_older_daemon_is_masked_when_it_is_read(tmp_path: Path)
 @pytest.mark.parametrize("text", PLANTED)
 def test_board_and_annotation_have_no_secret(text: str) -> None:
     change = Candidate(parts=(f"argument {text}",), like="")
-    entry = Entry(
-        node="a", said=Said.WORSE, at="", candidate=change, why=text, unless=change.parts
-    )
+    row = {"is": "worse", "parts": change.parts, "why": text, "unless": change.parts}
+    board = parse_board({entry_key("a"): json.dumps(row)}, "1")
+    assert_masked(str(board))  # an older node wrote it
+    entry = replace(board.entries[0], candidate=change, why=text, unless=change.parts)
     assert_masked(serialize_entry(entry))
     assert_masked(format_summary_annotation(NodeSummary(failure=text)))

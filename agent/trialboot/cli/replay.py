@@ -3,7 +3,6 @@
 from pathlib import Path
 from typing import Any
 
-from trialboot.cli.standalone import OUTCOME_CODES
 from trialboot.cli.terminal import print_json, print_screen
 from trialboot.cli.verdict_report import render_verdict_screen
 from trialboot.config import parse_config_files
@@ -11,6 +10,7 @@ from trialboot.core.errors import ConfigError, HostError
 from trialboot.core.formats.toml_file import parse_document, raise_first_config_error
 from trialboot.core.verify.contract import Amendments
 from trialboot.core.verify.verdict import Verdict
+from trialboot.core.words import Outcome
 from trialboot.features.bundle.bundle_file import read_bundle
 from trialboot.features.bundle.replay import replay_bundle, summarize_verdict
 from trialboot.features.bundle.screen import content_rows, verdict_rows
@@ -48,7 +48,7 @@ def replay_command(
             *(content_rows(found) if verbose else ()),
         ]
         print_screen([*render_verdict_screen(verdict, verbose=verbose), "", Table(rows)])
-    return OUTCOME_CODES[verdict.outcome]
+    return (Outcome.SOUND, Outcome.WORSE, Outcome.UNSURE).index(verdict.outcome)
 
 
 def _to_json(verdict: Verdict) -> dict[str, Any]:

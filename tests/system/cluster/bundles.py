@@ -1,10 +1,11 @@
 """Replays the bundles of a node's failed trials outside that node."""
 
 import os
+from contextlib import suppress
 from pathlib import Path
 
 from tests.system.cluster_node import Node
-from trialboot.features.bundle.bundle_file import Bundle, read_bundle, unpack_bundle
+from trialboot.features.bundle.bundle_file import Bundle, unpack_bundle
 from trialboot.features.bundle.kept_verdicts import FOLDER, list_kept_verdicts
 from trialboot.features.bundle.replay import replay_bundle, summarize_verdict
 from trialboot.host.door import Host
@@ -35,7 +36,8 @@ def replay_kept_verdicts(node: Node) -> None:
     """Replay all that a node keeps: its failed trials, its other faults and its sound boots."""
     host = Host(root=node.place)
     for kept in list_kept_verdicts(host):
-        _assert_same_verdict(read_bundle(host, f"{FOLDER}/{kept.name}"))
+        with suppress(FileNotFoundError):  # the running node has just replaced it
+            _assert_same_verdict(unpack_bundle(host.path(f"{FOLDER}/{kept.name}").read_bytes()))
 
 
 def _assert_same_verdict(bundle: Bundle) -> None:
