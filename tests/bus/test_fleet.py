@@ -75,7 +75,18 @@ def test_board_is_not_polled_when_node_updates_are_disabled(machine: Machine) ->
 
 def test_firmware_that_failed_on_another_node_starts_a_snapshot(member: Machine) -> None:
     failure = FirmwareFailure(parts=("firmware a 1",), is_proven=True, release="", node="worker-1")
-    news = {f"{store.STATE}/fleet-firmware.json": (failure,)}
-    member.script(fleet=[answers(Permission(answer=Answer.FAILED, why="it failed"), **news)])
+    stopped = Permission(answer=Answer.FAILED, why="it failed")
+    member.script(fleet=[answers(stopped)])
     member.runs()
-    wait_for("a second snapshot", lambda: len(member.starts(SNAPSHOT)) == 2)
+
+    def count_snapshots_after_poll(*failures: FirmwareFailure) -> int:
+        polls = len(member.starts(FLEET))
+        member.script(fleet=[answers(stopped, **{f"{store.STATE}/fleet-firmware.json": failures})])
+        member.ask("LookAtBoard")
+        wait_for("the poll", lambda: len(member.starts(FLEET)) > polls)
+        member.rests()
+        return len(member.starts(SNAPSHOT))
+
+    before = count_snapshots_after_poll()
+    count_snapshots_after_poll(failure)
+    wait_for("another snapshot", lambda: len(member.starts(SNAPSHOT)) > before)

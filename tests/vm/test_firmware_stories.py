@@ -3,6 +3,9 @@
 Where the known-good has the firmware compressed, the update brings it plain: the kernel looks for
 the plain name in all its folders before it looks for a compressed one, so that a search path of
 its own (`firmware_class.path`) brings the old bytes back only if they are unpacked.
+
+This needs the toy driver, which tells which bytes it got, and whose module is not signed.
+`test_real_driver_story.py` has bad firmware with a real one.
 """
 
 from __future__ import annotations
@@ -50,47 +53,11 @@ update-initramfs -u -k $(uname -r)
 
 
 @pytest.fixture
-def form() -> str:
-    """How the firmware is packed: not at all, unless a test says so."""
-    return ""
-
-
-@pytest.fixture
 def node(image: Image, package: Path, tmp_path: Path, say: Say, form: str) -> Iterator[Node]:
     """A node with a card whose driver needs firmware."""
-    load = [LOAD_EARLY.replace("PACK", PACK[form])] if form else []
-    disk = stories.nic_disk(image, package, say, *load)
+    disk = stories.nic_disk(image, package, say, LOAD_EARLY.replace("PACK", PACK[form]))
     with Node(image, tmp_path / "node", say, disk) as made:
         yield made
-
-
-@pytest.mark.long
-def test_bad_firmware_is_rolled_back_together_with_initrd(node: Node) -> None:
-    """S4: the same kernel; a firmware file that a driver uses changes, and the initrd with it."""
-    initrd = f"/boot/initrd.img-{node.good}"
-    stories.boot_known_good(node)
-    assert node.read(TOYNIC_FIRMWARE).startswith("GOOD 1.0")
-    before = node.sha256(initrd)
-    stories.upgrade(node, "firmware-toynic=2.0")
-    assert "toynic/nic.bin: changed (this host uses it)" in node.trialboot("next")
-    after = node.sha256(initrd)
-    assert before != after
-
-    trial = stories.reboot_into_trial(node, node.good)
-    stories.fall_back(node, trial)
-    stories.recover(node)
-
-    # What the kernel itself loaded are the old bytes, with the old initrd, ...
-    assert node.read(TOYNIC_FIRMWARE).startswith("GOOD 1.0")
-    assert node.exec("ip -br link show toynic0").stdout
-    assert node.trial()["known_good"]["initrd"] == before
-    assert node.kept_initrd() == before
-    reasons = stories.reasons(node)
-    assert any("link toynic0" in reason for reason in reasons), reasons
-    # ... and the packages' own files are untouched.
-    assert node.sha256(initrd) == after
-    assert node.read(f"{FOLDER}/nic.bin") == "BROKEN 2.0\n"
-    assert not node.exec("dpkg --verify firmware-toynic").stdout
 
 
 @pytest.mark.parametrize("form", PACK)

@@ -46,6 +46,9 @@ TESTS = (
 _NARROWS = "why_not_fail gives a reason in this case; the test only narrows a type"
 _CHECKED = "missing_file has refused an entry with a missing file; the test only narrows a type"
 EQUIVALENT = {
+    "workers.pin._remove_obsolete_candidate_entry: without kept_candidate_fingerprint(before)": (
+        "it only saves reading the menu again"
+    ),
     (
         "workers.pin._repair_known_good: boot_sets.verify_kept_boot_set(host, "
         "boot_set.fingerprint) -> pass (the 2th)"

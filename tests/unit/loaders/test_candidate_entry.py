@@ -5,6 +5,7 @@ from dataclasses import replace
 import pytest
 
 from tests.unit.loaders import carriers, machines
+from tests.unit.loaders.disk import Disk
 from trialboot.core.errors import LoaderError
 from trialboot.core.loaders.menu import (
     CANDIDATE,
@@ -98,3 +99,9 @@ def test_known_good_is_repaired_although_its_file_is_lost_with_the_candidate(tmp
     machine.pin().install_candidate(keep(machine))
     machine.host.path(KNOWN_GOOD_FILE).unlink()
     assert machine.install().state().known_good == machine.boot_set.fingerprint
+
+
+def test_grub_sees_the_boot_entry_without_the_journal(tmp_path, monkeypatch):
+    machine, disk = machines.fedora(tmp_path), Disk(monkeypatch)
+    machine.pin().install_candidate(keep(machine))
+    assert disk.is_checkpointed(machine.entry.parent)

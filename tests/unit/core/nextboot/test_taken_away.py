@@ -51,6 +51,14 @@ def test_dropped_firmware_is_refused_for_uplink_and_root(driver, drives, had, is
     assert ("the firmware other.bin is missing" in found) is is_refused
 
 
+def test_newer_file_that_a_spare_card_lacks_is_shown_but_not_refused():
+    taken = replace(USE, equipment=Equipment(interfaces=(), devices=()))
+    after = with_files(NEXT, ModuleFile(name="mlx5_core", path="", firmware=("newer.bin",)))
+    assert "is missing: newer.bin" in summarize_changes(list_boot_changes(BEFORE, after, taken))
+    assert not objections(after, taken)
+    assert "newer.bin is missing" in objections(after)
+
+
 def test_file_that_only_the_next_kernels_driver_asks_for_is_used():
     idle = ModuleFile(name="nouveau", path="", firmware=("idle.bin",))
     after = with_files(NEXT, idle, ModuleFile(name="successor", path="", firmware=("new.bin",)))

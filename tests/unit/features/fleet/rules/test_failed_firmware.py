@@ -5,6 +5,7 @@ from dataclasses import replace
 
 import pytest
 
+from tests.unit.core.nextboot.snapshots import BEFORE
 from tests.unit.core.trial.flat import flat_trial
 from tests.unit.core.trial.samples import choice
 from tests.unit.features.fleet.rules.samples import FIRMWARE, KERNEL, altered, at, board, says
@@ -15,7 +16,7 @@ from trialboot.core.trial.state import Trial
 from trialboot.core.words import Answer, Phase, Said
 from trialboot.features.fleet.rules.decision import decide_permission
 from trialboot.features.fleet.rules.failed_firmware import list_firmware_failures
-from trialboot.features.fleet.rules.identity import compute_hardware_id
+from trialboot.features.fleet.rules.identity import compute_hardware_id, identify_changed_parts
 from trialboot.features.fleet.rules.messages import parse_board, serialize_entry
 from trialboot.features.fleet.rules.own_entry import ThisNode, build_own_entry
 from trialboot.features.fleet.rules.poll import must_list_nodes
@@ -173,3 +174,10 @@ def test_kind_has_processor_disk_controller_and_gpu_but_no_other_card():
     assert len({kind(), kind(processor="epyc"), *map(kind, cards)}) == 6
     assert kind((4, "01sc08")) == kind((5, "01sc08"), (6, "0Csc03"))
     assert compute_hardware_id(Unknown("a"), Unknown("b")) == kind(processor="")
+
+
+def test_microcode_alone_shares_its_initrd_with_released_nodes():
+    rebuilt = replace(BEFORE, boot_set=replace(BEFORE.boot_set, initrd="rebuilt"))
+    newer = replace(rebuilt, microcode=(("a", "2"),), microcode_revision="06-55-07 0x2")
+    (initrd,) = identify_changed_parts(BEFORE, rebuilt, ())
+    assert identify_changed_parts(BEFORE, newer, ()) == (initrd, CPU)

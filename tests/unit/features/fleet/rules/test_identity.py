@@ -4,6 +4,7 @@ from dataclasses import replace
 
 import pytest
 
+from tests.unit.core.nextboot import snapshots
 from tests.unit.core.nextboot.snapshots import BEFORE, NEXT, TREE, USE
 from tests.unit.core.verify.samples import contract
 from tests.unit.features.fleet.rules.samples import make_entry
@@ -221,3 +222,14 @@ def test_cohort_differs_by_driver_cni_label_and_architecture(
     assert compute_cohort_id(interfaces, learned, label, machine) != compute_cohort_id(
         (ICE,), CILIUM, ""
     )
+
+
+def test_secret_argument_is_masked_but_differs_from_its_successor():
+    def name(secret):
+        before = snapshots.BEFORE
+        line = f"{before.boot_set.command_line} rd.iscsi.password={secret}"
+        after = replace(before, boot_set=replace(before.boot_set, command_line=line))
+        return " ".join(identify_changed_parts(before, after, ()))
+
+    assert "first" not in name("first")
+    assert name("first") != name("second")
