@@ -16,7 +16,7 @@ from trialboot.core.gate.board import (
     Rules,
     is_soak_confirmation_overdue,
 )
-from trialboot.core.gate.entries import ANY, Entry, Proven, Rejected, Soaking, Undecided
+from trialboot.core.gate.entries import ANY, Entry, Proven, Rejected, Soaking, Stalled, Undecided
 from trialboot.core.language import Word
 from trialboot.core.timestamp import NEVER, Timestamp, add_seconds, seconds_between
 from trialboot.core.trial.node import TRIAL_BEGINS
@@ -37,7 +37,7 @@ from trialboot.features.fleet.rules.evidence import (
 )
 from trialboot.features.fleet.rules.messages import NOTE
 from trialboot.features.fleet.rules.quorum import is_quorum_turn
-from trialboot.features.fleet.rules.recall import is_report_on_non_trial_reboot
+from trialboot.features.fleet.rules.recall import BAD_SOAK_LASTS, is_report_on_non_trial_reboot
 from trialboot.features.fleet.rules.settings import find_recalled_change_part
 from trialboot.features.fleet.rules.summary import NodeSummary
 
@@ -256,11 +256,16 @@ def _status_if_soaking(
             node=node, stage=RolloutStage.SOAKING, parts=report.candidate.parts
         )
         end = add_seconds(report.at, rules.soak)
-        if is_soak_confirmation_overdue(report, rules.soak, now):
+        goes_back = isinstance(report, Stalled) and not report.relapsed
+        patience = BAD_SOAK_LASTS + OVERDUE if goes_back else 0
+        if not node.is_ready or is_soak_confirmation_overdue(report, rules.soak, now):
             yield replace(
-                soak, stage=RolloutStage.SILENT, why="it has not confirmed its soak", since=end
+                soak,
+                stage=RolloutStage.SILENT,
+                why="it has not confirmed its soak",
+                since=min(end, now),
             )
-        elif report.why and seconds_between(report.at, now) >= rules.soak:
+        elif report.why and seconds_between(report.at, now) >= rules.soak + patience:
             yield replace(soak, stage=RolloutStage.STALLED, why=report.why)
         else:
             yield replace(soak, why=report.why, until=NEVER if report.why else end)

@@ -115,7 +115,11 @@ SAMPLES = {
     "silent": Sample([node("w1", BLESSED, ready=False), *WAITERS], data(soaking("w1", 10))),
     "stalled": Sample(
         [node("w1", BLESSED), *WAITERS],
-        data(soaking("w1", 10, "0 of nvidia.com/gpu are allocatable, 1 before")),
+        data(
+            replace(
+                soaking("w1", 10, "0 of nvidia.com/gpu are allocatable, 1 before"), relapsed=True
+            )
+        ),
     ),
     "gone": Sample(WAITERS, data(report("w1", Said.TRYING, 5))),
     "in_doubt": Sample(

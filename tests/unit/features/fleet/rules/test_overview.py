@@ -191,3 +191,16 @@ def test_who_uses_the_budget_and_who_is_next(name, users, following, late):
     assert find_users_of_budget(found, board, NOW) == users
     assert [each.node.name for each in find_next_nodes(found)] == following
     assert count_nodes_left_behind(found, board, NOW) == late
+
+
+def test_soaking_node_that_is_not_ready_is_silent_before_its_soak_is_due():
+    assert standing(node("w1", BLESSED, ready=False), soaking("w1", 59)).stage == "silent"
+
+
+def test_bad_soak_needs_a_person_only_if_the_node_has_not_gone_back_in_time():
+    stalled = soaking("w1", 10, "pods crash")
+    reports = (stalled, replace(stalled, at="2025-12-31T23:45:00Z"))
+    assert [standing(node("w1", BLESSED), each).stage for each in reports] == [
+        "soaking",
+        "stalled",
+    ]
