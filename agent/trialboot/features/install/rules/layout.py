@@ -53,6 +53,7 @@ PLACES: Final = (
     Placement("systemd", "*.example", _DOCUMENTS),
     Placement("systemd/tmpfiles.d", "*", "/etc/tmpfiles.d"),
     Placement("docs/operations", "*.md", _DOCUMENTS),
+    Placement("docs", "terminology.md", _DOCUMENTS),
     Placement("docs/man", "*.md", _DOCUMENTS),
     Placement("packaging/examples", "**/*", _DOCUMENTS),
     Placement("packaging/grafana", "*", _DOCUMENTS),
