@@ -27,6 +27,7 @@ from trialboot.core.trial.machine import step
 from trialboot.core.trial.node import DesiredState, Notice
 from trialboot.core.trial.policy import Policy
 from trialboot.core.trial.state import Decision, Trial
+from trialboot.core.verify.losses import LastLosses
 from trialboot.core.verify.verdict import Verdict
 from trialboot.core.words import Outcome, Phase
 from trialboot.host.door import Host
@@ -470,3 +471,11 @@ def test_remove_ignores_missing_record_and_raises_on_read_only_disk(host: Host) 
     for _ in range(2):
         store.remove(host, store.WAITING)
         assert store.load(host, store.WAITING, Waiting) is None
+
+
+def test_damaged_records_of_losses_accept_and_show_nothing(tmp_path: Path) -> None:
+    host = folder_host(tmp_path)
+    host.path(store.STATE).mkdir(parents=True)
+    for record in (store.ACCEPTED, store.LOSSES):
+        host.path(record).write_text("{")
+    assert (store.load_acceptances(host), store.load_last_losses(host)) == ((), LastLosses())
