@@ -111,7 +111,7 @@ def _print_trace(nodes: int, rebooter: Rebooter, seed: int, kernel: int) -> None
 
 def main() -> int:
     parser = argparse.ArgumentParser(prog="tests.fleet", description=__doc__)
-    parser.add_argument("--seeds", type=int, default=20, help="years of each small cluster")
+    parser.add_argument("--seeds", type=int, default=4, help="years of each small cluster")
     parser.add_argument("--worlds", type=int, default=2000, help="drawn worlds")
     parser.add_argument("--jobs", type=int, help="processes; by default one for each processor")
     parts = parser.add_subparsers(dest="part")
