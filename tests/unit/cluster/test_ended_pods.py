@@ -14,7 +14,7 @@ from trialboot.cluster.view import parse_pods_that_should_run
         ("Running", "Terminated", False),
     ],
 )
-def test_reason_tells_a_shutdown(phase: str, reason: str, is_shut_down: bool) -> None:
+def test_reason_shows_a_shutdown(phase: str, reason: str, is_shut_down: bool) -> None:
     metadata = {"ownerReferences": [{"kind": "DaemonSet", "name": "kube-proxy"}]}
     listed = {"items": [{"metadata": metadata, "status": {"phase": phase, "reason": reason}}]}
     (pod,) = parse_pods_that_should_run(listed, "node-a")

@@ -236,7 +236,7 @@ def test_host_that_cannot_substitute_prints_a_command_that_works(burnt):
     ("path", "why"),
     [("/etc/grub.d/09_trialboot", "an older release"), (f"KEPT/{ICE}", "is damaged")],
 )
-def test_obstacle_is_told(burnt, path, why):
+def test_obstacle_is_reported(burnt, path, why):
     kept = layout.kept_firmware_path(burnt.trial.known_good.fingerprint)
     burnt.write(path.replace("KEPT", kept), "other")
     seen = burnt.look()
