@@ -56,7 +56,7 @@ class NodeReconciler:
     @property
     def is_delivery_pending(self) -> bool:
         """Whether the desired state has not reached the Node object yet."""
-        if not self._is_enabled() or self._host.exists(store.NO_CLUSTER):
+        if not self._is_enabled() or isinstance(store.NO_CLUSTER.load(self._host), str):
             return False
         return not store.is_desired_state_delivered(self._host)
 
@@ -143,7 +143,11 @@ class NodeReconciler:
         self._is_running = False
         if result == "done":
             self._is_refused = False
-            self.seen_at = NEVER if self._host.exists(store.NO_CLUSTER) else self._host.timestamp()
+            self.seen_at = (
+                NEVER
+                if isinstance(store.NO_CLUSTER.load(self._host), str)
+                else self._host.timestamp()
+            )
             self._publisher.clear_trouble("node")
         else:
             self._is_refused = self._publisher.was_worker_denied_by_policy("node")
