@@ -6,7 +6,7 @@ import pty
 import struct
 import termios
 from collections.abc import Iterator
-from contextlib import redirect_stderr, redirect_stdout
+from contextlib import redirect_stderr, redirect_stdout, suppress
 from io import StringIO, TextIOWrapper
 from typing import Final
 
@@ -31,12 +31,21 @@ def terminal() -> Iterator[tuple[int, TextIOWrapper]]:
     os.close(ours)
 
 
+def read_to_end(terminal: int) -> str:
+    """Read until the other end is closed: the kernel may hand over one line at a time."""
+    output = b""
+    with suppress(OSError):  # EIO is a terminal's end of file
+        while part := os.read(terminal, 4096):
+            output += part
+    return output.decode()
+
+
 def test_output_is_wrapped_at_terminal_width(terminal: tuple[int, TextIOWrapper]) -> None:
     ours, stream = terminal
     with redirect_stdout(stream):
         print_lines([LONG])
-        stream.flush()
-    assert os.read(ours, 4096).decode().split("\r\n") == [
+    stream.close()
+    assert read_to_end(ours).split("\r\n") == [
         "  - this node keeps what it had promised; if it",
         "    does not, see 'trialboot why --json'",
         "",
