@@ -131,7 +131,7 @@ class ProveConfig:
     enabled: bool = False
     """The targets are tried from inside pods."""
     targets: tuple[str, ...] = ("gateway", "service")
-    """In the syntax of `core.verify.proof.parse_target`."""
+    """In the syntax of `core.verify.network.active_proof.parse_target`."""
     seconds: float = 5.0
     """How long to wait for an answer."""
 

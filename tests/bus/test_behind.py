@@ -3,7 +3,7 @@
 import pytest
 
 from tests.bus.conftest import AT, GOOD, NEW, Machine, outlook, wait_for
-from trialboot.core.trial.behind import Behind, Wait
+from trialboot.core.trial.queries.behind import Behind, Wait
 from trialboot.writers import store
 
 pytestmark = pytest.mark.bus

@@ -10,9 +10,9 @@ from tests.unit.core.verify.cluster_views import DNS, down, pod, unready, view
 from tests.unit.core.verify.host_states import SERVER, card, gpu, kernel, mirror
 from tests.unit.core.verify.nodes import FLANNEL
 from trialboot.core.timestamp import Timestamp
-from trialboot.core.verify.cluster_view import ClusterView, NodePod
-from trialboot.core.verify.facts import Observation
-from trialboot.core.verify.pings import Group, Ping
+from trialboot.core.verify.network.pings import Group, Ping
+from trialboot.core.verify.sample.cluster_view import ClusterView, NodePod
+from trialboot.core.verify.sample.facts import Observation
 
 
 class Fault(str, Enum):

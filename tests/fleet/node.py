@@ -18,14 +18,14 @@ from trialboot.core.gate.armed import armed_candidate_if_pinned, is_awaiting_per
 from trialboot.core.gate.board import Asked, Membership, Waiting
 from trialboot.core.gate.turn import OneShotAction, ShutdownFacts, decide_candidate_at_shutdown
 from trialboot.core.trial.actions import Action, BootOnce, ForgetOnce
-from trialboot.core.trial.behind import Behind, update_behind
 from trialboot.core.trial.boot_end import BootEnd, Ending
 from trialboot.core.trial.events import Event, Judgement, Recalled, SnapshotTaken
-from trialboot.core.trial.guard import updated_snapshot_if_guard_ended
-from trialboot.core.trial.may_reboot import reboot_obstacles
+from trialboot.core.trial.machine.guard import updated_snapshot_if_guard_ended
 from trialboot.core.trial.node import DesiredState
 from trialboot.core.trial.outlook import Outlook, make_booted_event
-from trialboot.core.trial.reboot import will_next_boot_set_differ
+from trialboot.core.trial.queries.behind import Behind, update_behind
+from trialboot.core.trial.queries.may_reboot import reboot_obstacles
+from trialboot.core.trial.queries.next_reboot import will_next_boot_set_differ
 from trialboot.core.trial.state import Decision, Trial, desired_loader
 from trialboot.core.trial.values import Choice
 from trialboot.core.verify.verdict import Verdict

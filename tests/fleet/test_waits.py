@@ -10,8 +10,8 @@ from tests.fleet.rebooters import PACKAGING, kured_values
 from tests.fleet.year import behind_alert_after
 from trialboot.core.duration import parse_duration
 from trialboot.core.gate.board import Rules
-from trialboot.core.trial.behind import Wait
-from trialboot.core.trial.doubt import UNWELL_PAUSE
+from trialboot.core.trial.machine.doubt import UNWELL_PAUSE
+from trialboot.core.trial.queries.behind import Wait
 from trialboot.core.words import IN_VAIN
 from trialboot.features.fleet.rules.decision import NEXT_LASTS
 from trialboot.features.fleet.rules.failures import PAUSE, RETRY_LASTS

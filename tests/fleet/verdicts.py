@@ -20,12 +20,12 @@ from tests.unit.core.trial.samples import GOOD, NEW, OTHER
 from trialboot.config import Config, VerifyConfig
 from trialboot.core.facts import ApiServer, BootId, Unknown
 from trialboot.core.timestamp import add_seconds
-from trialboot.core.trial.reboot_cordon import desired_state_before_trial
+from trialboot.core.trial.execution.reboot_cordon import desired_state_before_trial
 from trialboot.core.trial.state import Decision, Trial
 from trialboot.core.trial.values import AT_REST, Condemned
-from trialboot.core.verify.cluster_view import NodePod
-from trialboot.core.verify.facts import Observation
-from trialboot.core.verify.proof import Proof
+from trialboot.core.verify.network.active_proof import Proof
+from trialboot.core.verify.sample.cluster_view import NodePod
+from trialboot.core.verify.sample.facts import Observation
 from trialboot.core.verify.verdict import Verdict
 from trialboot.core.words import Phase
 from trialboot.features.fleet.rules.soak import SoakObservation

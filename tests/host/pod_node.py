@@ -20,7 +20,7 @@ from typing import Any
 import pytest
 
 from tests.host.conftest import own_sysfs, sh
-from trialboot.core.verify.facts import Network
+from trialboot.core.verify.sample.facts import Network
 from trialboot.host.door import Host
 from trialboot.verify.sample import take_network_sample
 

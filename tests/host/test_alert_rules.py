@@ -37,7 +37,7 @@ from tests.unit.packaging.fleet import (
 )
 from tests.vm.released import RELEASES
 from trialboot.core.packages.transaction import State
-from trialboot.core.trial.behind import Wait
+from trialboot.core.trial.queries.behind import Wait
 from trialboot.core.words import Answer, Control, Level, Phase
 
 RUNBOOK: Final = ROOT / "docs/operations/alerts.md"

@@ -7,7 +7,7 @@ import pytest
 
 from tests.host.conftest import Inside, sh
 from trialboot.core.facts import Unknown
-from trialboot.core.verify.facts import Cni
+from trialboot.core.verify.sample.facts import Cni
 from trialboot.host.door import Host
 from trialboot.host.processes import find_live_processes_by_name
 from trialboot.readers.cni.inventory import read_cni_inventory

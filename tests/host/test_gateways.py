@@ -6,7 +6,7 @@ import pytest
 
 from tests.host.conftest import Inside, sh
 from trialboot.core.facts import Unknown
-from trialboot.core.verify.facts import Gateway
+from trialboot.core.verify.sample.facts import Gateway
 from trialboot.host.door import Host
 from trialboot.readers.network import read_network, trigger_gateway_mac_resolution
 

@@ -9,7 +9,7 @@ import pytest
 
 from tests.host.conftest import Inside, own_sysfs, sh
 from trialboot.core.facts import Unknown
-from trialboot.core.verify.facts import Address, Neighbour, Network, Route, Rule
+from trialboot.core.verify.sample.facts import Address, Neighbour, Network, Route, Rule
 from trialboot.host.door import Host
 from trialboot.readers.network import read_network
 

@@ -11,14 +11,14 @@ from tests.host.cluster_network import API, DNS, MASQUERADE, OTHERS, Cluster, Ro
 from tests.host.conftest import Inside, sh
 from tests.host.net_processes import within
 from trialboot.config import Config, ProveConfig
-from trialboot.core.verify.ping_plan import build_ping_request
-from trialboot.core.verify.pings import contract_lines_for_ping_baseline
-from trialboot.core.verify.proof import (
+from trialboot.core.verify.network.active_proof import (
     Proof,
     check_active_proof,
     judge_each_traffic_kind,
     update_reachability_baseline,
 )
+from trialboot.core.verify.network.ping_plan import build_ping_request
+from trialboot.core.verify.network.pings import contract_lines_for_ping_baseline
 from trialboot.core.verify.verdict import CheckAnswer
 from trialboot.host.door import Host
 from trialboot.host.shared_records import REACHED

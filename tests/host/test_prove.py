@@ -14,7 +14,11 @@ from tests.host.conftest import Inside, sh
 from tests.host.net_processes import machine, within
 from trialboot.config import Config, ProveConfig
 from trialboot.core.errors import HostError
-from trialboot.core.verify.proof import Proof, check_active_proof, update_reachability_baseline
+from trialboot.core.verify.network.active_proof import (
+    Proof,
+    check_active_proof,
+    update_reachability_baseline,
+)
 from trialboot.core.verify.verdict import CheckAnswer
 from trialboot.host.door import Host
 from trialboot.host.netns import (

@@ -12,8 +12,8 @@ from tests.host.conftest import run_inside
 from tests.host.pod_node import Boot, Pod, boot
 from trialboot.core.facts import Unknown
 from trialboot.core.verify.checks import build_network_checks
-from trialboot.core.verify.comparison import build_comparison_context
-from trialboot.core.verify.contract import CniPromise, Contract, learn_contract
+from trialboot.core.verify.learned.contract import CniPromise, Contract, learn_contract
+from trialboot.core.verify.network.comparison import build_comparison_context
 from trialboot.core.verify.verdict import CheckAnswer
 
 pytestmark = [

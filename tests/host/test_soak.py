@@ -16,10 +16,10 @@ from tests.host.bpf_loader import Attach, ProgType, TcParent
 from tests.host.conftest import Inside, sh
 from trialboot.core.facts import Unknown
 from trialboot.core.verify.checks import build_network_checks
-from trialboot.core.verify.cni import classify_pod_link
-from trialboot.core.verify.comparison import build_comparison_context
-from trialboot.core.verify.contract import Contract, learn_contract
-from trialboot.core.verify.facts import Network
+from trialboot.core.verify.learned.contract import Contract, learn_contract
+from trialboot.core.verify.network.comparison import build_comparison_context
+from trialboot.core.verify.sample.cni import classify_pod_link
+from trialboot.core.verify.sample.facts import Network
 from trialboot.core.verify.verdict import CheckAnswer
 from trialboot.host.door import Host
 from trialboot.verify.sample import take_network_sample

@@ -20,8 +20,8 @@ from trialboot.core.facts import ApiServer, BootId, Unknown
 from trialboot.core.trial.events import Judgement
 from trialboot.core.trial.node import DesiredState
 from trialboot.core.trial.state import Decision, Trial
-from trialboot.core.verify.contract import Contract
-from trialboot.core.verify.facts import Observation
+from trialboot.core.verify.learned.contract import Contract
+from trialboot.core.verify.sample.facts import Observation
 from trialboot.core.verify.verdict import Verdict
 from trialboot.core.words import Outcome, Phase
 from trialboot.features.load_test import load_test

@@ -11,6 +11,7 @@ from tests.system.terminal import Terminal
 from trialboot.core.packages.note import HookNote
 
 SPOOL = "var/lib/trialboot/spool"
+_VERDICT_RULES = "usr/lib/python3/dist-packages/trialboot/core/verify"
 
 STARTED_BY_BOOT = {
     "trialboot-ask.service",
@@ -79,7 +80,8 @@ class Installed:
 
     def hasten(self, rule: str, seconds: float) -> None:
         """Have a rule of `core/verify` wait so long for agents: it is minutes or half of one."""
-        path = f"/usr/lib/python3/dist-packages/trialboot/core/verify/{rule}.py"
+        (file,) = (self.place / _VERDICT_RULES).rglob(f"{rule}.py")
+        path = f"/{file.relative_to(self.place)}"
         less = rf"s/^\(ST[A-Z]*_SECONDS: Final =\) .*/\1 {seconds}/w /dev/stdout"
         assert self.run("sed", "-i", less, path) != ""
 

@@ -19,7 +19,7 @@ from trialboot.core.command_line import normalize_command_line
 from trialboot.core.facts import BootId
 from trialboot.core.kernel import Kernel
 from trialboot.core.loaders.menu import KNOWN_GOOD
-from trialboot.core.trial.marks import find_other_job_that_used_a_boot
+from trialboot.core.trial.queries.marks import find_other_job_that_used_a_boot
 from trialboot.core.trial.state import Decision, Trial
 from trialboot.core.words import Phase
 from trialboot.host.door import Host

@@ -12,7 +12,7 @@ from tests.system.one_pod import start_pod
 from tests.system.ours import host_of, load, start
 from tests.system.packages import Installed
 from trialboot.core.trial.events import Judgement
-from trialboot.core.verify.contract import Contract, contract_lines_with_subjects
+from trialboot.core.verify.learned.contract import Contract, contract_lines_with_subjects
 from trialboot.core.verify.verdict import Verdict
 from trialboot.core.words import Outcome
 from trialboot.writers import store

@@ -26,7 +26,7 @@ from tests.unit.scenarios.node import ICE, OLD, furnish
 from tests.unit.screens.life import Life
 from tests.unit.screens.verdicts import CILIUM, HEALTHY
 from trialboot.core.loaders.menu import BOOT_WORD
-from trialboot.core.verify.facts import Cni, Observation
+from trialboot.core.verify.sample.facts import Cni, Observation
 from trialboot.host.door import Host, utc_now
 from trialboot.nextboot.boot_ends import UPTIMES
 from trialboot.workers import pin, snapshot, take_turn, verify

@@ -15,7 +15,7 @@ from pathlib import Path
 import pytest
 
 from tests.unit.recorded import compare_block
-from trialboot.core.trial.machine import LEGAL
+from trialboot.core.trial.machine.step import LEGAL
 
 ROOT = Path(__file__).parents[2]
 AGENT = ROOT / "agent"

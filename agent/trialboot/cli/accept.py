@@ -10,7 +10,11 @@ from trialboot.cli.daemon import call_daemon, require_root
 from trialboot.cli.terminal import print_message_to_stderr
 from trialboot.config import read_config_ignoring_errors
 from trialboot.core.errors import HostError
-from trialboot.core.verify.contract import Contract, line_matches_any_pattern, parse_promise_line
+from trialboot.core.verify.learned.contract import (
+    Contract,
+    line_matches_any_pattern,
+    parse_promise_line,
+)
 from trialboot.core.verify.losses import (
     UNUSED_DAYS,
     Acceptance,

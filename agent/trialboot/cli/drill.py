@@ -8,8 +8,8 @@ from trialboot.cli.terminal import print_message_to_stderr, require_confirmation
 from trialboot.config import read_config
 from trialboot.core.errors import HostError
 from trialboot.core.loaders.menu import KEXEC, Menu
-from trialboot.core.trial.drill import why_phase_forbids_drill
-from trialboot.core.trial.drill_boot import drill_recovery_obstacles
+from trialboot.core.trial.execution.drill_boot import drill_recovery_obstacles
+from trialboot.core.trial.machine.drill import why_phase_forbids_drill
 from trialboot.core.trial.values import Failure
 from trialboot.core.words import Level, Phase
 from trialboot.host.door import Host

@@ -8,7 +8,7 @@ from trialboot.cli.verdict_report import render_verdict_screen
 from trialboot.config import parse_config_files
 from trialboot.core.errors import ConfigError, HostError
 from trialboot.core.formats.toml_file import parse_document, raise_first_config_error
-from trialboot.core.verify.contract import Amendments
+from trialboot.core.verify.learned.contract import Amendments
 from trialboot.core.verify.verdict import Verdict
 from trialboot.core.words import Outcome
 from trialboot.features.bundle.bundle_file import read_bundle

@@ -6,7 +6,7 @@ from pathlib import Path
 from trialboot.cli.history import EMPTY, read_history_or_raise
 from trialboot.cli.terminal import print_message_to_stderr, print_screen
 from trialboot.core.errors import HostError
-from trialboot.core.trial.doubt import open_doubts
+from trialboot.core.trial.machine.doubt import open_doubts
 from trialboot.features.history.history_file import read_package_runs
 from trialboot.features.history.page import render_trial_page
 from trialboot.features.history.rules.boots import History

@@ -22,12 +22,12 @@ from trialboot.config import Mode, read_config, read_config_ignoring_errors
 from trialboot.core.errors import HostError, TrialbootError
 from trialboot.core.facts import Unknown
 from trialboot.core.trial.events import Judgement
-from trialboot.core.trial.may_reboot import reboot_obstacles
 from trialboot.core.trial.outlook import Outlook
+from trialboot.core.trial.queries.may_reboot import reboot_obstacles
 from trialboot.core.trial.state import Trial
-from trialboot.core.verify.facts import empty_if_unknown
 from trialboot.core.verify.losses import patterns_for_subjects
-from trialboot.core.verify.pings import contract_lines_for_ping_baseline
+from trialboot.core.verify.network.pings import contract_lines_for_ping_baseline
+from trialboot.core.verify.sample.facts import empty_if_unknown
 from trialboot.core.verify.verdict import Verdict
 from trialboot.core.words import Outcome
 from trialboot.features.fleet.stored_state import read_why_candidate_lacks_permission

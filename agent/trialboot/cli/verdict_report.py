@@ -8,7 +8,7 @@ from typing import Final
 from trialboot.core.cause import sort_cause_first
 from trialboot.core.facts import Unknown
 from trialboot.core.nextboot.sentence import format_count
-from trialboot.core.verify.contract import (
+from trialboot.core.verify.learned.contract import (
     Amendments,
     Contract,
     apply_amendments,
@@ -17,12 +17,12 @@ from trialboot.core.verify.contract import (
     iter_promises,
     line_matches_any_pattern,
 )
-from trialboot.core.verify.facts import empty_if_unknown
-from trialboot.core.verify.pings import (
+from trialboot.core.verify.network.pings import (
     Group,
     contract_lines_for_ping_baseline,
     subjects_for_ping_groups,
 )
+from trialboot.core.verify.sample.facts import empty_if_unknown
 from trialboot.core.verify.verdict import Check, CheckAnswer, Verdict, is_check_idle
 from trialboot.core.words import Outcome
 from trialboot.report.layout import Block, Headline, Table, Tone, dimmed_text

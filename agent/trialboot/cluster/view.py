@@ -16,7 +16,13 @@ from trialboot.cluster.pod_list import read_pod_pages
 from trialboot.core.plain_text import escape_to_single_line, shorten
 from trialboot.core.timestamp import NEVER, Timestamp, parse_rfc3339_time
 from trialboot.core.trial.node import CONTROL_PLANE_ROLES
-from trialboot.core.verify.cluster_view import Backend, ClusterView, NodePod, PodContainer, Service
+from trialboot.core.verify.sample.cluster_view import (
+    Backend,
+    ClusterView,
+    NodePod,
+    PodContainer,
+    Service,
+)
 
 _STATIC: Final = "kubernetes.io/config.mirror"
 """The annotation of a static pod. Its value is the hash of the pod's file."""

@@ -4,8 +4,8 @@ from contextlib import suppress
 from dataclasses import replace
 
 from trialboot.core.errors import StoreError
-from trialboot.core.trial.behind import update_behind
 from trialboot.core.trial.outlook import Outlook
+from trialboot.core.trial.queries.behind import update_behind
 from trialboot.core.trial.state import Trial
 from trialboot.daemon.clock import ClockWatch
 from trialboot.host.door import Host

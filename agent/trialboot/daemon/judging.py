@@ -4,7 +4,7 @@ from typing import Final
 
 from trialboot.core.errors import TrialbootError
 from trialboot.core.trial.events import Judgement
-from trialboot.core.trial.judging import (
+from trialboot.core.trial.execution.judging import (
     SHORTEST_PAUSE,
     is_nothing_new,
     is_verdict_valid_during_shutdown,

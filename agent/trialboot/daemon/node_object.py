@@ -11,9 +11,9 @@ from typing import Final
 
 from trialboot.core.errors import HostError, StoreError
 from trialboot.core.timestamp import NEVER, Timestamp
+from trialboot.core.trial.execution.reboot_cordon import AFTER_BOOT, desired_state_after_boot
 from trialboot.core.trial.node import DesiredState, merge_with_previous_desired_state
 from trialboot.core.trial.outlook import Outlook
-from trialboot.core.trial.reboot_cordon import AFTER_BOOT, desired_state_after_boot
 from trialboot.core.trial.state import Trial
 from trialboot.daemon.jobs import DaemonContext
 from trialboot.writers import store

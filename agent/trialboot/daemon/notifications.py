@@ -9,8 +9,8 @@ from dataclasses import replace
 from typing import Final
 
 from trialboot.core.errors import StoreError, TrialbootError
-from trialboot.core.trial.after_downgrade import is_placeholder_record
-from trialboot.core.trial.observed import ObservedBoot, Would
+from trialboot.core.trial.execution.after_downgrade import is_placeholder_record
+from trialboot.core.trial.execution.observed import ObservedBoot, Would
 from trialboot.core.trial.state import Decision
 from trialboot.daemon.jobs import DaemonContext
 from trialboot.features.history.history_file import read_package_runs

@@ -7,14 +7,14 @@ from trialboot.core.errors import StoreError, TrialbootError
 from trialboot.core.facts import BootId
 from trialboot.core.trial.actions import Action, Reboot, UpdateNode
 from trialboot.core.trial.events import Event
-from trialboot.core.trial.execution import (
+from trialboot.core.trial.execution.loader_release import without_completed_actions
+from trialboot.core.trial.execution.order import (
     may_execute_unsaved_decision,
     must_store_decision_again,
     next_action_batch,
     skip_failed_action_if_allowed,
 )
-from trialboot.core.trial.loader_release import without_completed_actions
-from trialboot.core.trial.machine import step
+from trialboot.core.trial.machine.step import step
 from trialboot.core.trial.node import DesiredState
 from trialboot.core.trial.policy import Policy
 from trialboot.core.trial.state import Decision, Trial

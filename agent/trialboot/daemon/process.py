@@ -13,9 +13,9 @@ from trialboot.config import Mode
 from trialboot.core.errors import HostError, StoreError, TrialbootError
 from trialboot.core.trial.actions import Keep, Repair
 from trialboot.core.trial.events import Event
-from trialboot.core.trial.may_reboot import reboot_obstacles, why_outlook_outdated
 from trialboot.core.trial.node import DesiredState
 from trialboot.core.trial.outlook import Outlook
+from trialboot.core.trial.queries.may_reboot import reboot_obstacles, why_outlook_outdated
 from trialboot.core.trial.state import Decision
 from trialboot.daemon import journal
 from trialboot.daemon.behind import BehindClock

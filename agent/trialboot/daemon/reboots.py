@@ -4,8 +4,8 @@ from collections.abc import Callable
 
 from trialboot.config import Mode, is_armed
 from trialboot.core.errors import HostError, RebootDelayedError
-from trialboot.core.trial.inhibitors import PATIENCE, why_reboot_inhibited
-from trialboot.core.trial.mode import RebootGate, decide_whether_to_reboot
+from trialboot.core.trial.execution.inhibitors import PATIENCE, why_reboot_inhibited
+from trialboot.core.trial.execution.mode import RebootGate, decide_whether_to_reboot
 from trialboot.daemon import journal
 from trialboot.daemon.jobs import DaemonContext
 from trialboot.daemon.loop import Timer

@@ -5,7 +5,7 @@ from dataclasses import replace
 from trialboot.config import PATH, Mode, read_config, read_config_ignoring_errors, read_mode
 from trialboot.core.errors import ConfigError
 from trialboot.core.facts import Unknown
-from trialboot.core.trial.mode import (
+from trialboot.core.trial.execution.mode import (
     is_config_error_fatal,
     is_daemon_armed,
     is_pinned_but_config_lacks_mode,

@@ -20,26 +20,31 @@ from trialboot.core.errors import (
 )
 from trialboot.core.facts import BootId, Unknown
 from trialboot.core.timestamp import NEVER, Timestamp, seconds_between
-from trialboot.core.trial import doubt, events, judging, requests
+from trialboot.core.trial import events
 from trialboot.core.trial.actions import Action, BootOnce, Repair
-from trialboot.core.trial.after_downgrade import is_placeholder_record
-from trialboot.core.trial.counters import counter_to_increment
 from trialboot.core.trial.events import Event
-from trialboot.core.trial.execution import (
+from trialboot.core.trial.execution import judging
+from trialboot.core.trial.execution.after_downgrade import is_placeholder_record
+from trialboot.core.trial.execution.mode import (
+    keep_one_shot_deletion_if_skipped,
+    may_run_pin_worker,
+)
+from trialboot.core.trial.execution.observed import as_judged, observe_boot, observe_verdict
+from trialboot.core.trial.execution.order import (
     event_if_it_preempts_decision,
     is_vault_failure,
     may_retry_failed_unpin_later,
 )
-from trialboot.core.trial.guard import updated_snapshot_if_guard_ended
-from trialboot.core.trial.hold_expiry import is_hold_expired, seconds_until_expiry_check
-from trialboot.core.trial.mode import keep_one_shot_deletion_if_skipped, may_run_pin_worker
-from trialboot.core.trial.observed import as_judged, observe_boot, observe_verdict
+from trialboot.core.trial.machine import doubt, requests
+from trialboot.core.trial.machine.guard import updated_snapshot_if_guard_ended
+from trialboot.core.trial.machine.hold_expiry import is_hold_expired, seconds_until_expiry_check
 from trialboot.core.trial.outlook import (
     Outlook,
     make_booted_event,
     make_event_if_cni_programs_accepted,
 )
 from trialboot.core.trial.policy import Policy
+from trialboot.core.trial.queries.counters import counter_to_increment
 from trialboot.core.trial.state import Decision, Trial
 from trialboot.core.words import Phase
 from trialboot.daemon import journal, performing

@@ -9,7 +9,7 @@ from collections.abc import Callable, Collection
 from math import inf
 from typing import Final
 
-from trialboot.core.trial.judging import SHORTEST_PAUSE
+from trialboot.core.trial.execution.judging import SHORTEST_PAUSE
 from trialboot.daemon.loop import Loop
 from trialboot.host.door import Host
 

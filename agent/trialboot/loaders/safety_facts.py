@@ -8,7 +8,7 @@ from trialboot.core.errors import HostError
 from trialboot.core.facts import Unknown
 from trialboot.core.loaders.menu import Menu, MenuEntry, resolve_wanted_entry
 from trialboot.core.safety import SafetyFacts
-from trialboot.core.trial.drill_boot import ResetFacts
+from trialboot.core.trial.execution.drill_boot import ResetFacts
 from trialboot.host.door import Host
 from trialboot.host.mounts import find_mount_for_path, find_remote_storage_for_mount
 from trialboot.loaders.menu_files import find_largest_initrd

@@ -12,7 +12,7 @@ from typing import Final
 from trialboot.core.errors import StoreError
 from trialboot.core.facts import BootId, Unknown
 from trialboot.core.timestamp import Timestamp
-from trialboot.core.trial.marks import Foretold, Mark, parse_mark
+from trialboot.core.trial.queries.marks import Foretold, Mark, parse_mark
 from trialboot.host.door import Host
 from trialboot.host.files import reraise_oserror_as
 from trialboot.host.records import Record

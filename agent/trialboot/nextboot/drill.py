@@ -7,7 +7,7 @@ from typing import Final
 
 from trialboot.core.errors import StoreError
 from trialboot.core.places import STATE
-from trialboot.core.trial.drill import Order
+from trialboot.core.trial.machine.drill import Order
 from trialboot.core.trial.state import Trial
 from trialboot.host.door import Host
 from trialboot.host.files import reraise_oserror_as

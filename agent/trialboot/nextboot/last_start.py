@@ -7,7 +7,7 @@ from trialboot.core.facts import Unknown
 from trialboot.core.kernel import Kernel
 from trialboot.core.loaders.menu import INSTEAD_WORD, Menu
 from trialboot.core.trial.events import FALLBACK, PICKED
-from trialboot.core.trial.marks import (
+from trialboot.core.trial.queries.marks import (
     find_evidence_of_other_boot_menu,
     find_other_job_that_used_a_boot,
     has_candidate_booted,

@@ -1,7 +1,7 @@
 """Checks whether a reboot of this machine starts an intact known-good.
 
 A bad kernel may lack the module for the file system that holds the boot loader's files. In that
-case, what the previous shutdown read from them is used: see `core.trial.marks`.
+case, what the previous shutdown read from them is used: see `core.trial.queries.marks`.
 """
 
 from typing import Final
@@ -10,8 +10,8 @@ from trialboot.core.boot_set import BootSet, Fingerprint
 from trialboot.core.errors import VaultError
 from trialboot.core.facts import Unknown
 from trialboot.core.loaders.menu import Menu, without_one_shot
-from trialboot.core.trial import marks
-from trialboot.core.trial.standstill import why_reset_may_not_boot_known_good
+from trialboot.core.trial.execution.standstill import why_reset_may_not_boot_known_good
+from trialboot.core.trial.queries import marks
 from trialboot.core.trial.state import Trial
 from trialboot.host.door import Host
 from trialboot.host.hashes import cached_sha256

@@ -8,7 +8,7 @@ import json
 from typing import Any, Final
 
 from trialboot.core.facts import Unknown
-from trialboot.core.verify.peers import Peer
+from trialboot.core.verify.network.peers import Peer
 from trialboot.host.door import Host
 from trialboot.host.reading import read_with_size_limit, sanitize_line
 

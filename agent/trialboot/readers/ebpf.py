@@ -14,7 +14,7 @@ from typing import Final, NamedTuple
 
 from trialboot.core.errors import HostError
 from trialboot.core.facts import Unknown
-from trialboot.core.verify.facts import Attachment
+from trialboot.core.verify.sample.facts import Attachment
 from trialboot.host import bpf, netlink, rtnetlink
 from trialboot.host.door import Host
 

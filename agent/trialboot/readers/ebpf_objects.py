@@ -15,8 +15,8 @@ from pathlib import Path
 from typing import Final
 
 from trialboot.core.facts import ProgramSize, Unknown
-from trialboot.core.verify.cni import classify_pod_link
-from trialboot.core.verify.facts import BpfObjects
+from trialboot.core.verify.sample.cni import classify_pod_link
+from trialboot.core.verify.sample.facts import BpfObjects
 from trialboot.host import bpf
 from trialboot.host.door import Host
 

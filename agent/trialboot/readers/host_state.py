@@ -12,14 +12,14 @@ from typing import Final, TypeVar
 
 from trialboot.core.errors import HostError
 from trialboot.core.facts import Unknown
-from trialboot.core.verify.host_facts import (
+from trialboot.core.verify.learned.host_promises import KERNEL_FAULTS, KERNEL_WARNINGS
+from trialboot.core.verify.sample.host_facts import (
     BootMount,
     BusDevice,
     HostState,
     MountedFileSystem,
     RaidArray,
 )
-from trialboot.core.verify.host_promises import KERNEL_FAULTS, KERNEL_WARNINGS
 from trialboot.host.bind_mounts import MODULES
 from trialboot.host.door import Host
 from trialboot.host.mounts import (

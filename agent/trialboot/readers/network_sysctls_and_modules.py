@@ -8,7 +8,7 @@ from typing import Final
 from trialboot.core.errors import HostError
 from trialboot.core.facts import Unknown
 from trialboot.core.nextboot.network_modules import is_network_module
-from trialboot.core.verify.facts import Sysctl
+from trialboot.core.verify.sample.facts import Sysctl
 from trialboot.host.door import Host
 from trialboot.host.reading import read_proc_or_sysfs_value
 

@@ -8,7 +8,7 @@ from pathlib import Path
 from typing import Final
 
 from trialboot.core.errors import HostError
-from trialboot.core.verify.operator_checks import CheckLevel, sanitize_output
+from trialboot.core.verify.host.operator_checks import CheckLevel, sanitize_output
 from trialboot.host.door import Host
 from trialboot.host.trusted import why_program_cannot_run
 

@@ -14,8 +14,8 @@ from typing import Final, TypeAlias
 
 from trialboot.core.errors import HostError
 from trialboot.core.facts import Unknown
-from trialboot.core.verify.cni import NODE_DEVICES, classify_pod_link
-from trialboot.core.verify.proof import Means, Way
+from trialboot.core.verify.network.active_proof import Means, Way
+from trialboot.core.verify.sample.cni import NODE_DEVICES, classify_pod_link
 from trialboot.host.door import Host
 from trialboot.host.netlink import send_and_receive
 from trialboot.host.netns import (

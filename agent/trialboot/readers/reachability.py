@@ -16,7 +16,7 @@ from itertools import chain
 from typing import Final
 
 from trialboot.core.formats.dns import build_ptr_query, check_dns_response
-from trialboot.core.verify.proof import Means, Way
+from trialboot.core.verify.network.active_proof import Means, Way
 from trialboot.host.door import Host
 from trialboot.host.sockets import open_socket
 

@@ -11,8 +11,9 @@ from typing import Any, Final
 
 from trialboot.core.errors import HostError
 from trialboot.core.facts import Unknown
-from trialboot.core.verify.cni import KUBELET_UNITS
-from trialboot.core.verify.facts import (
+from trialboot.core.verify.network.running import LOOPING_SECONDS, RESTARTS_THAT_PROVE
+from trialboot.core.verify.sample.cni import KUBELET_UNITS
+from trialboot.core.verify.sample.facts import (
     Agent,
     Cni,
     Process,
@@ -21,8 +22,7 @@ from trialboot.core.verify.facts import (
     UnitState,
     empty_if_unknown,
 )
-from trialboot.core.verify.refusals import extract_refusal_quote, select_refusal_quotes
-from trialboot.core.verify.running import LOOPING_SECONDS, RESTARTS_THAT_PROVE
+from trialboot.core.verify.sample.refusals import extract_refusal_quote, select_refusal_quotes
 from trialboot.host.door import Host
 from trialboot.host.processes import find_live_processes_by_name, truncate_process_name
 from trialboot.host.reading import sanitize_line

@@ -5,7 +5,7 @@ from typing import Any
 
 from trialboot.core.timestamp import NEVER, Timestamp, to_timestamp
 from trialboot.core.trial.boot_end import BootEnd, Ends
-from trialboot.core.trial.probation import why_crashes_block_fleet
+from trialboot.core.trial.machine.probation import why_crashes_block_fleet
 from trialboot.core.trial.state import Trial, one_shot_for_probation
 
 

@@ -27,17 +27,20 @@ from trialboot.core.packages.transaction import (
 )
 from trialboot.core.protection import Protection
 from trialboot.core.timestamp import NEVER, Timestamp
-from trialboot.core.trial.behind import Behind
 from trialboot.core.trial.boot_end import Ends
-from trialboot.core.trial.doubt import first_doubt
-from trialboot.core.trial.drill import CUT_OFF
-from trialboot.core.trial.may_reboot import (
+from trialboot.core.trial.execution.observed import Observed, ObservedBoot, Would
+from trialboot.core.trial.machine.doubt import first_doubt
+from trialboot.core.trial.machine.drill import CUT_OFF
+from trialboot.core.trial.outlook import Outlook
+from trialboot.core.trial.queries.behind import Behind
+from trialboot.core.trial.queries.may_reboot import (
     current_half_installed_packages,
     describe_stranded_phase,
 )
-from trialboot.core.trial.observed import Observed, ObservedBoot, Would
-from trialboot.core.trial.outlook import Outlook
-from trialboot.core.trial.reboot import why_change_held_back, will_next_boot_set_differ
+from trialboot.core.trial.queries.next_reboot import (
+    why_change_held_back,
+    will_next_boot_set_differ,
+)
 from trialboot.core.trial.state import (
     Trial,
     desired_loader,

@@ -15,7 +15,7 @@ from trialboot.core.formats.toml_file import (
     parse_document,
     raise_first_config_error,
 )
-from trialboot.core.verify.contract import Amendments, parse_promise_line
+from trialboot.core.verify.learned.contract import Amendments, parse_promise_line
 from trialboot.core.verify.losses import patterns_for_subjects
 from trialboot.host.door import Host
 from trialboot.host.files import reraise_oserror_as

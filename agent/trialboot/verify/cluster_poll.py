@@ -7,8 +7,8 @@ from typing import Final
 
 from trialboot.core.errors import TrialbootError
 from trialboot.core.facts import Unknown
-from trialboot.core.verify.cluster_checks import is_cluster_view_refresh_due
-from trialboot.core.verify.cluster_view import ClusterView
+from trialboot.core.verify.cluster.cluster_checks import is_cluster_view_refresh_due
+from trialboot.core.verify.sample.cluster_view import ClusterView
 from trialboot.core.verify.verdict import Check
 from trialboot.host.door import Host
 from trialboot.readers.cni.runs import with_container_age_and_restarts

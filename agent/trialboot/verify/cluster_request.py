@@ -11,7 +11,7 @@ from trialboot.config import read_config_ignoring_errors
 from trialboot.core.errors import ClusterAwayError, ClusterError, StoreError
 from trialboot.core.facts import Unknown
 from trialboot.core.places import RUN
-from trialboot.core.verify.cluster_view import ClusterView
+from trialboot.core.verify.sample.cluster_view import ClusterView
 from trialboot.host.door import Host
 from trialboot.host.records import Record
 from trialboot.host.shared_records import CLUSTER_REFUSAL

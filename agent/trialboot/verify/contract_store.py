@@ -8,9 +8,7 @@ from typing import Final
 from trialboot.core.errors import StoreError
 from trialboot.core.facts import Unknown
 from trialboot.core.trial.events import Judgement
-from trialboot.core.verify.cluster_view import ClusterView
-from trialboot.core.verify.comparison import build_comparison_context
-from trialboot.core.verify.contract import (
+from trialboot.core.verify.learned.contract import (
     Amendments,
     Contract,
     apply_amendments,
@@ -19,14 +17,16 @@ from trialboot.core.verify.contract import (
     renew_contract,
     with_non_network_promises,
 )
-from trialboot.core.verify.facts import Cni, Observation
 from trialboot.core.verify.learning import (
     explain_why_no_contract_learned,
     has_pod_network,
     is_cni_replaced,
 )
+from trialboot.core.verify.network.active_proof import Proof
+from trialboot.core.verify.network.comparison import build_comparison_context
 from trialboot.core.verify.old_faults import OldFaults, find_bearable_faults
-from trialboot.core.verify.proof import Proof
+from trialboot.core.verify.sample.cluster_view import ClusterView
+from trialboot.core.verify.sample.facts import Cni, Observation
 from trialboot.core.words import Outcome
 from trialboot.host import record_repair
 from trialboot.host.door import Host

@@ -11,9 +11,9 @@ from trialboot.core.timestamp import Timestamp, seconds_between
 from trialboot.core.trial.events import Judgement
 from trialboot.core.trial.outlook import Outlook
 from trialboot.core.trial.values import Choice
-from trialboot.core.verify.contract import Contract
-from trialboot.core.verify.facts import empty_if_unknown
 from trialboot.core.verify.kernel_errors import KernelEvidence, limit_errors
+from trialboot.core.verify.learned.contract import Contract
+from trialboot.core.verify.sample.facts import empty_if_unknown
 from trialboot.core.words import Outcome
 from trialboot.host.bind_mounts import MODULES
 from trialboot.host.door import Host

@@ -3,12 +3,15 @@
 from dataclasses import replace
 
 from trialboot.core.trial.events import Judgement
-from trialboot.core.verify.comparison import build_comparison_context
-from trialboot.core.verify.contract import Contract, contract_lines_with_subjects
 from trialboot.core.verify.extras import describe_losses
-from trialboot.core.verify.facts import Network, empty_if_unknown
+from trialboot.core.verify.learned.contract import Contract, contract_lines_with_subjects
 from trialboot.core.verify.losses import LastLosses, has_acceptance_ended
-from trialboot.core.verify.pings import contract_lines_for_ping_baseline, without_ping_groups
+from trialboot.core.verify.network.comparison import build_comparison_context
+from trialboot.core.verify.network.pings import (
+    contract_lines_for_ping_baseline,
+    without_ping_groups,
+)
+from trialboot.core.verify.sample.facts import Network, empty_if_unknown
 from trialboot.core.words import Outcome, Phase
 from trialboot.host.door import Host
 from trialboot.host.shared_records import REACHED

@@ -7,7 +7,7 @@ from trialboot.config import Config, read_config
 from trialboot.core.errors import HostError
 from trialboot.core.facts import Unknown
 from trialboot.core.places import RUN
-from trialboot.core.verify.operator_checks import (
+from trialboot.core.verify.host.operator_checks import (
     OperatorCheck,
     judge_operator_check_exit,
     make_result_for_unrunnable_check,

@@ -10,7 +10,7 @@ from typing import BinaryIO, Final
 from trialboot.core.errors import HostError
 from trialboot.core.facts import Unknown
 from trialboot.core.places import RUN
-from trialboot.core.verify.proof import Way
+from trialboot.core.verify.network.active_proof import Way
 from trialboot.host.door import Host
 from trialboot.host.netns import Namespace, enter_namespace, own_network_namespace_inode
 from trialboot.host.records import Record

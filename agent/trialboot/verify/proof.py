@@ -9,9 +9,17 @@ from trialboot.config import Config, read_config
 from trialboot.core.errors import HostError, StoreError
 from trialboot.core.facts import Unknown
 from trialboot.core.places import RUN
-from trialboot.core.verify.cni import NODE_DEVICES
-from trialboot.core.verify.facts import empty_if_unknown
-from trialboot.core.verify.ping_plan import (
+from trialboot.core.verify.network.active_proof import (
+    Means,
+    Proof,
+    Reach,
+    Target,
+    Way,
+    fill_in_service_address,
+    parse_target,
+    update_reachability_baseline,
+)
+from trialboot.core.verify.network.ping_plan import (
     MAX_MEMBERS,
     LocalPod,
     LocalTopology,
@@ -22,17 +30,9 @@ from trialboot.core.verify.ping_plan import (
     plan_pings,
     plan_queries_from_pods,
 )
-from trialboot.core.verify.pings import Ping
-from trialboot.core.verify.proof import (
-    Means,
-    Proof,
-    Reach,
-    Target,
-    Way,
-    fill_in_service_address,
-    parse_target,
-    update_reachability_baseline,
-)
+from trialboot.core.verify.network.pings import Ping
+from trialboot.core.verify.sample.cni import NODE_DEVICES
+from trialboot.core.verify.sample.facts import empty_if_unknown
 from trialboot.host import systemd
 from trialboot.host.door import Host
 from trialboot.host.netns import read_process_network_namespace

@@ -11,11 +11,8 @@ from trialboot.core.verify.checks import (
     check_basic_network_health,
     compare_with_contract,
 )
-from trialboot.core.verify.cluster_checks import mark_pods_and_resources_as_awaited
-from trialboot.core.verify.comparison import has_cni_changed
-from trialboot.core.verify.contract import Amendments, Contract, current_cni_promise
+from trialboot.core.verify.cluster.cluster_checks import mark_pods_and_resources_as_awaited
 from trialboot.core.verify.earlier_failures import BrokenPromise
-from trialboot.core.verify.facts import Observation, Process, Unit
 from trialboot.core.verify.judging import (
     STANDING,
     Sample,
@@ -26,21 +23,24 @@ from trialboot.core.verify.judging import (
     mark_untested_checks,
 )
 from trialboot.core.verify.kernel_errors import KernelEvidence, explain_verdict
+from trialboot.core.verify.learned.contract import Amendments, Contract, current_cni_promise
 from trialboot.core.verify.learning import has_pod_network
-from trialboot.core.verify.old_faults import leave_out
-from trialboot.core.verify.reach import (
+from trialboot.core.verify.network.comparison import has_cni_changed
+from trialboot.core.verify.network.reach import (
     check_api_server,
     excuse_control_plane_outage,
     mark_if_cause_may_be_external,
     mark_ping_loss_as_clear_failure,
 )
-from trialboot.core.verify.running import (
+from trialboot.core.verify.network.running import (
     check_agents_without_contract,
     check_cni_agents,
     check_processes_running,
     check_units_running,
     find_refusals_of_missing_programs,
 )
+from trialboot.core.verify.old_faults import leave_out
+from trialboot.core.verify.sample.facts import Observation, Process, Unit
 from trialboot.core.verify.verdict import Check, CheckAnswer, Verdict, is_check_idle, make_check
 from trialboot.core.words import Outcome
 

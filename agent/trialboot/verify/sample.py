@@ -3,7 +3,7 @@
 from dataclasses import replace
 
 from trialboot.core.facts import Unknown
-from trialboot.core.verify.facts import Network, Observation
+from trialboot.core.verify.sample.facts import Network, Observation
 from trialboot.host.door import Host
 from trialboot.readers import ebpf, network, network_sysctls_and_modules
 from trialboot.readers.cni.inventory import read_cni_inventory

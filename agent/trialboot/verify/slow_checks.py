@@ -6,21 +6,30 @@ from dataclasses import replace
 from trialboot.config import Config, ProveConfig
 from trialboot.core.facts import Unknown
 from trialboot.core.verify.check_name import CheckName
-from trialboot.core.verify.cluster_view import ClusterView
-from trialboot.core.verify.contract import line_matches_any_pattern
-from trialboot.core.verify.facts import empty_if_unknown
-from trialboot.core.verify.old_faults import leave_out
-from trialboot.core.verify.operator_checks import combine_operator_checks
-from trialboot.core.verify.ping_plan import (
+from trialboot.core.verify.host.operator_checks import combine_operator_checks
+from trialboot.core.verify.learned.contract import line_matches_any_pattern
+from trialboot.core.verify.network.active_proof import (
+    TARGETS,
+    Proof,
+    check_active_proof,
+    judge_each_traffic_kind,
+)
+from trialboot.core.verify.network.ping_plan import (
     PingOrder,
     build_ping_request,
 )
-from trialboot.core.verify.pings import Group, groups_of_absent_peers, subjects_for_ping_groups
-from trialboot.core.verify.proof import TARGETS, Proof, check_active_proof, judge_each_traffic_kind
-from trialboot.core.verify.untried_pings import (
+from trialboot.core.verify.network.pings import (
+    Group,
+    groups_of_absent_peers,
+    subjects_for_ping_groups,
+)
+from trialboot.core.verify.network.untried_pings import (
     describe_untried_ping_groups,
     is_waiting_for_dns_pods,
 )
+from trialboot.core.verify.old_faults import leave_out
+from trialboot.core.verify.sample.cluster_view import ClusterView
+from trialboot.core.verify.sample.facts import empty_if_unknown
 from trialboot.core.verify.verdict import NOT_TRIED, Check, CheckAnswer, Verdict
 from trialboot.host.door import Host
 from trialboot.verify import operator_checks

@@ -6,21 +6,21 @@ from dataclasses import replace
 
 from trialboot.config import Config
 from trialboot.core.facts import ApiServer, Unknown
-from trialboot.core.trial.control import last_candidate_faults
 from trialboot.core.trial.events import Judgement
-from trialboot.core.trial.reboot_cordon import AHEAD
+from trialboot.core.trial.execution.reboot_cordon import AHEAD
+from trialboot.core.trial.machine.control import last_candidate_faults
 from trialboot.core.trial.state import Decision, Trial, is_network_drill_active
 from trialboot.core.verify.check_name import CheckName
-from trialboot.core.verify.cluster_checks import mark_pods_and_resources_as_awaited
-from trialboot.core.verify.cluster_view import ClusterView
-from trialboot.core.verify.cni import REFUSAL
+from trialboot.core.verify.cluster.cluster_checks import mark_pods_and_resources_as_awaited
 from trialboot.core.verify.earlier_failures import broken_promises_at_last_verdict
-from trialboot.core.verify.facts import Observation, empty_if_unknown
 from trialboot.core.verify.kernel_errors import KernelEvidence
 from trialboot.core.verify.learning import has_pod_network
-from trialboot.core.verify.running import (
+from trialboot.core.verify.network.running import (
     is_unit_unhealthy,
 )
+from trialboot.core.verify.sample.cluster_view import ClusterView
+from trialboot.core.verify.sample.cni import REFUSAL
+from trialboot.core.verify.sample.facts import Observation, empty_if_unknown
 from trialboot.core.verify.verdict import Check
 from trialboot.core.words import Control, Outcome, Phase
 from trialboot.host.door import Host

@@ -9,9 +9,9 @@ from trialboot.core.errors import StoreError
 from trialboot.core.facts import Unknown
 from trialboot.core.trial.events import Judgement
 from trialboot.core.trial.state import is_known_good
-from trialboot.core.verify.cluster_checks import update_left_to_soak
-from trialboot.core.verify.cluster_view import ClusterView
-from trialboot.core.verify.usual_work import UsualWork, learn_usual_work
+from trialboot.core.verify.cluster.cluster_checks import update_left_to_soak
+from trialboot.core.verify.cluster.usual_work import UsualWork, learn_usual_work
+from trialboot.core.verify.sample.cluster_view import ClusterView
 from trialboot.core.words import Phase
 from trialboot.host.door import Host
 from trialboot.host.records import Record

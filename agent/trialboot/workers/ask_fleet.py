@@ -24,8 +24,8 @@ from trialboot.core.facts import Unknown
 from trialboot.core.gate.armed import armed_candidate_if_pinned
 from trialboot.core.gate.board import Asked, Board, Claim, Permission, Waiting
 from trialboot.core.gate.entries import Entry
+from trialboot.core.trial.execution.reboot_cordon import desired_state_before_trial
 from trialboot.core.trial.node import DesiredState, merge_with_previous_desired_state
-from trialboot.core.trial.reboot_cordon import desired_state_before_trial
 from trialboot.core.trial.state import Decision, Trial
 from trialboot.core.trial.values import Choice
 from trialboot.core.words import Answer

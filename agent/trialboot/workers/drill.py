@@ -10,8 +10,11 @@ from typing import Final
 
 from trialboot.config import is_armed
 from trialboot.core.facts import Unknown
-from trialboot.core.trial.drill import Order
-from trialboot.core.trial.drill_boot import DrillBootFacts, why_failure_must_not_be_injected
+from trialboot.core.trial.execution.drill_boot import (
+    DrillBootFacts,
+    why_failure_must_not_be_injected,
+)
+from trialboot.core.trial.machine.drill import Order
 from trialboot.core.trial.state import Decision, Trial
 from trialboot.core.trial.values import Failure
 from trialboot.host.door import Host

@@ -12,8 +12,8 @@ from trialboot.core.errors import HostError, VaultError, VaultRoomError
 from trialboot.core.facts import Unknown
 from trialboot.core.loaders.menu import MenuEntry
 from trialboot.core.places import STATE
+from trialboot.core.trial.execution.pinning import boot_set_to_evict, find_substitution
 from trialboot.core.trial.failed_firmware import Substitution
-from trialboot.core.trial.pinning import boot_set_to_evict, find_substitution
 from trialboot.core.trial.values import Choice
 from trialboot.core.words import short_fingerprint
 from trialboot.host.bind_mounts import FIRMWARE, MODULES

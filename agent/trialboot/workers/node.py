@@ -32,10 +32,10 @@ from trialboot.core.errors import (
 )
 from trialboot.core.facts import ApiServer, Unknown
 from trialboot.core.timestamp import Timestamp
-from trialboot.core.trial.downtime import Absence, update_downtime
+from trialboot.core.trial.execution.reboot_cordon import AFTER_BOOT, AHEAD, OBSERVING
 from trialboot.core.trial.node import DesiredState
 from trialboot.core.trial.outlook import Outlook
-from trialboot.core.trial.reboot_cordon import AFTER_BOOT, AHEAD, OBSERVING
+from trialboot.core.trial.queries.downtime import Absence, update_downtime
 from trialboot.features.fleet.node_labels import decide_labels_patch, is_retry_requested
 from trialboot.features.fleet.rules.reservation import why_stop_requesting_reboots
 from trialboot.features.fleet.rules.summary import NodeSummary, build_node_summary

@@ -1,8 +1,8 @@
 """trialboot-pin.service: writes to the boot loader and the vault on behalf of the daemon.
 
 It performs the first loader and vault actions of the stored decision, and nothing else. It may run
-twice for the same actions. Its rules are in `core/trial/pinning.py`, `core/gate/one_shot.py` and
-`core/trial/rollback_check.py`.
+twice for the same actions. Its rules are in `core/trial/execution/pinning.py`,
+`core/gate/one_shot.py` and `core/trial/execution/rollback_check.py`.
 """
 
 import sys
@@ -29,7 +29,6 @@ from trialboot.core.loaders.menu import (
     resolve_wanted_entry,
     without_one_shot,
 )
-from trialboot.core.trial import pinning, rollback_check
 from trialboot.core.trial.actions import (
     Action,
     BootOnce,
@@ -41,6 +40,7 @@ from trialboot.core.trial.actions import (
     SecureRollback,
     Unpin,
 )
+from trialboot.core.trial.execution import pinning, rollback_check
 from trialboot.core.trial.state import Decision, Trial
 from trialboot.core.trial.values import Choice
 from trialboot.core.words import short_fingerprint

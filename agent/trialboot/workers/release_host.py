@@ -3,7 +3,7 @@
 from trialboot.core.errors import LoaderError
 from trialboot.core.facts import Unknown
 from trialboot.core.loaders.menu import Menu
-from trialboot.core.trial import removal
+from trialboot.core.trial.execution import removal
 from trialboot.host.door import Host
 from trialboot.loaders.choice import (
     can_trialboot_write_loader,

@@ -16,7 +16,7 @@ from trialboot.config import is_armed
 from trialboot.core.errors import HostError, LoaderError
 from trialboot.core.facts import Unknown
 from trialboot.core.loaders.menu import KEXEC_WORD, MenuEntry
-from trialboot.core.trial.kexec_staging import KexecFacts, select_kexec_entry
+from trialboot.core.trial.execution.kexec_staging import KexecFacts, select_kexec_entry
 from trialboot.core.trial.state import Decision
 from trialboot.host import efi_variables, kexec_load
 from trialboot.host.door import Host

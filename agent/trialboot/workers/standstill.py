@@ -13,7 +13,7 @@ from typing import Final
 from trialboot.config import is_armed
 from trialboot.core.facts import Unknown
 from trialboot.core.kernel import Kernel
-from trialboot.core.trial.standstill import StuckBootFacts, why_no_reboot_after_stall
+from trialboot.core.trial.execution.standstill import StuckBootFacts, why_no_reboot_after_stall
 from trialboot.core.trial.state import Decision, Trial
 from trialboot.host.door import Host
 from trialboot.loaders.one_shots.kexec import KexecCarrier

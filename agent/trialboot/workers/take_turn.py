@@ -21,7 +21,7 @@ from trialboot.core.gate.board import Asked
 from trialboot.core.gate.one_shot import make_waiting_record
 from trialboot.core.gate.turn import OneShotAction, ShutdownFacts, decide_candidate_at_shutdown
 from trialboot.core.loaders.menu import KNOWN_GOOD, Menu, MenuEntry, resolve_one_shot_entry_id
-from trialboot.core.trial.pinning import decision_if_pinned, has_unpin_action
+from trialboot.core.trial.execution.pinning import decision_if_pinned, has_unpin_action
 from trialboot.core.trial.state import Decision, Trial
 from trialboot.core.trial.values import Choice
 from trialboot.host.door import Host

@@ -10,7 +10,7 @@ from trialboot.core.cause import sort_cause_first
 from trialboot.core.errors import ConfigError
 from trialboot.core.facts import Unknown
 from trialboot.core.trial.events import Judgement
-from trialboot.core.verify.facts import BpfObjects, Observation
+from trialboot.core.verify.sample.facts import BpfObjects, Observation
 from trialboot.core.verify.verdict import is_check_idle
 from trialboot.core.words import Outcome
 from trialboot.features.bundle.kept_verdicts import keep_verdict

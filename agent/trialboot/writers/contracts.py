@@ -3,7 +3,7 @@
 from typing import Final
 
 from trialboot.core.places import STATE
-from trialboot.core.verify.contract import Contract
+from trialboot.core.verify.learned.contract import Contract
 from trialboot.host.records import Record
 
 CONTRACTS: Final = Record(f"{STATE}/contracts.json", tuple[Contract, ...])

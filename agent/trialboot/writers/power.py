@@ -13,7 +13,7 @@ import os
 from typing import Final
 
 from trialboot.core.errors import HostError
-from trialboot.core.trial.inhibitors import ShutdownLock
+from trialboot.core.trial.execution.inhibitors import ShutdownLock
 from trialboot.host.door import Host
 from trialboot.host.systemd import MANAGER
 

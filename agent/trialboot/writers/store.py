@@ -14,17 +14,17 @@ from trialboot.core.errors import StoreError
 from trialboot.core.facts import ApiServer, BootId, Package, Unknown
 from trialboot.core.gate.board import Asked, Membership, Waiting
 from trialboot.core.packages.transaction import Transaction
-from trialboot.core.trial.after_downgrade import (
+from trialboot.core.trial.boot_end import Ends
+from trialboot.core.trial.events import Judgement
+from trialboot.core.trial.execution.after_downgrade import (
     is_placeholder_record,
     restore_pre_downgrade_decision,
 )
-from trialboot.core.trial.behind import Behind
-from trialboot.core.trial.boot_end import Ends
-from trialboot.core.trial.downtime import Absence
-from trialboot.core.trial.events import Judgement
+from trialboot.core.trial.execution.observed import Observed
 from trialboot.core.trial.node import DesiredState, Notice
-from trialboot.core.trial.observed import Observed
 from trialboot.core.trial.outlook import Outlook
+from trialboot.core.trial.queries.behind import Behind
+from trialboot.core.trial.queries.downtime import Absence
 from trialboot.core.trial.state import Decision, Trial
 from trialboot.core.verify.losses import Acceptance, LastLosses
 from trialboot.core.verify.unlearned import Unlearned

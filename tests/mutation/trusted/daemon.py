@@ -2,7 +2,7 @@
 
 MODULES = (
     *(f"daemon.{name}" for name in ("judging", "performing", "reboots", "settings", "trial")),
-    *(f"core.trial.{name}" for name in ("execution", "judging", "mode")),
+    *(f"core.trial.execution.{name}" for name in ("order", "judging", "mode")),
 )
 TESTS = (
     *(

@@ -12,9 +12,9 @@ MODULES = (
     "nextboot.way_back",
     "core.gate.one_shot",
     "core.gate.shutdown",
-    "core.trial.pinning",
-    "core.trial.removal",
-    "core.trial.rollback_check",
+    "core.trial.execution.pinning",
+    "core.trial.execution.removal",
+    "core.trial.execution.rollback_check",
 )
 TESTS = (
     "tests/unit/core/gate/test_one_shot.py",

@@ -17,8 +17,8 @@ from tests.unit.core.verify.samples import KERNEL, route
 from tests.unit.report.states import state
 from tests.unit.verify.simulated_node import K3S, WELL, Moment, learned
 from trialboot.core.trial.events import Retried
-from trialboot.core.trial.machine import step
-from trialboot.core.verify.pings import Group
+from trialboot.core.trial.machine.step import step
+from trialboot.core.verify.network.pings import Group
 from trialboot.report.layout import Style, render_blocks
 from trialboot.report.loss_state import losses_to_json
 from trialboot.report.status_screen import build_status_screen

@@ -136,10 +136,10 @@ def test_status_polls_board_only_if_a_change_is_armed(tmp_path: Path) -> None:
     desk = Desk(tmp_path, "")
     asked = Asked(at=OLD, permission=Permission(answer=Answer.GO, why="this node tries it first"))
     view = {"asked": asked, "is_member": True}
-    for phase, asks in ((Phase.ARMED, ["LookAtBoard"]), (Phase.STEADY, [])):
+    armed = trial(Phase.ARMED, candidate=CANDIDATE)
+    for made, asks in ((armed, ["LookAtBoard"]), (trial(Phase.STEADY), [])):
         desk.calls.clear()
-        armed = trial(phase, candidate=CANDIDATE)
-        desk.knows(state(armed, **view))
+        desk.knows(state(made, **view))
         desk.status()
         assert desk.asked == asks
 

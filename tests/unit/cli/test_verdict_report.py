@@ -4,7 +4,7 @@ from tests.unit.core.verify.samples import contract
 from tests.unit.report.shown import lines_of
 from trialboot.cli.verdict_report import format_contract_lines, render_verdict_screen
 from trialboot.core.facts import Unknown
-from trialboot.core.verify.contract import Amendments
+from trialboot.core.verify.learned.contract import Amendments
 from trialboot.core.verify.verdict import Check, CheckAnswer, Verdict
 from trialboot.core.words import Outcome
 

@@ -15,7 +15,13 @@ from trialboot.cluster.view import (
     with_backends,
 )
 from trialboot.core.errors import ClusterAwayError, ClusterError
-from trialboot.core.verify.cluster_view import Backend, ClusterView, NodePod, PodContainer, Service
+from trialboot.core.verify.sample.cluster_view import (
+    Backend,
+    ClusterView,
+    NodePod,
+    PodContainer,
+    Service,
+)
 
 BOOT = "this-boot"
 

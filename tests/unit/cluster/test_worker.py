@@ -13,8 +13,8 @@ from tests.unit.cluster.desired_states import NOTICE, PROVEN, TRIAL
 from trialboot.cluster.cordon import OWNERSHIP
 from trialboot.core.errors import ClusterAwayError, ClusterError, RefusedError
 from trialboot.core.facts import ApiServer as Met
-from trialboot.core.trial.downtime import Absence
-from trialboot.core.trial.reboot_cordon import AFTER_BOOT
+from trialboot.core.trial.execution.reboot_cordon import AFTER_BOOT
+from trialboot.core.trial.queries.downtime import Absence
 from trialboot.host.door import Host
 from trialboot.workers import node
 from trialboot.workers.node import PODS

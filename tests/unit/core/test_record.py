@@ -16,9 +16,9 @@ from trialboot.core.trial.events import Judgement
 from trialboot.core.trial.outlook import Outlook
 from trialboot.core.trial.state import Decision, Trial
 from trialboot.core.trial.values import Choice
-from trialboot.core.verify.contract import Contract
-from trialboot.core.verify.facts import Network, Unit
 from trialboot.core.verify.judging import VerdictTimeLimits
+from trialboot.core.verify.learned.contract import Contract
+from trialboot.core.verify.sample.facts import Network, Unit
 from trialboot.core.verify.verdict import Check, CheckAnswer
 from trialboot.core.words import Outcome, Phase
 

@@ -20,7 +20,7 @@ from tests.unit.core.trial.samples import (
 from tests.unit.daemon.rig import Rig, outlook_of
 from trialboot.config import VerifyConfig
 from trialboot.core.errors import ConfigError
-from trialboot.core.trial.judging import SHORTEST_PAUSE
+from trialboot.core.trial.execution.judging import SHORTEST_PAUSE
 from trialboot.core.verify.unlearned import Unlearned
 from trialboot.core.verify.verdict import Verdict
 from trialboot.core.words import Outcome, Phase

@@ -9,8 +9,8 @@ from tests.unit.daemon.desk import Desk
 from tests.unit.features.fleet.rules.nodes import BLESSED, NOT_SURE, WAITING
 from trialboot.core.errors import ClusterAwayError, RefusedError
 from trialboot.core.facts import BootId
+from trialboot.core.trial.execution.reboot_cordon import AFTER_BOOT
 from trialboot.core.trial.node import DesiredState
-from trialboot.core.trial.reboot_cordon import AFTER_BOOT
 from trialboot.core.trial.state import Trial
 from trialboot.daemon.node_object import (
     DAILY,

@@ -39,8 +39,8 @@ from trialboot.core.trial.events import (
     RolledBack,
     SnapshotTaken,
 )
-from trialboot.core.trial.loader_release import without_completed_actions
-from trialboot.core.trial.machine import step
+from trialboot.core.trial.execution.loader_release import without_completed_actions
+from trialboot.core.trial.machine.step import step
 from trialboot.core.trial.node import DesiredState
 from trialboot.core.trial.policy import Policy
 from trialboot.core.trial.state import Decision, Trial
@@ -182,7 +182,7 @@ def trials() -> Iterator[Trial]:
     mark = Condemned(
         fingerprint=NEW.boot_set.fingerprint, release="6.1-new", why="no routes", at=AT
     )
-    failed = flat_replace(rest, candidate=NEW, condemned=(mark,))
+    failed = flat_replace(rest, phase=Phase.CONDEMNED, candidate=NEW, condemned=(mark,))
     yield fresh
     yield rest
     yield flat_replace(rest, previous=OTHER.boot_set)

@@ -7,8 +7,8 @@ from tests.unit.daemon.rig import BACKUP
 from trialboot.config import Mode
 from trialboot.core.errors import HostError, RebootDelayedError
 from trialboot.core.trial.actions import Reboot, SecureRollback
-from trialboot.core.trial.inhibitors import PATIENCE
-from trialboot.core.trial.node_updates import make_node_update_action
+from trialboot.core.trial.execution.inhibitors import PATIENCE
+from trialboot.core.trial.machine.node_updates import make_node_update_action
 from trialboot.daemon.trial import DELAYED, TRY_AGAIN
 
 ROLLBACK = (SecureRollback(GOOD.boot_set), Reboot("verdict worse", HERE))

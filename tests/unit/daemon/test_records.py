@@ -17,8 +17,8 @@ from tests.unit.core.trial.samples import (
     judged,
 )
 from tests.unit.daemon.rig import Rig, outlook_of
-from trialboot.core.trial.behind import Behind, Wait
-from trialboot.core.trial.observed import Observed, ObservedBoot, Would
+from trialboot.core.trial.execution.observed import Observed, ObservedBoot, Would
+from trialboot.core.trial.queries.behind import Behind, Wait
 from trialboot.core.trial.state import Trial
 from trialboot.daemon.behind import BehindClock
 from trialboot.writers import store

@@ -25,10 +25,10 @@ from tests.unit.daemon.rig import outlook_of
 from trialboot.core.errors import HostError
 from trialboot.core.trial.actions import BootOnce, ForgetOnce
 from trialboot.core.trial.boot_end import BootEnd, Ending, Ends
-from trialboot.core.trial.drill import Order
 from trialboot.core.trial.events import BootPartitionFull, DrillWanted, Held, Recalled, Released
-from trialboot.core.trial.hold_expiry import LOOK_AGAIN
-from trialboot.core.trial.node_updates import make_node_update_action
+from trialboot.core.trial.machine.drill import Order
+from trialboot.core.trial.machine.hold_expiry import LOOK_AGAIN
+from trialboot.core.trial.machine.node_updates import make_node_update_action
 from trialboot.core.trial.state import Decision, Trial
 from trialboot.core.trial.values import Drill, Failure, Hold, Probation
 from trialboot.core.words import Phase

@@ -6,7 +6,7 @@ import socket
 import pytest
 
 from trialboot.core.errors import HostError
-from trialboot.core.verify.proof import Means, Way
+from trialboot.core.verify.network.active_proof import Means, Way
 from trialboot.host import confined
 from trialboot.host.door import Host
 from trialboot.host.sockets import open_socket

@@ -31,7 +31,7 @@ from trialboot.core.loaders.efi import (
 from trialboot.core.loaders.menu import KNOWN_GOOD
 from trialboot.core.trial.actions import PIN_ACTIONS, ForgetOnce, SecureRollback
 from trialboot.core.trial.events import Judgement
-from trialboot.core.trial.machine import step
+from trialboot.core.trial.machine.step import step
 from trialboot.core.trial.policy import Policy
 from trialboot.core.trial.values import Choice
 from trialboot.core.verify.verdict import Verdict

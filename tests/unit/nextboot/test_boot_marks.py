@@ -7,7 +7,7 @@ import pytest
 
 from tests.fakes.folder import folder_host
 from trialboot.core.facts import BootId, EntryId
-from trialboot.core.trial.marks import Foretold, Mark
+from trialboot.core.trial.queries.marks import Foretold, Mark
 from trialboot.host.door import Host
 from trialboot.nextboot.boot_marks import (
     FORETOLD,

@@ -11,7 +11,7 @@ from trialboot.cli import commands
 from trialboot.core.facts import Unknown
 from trialboot.core.trial.actions import BootOnce, Keep, PinKnownGood
 from trialboot.core.trial.events import Judgement, SnapshotTaken
-from trialboot.core.trial.machine import step
+from trialboot.core.trial.machine.step import step
 from trialboot.core.trial.outlook import make_booted_event
 from trialboot.core.trial.policy import Policy
 from trialboot.core.trial.state import Trial

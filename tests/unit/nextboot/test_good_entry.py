@@ -4,7 +4,7 @@ from pathlib import Path
 
 from tests.unit.scenarios.node import node
 from tests.unit.workers.debian_host import NEW, OLD
-from trialboot.core.trial.observed import Observed
+from trialboot.core.trial.execution.observed import Observed
 from trialboot.writers import store
 
 

@@ -15,7 +15,7 @@ from trialboot.core.loaders.menu import KNOWN_GOOD
 from trialboot.core.nextboot.change import Kind
 from trialboot.core.trial.actions import Repair
 from trialboot.core.trial.events import Damaged
-from trialboot.core.trial.machine import step
+from trialboot.core.trial.machine.step import step
 from trialboot.core.trial.outlook import Outlook
 from trialboot.core.trial.policy import Policy
 from trialboot.core.trial.values import Choice

@@ -49,12 +49,12 @@ from trialboot.core.loaders.grub_lexer import quote_command_line
 from trialboot.core.loaders.menu import BOOT_WORD, INSTEAD_WORD, KEXEC_WORD, KNOWN_GOOD
 from trialboot.core.protection import Protection
 from trialboot.core.trial.events import SnapshotTaken
-from trialboot.core.trial.machine import step
-from trialboot.core.trial.marks import Foretold
+from trialboot.core.trial.machine.step import step
 from trialboot.core.trial.policy import Policy
+from trialboot.core.trial.queries.marks import Foretold
 from trialboot.core.trial.state import Trial
 from trialboot.core.trial.values import Choice, VaultShortage
-from trialboot.core.verify.contract import CniPromise
+from trialboot.core.verify.learned.contract import CniPromise
 from trialboot.core.verify.unlearned import Unlearned
 from trialboot.core.words import Area, Phase
 from trialboot.features.rehearsal.outlook import read_outlook

@@ -20,8 +20,8 @@ from trialboot.core.gate.board import Asked, Candidate, Permission
 from trialboot.core.packages.transaction import State, Transaction
 from trialboot.core.protection import Protection
 from trialboot.core.timestamp import Timestamp
-from trialboot.core.trial.behind import Behind, Wait
-from trialboot.core.trial.observed import Observed, ObservedBoot, Would
+from trialboot.core.trial.execution.observed import Observed, ObservedBoot, Would
+from trialboot.core.trial.queries.behind import Behind, Wait
 from trialboot.core.trial.values import Choice, Comparison, Condemned, Probation, Refused
 from trialboot.core.verify import verdict as verdicts
 from trialboot.core.verify.verdict import Check, Verdict

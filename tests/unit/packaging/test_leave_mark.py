@@ -9,7 +9,7 @@ from tests.unit.packaging.scripts import ROOT, SILENT, run
 from trialboot.core.facts import BootId
 from trialboot.core.loaders.menu import KNOWN_GOOD
 from trialboot.core.loaders.systemd_boot import encode_string_variable
-from trialboot.core.trial.marks import Mark
+from trialboot.core.trial.queries.marks import Mark
 from trialboot.nextboot.boot_marks import MARKS, read_marks
 
 SCRIPT = ROOT / "packaging/boot/leave-mark"

@@ -19,7 +19,7 @@ from tests.fakes.netlink_messages import (
 )
 from trialboot.core.errors import HostError
 from trialboot.core.facts import Unknown
-from trialboot.core.verify.facts import Attachment
+from trialboot.core.verify.sample.facts import Attachment
 from trialboot.host import bpf
 from trialboot.host.door import Host
 from trialboot.readers import ebpf

@@ -8,7 +8,7 @@ import pytest
 
 from tests.fakes.folder import folder_host
 from trialboot.core.facts import Unknown
-from trialboot.core.verify.host_facts import (
+from trialboot.core.verify.sample.host_facts import (
     BootMount,
     BusDevice,
     HostState,

@@ -21,7 +21,7 @@ from tests.fakes.netlink_messages import (
     refusal,
 )
 from trialboot.core.facts import Unknown
-from trialboot.core.verify import facts
+from trialboot.core.verify.sample import facts
 from trialboot.host.door import Host
 from trialboot.readers.network import read_network
 from trialboot.readers.network.routes import parse_route, parse_rule

@@ -8,7 +8,7 @@ import pytest
 
 from tests.unit.readers.operator_programs import NOTIFY, REQUIRED, WANTED, operator_program
 from trialboot.core.errors import HostError
-from trialboot.core.verify.operator_checks import CheckLevel
+from trialboot.core.verify.host.operator_checks import CheckLevel
 from trialboot.host.door import Host
 from trialboot.readers.operator_programs import list_check_programs, list_notifier_programs
 

@@ -5,7 +5,7 @@ import struct
 import pytest
 
 from tests.fakes import netlink_messages
-from trialboot.core.verify.proof import Means, Way
+from trialboot.core.verify.network.active_proof import Means, Way
 from trialboot.host.rtnetlink import LinkEntry, parse_link
 from trialboot.readers.pod_networks import (
     find_host_ends_of_pod_links,

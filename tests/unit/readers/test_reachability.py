@@ -6,7 +6,7 @@ import time
 
 import pytest
 
-from trialboot.core.verify.proof import Means, Way
+from trialboot.core.verify.network.active_proof import Means, Way
 from trialboot.host.door import Host
 from trialboot.readers.reachability import Door, internet_checksum, probe_addresses
 

@@ -10,8 +10,8 @@ import pytest
 from tests.unit.readers.cni.nodes import Node
 from trialboot.core.errors import HostError
 from trialboot.core.facts import Unknown
-from trialboot.core.verify.cni import REFUSAL
-from trialboot.core.verify.facts import Unit, UnitState
+from trialboot.core.verify.sample.cni import REFUSAL
+from trialboot.core.verify.sample.facts import Unit, UnitState
 from trialboot.host.door import Host
 from trialboot.readers.units import (
     count_processes_by_name,

@@ -45,18 +45,18 @@ from trialboot.core.packages.transaction import Transaction
 from trialboot.core.record import field_names_by_stored_key as stored_keys
 from trialboot.core.record import stored_class_name as stored_name
 from trialboot.core.trial.boot_end import Ends
-from trialboot.core.trial.downtime import Absence
-from trialboot.core.trial.drill import Order
 from trialboot.core.trial.events import Judgement
-from trialboot.core.trial.marks import Foretold
+from trialboot.core.trial.machine.drill import Order
 from trialboot.core.trial.node import DesiredState
 from trialboot.core.trial.outlook import Outlook
+from trialboot.core.trial.queries.downtime import Absence
+from trialboot.core.trial.queries.marks import Foretold
 from trialboot.core.trial.state import Decision, Trial
-from trialboot.core.verify.cluster_view import ClusterView
-from trialboot.core.verify.contract import Amendments, Contract
-from trialboot.core.verify.operator_checks import CheckLevel
-from trialboot.core.verify.operator_checks import judge_operator_check_exit as judge_result
-from trialboot.core.verify.proof import Proof
+from trialboot.core.verify.host.operator_checks import CheckLevel
+from trialboot.core.verify.host.operator_checks import judge_operator_check_exit as judge_result
+from trialboot.core.verify.learned.contract import Amendments, Contract
+from trialboot.core.verify.network.active_proof import Proof
+from trialboot.core.verify.sample.cluster_view import ClusterView
 from trialboot.core.verify.unlearned import Unlearned
 from trialboot.core.verify.verdict import Verdict
 from trialboot.core.words import Outcome

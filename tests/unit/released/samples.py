@@ -25,9 +25,9 @@ from trialboot.core.facts import BootId, EntryId, ProgramSize, Unknown
 from trialboot.core.gate.entries import Proven, RehearsalFailed, Requested, Stalled
 from trialboot.core.packages.change import PackageChange
 from trialboot.core.packages.transaction import Transaction
-from trialboot.core.trial.behind import Behind, Wait
 from trialboot.core.trial.boot_end import BootEnd, Crashes, Ending, Ends
-from trialboot.core.trial.observed import Observed, Would
+from trialboot.core.trial.execution.observed import Observed, Would
+from trialboot.core.trial.queries.behind import Behind, Wait
 from trialboot.core.trial.state import Trial
 from trialboot.core.trial.values import Comparison, Drill, Drilled, Failure, Hold, Probation
 from trialboot.core.words import Control, Level, Phase

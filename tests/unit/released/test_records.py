@@ -19,19 +19,19 @@ from trialboot.core.nextboot.snapshot import BootedSet, StartedPrograms
 from trialboot.core.packages.transaction import Transaction
 from trialboot.core.record import to_json_value as plain
 from trialboot.core.trial.actions import Keep, PinKnownGood, UpdateNode
-from trialboot.core.trial.behind import Behind
 from trialboot.core.trial.boot_end import Ends
-from trialboot.core.trial.downtime import Absence
-from trialboot.core.trial.drill import Order
 from trialboot.core.trial.events import Judgement
-from trialboot.core.trial.marks import Foretold
+from trialboot.core.trial.execution.observed import Observed
+from trialboot.core.trial.machine.drill import Order
 from trialboot.core.trial.node import DesiredState
-from trialboot.core.trial.observed import Observed
 from trialboot.core.trial.outlook import Outlook
+from trialboot.core.trial.queries.behind import Behind
+from trialboot.core.trial.queries.downtime import Absence
+from trialboot.core.trial.queries.marks import Foretold
 from trialboot.core.trial.state import Decision
-from trialboot.core.verify.cluster_view import ClusterView
-from trialboot.core.verify.contract import Contract
-from trialboot.core.verify.proof import Proof
+from trialboot.core.verify.learned.contract import Contract
+from trialboot.core.verify.network.active_proof import Proof
+from trialboot.core.verify.sample.cluster_view import ClusterView
 from trialboot.core.words import Phase
 from trialboot.features.fleet.rules.poll import Looked
 from trialboot.features.fleet.rules.reservation import Reservation

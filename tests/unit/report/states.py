@@ -10,8 +10,8 @@ from trialboot.core.facts import BootId, EntryId
 from trialboot.core.nextboot.change import Change
 from trialboot.core.packages.transaction import State, Transaction
 from trialboot.core.protection import Protection
+from trialboot.core.trial.execution.observed import ObservedBoot, Would
 from trialboot.core.trial.node import DesiredState
-from trialboot.core.trial.observed import ObservedBoot, Would
 from trialboot.core.trial.outlook import Outlook
 from trialboot.core.trial.state import Trial
 from trialboot.core.trial.values import Choice, Condemned, Refused, TimelineEntry

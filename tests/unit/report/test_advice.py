@@ -42,7 +42,8 @@ def test_silent_pings_point_to_other_nodes_and_policies() -> None:
 def test_state_tells_a_trial_from_any_other_one_shot(
     phase: Phase, no_permission: str, is_trial: bool
 ) -> None:
-    made, seen = trial(phase, candidate=NEW), outlook(once_pending=True)
+    made = trial(phase, candidate=None if phase is Phase.STEADY else NEW)
+    seen = outlook(once_pending=True)
     assert state(made, outlook=seen, no_permission=no_permission)["next"]["trial"] is is_trial
 
 

@@ -21,7 +21,7 @@ from tests.unit.loaders.host_folder import INITRAMFS
 from tests.unit.workers.debian_host import BOOT, NEW, OLD, Debian
 from trialboot.core.formats.newc import build_archive
 from trialboot.core.trial.events import SnapshotTaken
-from trialboot.core.trial.machine import step
+from trialboot.core.trial.machine.step import step
 from trialboot.core.trial.outlook import Outlook
 from trialboot.core.trial.policy import Policy
 from trialboot.core.trial.state import Decision, Trial

@@ -19,7 +19,7 @@ from trialboot.core.gate.board import Membership
 from trialboot.core.loaders.grub import format_environment
 from trialboot.core.loaders.menu import KNOWN_GOOD
 from trialboot.core.trial.events import Booted
-from trialboot.core.trial.machine import step
+from trialboot.core.trial.machine.step import step
 from trialboot.core.trial.policy import Policy
 from trialboot.core.words import Phase
 from trialboot.report import state_file

@@ -16,8 +16,8 @@ from trialboot.core.nextboot.facts import Module
 from trialboot.core.timestamp import add_seconds
 from trialboot.core.trial.boot_end import BootEnd, Ending
 from trialboot.core.trial.events import Booted
-from trialboot.core.trial.machine import step
-from trialboot.core.trial.may_reboot import reboot_obstacles
+from trialboot.core.trial.machine.step import step
+from trialboot.core.trial.queries.may_reboot import reboot_obstacles
 from trialboot.core.words import Phase
 from trialboot.writers import store
 

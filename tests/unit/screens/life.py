@@ -30,8 +30,6 @@ from trialboot.core.loaders.grub import format_environment
 from trialboot.core.packages.transaction import Journal
 from trialboot.core.timestamp import NEVER
 from trialboot.core.trial.actions import Action, Keep, Repair
-from trialboot.core.trial.behind import Behind, update_behind
-from trialboot.core.trial.doubt import second_trial_at
 from trialboot.core.trial.events import (
     Booted,
     Damaged,
@@ -40,12 +38,14 @@ from trialboot.core.trial.events import (
     KeepFailed,
     SnapshotTaken,
 )
-from trialboot.core.trial.may_reboot import reboot_obstacles
+from trialboot.core.trial.execution.observed import observe_boot, observe_verdict
+from trialboot.core.trial.machine.doubt import second_trial_at
+from trialboot.core.trial.machine.requests import why_request_refused
 from trialboot.core.trial.node import DesiredState
-from trialboot.core.trial.observed import observe_boot, observe_verdict
 from trialboot.core.trial.outlook import Outlook, make_booted_event
 from trialboot.core.trial.policy import Policy
-from trialboot.core.trial.requests import why_request_refused
+from trialboot.core.trial.queries.behind import Behind, update_behind
+from trialboot.core.trial.queries.may_reboot import reboot_obstacles
 from trialboot.core.trial.state import Decision, Trial
 from trialboot.core.verify.judging import Sample
 from trialboot.core.verify.verdict import Check, Verdict

@@ -20,7 +20,7 @@ from tests.unit.report.states import observed
 from trialboot.core.facts import Keepers, Unknown
 from trialboot.core.loaders.menu import GRUB_BLS, SAVED
 from trialboot.core.safety import assess_protection, grubenv_write_obstacles
-from trialboot.core.trial.observed import Would
+from trialboot.core.trial.execution.observed import Would
 from trialboot.core.words import Level
 from trialboot.features.doctor.rules.diagnosis import diagnose
 from trialboot.features.doctor.rules.facts import BoardStatus, DoctorFacts, Severity

@@ -10,9 +10,9 @@ from tests.fakes.folder import folder_host, write
 from tests.unit.core.verify.samples import CONNECT, ETH0, NETDEV, NETWORK, contract
 from trialboot.config import Config
 from trialboot.core.facts import BootId, Unknown
-from trialboot.core.verify.contract import CniPromise
-from trialboot.core.verify.facts import Agent, Cni, Gateway, Network, Observation
 from trialboot.core.verify.judging import mark_untested_checks
+from trialboot.core.verify.learned.contract import CniPromise
+from trialboot.core.verify.sample.facts import Agent, Cni, Gateway, Network, Observation
 from trialboot.core.verify.verdict import Verdict
 from trialboot.features.load_test import load_test
 from trialboot.features.load_test.rules.result import (

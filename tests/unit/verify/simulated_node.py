@@ -19,15 +19,15 @@ from tests.unit.core.verify.nodes import FLANNEL, Node, agent, cni
 from trialboot.config import Config
 from trialboot.core.facts import ApiServer, BootId
 from trialboot.core.trial.events import Judgement
-from trialboot.core.trial.machine import step
+from trialboot.core.trial.execution.observed import Observed, observe_boot, observe_verdict
+from trialboot.core.trial.execution.reboot_cordon import AHEAD
+from trialboot.core.trial.machine.step import step
 from trialboot.core.trial.node import DesiredState
-from trialboot.core.trial.observed import Observed, observe_boot, observe_verdict
-from trialboot.core.trial.reboot_cordon import AHEAD
 from trialboot.core.trial.state import Decision, Trial
 from trialboot.core.trial.values import Choice
-from trialboot.core.verify.facts import Observation
-from trialboot.core.verify.pings import Group, Ping
-from trialboot.core.verify.proof import Proof, Reach
+from trialboot.core.verify.network.active_proof import Proof, Reach
+from trialboot.core.verify.network.pings import Group, Ping
+from trialboot.core.verify.sample.facts import Observation
 from trialboot.core.verify.verdict import Verdict
 from trialboot.features.bundle.bundle_file import Bundle, read_bundle
 from trialboot.features.bundle.kept_verdicts import FOLDER, list_kept_verdicts

@@ -8,7 +8,7 @@ from hypothesis import strategies as st
 
 from trialboot.core.errors import ConfigError
 from trialboot.core.formats.toml_file import parse_document
-from trialboot.core.verify.contract import Amendments
+from trialboot.core.verify.learned.contract import Amendments
 from trialboot.host.door import Host
 from trialboot.verify.amendments import PATH, parse_contract_amendments, read_contract_amendments
 

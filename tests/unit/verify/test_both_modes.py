@@ -26,7 +26,7 @@ from tests.unit.verify.simulated_node import (
     SimulatedNode,
     learned,
 )
-from trialboot.core.trial.observed import Would
+from trialboot.core.trial.execution.observed import Would
 from trialboot.core.verify.verdict import Verdict
 from trialboot.core.words import Outcome
 from trialboot.features.bundle.replay import replay_bundle

@@ -15,11 +15,11 @@ from tests.unit.core.verify.stories import promise
 from tests.unit.workers.debian_host import BOOT, debian
 from trialboot.config import Config, NodeConfig, ProveConfig
 from trialboot.core import facts
+from trialboot.core.trial.execution.reboot_cordon import AHEAD
 from trialboot.core.trial.node import DesiredState
-from trialboot.core.trial.reboot_cordon import AHEAD
 from trialboot.core.trial.state import Decision, Trial
 from trialboot.core.trial.values import Comparison, Condemned
-from trialboot.core.verify.facts import Observation
+from trialboot.core.verify.sample.facts import Observation
 from trialboot.core.verify.verdict import Verdict
 from trialboot.core.words import Control, Outcome, Phase
 from trialboot.features.load_test.verdict import verify_with_load_test

@@ -19,8 +19,8 @@ from tests.unit.verify.simulated_node import (
     Moment,
     learned,
 )
-from trialboot.core.verify.pings import DNS_PODS, OTHER_NODES, Group
-from trialboot.core.verify.proof import Reach
+from trialboot.core.verify.network.active_proof import Reach
+from trialboot.core.verify.network.pings import DNS_PODS, OTHER_NODES, Group
 from trialboot.core.words import Outcome
 
 SOUND, WORSE = Outcome.SOUND, Outcome.WORSE

@@ -13,7 +13,7 @@ from tests.unit.workers.debian_host import BOOT, debian
 from trialboot.config import Config, VerifyConfig
 from trialboot.core.errors import HostError
 from trialboot.core.facts import Unknown
-from trialboot.core.verify.operator_checks import OperatorCheck, combine_operator_checks
+from trialboot.core.verify.host.operator_checks import OperatorCheck, combine_operator_checks
 from trialboot.core.verify.verdict import CheckAnswer
 from trialboot.host.door import Host
 from trialboot.host.programs import ProgramResult, run_program_with_limits

@@ -7,7 +7,7 @@ import pytest
 
 from trialboot.core.errors import HostError
 from trialboot.core.facts import Unknown
-from trialboot.core.verify.proof import Means, Way
+from trialboot.core.verify.network.active_proof import Means, Way
 from trialboot.host.door import Host
 from trialboot.host.netns import Namespace, own_network_namespace_inode
 from trialboot.readers.reachability import Door

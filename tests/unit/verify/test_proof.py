@@ -9,8 +9,8 @@ import pytest
 from trialboot.config import Config, ProveConfig
 from trialboot.core.errors import HostError
 from trialboot.core.facts import Unknown
-from trialboot.core.verify.ping_plan import PingOrder
-from trialboot.core.verify.proof import Proof, Reach, check_active_proof
+from trialboot.core.verify.network.active_proof import Proof, Reach, check_active_proof
+from trialboot.core.verify.network.ping_plan import PingOrder
 from trialboot.core.verify.verdict import CheckAnswer
 from trialboot.host.door import Host
 from trialboot.host.shared_records import REACHED

@@ -13,7 +13,7 @@ from tests.unit.core.verify.recorded import FOLDER
 from tests.unit.core.verify.stories import promise
 from tests.unit.readers.cni import nodes
 from trialboot.config import Config
-from trialboot.core.verify.facts import Observation, empty_if_unknown
+from trialboot.core.verify.sample.facts import Observation, empty_if_unknown
 from trialboot.core.verify.verdict import Verdict
 from trialboot.core.words import Outcome
 from trialboot.features.load_test.verdict import verify_with_load_test

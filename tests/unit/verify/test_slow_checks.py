@@ -10,10 +10,10 @@ from tests.fakes.folder import write
 from trialboot.config import Config, ProveConfig
 from trialboot.core.errors import HostError
 from trialboot.core.facts import Unknown
-from trialboot.core.verify.cluster_view import Backend, ClusterView, NodePod, Service
-from trialboot.core.verify.ping_plan import PingOrder
-from trialboot.core.verify.pings import Group, Ping
-from trialboot.core.verify.proof import Proof, Reach
+from trialboot.core.verify.network.active_proof import Proof, Reach
+from trialboot.core.verify.network.ping_plan import PingOrder
+from trialboot.core.verify.network.pings import Group, Ping
+from trialboot.core.verify.sample.cluster_view import Backend, ClusterView, NodePod, Service
 from trialboot.core.verify.verdict import Check, CheckAnswer, Verdict
 from trialboot.core.words import Outcome
 from trialboot.host.door import Host

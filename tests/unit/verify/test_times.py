@@ -19,8 +19,8 @@ from tests.unit.verify.simulated_node import (
     learned,
 )
 from trialboot.core.facts import ApiServer, Unknown
-from trialboot.core.verify.cluster_view import PodContainer
-from trialboot.core.verify.pings import Group
+from trialboot.core.verify.network.pings import Group
+from trialboot.core.verify.sample.cluster_view import PodContainer
 from trialboot.core.words import Outcome, Phase
 
 LATE_START = 45

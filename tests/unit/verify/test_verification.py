@@ -19,9 +19,9 @@ from trialboot.core.trial.events import Judgement
 from trialboot.core.trial.node import DesiredState
 from trialboot.core.trial.state import Decision
 from trialboot.core.verify.check_name import CheckName
-from trialboot.core.verify.contract import Amendments, Contract
-from trialboot.core.verify.facts import Agent, Cni, Network, Observation, Sysctl
 from trialboot.core.verify.judging import VerdictTimeLimits
+from trialboot.core.verify.learned.contract import Amendments, Contract
+from trialboot.core.verify.sample.facts import Agent, Cni, Network, Observation, Sysctl
 from trialboot.core.verify.unlearned import Unlearned
 from trialboot.core.verify.verdict import Check, CheckAnswer, Verdict
 from trialboot.core.words import Outcome, Phase

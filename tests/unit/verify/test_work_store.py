@@ -15,7 +15,7 @@ from tests.unit.features.fleet.rules.applications import FALL, apps, broken
 from tests.unit.features.fleet.rules.samples import at
 from trialboot.core.trial.events import Judgement
 from trialboot.core.trial.state import Decision
-from trialboot.core.verify.cluster_view import ClusterView
+from trialboot.core.verify.sample.cluster_view import ClusterView
 from trialboot.core.verify.verdict import Verdict
 from trialboot.core.words import Outcome, Phase
 from trialboot.features.fleet.rules.soak import SoakObservation

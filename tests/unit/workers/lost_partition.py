@@ -3,7 +3,7 @@
 from tests.unit.loaders.host_folder import SIMPLE, Node
 from trialboot.core.boot_set import BootSet
 from trialboot.core.facts import BootId, EntryId
-from trialboot.core.trial.marks import Foretold
+from trialboot.core.trial.queries.marks import Foretold
 from trialboot.nextboot.boot_marks import MARKS, save_predicted_boot_entry
 
 

@@ -69,7 +69,8 @@ class Node:
             "take back": (Phase.ARMED, act.ForgetOnce()),
             "disarm": (Phase.STEADY, act.ForgetOnce(), act.Unpin()),
         }.get(job, (Phase.ARMED,))
-        trial = flat_trial(phase=phase, known_good=good, pinned=True, candidate=self.new, boot="b")
+        tried = None if phase is Phase.STEADY else self.new
+        trial = flat_trial(phase=phase, known_good=good, pinned=True, candidate=tried, boot="b")
         trial = replace(trial, running=Choice(entry=KNOWN_GOOD, boot_set=good))
         store.save_decision(self.host, Decision(trial=trial, todo=tuple(todo)))
         if job == "lose a file":

@@ -20,7 +20,7 @@ from trialboot.core.gate.board import Asked, Membership
 from trialboot.core.loaders.menu import CANDIDATE, KNOWN_GOOD, resolve_next_boot_entry
 from trialboot.core.trial.events import Judgement, Retried, SnapshotTaken
 from trialboot.core.trial.failed_firmware import FirmwareFailure
-from trialboot.core.trial.machine import step
+from trialboot.core.trial.machine.step import step
 from trialboot.core.trial.outlook import make_booted_event
 from trialboot.core.trial.policy import Policy
 from trialboot.core.words import Phase

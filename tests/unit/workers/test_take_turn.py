@@ -14,7 +14,7 @@ from trialboot.core.gate.board import Candidate, Claim, Membership, Waiting
 from trialboot.core.loaders.menu import KNOWN_GOOD
 from trialboot.core.timestamp import NEVER
 from trialboot.core.trial.actions import BootOnce
-from trialboot.core.trial.marks import Foretold
+from trialboot.core.trial.queries.marks import Foretold
 from trialboot.core.trial.state import Decision
 from trialboot.core.trial.values import Hold
 from trialboot.core.words import Phase

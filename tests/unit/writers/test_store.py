@@ -23,7 +23,7 @@ from trialboot.core.facts import BootId, EntryId, Unknown
 from trialboot.core.gate.board import Candidate, Claim, Membership, Waiting
 from trialboot.core.trial.actions import ForgetOnce, Keep, Reboot, UpdateNode
 from trialboot.core.trial.events import Judgement
-from trialboot.core.trial.machine import step
+from trialboot.core.trial.machine.step import step
 from trialboot.core.trial.node import DesiredState, Notice
 from trialboot.core.trial.policy import Policy
 from trialboot.core.trial.state import Decision, Trial

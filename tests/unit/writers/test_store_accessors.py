@@ -5,7 +5,7 @@ from tests.unit.core.trial.flat import flat_trial
 from tests.unit.core.verify.samples import boot_set
 from tests.unit.loaders.disk import Disk
 from trialboot.core.trial.boot_end import Ends
-from trialboot.core.trial.downtime import Absence
+from trialboot.core.trial.queries.downtime import Absence
 from trialboot.core.trial.state import Decision, Trial
 from trialboot.writers import store
 from trialboot.writers.worker_trouble import clear_worker_trouble, worker_trouble_record

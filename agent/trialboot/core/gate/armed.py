@@ -3,7 +3,7 @@
 from trialboot.core.facts import Unknown
 from trialboot.core.gate.board import Asked, Candidate, Membership, Waiting
 from trialboot.core.timestamp import NEVER, Timestamp
-from trialboot.core.trial.doubt import first_doubt
+from trialboot.core.trial.machine.doubt import first_doubt
 from trialboot.core.trial.outlook import Outlook
 from trialboot.core.trial.state import Decision, Trial, is_exempt_from_permission
 from trialboot.core.trial.values import Choice

@@ -14,8 +14,8 @@ from trialboot.core.loaders.menu import (
     resolve_one_shot_entry_id,
     without_one_shot,
 )
-from trialboot.core.trial.marks import Foretold, count_missed_default_boots
-from trialboot.core.trial.standstill import why_reset_may_not_boot_known_good
+from trialboot.core.trial.execution.standstill import why_reset_may_not_boot_known_good
+from trialboot.core.trial.queries.marks import Foretold, count_missed_default_boots
 from trialboot.core.trial.state import Decision, Trial, desired_loader, one_shot_for_probation
 from trialboot.core.trial.values import Choice
 from trialboot.core.words import Phase

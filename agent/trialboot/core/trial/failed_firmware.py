@@ -17,7 +17,7 @@ from trialboot.core.nextboot.firmware_parts import (
     is_file_named,
     is_merged_part,
 )
-from trialboot.core.trial.doubt import open_doubts
+from trialboot.core.trial.machine.doubt import open_doubts
 from trialboot.core.trial.state import Trial, is_failed_boot_set
 
 THIS_NODE: Final = "this node"

@@ -13,13 +13,29 @@ from fnmatch import fnmatchcase
 from typing import Final
 
 from trialboot.core.facts import Unknown
-from trialboot.core.verify import reach, routing
 from trialboot.core.verify.check_name import CheckName
-from trialboot.core.verify.cluster_checks import (
+from trialboot.core.verify.cluster.cluster_checks import (
     build_cluster_checks,
     with_node_ready_promise_if_unready,
 )
-from trialboot.core.verify.comparison import (
+from trialboot.core.verify.earlier_failures import (
+    BrokenPromise,
+    mark_undecided_if_failed_earlier,
+    update_known_failures,
+)
+from trialboot.core.verify.extras import mark_runtime_only_losses
+from trialboot.core.verify.host.host_checks import build_host_checks
+from trialboot.core.verify.learned.contract import (
+    Amendments,
+    Contract,
+    current_cni_promise,
+    promise_matches_any_pattern,
+)
+from trialboot.core.verify.learned.network_summary import summarize_network
+from trialboot.core.verify.learned.promises import MacOrigins, NodeLink, PodPorts, PromisedSysctl
+from trialboot.core.verify.learned.services import check_services
+from trialboot.core.verify.network import reach, routing
+from trialboot.core.verify.network.comparison import (
     CHANGED,
     SPARE,
     ComparisonContext,
@@ -30,26 +46,10 @@ from trialboot.core.verify.comparison import (
     is_spare_link,
     split_failures_and_notes,
 )
-from trialboot.core.verify.contract import (
-    Amendments,
-    Contract,
-    current_cni_promise,
-    promise_matches_any_pattern,
-)
-from trialboot.core.verify.datapath import check_node_bpf_programs, check_pod_bpf_programs
-from trialboot.core.verify.earlier_failures import (
-    BrokenPromise,
-    mark_undecided_if_failed_earlier,
-    update_known_failures,
-)
-from trialboot.core.verify.extras import mark_runtime_only_losses
-from trialboot.core.verify.facts import Network, Observation, empty_if_unknown
-from trialboot.core.verify.host_checks import build_host_checks
-from trialboot.core.verify.network_policy import check_network_policy
-from trialboot.core.verify.network_summary import summarize_network
-from trialboot.core.verify.promises import MacOrigins, NodeLink, PodPorts, PromisedSysctl
-from trialboot.core.verify.running import check_cni_agents
-from trialboot.core.verify.services import check_services
+from trialboot.core.verify.network.datapath import check_node_bpf_programs, check_pod_bpf_programs
+from trialboot.core.verify.network.network_policy import check_network_policy
+from trialboot.core.verify.network.running import check_cni_agents
+from trialboot.core.verify.sample.facts import Network, Observation, empty_if_unknown
 from trialboot.core.verify.verdict import NOT_TRIED, UNPROMISED, Check, Finding, make_check
 
 _FORWARDING: Final = ("net.ipv4.ip_forward", "net.ipv?.conf.*.forwarding")

@@ -9,10 +9,10 @@ from dataclasses import replace
 from typing import NamedTuple
 
 from trialboot.core.verify.check_name import CheckName
-from trialboot.core.verify.comparison import ComparisonContext, can_check_promise_now
-from trialboot.core.verify.contract import iter_promises
-from trialboot.core.verify.facts import Cni, empty_if_unknown
-from trialboot.core.verify.running import LOOPING_SECONDS
+from trialboot.core.verify.learned.contract import iter_promises
+from trialboot.core.verify.network.comparison import ComparisonContext, can_check_promise_now
+from trialboot.core.verify.network.running import LOOPING_SECONDS
+from trialboot.core.verify.sample.facts import Cni, empty_if_unknown
 from trialboot.core.verify.verdict import Check, CheckAnswer, Verdict, truncate_reasons
 
 

@@ -5,12 +5,12 @@ from dataclasses import replace
 from typing import Final
 
 from trialboot.core.timestamp import Timestamp
-from trialboot.core.verify.comparison import ComparisonContext
-from trialboot.core.verify.contract import line_matches_any_pattern
-from trialboot.core.verify.facts import MAIN, empty_if_unknown
+from trialboot.core.verify.learned.contract import line_matches_any_pattern
 from trialboot.core.verify.losses import Losses, fewest_subjects, uncovered_subjects
-from trialboot.core.verify.pings import Group, subjects_for_ping_groups
-from trialboot.core.verify.reach import subjects_created_by_agents
+from trialboot.core.verify.network.comparison import ComparisonContext
+from trialboot.core.verify.network.pings import Group, subjects_for_ping_groups
+from trialboot.core.verify.network.reach import subjects_created_by_agents
+from trialboot.core.verify.sample.facts import MAIN, empty_if_unknown
 from trialboot.core.verify.verdict import Check, CheckAnswer, Verdict, broken_subjects
 
 _MADE_BY_HAND: Final = frozenset(

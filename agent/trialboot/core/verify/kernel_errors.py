@@ -16,12 +16,12 @@ from trialboot.core.facts import Unknown
 from trialboot.core.nextboot.change import Change
 from trialboot.core.verify.check_name import CheckName
 from trialboot.core.verify.checks import find_missing_network_modules
-from trialboot.core.verify.cni import SPLAT
-from trialboot.core.verify.contract import Contract
-from trialboot.core.verify.facts import Observation, empty_if_unknown
-from trialboot.core.verify.host_promises import group_devices_by_model
-from trialboot.core.verify.refusals import MAX_QUOTES, refusal_kind
-from trialboot.core.verify.running import find_unreported_refusals
+from trialboot.core.verify.learned.contract import Contract
+from trialboot.core.verify.learned.host_promises import group_devices_by_model
+from trialboot.core.verify.network.running import find_unreported_refusals
+from trialboot.core.verify.sample.cni import SPLAT
+from trialboot.core.verify.sample.facts import Observation, empty_if_unknown
+from trialboot.core.verify.sample.refusals import MAX_QUOTES, refusal_kind
 from trialboot.core.verify.verdict import Verdict, broken_subjects
 from trialboot.core.words import Outcome
 

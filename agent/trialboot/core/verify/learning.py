@@ -8,10 +8,10 @@ from datetime import datetime, timedelta
 from typing import Final
 
 from trialboot.core.facts import Unknown
-from trialboot.core.verify.cni import KUBELETS, SERVICE_PROXIES
-from trialboot.core.verify.contract import STABLE_SECONDS, Contract
-from trialboot.core.verify.facts import Cni, CniConfiguration, empty_if_unknown
-from trialboot.core.verify.running import RESTARTS_THAT_PROVE
+from trialboot.core.verify.learned.contract import STABLE_SECONDS, Contract
+from trialboot.core.verify.network.running import RESTARTS_THAT_PROVE
+from trialboot.core.verify.sample.cni import KUBELETS, SERVICE_PROXIES
+from trialboot.core.verify.sample.facts import Cni, CniConfiguration, empty_if_unknown
 from trialboot.core.verify.unlearned import Unlearned
 from trialboot.core.words import WAITS_FOR_CONTRACT
 

@@ -8,11 +8,11 @@ from collections.abc import Collection
 from dataclasses import dataclass, replace
 from typing import Final
 
-from trialboot.core.verify.comparison import ComparisonContext
-from trialboot.core.verify.contract import line_matches_any_pattern
 from trialboot.core.verify.extras import extra_network_subjects
-from trialboot.core.verify.pings import Group, subjects_for_ping_groups
-from trialboot.core.verify.proof import TARGETS
+from trialboot.core.verify.learned.contract import line_matches_any_pattern
+from trialboot.core.verify.network.active_proof import TARGETS
+from trialboot.core.verify.network.comparison import ComparisonContext
+from trialboot.core.verify.network.pings import Group, subjects_for_ping_groups
 from trialboot.core.verify.verdict import NOT_TRIED, Check, CheckAnswer, Verdict, broken_subjects
 
 _BROKEN_BEFORE: Final = "it was broken before the reboot"

@@ -19,7 +19,7 @@ from trialboot.core.facts import Unknown
 from trialboot.core.masking import mask_json
 from trialboot.core.record import parse_record, to_json_value
 from trialboot.core.trial.events import Judgement
-from trialboot.core.verify.proof import Proof
+from trialboot.core.verify.network.active_proof import Proof
 from trialboot.features.bundle.rules.edits import apply_edits, list_edits
 from trialboot.host.door import Host
 from trialboot.host.reading import read_with_size_limit

@@ -12,13 +12,13 @@ from typing import Any, TypeVar
 from trialboot.config import Config
 from trialboot.core.cause import sort_cause_first
 from trialboot.core.facts import Unknown
-from trialboot.core.trial.doubt import is_doubtful
+from trialboot.core.trial.machine.doubt import is_doubtful
 from trialboot.core.verify.check_name import CheckName
-from trialboot.core.verify.contract import Amendments, line_matches_any_pattern
-from trialboot.core.verify.facts import Process, Unit
+from trialboot.core.verify.learned.contract import Amendments, line_matches_any_pattern
+from trialboot.core.verify.network.active_proof import TARGETS
+from trialboot.core.verify.network.pings import Group, subjects_for_ping_groups
 from trialboot.core.verify.old_faults import leave_out
-from trialboot.core.verify.pings import Group, subjects_for_ping_groups
-from trialboot.core.verify.proof import TARGETS
+from trialboot.core.verify.sample.facts import Process, Unit
 from trialboot.core.verify.verdict import NOT_TRIED, Check, Verdict, make_check
 from trialboot.core.words import Outcome
 from trialboot.features.bundle.bundle_file import Bundle

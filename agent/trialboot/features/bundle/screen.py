@@ -2,7 +2,7 @@
 
 from trialboot.core.facts import Unknown
 from trialboot.core.nextboot.sentence import format_count
-from trialboot.core.verify.contract import Contract, contract_lines_with_subjects
+from trialboot.core.verify.learned.contract import Contract, contract_lines_with_subjects
 from trialboot.core.words import Outcome
 from trialboot.features.bundle.bundle_file import Bundle
 from trialboot.features.bundle.replay import summarize_verdict

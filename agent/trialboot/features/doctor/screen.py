@@ -6,7 +6,7 @@ from typing import Any, Final
 from trialboot.core.cause import summarize_cause
 from trialboot.core.facts import Unknown
 from trialboot.core.protection import is_below_minimum_protection
-from trialboot.core.trial.observed import ObservedBoot
+from trialboot.core.trial.execution.observed import ObservedBoot
 from trialboot.core.words import Level, Outcome
 from trialboot.features.doctor.rules import recovery
 from trialboot.features.doctor.rules.diagnosis import Diagnosis

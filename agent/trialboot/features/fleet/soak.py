@@ -6,8 +6,8 @@ from trialboot.core.boot_set import Fingerprint
 from trialboot.core.errors import ConfigError
 from trialboot.core.places import STATE
 from trialboot.core.timestamp import Timestamp
-from trialboot.core.verify.cluster_view import ClusterView
-from trialboot.core.verify.contract import Amendments, Contract, apply_amendments
+from trialboot.core.verify.learned.contract import Amendments, Contract, apply_amendments
+from trialboot.core.verify.sample.cluster_view import ClusterView
 from trialboot.features.fleet.rules.soak import SoakObservation
 from trialboot.features.fleet.rules.soak_checks import SoakBaseline, check_workloads_during_soak
 from trialboot.host.door import Host

@@ -11,7 +11,7 @@ from trialboot.core.differences import (
 from trialboot.core.origin import find_boot_set_origin
 from trialboot.core.packages.transaction import Journal
 from trialboot.core.timestamp import Timestamp
-from trialboot.core.trial.observed import ObservedBoot, Would
+from trialboot.core.trial.execution.observed import ObservedBoot, Would
 from trialboot.core.trial.values import Condemned
 from trialboot.core.verify.check_name import describe_check
 from trialboot.core.verify.verdict import Check, CheckAnswer, Verdict

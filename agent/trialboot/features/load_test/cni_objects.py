@@ -16,7 +16,7 @@ from pathlib import Path
 from typing import Final
 
 from trialboot.core.errors import HostError
-from trialboot.core.verify.cni import PROFILES
+from trialboot.core.verify.sample.cni import PROFILES
 from trialboot.host.door import Host
 from trialboot.host.processes import find_pids_by_name
 

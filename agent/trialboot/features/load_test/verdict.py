@@ -8,7 +8,7 @@ from trialboot.config import Config
 from trialboot.core.facts import Unknown
 from trialboot.core.trial.events import Judgement
 from trialboot.core.verify.check_name import CheckName
-from trialboot.core.verify.facts import BpfObjects, Observation
+from trialboot.core.verify.sample.facts import BpfObjects, Observation
 from trialboot.core.verify.verdict import Check, CheckAnswer, Verdict
 from trialboot.core.words import Outcome
 from trialboot.features.load_test import load_test

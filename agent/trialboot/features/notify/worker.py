@@ -9,7 +9,7 @@ from typing import Final
 from trialboot.core.errors import HostError
 from trialboot.core.places import RUN
 from trialboot.core.plain_text import to_printable_json
-from trialboot.core.verify.operator_checks import CheckLevel, judge_operator_check_exit
+from trialboot.core.verify.host.operator_checks import CheckLevel, judge_operator_check_exit
 from trialboot.features.notify import queue
 from trialboot.features.notify.rules.notification import (
     Delivery,

@@ -5,8 +5,8 @@ from contextlib import suppress
 
 from trialboot.core.errors import HostError
 from trialboot.core.facts import Unknown
-from trialboot.core.verify.cni import AGENT_OF, AGENTS, NAMESPACES
-from trialboot.core.verify.facts import Agent
+from trialboot.core.verify.sample.cni import AGENT_OF, AGENTS, NAMESPACES
+from trialboot.core.verify.sample.facts import Agent
 from trialboot.host.door import Host
 from trialboot.host.processes import (
     RunningProcess,

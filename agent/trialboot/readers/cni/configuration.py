@@ -19,7 +19,7 @@ from itertools import islice
 from typing import Any, Final
 
 from trialboot.core.facts import Unknown
-from trialboot.core.verify.facts import CniConfiguration
+from trialboot.core.verify.sample.facts import CniConfiguration
 from trialboot.host.door import Host
 from trialboot.host.reading import read_with_size_limit, sanitize_line
 

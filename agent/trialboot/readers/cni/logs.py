@@ -9,8 +9,8 @@ from datetime import datetime
 from pathlib import Path
 from typing import Final
 
-from trialboot.core.verify.cni import REFUSAL
-from trialboot.core.verify.refusals import (
+from trialboot.core.verify.sample.cni import REFUSAL
+from trialboot.core.verify.sample.refusals import (
     RefusalStreak,
     extract_refusal_quote,
     find_refusal_streaks,

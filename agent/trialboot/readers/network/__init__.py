@@ -10,7 +10,7 @@ from operator import attrgetter
 from typing import Final, TypeAlias, TypeVar
 
 from trialboot.core.facts import Unknown
-from trialboot.core.verify.facts import (
+from trialboot.core.verify.sample.facts import (
     MAIN,
     Address,
     Attachment,

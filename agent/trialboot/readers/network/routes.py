@@ -7,7 +7,7 @@ import struct
 from collections.abc import Callable, Iterable, Mapping
 from typing import Final, TypeAlias
 
-from trialboot.core.verify.facts import Route, Rule
+from trialboot.core.verify.sample.facts import Route, Rule
 from trialboot.host import netlink
 
 Names: TypeAlias = Mapping[int, str]

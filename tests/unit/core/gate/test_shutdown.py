@@ -20,7 +20,7 @@ from tests.unit.features.fleet.rules.answers import GO, NO
 from trialboot.core.facts import BootId, Unknown
 from trialboot.core.gate import shutdown
 from trialboot.core.loaders.menu import KNOWN_GOOD
-from trialboot.core.trial.marks import Foretold
+from trialboot.core.trial.queries.marks import Foretold
 from trialboot.core.trial.state import Decision
 
 NOW = BootId("now")

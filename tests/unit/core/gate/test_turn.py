@@ -20,7 +20,7 @@ from trialboot.core.gate.turn import (
 )
 from trialboot.core.timestamp import NEVER
 from trialboot.core.trial.actions import BootOnce, UpdateNode
-from trialboot.core.trial.machine import step
+from trialboot.core.trial.machine.step import step
 from trialboot.core.trial.node import DesiredState
 from trialboot.core.trial.state import Decision
 from trialboot.core.trial.values import Hold

@@ -7,7 +7,7 @@ from tests.unit.core.verify.samples import boot_set
 from trialboot.core.facts import BootId, EntryId
 from trialboot.core.trial.actions import Action, UpdateNode
 from trialboot.core.trial.events import Blessed, Booted, Event, Judgement, SnapshotTaken
-from trialboot.core.trial.machine import step
+from trialboot.core.trial.machine.step import step
 from trialboot.core.trial.node import DesiredState
 from trialboot.core.trial.policy import Policy
 from trialboot.core.trial.state import Trial

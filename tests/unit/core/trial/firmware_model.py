@@ -16,9 +16,10 @@ from tests.unit.core.trial.model_menu import menu_of
 from tests.unit.core.trial.world import FIRST, GOOD, SECOND, SETS, Family, Nature, Stage, World
 from trialboot.core.facts import EntryId
 from trialboot.core.loaders.menu import CANDIDATE, CANDIDATE_WORD, MenuEntry
-from trialboot.core.trial import failed_firmware, pinning
+from trialboot.core.trial import failed_firmware
 from trialboot.core.trial.actions import Action, BootOnce, Unpin
 from trialboot.core.trial.events import Event, Judgement
+from trialboot.core.trial.execution import pinning
 from trialboot.core.trial.failed_firmware import (
     BroughtFirmware,
     FirmwareFailure,

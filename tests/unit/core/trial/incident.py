@@ -12,7 +12,7 @@ from tests.fakes.folder import folder_host
 from tests.unit.released.lives import FOLDER
 from trialboot.core.facts import BootId
 from trialboot.core.trial.events import Booted, Event, Judgement, SnapshotTaken
-from trialboot.core.trial.machine import step
+from trialboot.core.trial.machine.step import step
 from trialboot.core.trial.outlook import Outlook
 from trialboot.core.trial.policy import Policy
 from trialboot.core.trial.state import Decision, Trial

@@ -87,7 +87,13 @@ from trialboot.core.trial.events import (
     RolledBack,
     SnapshotTaken,
 )
-from trialboot.core.trial.execution import (
+from trialboot.core.trial.execution.mode import (
+    RebootGate,
+    decide_whether_to_reboot,
+    keep_one_shot_deletion_if_skipped,
+    may_run_pin_worker,
+)
+from trialboot.core.trial.execution.order import (
     event_if_it_preempts_decision,
     is_vault_failure,
     may_execute_unsaved_decision,
@@ -95,22 +101,16 @@ from trialboot.core.trial.execution import (
     next_action_batch,
     skip_failed_action_if_allowed,
 )
-from trialboot.core.trial.machine import IllegalMoveError
-from trialboot.core.trial.marks import Foretold, why_default_unconfirmed_at_shutdown
-from trialboot.core.trial.mode import (
-    RebootGate,
-    decide_whether_to_reboot,
-    keep_one_shot_deletion_if_skipped,
-    may_run_pin_worker,
-)
-from trialboot.core.trial.node import DesiredState
-from trialboot.core.trial.pinning import (
+from trialboot.core.trial.execution.pinning import (
     boot_sets_to_keep,
     next_pin_worker_batch,
     unmounted_partition_error,
 )
-from trialboot.core.trial.probation import INCIDENTS
-from trialboot.core.trial.rollback_check import why_reboot_may_not_load_known_good
+from trialboot.core.trial.execution.rollback_check import why_reboot_may_not_load_known_good
+from trialboot.core.trial.machine.probation import INCIDENTS
+from trialboot.core.trial.machine.step import IllegalMoveError
+from trialboot.core.trial.node import DesiredState
+from trialboot.core.trial.queries.marks import Foretold, why_default_unconfirmed_at_shutdown
 from trialboot.core.trial.state import Decision, Trial
 from trialboot.core.trial.values import Failure
 from trialboot.core.verify.verdict import Verdict

@@ -26,7 +26,7 @@ from trialboot.core.timestamp import Timestamp
 from trialboot.core.trial.actions import Reboot
 from trialboot.core.trial.boot_end import BootEnd, Ending
 from trialboot.core.trial.events import Booted, Event, Recalled
-from trialboot.core.trial.probation import why_crashes_block_fleet
+from trialboot.core.trial.machine.probation import why_crashes_block_fleet
 from trialboot.core.trial.state import (
     Decision,
     Trial,

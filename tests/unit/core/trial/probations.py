@@ -9,7 +9,7 @@ from trialboot.core.facts import BootId, EntryId, Unknown
 from trialboot.core.timestamp import Timestamp, add_seconds
 from trialboot.core.trial import events
 from trialboot.core.trial.boot_end import BootEnd, Ending
-from trialboot.core.trial.machine import step
+from trialboot.core.trial.machine.step import step
 from trialboot.core.trial.policy import Policy
 from trialboot.core.trial.state import Decision, Trial
 from trialboot.core.trial.values import Choice, Drill, Failure, Probation

@@ -31,7 +31,7 @@ from trialboot.core.trial.events import (
     SnapshotTaken,
     UnknownForLong,
 )
-from trialboot.core.trial.machine import step
+from trialboot.core.trial.machine.step import step
 from trialboot.core.trial.policy import Policy
 from trialboot.core.trial.state import Decision, Trial
 from trialboot.core.trial.values import Choice, Condemned, Refused

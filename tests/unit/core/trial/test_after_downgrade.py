@@ -8,12 +8,12 @@ from tests.unit.core.trial import samples as trials
 from tests.unit.core.trial.flat import flat_replace
 from tests.unit.core.trial.samples import AT, GOOD, LATER, NEW
 from trialboot.core.trial.actions import BootOnce, Reboot
-from trialboot.core.trial.after_downgrade import (
+from trialboot.core.trial.execution.after_downgrade import (
     is_placeholder_record,
     restore_pre_downgrade_decision,
 )
-from trialboot.core.trial.arming import on_snapshot
-from trialboot.core.trial.machine import step
+from trialboot.core.trial.machine.arming import on_snapshot
+from trialboot.core.trial.machine.step import step
 from trialboot.core.trial.state import Decision, Trial
 from trialboot.core.trial.values import Hold
 from trialboot.core.words import Phase

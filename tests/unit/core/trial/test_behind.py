@@ -24,7 +24,7 @@ from tests.unit.core.trial.samples import (
     WAITING,
     condemned,
 )
-from trialboot.core.trial.behind import Behind, Wait, update_behind
+from trialboot.core.trial.queries.behind import Behind, Wait, update_behind
 from trialboot.core.trial.state import Trial
 
 OUTLOOK = replace(outlooks.OUTLOOK, taken_at=AT)

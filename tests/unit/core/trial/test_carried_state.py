@@ -44,9 +44,9 @@ from tests.unit.core.trial.samples import (
 )
 from trialboot.core.record import parse_record, to_json_value
 from trialboot.core.timestamp import add_seconds
-from trialboot.core.trial.doubt import second_trial_at
 from trialboot.core.trial.events import FALLBACK, Blessed, GoesAlone, RolledBack
-from trialboot.core.trial.machine import step
+from trialboot.core.trial.machine.doubt import second_trial_at
+from trialboot.core.trial.machine.step import step
 from trialboot.core.trial.outlook import make_booted_event
 from trialboot.core.trial.state import (
     Decision,

@@ -24,7 +24,7 @@ from trialboot.core.record import to_json_value
 from trialboot.core.trial.actions import BootOnce, Reboot
 from trialboot.core.trial.events import Blessed, Retried, SnapshotTaken
 from trialboot.core.trial.policy import Policy
-from trialboot.core.trial.reboot import why_change_held_back
+from trialboot.core.trial.queries.next_reboot import why_change_held_back
 from trialboot.core.verify.verdict import Verdict, make_check
 from trialboot.core.words import Control, Outcome, Phase
 from trialboot.features.history.rules.boots import last_sound_boot_start_time

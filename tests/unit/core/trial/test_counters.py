@@ -19,8 +19,8 @@ from tests.unit.core.trial.samples import (
     booted,
     judged,
 )
-from trialboot.core.trial.counters import counter_to_increment
-from trialboot.core.trial.machine import step
+from trialboot.core.trial.machine.step import step
+from trialboot.core.trial.queries.counters import counter_to_increment
 from trialboot.core.trial.state import Decision
 
 

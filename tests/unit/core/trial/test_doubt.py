@@ -45,7 +45,6 @@ from trialboot.core.protection import Protection
 from trialboot.core.record import to_json_value
 from trialboot.core.timestamp import add_seconds
 from trialboot.core.trial.boot_end import BootEnd, Ending
-from trialboot.core.trial.doubt import first_doubt, open_doubts, second_trial_at
 from trialboot.core.trial.events import (
     FALLBACK,
     Blessed,
@@ -55,9 +54,10 @@ from trialboot.core.trial.events import (
     RolledBack,
     SnapshotTaken,
 )
-from trialboot.core.trial.machine import step
+from trialboot.core.trial.machine.doubt import first_doubt, open_doubts, second_trial_at
+from trialboot.core.trial.machine.step import step
 from trialboot.core.trial.outlook import make_booted_event
-from trialboot.core.trial.reboot import why_change_held_back
+from trialboot.core.trial.queries.next_reboot import why_change_held_back
 from trialboot.core.trial.state import Decision, Trial
 from trialboot.core.trial.values import Hold
 from trialboot.core.words import Level, Phase

@@ -4,8 +4,8 @@ from dataclasses import replace
 
 import pytest
 
-from trialboot.core.trial.downtime import Absence, update_downtime
 from trialboot.core.trial.node import DesiredState
+from trialboot.core.trial.queries.downtime import Absence, update_downtime
 
 LEFT = "2026-12-22T12:00:00Z"
 AHEAD = DesiredState(

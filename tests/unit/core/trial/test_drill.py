@@ -32,19 +32,19 @@ from trialboot.core.facts import BootId, EntryId, Unknown
 from trialboot.core.kernel import Kernel
 from trialboot.core.loaders.menu import BOOT_WORD, KNOWN_GOOD, SYSTEMD_BOOT, Menu
 from trialboot.core.safety import hardware_watchdog_obstacles
-from trialboot.core.trial.drill import Order
-from trialboot.core.trial.drill_boot import (
+from trialboot.core.trial.events import Booted, DrillCalledOff, DrillWanted, Event, RolledBack
+from trialboot.core.trial.execution.drill_boot import (
     DrillBootFacts,
     ResetFacts,
     drill_recovery_obstacles,
     why_failure_must_not_be_injected,
 )
-from trialboot.core.trial.events import Booted, DrillCalledOff, DrillWanted, Event, RolledBack
-from trialboot.core.trial.loader_release import without_completed_actions
-from trialboot.core.trial.machine import step
-from trialboot.core.trial.may_reboot import reboot_obstacles
+from trialboot.core.trial.execution.loader_release import without_completed_actions
+from trialboot.core.trial.machine.drill import Order
+from trialboot.core.trial.machine.requests import why_request_refused
+from trialboot.core.trial.machine.step import step
 from trialboot.core.trial.policy import Policy
-from trialboot.core.trial.requests import why_request_refused
+from trialboot.core.trial.queries.may_reboot import reboot_obstacles
 from trialboot.core.trial.state import Decision, Trial
 from trialboot.core.trial.values import Choice, Drill, Failure, Hold
 from trialboot.core.words import Phase

@@ -39,7 +39,7 @@ from trialboot.core.trial.actions import (
     Unpin,
 )
 from trialboot.core.trial.events import DrillCalledOff
-from trialboot.core.trial.execution import (
+from trialboot.core.trial.execution.order import (
     Batch,
     event_if_it_preempts_decision,
     is_vault_failure,
@@ -49,7 +49,7 @@ from trialboot.core.trial.execution import (
     next_action_batch,
     skip_failed_action_if_allowed,
 )
-from trialboot.core.trial.node_updates import make_node_update_action
+from trialboot.core.trial.machine.node_updates import make_node_update_action
 from trialboot.core.trial.state import Decision
 from trialboot.core.trial.values import Drill, Failure
 

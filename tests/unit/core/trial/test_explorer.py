@@ -20,7 +20,8 @@ from tests.unit.core.trial.world import Family
 from trialboot.cluster import cordon
 from trialboot.core.gate import armed, turn
 from trialboot.core.record import parse_record, to_json_value
-from trialboot.core.trial import (
+from trialboot.core.trial.actions import SecureRollback
+from trialboot.core.trial.machine import (
     arming,
     booting,
     doubt,
@@ -28,12 +29,11 @@ from trialboot.core.trial import (
     ending,
     guard,
     loader_plan,
-    machine,
-    marks,
     probation,
     retry_after_cni_change,
+    step,
 )
-from trialboot.core.trial.actions import SecureRollback
+from trialboot.core.trial.queries import marks
 from trialboot.core.trial.state import Decision
 
 pytestmark = pytest.mark.deep
@@ -79,7 +79,7 @@ def test_no_fault_sequence_with_bad_firmware_violates_an_invariant() -> None:
 
 NEAR: Final = 4
 LAW: Final = (
-    machine,
+    step,
     booting,
     arming,
     doubt,
@@ -147,7 +147,7 @@ WRONG: Final = {
             f"loader_plan.why_one_shot_is_wrong: {CONDEMNED_ONCE} -> False"
         ),
         "a default that somebody else set is left alone": (
-            "machine._on_known_good_damaged: not policy.armed or good is None or (not "
+            "step._on_known_good_damaged: not policy.armed or good is None or (not "
             "event.why) -> True"
         ),
         "a change is armed over somebody's one-shot": (
@@ -405,7 +405,7 @@ def _unsecured(right: Callable[..., Decision]) -> Callable[..., Decision]:
 def test_explorer_catches_rollback_that_does_not_verify_the_known_good(
     monkeypatch: pytest.MonkeyPatch,
 ) -> None:
-    monkeypatch.setattr(machine, "with_loader_actions", _unsecured(machine.with_loader_actions))
+    monkeypatch.setattr(step, "with_loader_actions", _unsecured(step.with_loader_actions))
     assert any(law.startswith("unbootable:") for law in _broken())
 
 

@@ -7,7 +7,7 @@ from tests.unit.core.trial.flat import flat_replace
 from tests.unit.core.verify.samples import boot_set
 from trialboot.core.facts import BootId, EntryId, Unknown
 from trialboot.core.trial.events import Booted
-from trialboot.core.trial.machine import step
+from trialboot.core.trial.machine.step import step
 from trialboot.core.trial.policy import Policy
 from trialboot.core.trial.state import Trial
 from trialboot.core.trial.values import Choice

@@ -23,11 +23,12 @@ from tests.unit.core.trial.probations import (
 )
 from tests.unit.core.trial.samples import condemned, todo_of, with_other_firmware
 from trialboot.core.facts import Unknown
-from trialboot.core.trial import events, loader_release
+from trialboot.core.trial import events
 from trialboot.core.trial.actions import BootOnce, ForgetOnce, PinKnownGood, Repair
 from trialboot.core.trial.boot_end import Ending
-from trialboot.core.trial.guard import updated_snapshot_if_guard_ended
-from trialboot.core.trial.machine import step
+from trialboot.core.trial.execution import loader_release
+from trialboot.core.trial.machine.guard import updated_snapshot_if_guard_ended
+from trialboot.core.trial.machine.step import step
 from trialboot.core.trial.policy import Policy
 from trialboot.core.trial.state import Decision, desired_loader, one_shot_for_probation
 from trialboot.core.trial.values import Hold, Pinned, Started, Steady
@@ -101,7 +102,7 @@ def test_failed_pin_for_a_drill_takes_no_blessing_back(trial):
 
 
 def test_blessing_starts_probation_unless_probation_is_disabled() -> None:
-    trial = flat_trial(phase=Phase.TRIAL, boot=BOOT, running=NEW, candidate=NEW, pinned=True)
+    trial = flat_trial(phase=Phase.TRIAL, boot=BOOT, running=NEW, candidate=NEW)
     sound = events.Judgement(
         boot=BOOT, at=AT, verdict=Verdict(outcome=Outcome.SOUND, reasons=("fine",))
     )

@@ -4,7 +4,7 @@ from typing import Final
 
 import pytest
 
-from trialboot.core.trial.hold_expiry import (
+from trialboot.core.trial.machine.hold_expiry import (
     LOOK_AGAIN,
     end_hold_if_expired,
     is_hold_expired,

@@ -2,7 +2,7 @@
 
 import pytest
 
-from trialboot.core.trial.inhibitors import PATIENCE, ShutdownLock, why_reboot_inhibited
+from trialboot.core.trial.execution.inhibitors import PATIENCE, ShutdownLock, why_reboot_inhibited
 
 
 def lock(who: str, uid: int = 0) -> ShutdownLock:

@@ -22,7 +22,7 @@ from tests.unit.core.trial.samples import (
     judged,
 )
 from trialboot.core.facts import Unknown
-from trialboot.core.trial.judging import (
+from trialboot.core.trial.execution.judging import (
     SHORTEST_PAUSE,
     is_nothing_new,
     is_running_boot_set_known,

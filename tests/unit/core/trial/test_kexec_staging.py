@@ -10,7 +10,7 @@ from tests.unit.core.trial.stalled_trial import GOOD, MENU, NEW, OTHER, TRIAL
 from trialboot.core.facts import EntryId, Unknown
 from trialboot.core.loaders.menu import KEXEC, OWN_BLOCK, Carrier
 from trialboot.core.timestamp import NEVER
-from trialboot.core.trial.kexec_staging import KexecFacts, select_kexec_entry
+from trialboot.core.trial.execution.kexec_staging import KexecFacts, select_kexec_entry
 from trialboot.core.trial.values import Choice, Probation
 from trialboot.core.words import Phase
 

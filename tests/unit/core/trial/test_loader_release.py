@@ -7,8 +7,11 @@ import pytest
 from tests.unit.core.trial.flat import flat_replace
 from tests.unit.core.trial.samples import ARMED, AT, GOOD, HELD, OBSERVE, STEADY, TOO_LONG, seen
 from trialboot.core.trial.actions import Discard, Unpin, UpdateNode
-from trialboot.core.trial.loader_release import on_unpin_failed, without_completed_actions
-from trialboot.core.trial.machine import step
+from trialboot.core.trial.execution.loader_release import (
+    on_unpin_failed,
+    without_completed_actions,
+)
+from trialboot.core.trial.machine.step import step
 from trialboot.core.trial.state import Decision, Trial
 from trialboot.core.trial.values import Drill, Failure
 

@@ -75,7 +75,7 @@ from trialboot.core.trial.events import (
     Judgement,
     KeepFailed,
 )
-from trialboot.core.trial.machine import LEGAL, IllegalMoveError, step
+from trialboot.core.trial.machine.step import LEGAL, IllegalMoveError, step
 from trialboot.core.trial.node import DesiredState
 from trialboot.core.trial.policy import Policy
 from trialboot.core.trial.state import Decision, Trial
@@ -878,7 +878,7 @@ def test_timeline_is_reset_on_arming_and_limited_in_length() -> None:
 
 
 def test_illegal_phase_transition_raises(monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr("trialboot.core.trial.machine.LEGAL", {})
+    monkeypatch.setattr("trialboot.core.trial.machine.step.LEGAL", {})
     with pytest.raises(IllegalMoveError, match=r"^steady to armed$"):
         step(STEADY, seen(NEW), ARMED)
 

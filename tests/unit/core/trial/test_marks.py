@@ -14,7 +14,7 @@ from trialboot.core.loaders.menu import (
     Menu,
     MenuEntry,
 )
-from trialboot.core.trial.marks import (
+from trialboot.core.trial.queries.marks import (
     Foretold,
     Mark,
     count_missed_default_boots,

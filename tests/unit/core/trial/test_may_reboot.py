@@ -11,8 +11,8 @@ from tests.unit.core.trial.samples import GOOD, LACKING, NEW, REFUSED, SOUND, ST
 from trialboot.core.facts import Unknown
 from trialboot.core.nextboot.change import Change
 from trialboot.core.packages.transaction import Condition, HalfDone
-from trialboot.core.trial.may_reboot import reboot_obstacles
 from trialboot.core.trial.outlook import Outlook
+from trialboot.core.trial.queries.may_reboot import reboot_obstacles
 from trialboot.core.trial.state import Trial
 from trialboot.core.trial.values import Hold
 from trialboot.core.words import KNOWN_GOOD, NOT_LOOKED_AT, Area, Outcome, Phase, Risk

@@ -16,7 +16,7 @@ from trialboot.core.trial.actions import (
     SecureRollback,
     Unpin,
 )
-from trialboot.core.trial.mode import (
+from trialboot.core.trial.execution.mode import (
     RebootGate,
     decide_whether_to_reboot,
     is_config_error_fatal,

@@ -4,13 +4,13 @@ from dataclasses import replace
 
 import pytest
 
+from trialboot.core.trial.machine.node_updates import NODE_STATES
 from trialboot.core.trial.node import (
     TRIAL_BEGINS,
     DesiredState,
     cordon_start_time,
     merge_with_previous_desired_state,
 )
-from trialboot.core.trial.node_updates import NODE_STATES
 
 CORDON = DesiredState(
     cordoned=True, reason="TrialFailed", message="m", condition="False", boot="a", at="10:00"

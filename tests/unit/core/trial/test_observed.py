@@ -31,8 +31,7 @@ from tests.unit.core.trial.samples import (
 )
 from trialboot.core.trial.boot_end import Ending
 from trialboot.core.trial.events import Booted, Event, Judgement
-from trialboot.core.trial.machine import step
-from trialboot.core.trial.observed import (
+from trialboot.core.trial.execution.observed import (
     MAX_BOOTS,
     Observed,
     ObservedBoot,
@@ -41,6 +40,7 @@ from trialboot.core.trial.observed import (
     observe_boot,
     observe_verdict,
 )
+from trialboot.core.trial.machine.step import step
 from trialboot.core.trial.state import Trial
 from trialboot.core.words import Phase
 

@@ -19,7 +19,6 @@ from tests.unit.core.verify.samples import boot_set
 from trialboot.core.errors import LoaderError, VaultError
 from trialboot.core.facts import Unknown
 from trialboot.core.loaders.menu import CANDIDATE, MenuEntry
-from trialboot.core.trial import pinning
 from trialboot.core.trial.actions import (
     BootOnce,
     Discard,
@@ -30,6 +29,7 @@ from trialboot.core.trial.actions import (
     SecureRollback,
     Unpin,
 )
+from trialboot.core.trial.execution import pinning
 from trialboot.core.trial.failed_firmware import Substitution
 from trialboot.core.trial.outlook import Outlook
 from trialboot.core.trial.state import Decision, Trial

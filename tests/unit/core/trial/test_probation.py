@@ -31,9 +31,9 @@ from trialboot.core.timestamp import Timestamp, add_seconds
 from trialboot.core.trial import events
 from trialboot.core.trial.actions import UpdateNode
 from trialboot.core.trial.boot_end import BootEnd, Ending
-from trialboot.core.trial.machine import step
-from trialboot.core.trial.probation import why_crashes_block_fleet
-from trialboot.core.trial.reboot import why_change_held_back
+from trialboot.core.trial.machine.probation import why_crashes_block_fleet
+from trialboot.core.trial.machine.step import step
+from trialboot.core.trial.queries.next_reboot import why_change_held_back
 from trialboot.core.trial.state import Trial
 from trialboot.core.words import Phase
 

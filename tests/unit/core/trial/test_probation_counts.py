@@ -26,8 +26,8 @@ from trialboot.core.timestamp import add_seconds
 from trialboot.core.trial.actions import UpdateNode
 from trialboot.core.trial.boot_end import Ending
 from trialboot.core.trial.events import Booted, Retried
-from trialboot.core.trial.machine import step
-from trialboot.core.trial.probation import why_crashes_block_fleet
+from trialboot.core.trial.machine.probation import why_crashes_block_fleet
+from trialboot.core.trial.machine.step import step
 from trialboot.core.trial.state import Decision
 from trialboot.core.trial.values import Armed, LostOneShots, Started
 from trialboot.core.words import Phase
@@ -56,7 +56,8 @@ def node_updates(decision):
 def test_crash_of_a_boot_without_daemon_counts_by_kernel_unless_it_was_a_trial(
     phase, ran, crashes
 ):
-    trial = flat_replace(BLESSED, phase=phase, candidate=with_other_firmware(NEW))
+    candidate = None if phase is Phase.STEADY else with_other_firmware(NEW)
+    trial = flat_replace(BLESSED, phase=phase, candidate=candidate)
     early = replace(old_panic(AT, ran.boot_set.release), found_in=f"{BOOT}+")
     assert after(trial, Ending.ORDERLY, past=(early,)).probation.crashes == crashes
 

@@ -22,7 +22,10 @@ from tests.unit.core.trial.samples import (
 )
 from trialboot.core.facts import Unknown
 from trialboot.core.nextboot.change import Kind
-from trialboot.core.trial.reboot import why_change_held_back, will_next_boot_set_differ
+from trialboot.core.trial.queries.next_reboot import (
+    why_change_held_back,
+    will_next_boot_set_differ,
+)
 from trialboot.core.trial.state import Trial
 from trialboot.core.trial.values import Choice, Hold
 from trialboot.core.words import KNOWN_GOOD, Area

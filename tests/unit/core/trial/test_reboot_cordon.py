@@ -8,9 +8,12 @@ from tests.unit.core.trial import samples as trials
 from tests.unit.core.trial.flat import flat_replace
 from tests.unit.features.notify.rules.verdicts import SOUND, WORSE
 from trialboot.core.facts import BootId
-from trialboot.core.trial.machine import step
+from trialboot.core.trial.execution.reboot_cordon import (
+    desired_state_after_boot,
+    desired_state_before_trial,
+)
+from trialboot.core.trial.machine.step import step
 from trialboot.core.trial.node import DesiredState, merge_with_previous_desired_state
-from trialboot.core.trial.reboot_cordon import desired_state_after_boot, desired_state_before_trial
 from trialboot.core.trial.values import Condemned
 from trialboot.core.words import Phase
 

@@ -24,10 +24,13 @@ from tests.unit.core.trial.probations import (
 from tests.unit.core.trial.samples import condemned, todo_of
 from trialboot.core.facts import Unknown
 from trialboot.core.trial.boot_end import Ending
-from trialboot.core.trial.machine import step
+from trialboot.core.trial.machine.probation import why_cannot_recall_now
+from trialboot.core.trial.machine.step import step
 from trialboot.core.trial.outlook import Outlook
-from trialboot.core.trial.probation import why_cannot_recall_now
-from trialboot.core.trial.reboot import why_change_held_back, will_next_boot_set_differ
+from trialboot.core.trial.queries.next_reboot import (
+    why_change_held_back,
+    will_next_boot_set_differ,
+)
 from trialboot.core.trial.state import Decision, Trial, desired_loader
 from trialboot.core.trial.values import Pinned, Steady
 from trialboot.core.words import Phase

@@ -19,7 +19,7 @@ from tests.unit.core.trial.stalled_trial import GOOD, MENU, OLD, TRIAL
 from trialboot.core.facts import Unknown
 from trialboot.core.loaders.menu import KNOWN_GOOD
 from trialboot.core.trial.actions import BootOnce, ForgetOnce, Repair
-from trialboot.core.trial.removal import (
+from trialboot.core.trial.execution.removal import (
     decision_for_reinstall,
     is_foreign_one_shot,
     may_have_pinned_known_good,
@@ -68,7 +68,7 @@ def test_reinstall_repairs_the_default_before_other_actions(trial):
         None,
         UNREAD,
         Decision(trial=flat_trial(known_good=GOOD)),
-        Decision(trial=flat_trial(pinned=True)),
+        Decision(trial=flat_trial()),
         Decision(trial=STEADY, todo=(Repair(GOOD),)),
     ],
 )

@@ -37,8 +37,8 @@ from trialboot.core.trial.events import (
     Released,
     RolledBack,
 )
-from trialboot.core.trial.machine import step
-from trialboot.core.trial.requests import why_request_refused
+from trialboot.core.trial.machine.requests import why_request_refused
+from trialboot.core.trial.machine.step import step
 from trialboot.core.trial.state import Trial, is_exempt_from_permission
 from trialboot.core.trial.values import Choice, Hold
 from trialboot.core.words import Phase

@@ -25,7 +25,7 @@ from tests.unit.core.trial.samples import (
     todo_of,
 )
 from trialboot.core.trial.events import CniProgramsAccepted
-from trialboot.core.trial.machine import step
+from trialboot.core.trial.machine.step import step
 from trialboot.core.trial.policy import Policy
 from trialboot.core.trial.state import Trial
 from trialboot.core.trial.values import MAX_CNI_RETRIES, Choice

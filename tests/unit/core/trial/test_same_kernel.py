@@ -28,8 +28,11 @@ from tests.unit.core.trial.samples import (
 )
 from trialboot.core.trial.actions import BootOnce, Keep, PinKnownGood
 from trialboot.core.trial.events import Recalled
-from trialboot.core.trial.machine import step
-from trialboot.core.trial.reboot import why_change_held_back, will_next_boot_set_differ
+from trialboot.core.trial.machine.step import step
+from trialboot.core.trial.queries.next_reboot import (
+    why_change_held_back,
+    will_next_boot_set_differ,
+)
 from trialboot.core.trial.values import (
     Armed,
     Drill,

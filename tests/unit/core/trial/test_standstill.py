@@ -11,7 +11,7 @@ from tests.unit.core.verify.samples import boot_set
 from trialboot.core.facts import BootId, EntryId, Unknown
 from trialboot.core.kernel import Kernel
 from trialboot.core.loaders.menu import KNOWN_GOOD, SYSTEMD_BOOT
-from trialboot.core.trial.standstill import StuckBootFacts, why_no_reboot_after_stall
+from trialboot.core.trial.execution.standstill import StuckBootFacts, why_no_reboot_after_stall
 from trialboot.core.trial.values import Choice
 from trialboot.core.words import Phase
 

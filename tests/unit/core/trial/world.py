@@ -5,7 +5,7 @@ whatever then happens. The vault refuses a boot set whose files are gone, may re
 for want of room or as damaged, and drops what the trial no longer names. A boot's id is "now"
 while it runs and "before" afterwards, so that the model has finitely many states.
 
-What the shell does about a full disk is decided by `core.trial.execution`.
+What the shell does about a full disk is decided by `core.trial.execution.order`.
 Accidents come in families, so that each can be followed far: an ordinary life, a disk that
 fills up, a loader that takes no writes, a vault that is damaged, somebody else at the loader.
 """
@@ -23,8 +23,8 @@ from trialboot.core.language import Word
 from trialboot.core.trial.actions import Action, ForgetOnce, Reboot, Unpin, UpdateNode
 from trialboot.core.trial.boot_end import BootEnd
 from trialboot.core.trial.events import BootPartitionFull, Damaged, Event, GoesAlone
-from trialboot.core.trial.loader_release import without_completed_actions
-from trialboot.core.trial.machine import step
+from trialboot.core.trial.execution.loader_release import without_completed_actions
+from trialboot.core.trial.machine.step import step
 from trialboot.core.trial.node import DesiredState
 from trialboot.core.trial.policy import Policy
 from trialboot.core.trial.state import Decision

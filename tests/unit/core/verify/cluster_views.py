@@ -2,7 +2,13 @@
 
 from dataclasses import replace
 
-from trialboot.core.verify.cluster_view import Backend, ClusterView, NodePod, PodContainer, Service
+from trialboot.core.verify.sample.cluster_view import (
+    Backend,
+    ClusterView,
+    NodePod,
+    PodContainer,
+    Service,
+)
 
 DNS = Service(address="10.96.0.10", port=53, backends=(Backend(address="10.244.2.5", node="b"),))
 

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from trialboot.core.verify.host_facts import (
+from trialboot.core.verify.sample.host_facts import (
     BootMount,
     BusDevice,
     HostState,

@@ -5,7 +5,7 @@ from dataclasses import replace
 from tests.unit.core.verify.nodes import (
     Node,
 )
-from trialboot.core.verify.contract import Amendments
+from trialboot.core.verify.learned.contract import Amendments
 
 ETH0_GONE = (
     "link eth0 (device) is gone or has no carrier",

@@ -22,8 +22,8 @@ from tests.unit.core.verify.samples import (
     rule,
 )
 from trialboot.core.facts import Unknown
-from trialboot.core.verify.cluster_view import ClusterView
-from trialboot.core.verify.facts import (
+from trialboot.core.verify.sample.cluster_view import ClusterView
+from trialboot.core.verify.sample.facts import (
     Address,
     Agent,
     Attachment,
@@ -41,7 +41,7 @@ from trialboot.core.verify.facts import (
     Unit,
     UnitState,
 )
-from trialboot.core.verify.host_facts import HostState
+from trialboot.core.verify.sample.host_facts import HostState
 from trialboot.core.verify.verdict import Check
 
 BOOT = 3

@@ -8,7 +8,7 @@ import json
 from pathlib import Path
 
 from trialboot.core.record import parse_record
-from trialboot.core.verify.facts import Cni, Network
+from trialboot.core.verify.sample.facts import Cni, Network
 
 FOLDER = Path(__file__).parent / "recordings"
 

@@ -5,8 +5,8 @@ from typing import Any
 
 from trialboot.core.boot_set import BootSet
 from trialboot.core.facts import Unknown
-from trialboot.core.verify.contract import Contract, learn_contract
-from trialboot.core.verify.facts import (
+from trialboot.core.verify.learned.contract import Contract, learn_contract
+from trialboot.core.verify.sample.facts import (
     Attachment,
     Cni,
     Link,

@@ -14,8 +14,8 @@ from trialboot.core.verify.checks import (
     compare_with_contract,
     find_missing_network_modules,
 )
-from trialboot.core.verify.cni import SPLAT
-from trialboot.core.verify.contract import (
+from trialboot.core.verify.judging import Sample, VerdictTimeLimits, judge_samples
+from trialboot.core.verify.learned.contract import (
     NO_AMENDMENTS,
     Amendments,
     Contract,
@@ -25,19 +25,19 @@ from trialboot.core.verify.contract import (
     renew_contract,
     with_non_network_promises,
 )
-from trialboot.core.verify.facts import Observation
-from trialboot.core.verify.judging import Sample, VerdictTimeLimits, judge_samples
-from trialboot.core.verify.reach import (
+from trialboot.core.verify.network.reach import (
     check_api_server,
     excuse_control_plane_outage,
     mark_if_cause_may_be_external,
 )
-from trialboot.core.verify.running import (
+from trialboot.core.verify.network.running import (
     check_cni_agents,
     check_processes_running,
     check_units_running,
     find_refusals_of_missing_programs,
 )
+from trialboot.core.verify.sample.cni import SPLAT
+from trialboot.core.verify.sample.facts import Observation
 from trialboot.core.verify.verdict import Check, Verdict
 from trialboot.core.words import Outcome
 

@@ -12,7 +12,7 @@ from trialboot.core.verify.losses import (
     has_acceptance_ended,
     uncovered_subjects,
 )
-from trialboot.core.verify.pings import without_ping_groups
+from trialboot.core.verify.network.pings import without_ping_groups
 
 AT, LATER = "2026-01-01T00:00:00Z", "2026-01-08T00:00:00Z"
 LINK, ROUTE = ("link: eth1",) * 2, ("route: 10.7.0.0/24 dev eth1 table 254",) * 2

@@ -23,7 +23,7 @@ from tests.unit.core.verify.nodes import (
 from tests.unit.core.verify.samples import INET, INET6
 from tests.unit.core.verify.stories import promise
 from trialboot.core.facts import Unknown
-from trialboot.core.verify.contract import (
+from trialboot.core.verify.learned.contract import (
     FORMAT,
     Amendments,
     CniPromise,
@@ -38,10 +38,16 @@ from trialboot.core.verify.contract import (
     parse_promise_line,
     renew_contract,
 )
-from trialboot.core.verify.facts import Cni
-from trialboot.core.verify.network_summary import summarize_network
-from trialboot.core.verify.promises import NodeLink, NodeRoute, Promise, PromisedSysctl, Role
-from trialboot.core.verify.sysctls import learn_sysctl_promises, rename_sysctl_interface
+from trialboot.core.verify.learned.network_summary import summarize_network
+from trialboot.core.verify.learned.promises import (
+    NodeLink,
+    NodeRoute,
+    Promise,
+    PromisedSysctl,
+    Role,
+)
+from trialboot.core.verify.learned.sysctls import learn_sysctl_promises, rename_sysctl_interface
+from trialboot.core.verify.sample.facts import Cni
 
 # --- what is learned --------------------------------------------------------------------------
 

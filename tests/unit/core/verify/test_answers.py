@@ -6,14 +6,14 @@ from tests.unit.core.verify.samples import ETH0, NETWORK, contract
 from trialboot.core.facts import BootId
 from trialboot.core.verify.check_name import CheckName, describe_check
 from trialboot.core.verify.checks import build_network_checks
-from trialboot.core.verify.comparison import build_comparison_context
-from trialboot.core.verify.facts import Gateway, Network, Sysctl, empty_if_unknown
 from trialboot.core.verify.judging import (
     Sample,
     VerdictTimeLimits,
     judge_samples,
     mark_untested_checks,
 )
+from trialboot.core.verify.network.comparison import build_comparison_context
+from trialboot.core.verify.sample.facts import Gateway, Network, Sysctl, empty_if_unknown
 from trialboot.core.verify.verdict import (
     Check,
     CheckAnswer,

@@ -15,8 +15,8 @@ import pytest
 from tests.unit.core.verify.nodes import ALL, Node
 from tests.unit.core.verify.stories import SOUND, same, told
 from trialboot.core.facts import Unknown
-from trialboot.core.verify.cni import classify_pod_link
-from trialboot.core.verify.facts import Link
+from trialboot.core.verify.sample.cni import classify_pod_link
+from trialboot.core.verify.sample.facts import Link
 
 BOOTS = 300
 PARTS = ("links", "attachments", "routes", "rules", "neighbours", "tunnels", "sysctls")

@@ -4,7 +4,7 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
-from trialboot.core.verify.cni import (
+from trialboot.core.verify.sample.cni import (
     AGENTS,
     KERNEL_KEEPS,
     PROFILES,

@@ -10,15 +10,6 @@ from tests.unit.core.verify.samples import link, observation, route
 from tests.unit.core.verify.stories import promise
 from trialboot.core.facts import ApiServer, Unknown
 from trialboot.core.verify.checks import compare_with_contract
-from trialboot.core.verify.comparison import build_comparison_context
-from trialboot.core.verify.contract import (
-    NO_AMENDMENTS,
-    Amendments,
-    CniPromise,
-    iter_promises,
-    with_non_network_promises,
-)
-from trialboot.core.verify.facts import Rule, Unit, UnitState
 from trialboot.core.verify.judging import (
     Sample,
     VerdictTimeLimits,
@@ -26,16 +17,25 @@ from trialboot.core.verify.judging import (
     judge_samples,
     judge_shared_fault,
 )
-from trialboot.core.verify.old_faults import find_bearable_faults, leave_out
-from trialboot.core.verify.pings import OTHER_NODES, Group, subjects_for_ping_groups
-from trialboot.core.verify.promises import NodeLink, PolicyEnforcer
-from trialboot.core.verify.proof import TARGETS
-from trialboot.core.verify.reach import (
+from trialboot.core.verify.learned.contract import (
+    NO_AMENDMENTS,
+    Amendments,
+    CniPromise,
+    iter_promises,
+    with_non_network_promises,
+)
+from trialboot.core.verify.learned.promises import NodeLink, PolicyEnforcer
+from trialboot.core.verify.network.active_proof import TARGETS
+from trialboot.core.verify.network.comparison import build_comparison_context
+from trialboot.core.verify.network.pings import OTHER_NODES, Group, subjects_for_ping_groups
+from trialboot.core.verify.network.reach import (
     excuse_control_plane_outage,
     mark_if_cause_may_be_external,
     mark_ping_loss_as_clear_failure,
 )
-from trialboot.core.verify.running import check_cni_agents, check_units_running
+from trialboot.core.verify.network.running import check_cni_agents, check_units_running
+from trialboot.core.verify.old_faults import find_bearable_faults, leave_out
+from trialboot.core.verify.sample.facts import Rule, Unit, UnitState
 from trialboot.core.verify.verdict import Check, CheckAnswer, Verdict
 from trialboot.core.words import Outcome
 

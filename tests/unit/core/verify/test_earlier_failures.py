@@ -24,14 +24,14 @@ from tests.unit.core.verify.samples import (
 )
 from trialboot.core.facts import Unknown
 from trialboot.core.verify.checks import compare_with_contract
-from trialboot.core.verify.contract import NO_AMENDMENTS, Amendments
 from trialboot.core.verify.earlier_failures import (
     BrokenPromise,
     broken_promises_at_last_verdict,
     mark_undecided_if_failed_earlier,
 )
-from trialboot.core.verify.facts import Agent, Cni, Gateway, Network, Sysctl
 from trialboot.core.verify.judging import Sample, VerdictTimeLimits, judge_samples
+from trialboot.core.verify.learned.contract import NO_AMENDMENTS, Amendments
+from trialboot.core.verify.sample.facts import Agent, Cni, Gateway, Network, Sysctl
 from trialboot.core.verify.verdict import MAX_REASONS, Check, CheckAnswer, Verdict
 from trialboot.core.words import Outcome
 

@@ -13,9 +13,10 @@ from trialboot.core.facts import Unknown
 from trialboot.core.record import to_json_value
 from trialboot.core.verify.check_name import CheckName
 from trialboot.core.verify.checks import compare_with_contract
-from trialboot.core.verify.cluster_checks import mark_pods_and_resources_as_awaited
-from trialboot.core.verify.comparison import build_comparison_context
-from trialboot.core.verify.contract import (
+from trialboot.core.verify.cluster.cluster_checks import mark_pods_and_resources_as_awaited
+from trialboot.core.verify.extras import describe_losses
+from trialboot.core.verify.judging import Sample, judge_samples
+from trialboot.core.verify.learned.contract import (
     NO_AMENDMENTS,
     Amendments,
     contract_lines_with_subjects,
@@ -23,13 +24,12 @@ from trialboot.core.verify.contract import (
     line_matches_any_pattern,
     with_non_network_promises,
 )
-from trialboot.core.verify.extras import describe_losses
-from trialboot.core.verify.facts import Address, Cni, Services
-from trialboot.core.verify.host_facts import BusDevice, HostState
-from trialboot.core.verify.judging import Sample, judge_samples
+from trialboot.core.verify.learned.promises import NOT_LEARNED
+from trialboot.core.verify.network.comparison import build_comparison_context
+from trialboot.core.verify.network.reach import mark_ping_loss_as_clear_failure
 from trialboot.core.verify.old_faults import find_bearable_faults
-from trialboot.core.verify.promises import NOT_LEARNED
-from trialboot.core.verify.reach import mark_ping_loss_as_clear_failure
+from trialboot.core.verify.sample.facts import Address, Cni, Services
+from trialboot.core.verify.sample.host_facts import BusDevice, HostState
 from trialboot.core.verify.verdict import (
     Check,
     Finding,

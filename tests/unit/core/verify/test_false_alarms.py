@@ -63,9 +63,16 @@ from tests.unit.core.verify.stories import (
     worse,
 )
 from trialboot.core.facts import Unknown
-from trialboot.core.verify.comparison import SPARE
-from trialboot.core.verify.contract import Amendments
-from trialboot.core.verify.facts import Attachment, Neighbour, Process, Sysctl, Unit, UnitState
+from trialboot.core.verify.learned.contract import Amendments
+from trialboot.core.verify.network.comparison import SPARE
+from trialboot.core.verify.sample.facts import (
+    Attachment,
+    Neighbour,
+    Process,
+    Sysctl,
+    Unit,
+    UnitState,
+)
 
 NO_LXC = "no pod interface lxc* now, 3 before"
 BARE_LXC = "eBPF cil_from_container is on {} of {} pod interfaces lxc* ingress, was on 3 of 3"

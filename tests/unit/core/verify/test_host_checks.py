@@ -21,15 +21,15 @@ from tests.unit.core.verify.host_states import (
 )
 from tests.unit.core.verify.samples import contract
 from trialboot.core.facts import Unknown
-from trialboot.core.verify.contract import Amendments, Contract, apply_amendments
-from trialboot.core.verify.host_checks import build_host_checks
-from trialboot.core.verify.host_facts import HostState
-from trialboot.core.verify.host_promises import (
+from trialboot.core.verify.host.host_checks import build_host_checks
+from trialboot.core.verify.learned.contract import Amendments, Contract, apply_amendments
+from trialboot.core.verify.learned.host_promises import (
     learn_device_promises,
     learn_kernel_health_promises,
     learn_mount_promises,
     learn_raid_promises,
 )
+from trialboot.core.verify.sample.host_facts import HostState
 from trialboot.core.verify.verdict import Check, CheckAnswer
 
 EMPTY = contract()

@@ -22,13 +22,13 @@ from tests.unit.core.verify.host_states import (
 )
 from trialboot.core.facts import Unknown
 from trialboot.core.record import parse_record, to_json_value
-from trialboot.core.verify.host_facts import BusDevice, HostState, MountedFileSystem
-from trialboot.core.verify.host_promises import (
+from trialboot.core.verify.learned.host_promises import (
     learn_device_promises,
     learn_kernel_health_promises,
     learn_mount_promises,
     learn_raid_promises,
 )
+from trialboot.core.verify.sample.host_facts import BusDevice, HostState, MountedFileSystem
 
 Derive = Callable[[HostState], Any]
 ALL: tuple[Derive, ...] = (

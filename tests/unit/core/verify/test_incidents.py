@@ -29,11 +29,11 @@ from tests.unit.core.verify.stories import Story, expected, same, told, worse
 from trialboot.core.facts import BootId, EntryId
 from trialboot.core.trial.actions import Reboot, UpdateNode
 from trialboot.core.trial.events import Booted
-from trialboot.core.trial.machine import step
+from trialboot.core.trial.machine.step import step
 from trialboot.core.trial.policy import Policy
 from trialboot.core.trial.state import Decision
 from trialboot.core.trial.values import Choice
-from trialboot.core.verify.proof import Proof, Reach, check_active_proof
+from trialboot.core.verify.network.active_proof import Proof, Reach, check_active_proof
 from trialboot.core.words import Phase
 
 TOO_LARGE = 'level=fatal msg="BPF program is too large. Processed 1000001 insn"'

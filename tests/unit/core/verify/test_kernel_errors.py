@@ -9,10 +9,6 @@ from tests.unit.core.verify.nodes import FLANNEL, agent, cni
 from trialboot.core.cause import sort_cause_first
 from trialboot.core.facts import BootId, Unknown
 from trialboot.core.verify.check_name import CheckName
-from trialboot.core.verify.contract import CniPromise, Contract
-from trialboot.core.verify.facts import Observation
-from trialboot.core.verify.host_facts import BusDevice, HostState
-from trialboot.core.verify.host_promises import DeviceDriver
 from trialboot.core.verify.judging import Sample, VerdictTimeLimits, judge_samples
 from trialboot.core.verify.kernel_errors import (
     MAX_ERRORS,
@@ -20,7 +16,11 @@ from trialboot.core.verify.kernel_errors import (
     explain_verdict,
     limit_errors,
 )
-from trialboot.core.verify.promises import NodeLink
+from trialboot.core.verify.learned.contract import CniPromise, Contract
+from trialboot.core.verify.learned.host_promises import DeviceDriver
+from trialboot.core.verify.learned.promises import NodeLink
+from trialboot.core.verify.sample.facts import Observation
+from trialboot.core.verify.sample.host_facts import BusDevice, HostState
 from trialboot.core.verify.verdict import Finding, Verdict, make_check
 from trialboot.core.words import Outcome
 

@@ -8,14 +8,14 @@ import pytest
 from tests.unit.core.verify.nodes import CALICO, CILIUM, agent, cni
 from tests.unit.core.verify.stories import promise
 from trialboot.core.facts import Unknown
-from trialboot.core.verify.contract import Contract
-from trialboot.core.verify.facts import Cni, CniConfiguration
+from trialboot.core.verify.learned.contract import Contract
 from trialboot.core.verify.learning import (
     explain_why_no_contract_learned,
     has_pod_network,
     is_cni_replaced,
     why_trial_awaits_contract,
 )
+from trialboot.core.verify.sample.facts import Cni, CniConfiguration
 from trialboot.core.verify.unlearned import Unlearned
 from trialboot.core.words import WAITS_FOR_CONTRACT
 

@@ -14,7 +14,7 @@ import pytest
 from tests.unit.core.verify.nodes import ALL, PARTS, Node, words_of
 from tests.unit.core.verify.stories import SOUND, same, told
 from trialboot.core.facts import Unknown
-from trialboot.core.verify.facts import Attachment, Gateway, Link, Route, Rule, Sysctl
+from trialboot.core.verify.sample.facts import Attachment, Gateway, Link, Route, Rule, Sysctl
 
 CHANGES: dict[type, dict[str, dict[str, Any]]] = {
     Link: {

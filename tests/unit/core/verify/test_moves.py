@@ -41,9 +41,9 @@ from tests.unit.core.verify.nodes import (
 from tests.unit.core.verify.samples import KERNEL
 from tests.unit.core.verify.stories import Story, expected, promise, same, told, unsure, worse
 from trialboot.core.verify.checks import build_network_checks
-from trialboot.core.verify.comparison import build_comparison_context
-from trialboot.core.verify.facts import Address, Link
-from trialboot.core.verify.promises import NodeLink
+from trialboot.core.verify.learned.promises import NodeLink
+from trialboot.core.verify.network.comparison import build_comparison_context
+from trialboot.core.verify.sample.facts import Address, Link
 from trialboot.core.verify.verdict import CheckAnswer
 from trialboot.core.words import Outcome
 

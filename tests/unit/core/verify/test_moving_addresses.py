@@ -8,7 +8,7 @@ import pytest
 from tests.unit.core.verify.nodes import FLANNEL, Node
 from tests.unit.core.verify.samples import INET6, KERNEL, link, route
 from tests.unit.core.verify.stories import SOUND, WORSE, Story, told
-from trialboot.core.verify.facts import Address, Route
+from trialboot.core.verify.sample.facts import Address, Route
 from trialboot.core.words import Outcome
 
 

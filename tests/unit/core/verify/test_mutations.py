@@ -35,28 +35,27 @@ from tests.unit.core.verify import (
     test_work,
 )
 from tests.unit.core.verify.samples import NETDEV, NETWORK, contract, without
-from trialboot.core.verify import (
-    checks,
-    cluster_checks,
+from trialboot.core.verify import checks, old_faults, verdict
+from trialboot.core.verify.cluster import cluster_checks, usual_work
+from trialboot.core.verify.host import host_checks
+from trialboot.core.verify.learned import (
     cluster_promises,
+    host_promises,
+    network_summary,
+    promises,
+    route_summary,
+    sysctls,
+)
+from trialboot.core.verify.learned import contract as contracts
+from trialboot.core.verify.network import (
     comparison,
     datapath,
-    host_checks,
-    host_promises,
     network_policy,
-    network_summary,
-    old_faults,
-    promises,
     reach,
-    route_summary,
     routing,
     running,
-    sysctls,
-    usual_work,
-    verdict,
 )
-from trialboot.core.verify import contract as contracts
-from trialboot.core.verify.comparison import build_comparison_context
+from trialboot.core.verify.network.comparison import build_comparison_context
 from trialboot.core.verify.verdict import CheckAnswer
 
 pytestmark = pytest.mark.deep

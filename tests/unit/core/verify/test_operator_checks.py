@@ -5,7 +5,7 @@ from hypothesis import given
 from hypothesis import strategies as st
 
 from trialboot.core.facts import Unknown
-from trialboot.core.verify.operator_checks import (
+from trialboot.core.verify.host.operator_checks import (
     CheckLevel,
     OperatorCheck,
     combine_operator_checks,

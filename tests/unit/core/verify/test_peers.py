@@ -7,8 +7,7 @@ import pytest
 from tests.unit.core.verify.recorded import recorded
 from tests.unit.core.verify.samples import link, route
 from trialboot.core.facts import Unknown
-from trialboot.core.verify.facts import Address, Network, Route, empty_if_unknown
-from trialboot.core.verify.peers import (
+from trialboot.core.verify.network.peers import (
     default_gateways,
     is_pingable_address,
     own_addresses_in_pod_network,
@@ -16,6 +15,7 @@ from trialboot.core.verify.peers import (
     remote_tunnel_addresses,
     route_mtu_for_address,
 )
+from trialboot.core.verify.sample.facts import Address, Network, Route, empty_if_unknown
 
 FLANNEL = Network(
     links=(link("eth0"), link("flannel.1", "vxlan"), link("cilium_host", "veth")),

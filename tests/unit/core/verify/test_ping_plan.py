@@ -8,10 +8,9 @@ import pytest
 from tests.unit.core.verify.recorded import recorded
 from tests.unit.core.verify.samples import route
 from trialboot.core.facts import Unknown
-from trialboot.core.verify.cluster_view import Backend, ClusterView, NodePod, Service
-from trialboot.core.verify.facts import Address, empty_if_unknown
-from trialboot.core.verify.peers import Peer
-from trialboot.core.verify.ping_plan import (
+from trialboot.core.verify.network.active_proof import Means, Way
+from trialboot.core.verify.network.peers import Peer
+from trialboot.core.verify.network.ping_plan import (
     MAX_MEMBERS,
     LocalPod,
     LocalTopology,
@@ -23,7 +22,7 @@ from trialboot.core.verify.ping_plan import (
     plan_pings,
     plan_queries_from_pods,
 )
-from trialboot.core.verify.pings import (
+from trialboot.core.verify.network.pings import (
     OTHER_NODES,
     Group,
     Ping,
@@ -31,11 +30,12 @@ from trialboot.core.verify.pings import (
     judge_pings,
     update_ping_baseline,
 )
-from trialboot.core.verify.proof import Means, Way
-from trialboot.core.verify.untried_pings import (
+from trialboot.core.verify.network.untried_pings import (
     describe_untried_ping_groups,
     is_waiting_for_dns_pods,
 )
+from trialboot.core.verify.sample.cluster_view import Backend, ClusterView, NodePod, Service
+from trialboot.core.verify.sample.facts import Address, empty_if_unknown
 
 HERE, THERE = Backend(address="10.244.8.5", node="n1"), Backend(address="10.244.50.5", node="n2")
 API = Service(address="10.96.0.1", port=443, backends=(Backend(address="10.0.0.2"),))

@@ -6,19 +6,19 @@ from random import Random
 import pytest
 
 from trialboot.core.facts import Unknown
-from trialboot.core.verify.pings import (
+from trialboot.core.verify.network.active_proof import (
+    Proof,
+    Reach,
+    check_active_proof,
+    update_reachability_baseline,
+)
+from trialboot.core.verify.network.pings import (
     Group,
     Ping,
     contract_lines_for_ping_baseline,
     is_ping_failure_possibly_external,
     judge_pings,
     update_ping_baseline,
-)
-from trialboot.core.verify.proof import (
-    Proof,
-    Reach,
-    check_active_proof,
-    update_reachability_baseline,
 )
 from trialboot.core.verify.verdict import CheckAnswer
 

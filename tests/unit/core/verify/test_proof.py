@@ -7,8 +7,7 @@ from hypothesis import given
 from hypothesis import strategies as st
 
 from trialboot.core.facts import Unknown
-from trialboot.core.verify.pings import Group, Ping
-from trialboot.core.verify.proof import (
+from trialboot.core.verify.network.active_proof import (
     TARGETS,
     Means,
     Proof,
@@ -21,6 +20,7 @@ from trialboot.core.verify.proof import (
     parse_target,
     update_reachability_baseline,
 )
+from trialboot.core.verify.network.pings import Group, Ping
 from trialboot.core.verify.verdict import Check, CheckAnswer
 
 TCP, PING, GATEWAY, SERVICE = Means.TCP, Means.PING, Means.GATEWAY, Means.SERVICE

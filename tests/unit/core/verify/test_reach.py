@@ -31,16 +31,16 @@ from tests.unit.core.verify.nodes import (
 from tests.unit.core.verify.samples import NETWORK, contract, observation
 from tests.unit.core.verify.stories import Story, expected, same, told, unsure, worse
 from trialboot.core.facts import ApiServer, Unknown
-from trialboot.core.verify.facts import Gateway, Unit, UnitState
-from trialboot.core.verify.host_promises import HostMount
-from trialboot.core.verify.pings import Group, Ping, update_ping_baseline
-from trialboot.core.verify.proof import Proof, judge_each_traffic_kind
-from trialboot.core.verify.reach import (
+from trialboot.core.verify.learned.host_promises import HostMount
+from trialboot.core.verify.network.active_proof import Proof, judge_each_traffic_kind
+from trialboot.core.verify.network.pings import Group, Ping, update_ping_baseline
+from trialboot.core.verify.network.reach import (
     check_api_server,
     excuse_control_plane_outage,
     mark_if_cause_may_be_external,
     mark_ping_loss_as_clear_failure,
 )
+from trialboot.core.verify.sample.facts import Gateway, Unit, UnitState
 from trialboot.core.verify.verdict import Check, CheckAnswer, Verdict
 from trialboot.core.words import Outcome
 

@@ -4,7 +4,7 @@ import pytest
 
 from tests.unit.core.verify.nodes import Node, as_recorded
 from tests.unit.core.verify.stories import SOUND, WORSE, same, told, worse
-from trialboot.core.verify.peers import remote_tunnel_addresses
+from trialboot.core.verify.network.peers import remote_tunnel_addresses
 
 VXLAN, HOST_GW = as_recorded("flannel-vxlan"), as_recorded("flannel-host-gw")
 AWS, CALICO = as_recorded("aws"), as_recorded("calico")

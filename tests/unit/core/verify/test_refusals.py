@@ -2,7 +2,7 @@
 
 import pytest
 
-from trialboot.core.verify.refusals import (
+from trialboot.core.verify.sample.refusals import (
     RefusalStreak,
     extract_refusal_quote,
     find_refusal_streaks,

@@ -38,11 +38,11 @@ from tests.unit.core.verify.samples import DHCP, INET6, KERNEL, route
 from tests.unit.core.verify.stories import SOUND, Story, expected, promise, same, told, worse
 from trialboot.core.record import parse_record, to_json_value
 from trialboot.core.verify.checks import build_network_checks
-from trialboot.core.verify.comparison import build_comparison_context
-from trialboot.core.verify.contract import Contract
-from trialboot.core.verify.facts import Address
-from trialboot.core.verify.promises import OWN_PODS
-from trialboot.core.verify.route_summary import is_in_local_pod_cidr
+from trialboot.core.verify.learned.contract import Contract
+from trialboot.core.verify.learned.promises import OWN_PODS
+from trialboot.core.verify.learned.route_summary import is_in_local_pod_cidr
+from trialboot.core.verify.network.comparison import build_comparison_context
+from trialboot.core.verify.sample.facts import Address
 from trialboot.core.verify.verdict import CheckAnswer
 
 OWN_GONE = "route to this node's own pods dev cilium_host table 254 is gone"

@@ -5,19 +5,8 @@ from dataclasses import replace
 import pytest
 
 from trialboot.core.facts import Unknown
-from trialboot.core.verify.cni import DECISIVE, REFUSAL
-from trialboot.core.verify.contract import CniPromise, current_cni_promise
-from trialboot.core.verify.facts import (
-    Agent,
-    Cni,
-    CniConfiguration,
-    Process,
-    Unit,
-    UnitState,
-    empty_if_unknown,
-)
-from trialboot.core.verify.refusals import find_refusal_streaks
-from trialboot.core.verify.running import (
+from trialboot.core.verify.learned.contract import CniPromise, current_cni_promise
+from trialboot.core.verify.network.running import (
     check_agents_without_contract,
     check_cni_agents,
     check_processes_running,
@@ -26,6 +15,17 @@ from trialboot.core.verify.running import (
     find_unreported_refusals,
     is_unit_unhealthy,
 )
+from trialboot.core.verify.sample.cni import DECISIVE, REFUSAL
+from trialboot.core.verify.sample.facts import (
+    Agent,
+    Cni,
+    CniConfiguration,
+    Process,
+    Unit,
+    UnitState,
+    empty_if_unknown,
+)
+from trialboot.core.verify.sample.refusals import find_refusal_streaks
 from trialboot.core.verify.verdict import Check, CheckAnswer
 
 # --- services ---------------------------------------------------------------------------------

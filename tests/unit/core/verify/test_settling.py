@@ -12,7 +12,7 @@ from tests.unit.core.verify.nodes import ALL, CILIUM, Node
 from tests.unit.core.verify.stories import SOUND, Story, checks_of, promise
 from trialboot.core.facts import Unknown
 from trialboot.core.verify.judging import STANDING, Sample, VerdictTimeLimits, judge_samples
-from trialboot.core.verify.running import STEADY_SECONDS
+from trialboot.core.verify.network.running import STEADY_SECONDS
 from trialboot.core.verify.verdict import Verdict
 
 PATIENCE = VerdictTimeLimits()

@@ -22,22 +22,22 @@ from tests.unit.core.verify.nodes import CILIUM, Node
 from tests.unit.core.verify.stories import Story, expected, promise, same, told, unsure, worse
 from trialboot.core.facts import Unknown
 from trialboot.core.timestamp import Timestamp, add_seconds
-from trialboot.core.verify.cluster_checks import (
+from trialboot.core.verify.cluster.cluster_checks import (
     build_cluster_checks,
     is_cluster_view_refresh_due,
     mark_pods_and_resources_as_awaited,
     update_left_to_soak,
 )
-from trialboot.core.verify.cluster_promises import Workload
-from trialboot.core.verify.cluster_view import ClusterView, NodePod, PodContainer
-from trialboot.core.verify.contract import (
+from trialboot.core.verify.cluster.usual_work import Application, UsualWork, learn_usual_work
+from trialboot.core.verify.learned.cluster_promises import Workload
+from trialboot.core.verify.learned.contract import (
     Amendments,
     contract_lines_with_subjects,
     with_non_network_promises,
 )
-from trialboot.core.verify.facts import Observation
-from trialboot.core.verify.host_facts import HostState
-from trialboot.core.verify.usual_work import Application, UsualWork, learn_usual_work
+from trialboot.core.verify.sample.cluster_view import ClusterView, NodePod, PodContainer
+from trialboot.core.verify.sample.facts import Observation
+from trialboot.core.verify.sample.host_facts import HostState
 from trialboot.core.verify.verdict import Check, CheckAnswer
 
 CSI, ETCD, APP = pod("csi"), pod("etcd", "static", in_host_network=True), pod("app", "")

@@ -19,8 +19,8 @@ from trialboot.cli.replay import replay_command
 from trialboot.cli.report import report_command
 from trialboot.config import parse_config
 from trialboot.core.errors import ConfigError, HostError
-from trialboot.core.verify.contract import Amendments
-from trialboot.core.verify.pings import Group, subjects_for_ping_groups
+from trialboot.core.verify.learned.contract import Amendments
+from trialboot.core.verify.network.pings import Group, subjects_for_ping_groups
 from trialboot.features.bundle.bundle_file import MAX_UNPACKED_BYTES, pack_bundle, unpack_bundle
 from trialboot.features.bundle.kept_verdicts import FOLDER
 from trialboot.features.bundle.replay import replay_bundle

@@ -17,7 +17,7 @@ from trialboot.core.errors import HostError
 from trialboot.core.facts import Unknown
 from trialboot.core.gate.board import Asked, Membership, Waiting
 from trialboot.core.timestamp import NEVER
-from trialboot.core.trial.downtime import Absence
+from trialboot.core.trial.queries.downtime import Absence
 from trialboot.core.trial.state import Decision
 from trialboot.core.trial.values import Hold
 from trialboot.core.words import Answer, Phase, Said

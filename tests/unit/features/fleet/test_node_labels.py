@@ -10,7 +10,7 @@ from tests.fakes.folder import folder_host, write
 from tests.unit.core.trial.flat import flat_replace
 from tests.unit.features.fleet.rules.nodes import BLESSED, RECOVERED, WAITING
 from trialboot.core.errors import ClusterAwayError
-from trialboot.core.trial.node_updates import make_node_update_action
+from trialboot.core.trial.machine.node_updates import make_node_update_action
 from trialboot.core.trial.state import Decision, Trial
 from trialboot.features.fleet.rules.summary import RETRY, SUMMARY, parse_summary
 from trialboot.host.door import Host

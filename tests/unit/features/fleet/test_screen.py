@@ -27,9 +27,8 @@ NOT_KNOWN = "NOT KNOWN: the board has not been read since this boot or this chan
 
 
 def lines(phase: Phase = Phase.ARMED, **view: Any) -> list[str]:
-    return render_blocks(
-        render_fleet_screen(state(trial(phase, candidate=NEW), **view), "4 minutes"), Style()
-    )
+    made = trial(phase, candidate=None if phase is Phase.STEADY else NEW)
+    return render_blocks(render_fleet_screen(state(made, **view), "4 minutes"), Style())
 
 
 def reports(screen: list[str]) -> list[str]:

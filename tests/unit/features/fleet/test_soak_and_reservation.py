@@ -19,8 +19,8 @@ from trialboot.core.errors import ClusterAwayError
 from trialboot.core.gate.board import Asked, Membership
 from trialboot.core.gate.entries import Entry, Soaking
 from trialboot.core.trial.state import Decision, Trial
-from trialboot.core.verify.cluster_promises import Resource
-from trialboot.core.verify.contract import Contract
+from trialboot.core.verify.learned.cluster_promises import Resource
+from trialboot.core.verify.learned.contract import Contract
 from trialboot.core.words import Answer, Said
 from trialboot.features.fleet.rules.messages import parse_board, serialize_entry
 from trialboot.features.fleet.rules.quorum import new_quorum_turn

@@ -9,8 +9,8 @@ import pytest
 from tests.fakes.folder import folder_host, write
 from tests.unit.core.trial.incident import BACK_BOOT, GOOD_BOOT, OUTLOOK, TRIAL, incident
 from tests.unit.core.trial.samples import ARMED, BLESSING, ON_TRIAL, UNKEPT
-from trialboot.core.trial.downtime import Absence
-from trialboot.core.trial.machine import step
+from trialboot.core.trial.machine.step import step
+from trialboot.core.trial.queries.downtime import Absence
 from trialboot.core.trial.state import Decision
 from trialboot.daemon.history import HistoryRecorder
 from trialboot.features.history.history_file import HISTORY, read_history

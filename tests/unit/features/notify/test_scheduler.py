@@ -12,7 +12,7 @@ from tests.unit.features.notify.queued import waiting
 from tests.unit.report.states import observed
 from trialboot.core.errors import HostError
 from trialboot.core.trial.actions import Action, PinKnownGood
-from trialboot.core.trial.observed import Observed, Would
+from trialboot.core.trial.execution.observed import Observed, Would
 from trialboot.core.trial.state import Decision, Trial
 from trialboot.core.words import Phase
 from trialboot.daemon.notifications import (

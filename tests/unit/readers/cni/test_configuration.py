@@ -10,7 +10,7 @@ import pytest
 from tests.fakes.folder import write
 from tests.unit.readers.cni.samples import CALICO
 from trialboot.core.facts import Unknown
-from trialboot.core.verify.facts import CniConfiguration
+from trialboot.core.verify.sample.facts import CniConfiguration
 from trialboot.host.door import Host
 from trialboot.readers.cni.configuration import parse_cni_configuration, read_cni_configuration
 

@@ -11,7 +11,7 @@ from typing import Final
 
 from trialboot.core.facts import Unknown
 from trialboot.core.protection import Protection
-from trialboot.core.trial.observed import ObservedBoot, Would
+from trialboot.core.trial.execution.observed import ObservedBoot, Would
 from trialboot.core.words import Level, Outcome
 from trialboot.features.doctor.rules import boot, cluster, crashes, dry_run, host, updates
 from trialboot.features.doctor.rules.facts import DoctorFacts, DoctorRow, Severity

@@ -2,7 +2,7 @@
 
 from trialboot.core.cause import summarize_cause
 from trialboot.core.nextboot.sentence import format_count
-from trialboot.core.trial.observed import Would
+from trialboot.core.trial.execution.observed import Would
 from trialboot.core.words import Outcome
 from trialboot.features.doctor.rules.facts import DoctorFacts, DoctorRow, fine, note, warning
 

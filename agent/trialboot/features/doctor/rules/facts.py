@@ -12,7 +12,7 @@ from trialboot.core.loaders.boot_path import BootOrder, MenuDiversion
 from trialboot.core.loaders.menu import Menu
 from trialboot.core.protection import Protection
 from trialboot.core.timestamp import Timestamp
-from trialboot.core.trial.observed import ObservedBoot
+from trialboot.core.trial.execution.observed import ObservedBoot
 from trialboot.core.verify.verdict import Verdict
 from trialboot.core.words import Level
 

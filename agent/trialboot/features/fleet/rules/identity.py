@@ -16,7 +16,7 @@ from trialboot.core.nextboot.change import Change
 from trialboot.core.nextboot.facts import Driver, Interface
 from trialboot.core.nextboot.firmware_parts import name_changed_microcode, name_used_firmware
 from trialboot.core.nextboot.snapshot import BootDetail
-from trialboot.core.verify.contract import CniPromise, Contract
+from trialboot.core.verify.learned.contract import CniPromise, Contract
 from trialboot.core.words import SHOWN_DIGITS
 from trialboot.features.fleet.rules.messages import json_size, replace_unprintable
 

@@ -19,8 +19,8 @@ from trialboot.core.gate.board import (
 from trialboot.core.gate.entries import ANY, Entry, Proven, Rejected, Soaking, Stalled, Undecided
 from trialboot.core.language import Word
 from trialboot.core.timestamp import NEVER, Timestamp, add_seconds, seconds_between
+from trialboot.core.trial.execution.reboot_cordon import AHEAD, OBSERVING
 from trialboot.core.trial.node import TRIAL_BEGINS
-from trialboot.core.trial.reboot_cordon import AHEAD, OBSERVING
 from trialboot.core.words import Answer, Phase, Said
 from trialboot.features.fleet.rules.budget import OVERDUE, find_nodes_at_risk
 from trialboot.features.fleet.rules.cluster_nodes import ClusterNode

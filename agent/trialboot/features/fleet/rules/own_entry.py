@@ -26,9 +26,9 @@ from trialboot.core.gate.entries import (
 )
 from trialboot.core.nextboot.objection import objection_for_change
 from trialboot.core.timestamp import NEVER, Timestamp
-from trialboot.core.trial.doubt import open_doubts
+from trialboot.core.trial.machine.doubt import open_doubts
+from trialboot.core.trial.machine.probation import why_crashes_block_fleet
 from trialboot.core.trial.outlook import Outlook
-from trialboot.core.trial.probation import why_crashes_block_fleet
 from trialboot.core.trial.state import Trial
 from trialboot.core.words import Outcome, Phase, Said, short_fingerprint
 from trialboot.features.fleet.rules.decision import is_unexpired_reboot_request

@@ -15,8 +15,8 @@ from trialboot.core.gate.armed import candidate_if_armed, has_fleet_answer_for_c
 from trialboot.core.gate.board import Asked, Candidate, Claim, Membership, Rules
 from trialboot.core.gate.entries import Entry, Failed, Proven, Soaking, Trying
 from trialboot.core.timestamp import Timestamp, seconds_between
-from trialboot.core.trial.doubt import first_doubt, open_doubts
-from trialboot.core.trial.probation import why_crashes_block_fleet
+from trialboot.core.trial.machine.doubt import first_doubt, open_doubts
+from trialboot.core.trial.machine.probation import why_crashes_block_fleet
 from trialboot.core.trial.state import Trial, is_known_good
 from trialboot.core.words import Answer, Control, Outcome, Phase, short_fingerprint
 from trialboot.features.fleet.rules.evidence import DAY, is_waiting_for_work

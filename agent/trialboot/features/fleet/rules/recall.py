@@ -20,7 +20,7 @@ from trialboot.core.gate.board import (
 from trialboot.core.gate.entries import RETURN, Entry, Failed, Returned, Returning, Stalled, Trying
 from trialboot.core.timestamp import Timestamp, seconds_between
 from trialboot.core.trial.events import Recalled
-from trialboot.core.trial.probation import why_cannot_recall_now
+from trialboot.core.trial.machine.probation import why_cannot_recall_now
 from trialboot.core.trial.state import Trial
 from trialboot.core.words import Answer, Outcome, Said, short_fingerprint
 from trialboot.features.fleet.rules.evidence import count_distinct_nodes

@@ -13,7 +13,7 @@ from trialboot.core.facts import BootId
 from trialboot.core.gate.armed import candidate_if_armed, time_when_candidate_was_armed
 from trialboot.core.gate.board import Permission
 from trialboot.core.timestamp import NEVER, Timestamp, seconds_between
-from trialboot.core.trial.doubt import first_doubt
+from trialboot.core.trial.machine.doubt import first_doubt
 from trialboot.core.trial.state import Trial
 from trialboot.core.trial.values import Choice
 from trialboot.core.words import IN_VAIN, Answer, Phase

@@ -9,7 +9,7 @@ from typing import Final
 
 from trialboot.core.boot_set import Fingerprint
 from trialboot.core.timestamp import Timestamp
-from trialboot.core.verify.cluster_checks import (
+from trialboot.core.verify.cluster.cluster_checks import (
     NOT_CREATED,
     RUNTIME_REFUSES,
     describe_container_failure,
@@ -17,15 +17,15 @@ from trialboot.core.verify.cluster_checks import (
     pending_containers,
     why_workload_excused,
 )
-from trialboot.core.verify.cluster_promises import Resource, Workload
-from trialboot.core.verify.cluster_view import ClusterView, NodePod
-from trialboot.core.verify.contract import promise_matches_any_pattern
-from trialboot.core.verify.usual_work import (
+from trialboot.core.verify.cluster.usual_work import (
     START_SECONDS,
     Application,
     UsualWork,
     group_applications,
 )
+from trialboot.core.verify.learned.cluster_promises import Resource, Workload
+from trialboot.core.verify.learned.contract import promise_matches_any_pattern
+from trialboot.core.verify.sample.cluster_view import ClusterView, NodePod
 from trialboot.features.fleet.rules.soak import SoakObservation
 
 MIN_APPLICATIONS: Final = 2

@@ -18,8 +18,8 @@ from trialboot.core.gate.entries import (
     Undecided,
 )
 from trialboot.core.timestamp import NEVER, Timestamp, seconds_between
-from trialboot.core.trial.doubt import first_doubt
-from trialboot.core.trial.probation import why_crashes_block_fleet
+from trialboot.core.trial.machine.doubt import first_doubt
+from trialboot.core.trial.machine.probation import why_crashes_block_fleet
 from trialboot.core.trial.state import Trial, summarize_verdict_reasons
 from trialboot.core.trial.values import Condemned
 from trialboot.core.verify.verdict import Verdict

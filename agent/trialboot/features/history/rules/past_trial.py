@@ -9,7 +9,7 @@ from trialboot.core.differences import (
     compare_releases,
 )
 from trialboot.core.timestamp import NEVER, Timestamp
-from trialboot.core.trial.observed import ObservedBoot, Would
+from trialboot.core.trial.execution.observed import ObservedBoot, Would
 from trialboot.core.trial.values import TimelineEntry
 from trialboot.core.verify.verdict import Verdict
 from trialboot.core.words import SAME_FAULT, Outcome

@@ -7,7 +7,7 @@ from trialboot.core.cause import summarize_cause
 from trialboot.core.origin import find_boot_set_origin
 from trialboot.core.packages.transaction import Journal
 from trialboot.core.timestamp import Timestamp
-from trialboot.core.trial.observed import ObservedBoot, Would
+from trialboot.core.trial.execution.observed import ObservedBoot, Would
 from trialboot.core.trial.state import (
     Trial,
     is_known_good,

@@ -7,7 +7,7 @@ from trialboot.core.language import Word
 from trialboot.core.plain_text import escape_to_single_line
 from trialboot.core.timestamp import Timestamp
 from trialboot.core.trial.actions import Keep, PinKnownGood
-from trialboot.core.trial.observed import ObservedBoot
+from trialboot.core.trial.execution.observed import ObservedBoot
 from trialboot.core.trial.state import Decision, Trial
 
 FORMAT: Final = 1

@@ -8,7 +8,7 @@ from trialboot.core.boot_set import Fingerprint
 from trialboot.core.facts import EntryId, Keepers, Package, Unknown
 from trialboot.core.loaders.menu import KNOWN_GOOD, SAVED, Menu, MenuEntry
 from trialboot.core.safety import ENVIRONMENT_BLOCK, SafetyFacts, assess_protection
-from trialboot.core.trial.observed import Would
+from trialboot.core.trial.execution.observed import Would
 from trialboot.features.doctor.rules.facts import (
     AptKernels,
     DiskSpace,

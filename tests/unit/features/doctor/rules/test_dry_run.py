@@ -8,7 +8,7 @@ import pytest
 from tests.unit.features.doctor.rules.hosts import WELL
 from tests.unit.report.states import WORSE, observed
 from trialboot.core.facts import Unknown
-from trialboot.core.trial.observed import Would
+from trialboot.core.trial.execution.observed import Would
 from trialboot.core.words import WAITS_FOR_CONTRACT
 from trialboot.features.doctor.rules.diagnosis import diagnose
 

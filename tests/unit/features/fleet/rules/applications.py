@@ -5,9 +5,9 @@ from dataclasses import replace
 from tests.unit.core.verify.cluster_views import crashing, pod, view
 from tests.unit.features.fleet.rules.samples import at
 from trialboot.core.boot_set import Fingerprint
-from trialboot.core.verify.cluster_promises import Resource, Workload
-from trialboot.core.verify.cluster_view import ClusterView, NodePod
-from trialboot.core.verify.usual_work import learn_usual_work
+from trialboot.core.verify.cluster.usual_work import learn_usual_work
+from trialboot.core.verify.learned.cluster_promises import Resource, Workload
+from trialboot.core.verify.sample.cluster_view import ClusterView, NodePod
 from trialboot.features.fleet.rules.soak import SoakObservation
 from trialboot.features.fleet.rules.soak_checks import SoakBaseline, check_workloads_during_soak
 

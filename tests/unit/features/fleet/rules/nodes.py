@@ -8,7 +8,7 @@ from tests.unit.core.trial.flat import flat_replace
 from tests.unit.features.fleet.rules.samples import NEW, at
 from trialboot.core.gate.board import Claim
 from trialboot.core.trial.events import Recalled
-from trialboot.core.trial.machine import step
+from trialboot.core.trial.machine.step import step
 from trialboot.core.trial.policy import Policy
 from trialboot.core.trial.state import Trial
 from trialboot.core.trial.values import Probation

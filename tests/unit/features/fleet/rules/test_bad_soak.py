@@ -10,7 +10,7 @@ from tests.unit.features.fleet.rules.own_entries import BROKEN, SOUND, TRYING, m
 from tests.unit.features.fleet.rules.samples import NEW, at, board
 from trialboot.core.gate.entries import Stalled
 from trialboot.core.trial.events import SnapshotTaken
-from trialboot.core.trial.machine import step
+from trialboot.core.trial.machine.step import step
 from trialboot.core.words import Said
 from trialboot.features.fleet.rules.decision import decide_permission
 from trialboot.features.fleet.rules.messages import parse_board

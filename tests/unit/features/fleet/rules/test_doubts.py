@@ -14,8 +14,8 @@ from trialboot.core.gate.board import ENOUGH, Candidate, NodeFacts
 from trialboot.core.gate.entries import Entry, Soaking, Trying
 from trialboot.core.trial.state import Trial
 from trialboot.core.trial.values import Comparison, Hold
-from trialboot.core.verify.cluster_checks import find_resource_shortfalls
-from trialboot.core.verify.cluster_promises import Resource
+from trialboot.core.verify.cluster.cluster_checks import find_resource_shortfalls
+from trialboot.core.verify.learned.cluster_promises import Resource
 from trialboot.core.words import Answer, Control, Phase, Said
 from trialboot.features.fleet.rules.decision import decide_permission
 from trialboot.features.fleet.rules.messages import parse_board, serialize_entry

@@ -14,7 +14,7 @@ from trialboot.core.gate.board import Candidate
 from trialboot.core.nextboot.compare import list_boot_changes
 from trialboot.core.nextboot.facts import Interface, ModuleFile
 from trialboot.core.nextboot.snapshot import BootDetail
-from trialboot.core.verify.contract import CniPromise, Contract
+from trialboot.core.verify.learned.contract import CniPromise, Contract
 from trialboot.core.words import Said
 from trialboot.features.fleet.rules.identity import (
     MAX_OF_A_KIND,

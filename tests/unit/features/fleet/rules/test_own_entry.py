@@ -34,7 +34,7 @@ from trialboot.core.facts import BootId, Unknown
 from trialboot.core.gate.board import Board, Candidate, Claim, Gate, Rules
 from trialboot.core.gate.entries import ANY, Entry
 from trialboot.core.trial.events import Retried, RolledBack
-from trialboot.core.trial.machine import step
+from trialboot.core.trial.machine.step import step
 from trialboot.core.trial.outlook import Outlook
 from trialboot.core.trial.state import Trial
 from trialboot.core.words import Answer, Phase, Said, short_fingerprint

@@ -12,7 +12,7 @@ from tests.unit.features.fleet.rules.samples import KERNEL, NEW, altered, at, bo
 from trialboot.core.gate.armed import why_no_permission
 from trialboot.core.gate.board import ENOUGH, Asked, Gate, Membership, Recall, Rules
 from trialboot.core.gate.entries import Entry
-from trialboot.core.trial.may_reboot import reboot_obstacles
+from trialboot.core.trial.queries.may_reboot import reboot_obstacles
 from trialboot.core.trial.state import Trial
 from trialboot.core.words import Answer, Said
 from trialboot.features.fleet.rules.decision import decide_permission

@@ -16,7 +16,7 @@ from tests.unit.features.fleet.rules.applications import (
     seen,
 )
 from tests.unit.features.fleet.rules.samples import at
-from trialboot.core.verify.cluster_view import NodePod, PodContainer
+from trialboot.core.verify.sample.cluster_view import NodePod, PodContainer
 from trialboot.features.fleet.rules.soak import SoakObservation
 from trialboot.features.fleet.rules.soak_checks import check_workloads_during_soak
 

@@ -9,7 +9,7 @@ from tests.unit.features.history.rules.stories import STORIES, played
 from tests.unit.report.states import observed
 from trialboot.core.facts import BootId
 from trialboot.core.trial.events import Judgement
-from trialboot.core.trial.observed import Would
+from trialboot.core.trial.execution.observed import Would
 from trialboot.core.verify.verdict import Verdict
 from trialboot.core.words import Outcome
 from trialboot.features.history.rules.boots import End, PastBoot

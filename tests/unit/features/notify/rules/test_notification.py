@@ -34,7 +34,7 @@ from tests.unit.features.notify.rules.verdicts import SOUND, UNSURE, WORSE
 from trialboot.core.facts import BootId
 from trialboot.core.trial.actions import Keep, PinKnownGood, Reboot
 from trialboot.core.trial.events import FALLBACK, Blessed, RolledBack
-from trialboot.core.trial.machine import step
+from trialboot.core.trial.machine.step import step
 from trialboot.core.trial.state import Decision
 from trialboot.core.trial.values import Drill, Failure
 from trialboot.core.words import Phase

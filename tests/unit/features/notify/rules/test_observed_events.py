@@ -7,7 +7,7 @@ import pytest
 from tests.unit.report.states import AT, NEW, WORSE, condemned, observed, trial
 from trialboot.core.packages.change import PackageChange
 from trialboot.core.packages.transaction import Journal, State, Transaction
-from trialboot.core.trial.observed import Would
+from trialboot.core.trial.execution.observed import Would
 from trialboot.core.trial.state import Trial
 from trialboot.core.words import Phase
 from trialboot.features.notify.rules.events import derive_notifications

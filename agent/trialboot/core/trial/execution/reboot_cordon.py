@@ -1,0 +1,63 @@
+"""Decides the Node object's desired state around a reboot, where no event of the trial sets it.
+
+A desired state belongs to the boot in which it was decided. No other boot delivers it, because it
+may no longer be true.
+"""
+
+from dataclasses import replace
+from typing import Final
+
+from trialboot.core.timestamp import Timestamp
+from trialboot.core.trial.machine.node_updates import make_node_update_action
+from trialboot.core.trial.node import TRIAL_BEGINS, DesiredState
+from trialboot.core.trial.state import Trial, last_failure_reason
+from trialboot.core.trial.values import Choice
+from trialboot.core.words import Phase
+
+AHEAD: Final = "TrialAhead"
+"""The reason of the desired state before a trial."""
+AFTER_BOOT: Final = 1800.0
+"""The uptime, in seconds, within which other tools undo a cordon that they set before the reboot.
+
+During this time a cordoned Node is checked every 45 seconds.
+"""
+OBSERVING: Final = "Observing"
+"""The reason of the desired state of a node that was disarmed."""
+
+
+def desired_state_before_trial(trial: Trial, candidate: Choice, at: Timestamp) -> DesiredState:
+    """Return the desired state for a reboot into the candidate, to keep pods off until proven."""
+    return make_node_update_action(
+        trial, at, AHEAD, f"this reboot tries {candidate.boot_set.release}"
+    ).desired
+
+
+def desired_state_after_boot(
+    trial: Trial, before: DesiredState | None, at: Timestamp
+) -> DesiredState | None:
+    """Return the desired state until this boot has a verdict; None if `before` still applies.
+
+    It is called once the running boot set is known. `before` may belong to another boot, or to a
+    reboot that was called off. A node that never had a desired state does not get one here.
+    """
+    if before is None or (before.boot == trial.boot and before.reason != AHEAD):
+        return None
+    if before.reason == OBSERVING:
+        return replace(before, boot=trial.boot, at=at, notices=())
+    reason, words = _reason_and_message_after_boot(trial)
+    update = make_node_update_action(trial, at, reason, words, cordon=trial.cordon)
+    return replace(update.desired, notices=())  # other Events report what happened
+
+
+def _reason_and_message_after_boot(trial: Trial) -> tuple[str, str]:
+    """Return the reason and the message for a boot about which nothing else is known yet."""
+    release = trial.running.boot_set.release if trial.running else "this boot"
+    match trial.phase:
+        case Phase.TRIAL:
+            return TRIAL_BEGINS, f"{release} is on trial"
+        case Phase.CONDEMNED:
+            return "TrialFailed", last_failure_reason(trial)
+        case Phase.STRANDED:
+            return "Stranded", last_failure_reason(trial)
+        case Phase.STEADY | Phase.ARMED | Phase.RECOVERED:
+            return "Booted", f"{release} has booted, and is not judged yet"

@@ -1,0 +1,1 @@
+"""Answers questions about a trial for commands, screens and metrics; changes nothing."""

@@ -1,0 +1,1 @@
+"""Checks what the API server reports of the node and its pods."""

@@ -1,0 +1,1 @@
+"""Checks the host's devices, mounts and kernel, and judges the operator's checks."""

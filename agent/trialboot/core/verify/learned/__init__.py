@@ -1,0 +1,1 @@
+"""Defines the contract, and learns it from the samples of a sound boot."""

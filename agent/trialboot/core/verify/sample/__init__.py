@@ -1,0 +1,1 @@
+"""Defines what one sample shows of the network, the cluster and the host."""
