@@ -46,18 +46,25 @@ def start_or_restart_trialboot_units(host: Host, verb: str, *units: str) -> None
 
 
 def run_oneshot_service(
-    host: Host, unit: str, limit: float, waiting: Callable[[float], None] = lambda _: None
+    host: Host,
+    unit: str,
+    limit: float,
+    waiting: Callable[[float], None] = lambda _: None,
+    *,
+    has_answered: Callable[[], bool] = lambda: False,
 ) -> str:
     """Start a oneshot service, wait for its end, and return its `Result`, such as `success`.
 
     If it is already running, this waits for that run. Raises `HostError` if systemd refuses, or if
     the service does not end within `limit` seconds; it is then stopped. Meanwhile `waiting` is
-    called with the seconds so far.
+    called with the seconds so far. A service that `has_answered` is a success, and keeps running.
     """
     host.call(*MANAGER, "StartUnit", unit, "replace")
     began = host.monotonic()
     # A oneshot service has a job, with a number above 0, as long as its process runs.
     while read_unit_property(host, unit, "Unit", "Job")[0]:
+        if has_answered():
+            return "success"
         seconds = host.monotonic() - began
         waiting(seconds)
         if seconds > limit:

@@ -1,23 +1,24 @@
 """Polls the API server for a verification, through a service that may use the network."""
 
 from collections.abc import Sequence
+from contextlib import suppress
 from dataclasses import replace
 from math import inf
 from typing import Final
 
-from trialboot.core.errors import TrialbootError
+from trialboot.core.errors import StoreError, TrialbootError
 from trialboot.core.facts import Unknown
 from trialboot.core.verify.cluster.cluster_checks import is_cluster_view_refresh_due
 from trialboot.core.verify.sample.cluster_view import ClusterView
 from trialboot.core.verify.verdict import Check
 from trialboot.host.door import Host
 from trialboot.readers.cni.runs import with_container_age_and_restarts
-from trialboot.verify.cluster_request import VIEW, WORKER, poll_and_store_cluster_view
+from trialboot.verify.cluster_request import MORE_POLLS, VIEW, WORKER, poll_and_store_cluster_view
 from trialboot.verify.sub_workers import run_sub_worker
 from trialboot.verify.work_store import load_known_work
 
 _LIMIT: Final = 65.0
-"""Seconds to wait for the service: a little more than its own limit."""
+"""Seconds to wait for one poll."""
 
 
 class ClusterPoller:
@@ -41,18 +42,26 @@ class ClusterPoller:
             return None
         age = self._host.monotonic() - self._polled_at
         if is_cluster_view_refresh_due(self._view, last, age, on_trial=self._on_trial):
+            if self._on_trial:
+                with suppress(StoreError):  # then the service is started for each poll
+                    MORE_POLLS.save(self._host, value=True)
             self._view, self._polled_at = poll_cluster_view(self._host), self._host.monotonic()
             if self._on_trial and isinstance(self._view, ClusterView):
                 known = load_known_work(self._host)
                 self._view = replace(self._view, left_to_soak=known.left_to_soak)
         return self._view
 
+    def close(self) -> None:
+        """Let the service end, because this verification asks no more."""
+        with suppress(StoreError):  # it also ends by itself
+            MORE_POLLS.remove(self._host)
+
 
 def poll_cluster_view(host: Host) -> ClusterView | Unknown:
     """Return the API server's view of this node, with what this host shows of its containers."""
     try:
         view: ClusterView | Unknown = run_sub_worker(
-            host, WORKER, poll_and_store_cluster_view, VIEW, limit=_LIMIT
+            host, WORKER, poll_and_store_cluster_view, VIEW, limit=_LIMIT, may_stay=True
         )
     except (OSError, TrialbootError) as error:  # somebody other than root runs «trialboot verify»
         return Unknown(f"the API server cannot be asked: {error}")

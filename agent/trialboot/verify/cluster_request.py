@@ -1,6 +1,6 @@
 """Asks the API server for its view of this node.
 
-A trial starts this service for each sample, so it imports neither the checks nor the trial.
+A trial asks with each sample, so the service stays while a trial's verification runs.
 """
 
 from contextlib import suppress
@@ -21,7 +21,22 @@ _VIEW_OR_WHY_NOT: Final[Any] = ClusterView | Unknown
 VIEW: Final[Record[ClusterView | Unknown]] = Record(f"{RUN}/cluster.json", _VIEW_OR_WHY_NOT)
 _SERVICES: Final = Record(f"{RUN}/cluster-services.json", ClusterView)
 """The Services as this boot has last seen them; it saves requests."""
+MORE_POLLS: Final = Record(f"{RUN}/cluster-polls.json", bool)
+"""Exists while a verification will ask again."""
 _SOCKET_SECONDS: Final = 4.0
+_LONGEST_STAY: Final = 110.0
+"""Seconds after which no further poll begins. The unit's time limit has room for a last one."""
+_CHECK_SECONDS: Final = 0.2
+
+
+def serve_polls(host: Host) -> None:
+    """Poll, and again whenever the result is deleted, while more polls are announced."""
+    until = host.monotonic() + _LONGEST_STAY
+    poll_and_store_cluster_view(host)
+    while host.exists(MORE_POLLS) and host.monotonic() < until:
+        if not host.exists(VIEW):
+            poll_and_store_cluster_view(host)
+        host.sleep(_CHECK_SECONDS)
 
 
 def poll_and_store_cluster_view(host: Host) -> None:

@@ -144,6 +144,7 @@ def verify_this_boot(
         last = judge.pending.sample.checks
         trigger_gateway_mac_resolution(seen.network)
         host.sleep(config.verify.interval_seconds)
+    sampler.close()
     is_sound = verdict.outcome is Outcome.SOUND
     kernel = KernelEvidence() if is_sound else read_kernel_evidence(host, baseline.known_contract)
     record(
@@ -186,6 +187,10 @@ class _Sampler:
         self._links |= links
         seen = replace(seen, cni=cni, cluster=view, young=young)
         return complete_reading(host, self._config, self._baseline, seen, at)
+
+    def close(self) -> None:
+        """End the service that has polled the API server for the readings."""
+        self._cluster.close()
 
 
 def complete_reading(

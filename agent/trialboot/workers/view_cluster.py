@@ -8,6 +8,6 @@ from trialboot.workers import service
 if __name__ == "__main__":
     sys.exit(
         service.run_worker_main(
-            cluster_request.WORKER, cluster_request.poll_and_store_cluster_view
+            cluster_request.WORKER, cluster_request.serve_polls
         )
     )

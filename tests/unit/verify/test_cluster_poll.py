@@ -140,6 +140,7 @@ def test_api_outage_fails_trial_only_if_server_was_reachable_before_reboot(
 def test_trial_is_sound_if_api_server_poll_succeeds(host: Host, server: ApiServer) -> None:
     reboot_into(host, server, flat_trial(phase=Phase.TRIAL), AHEAD)
     assert verify(host).outcome is Outcome.SOUND
+    assert not host.exists(cluster_request.MORE_POLLS), "the service would stay for nothing"
 
 
 def test_unreachable_api_server_gives_unknown_result_without_raising(
