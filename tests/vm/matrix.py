@@ -21,6 +21,13 @@ from tests.vm.node import KNOWN_GOOD, REPOSITORY, Node, Say, steady_disk
 from tests.vm.stories import armed_disk, nic_disk
 
 RESULTS = REPOSITORY / "build" / "matrix"
+_BELOW_BOOT = {
+    **{name: ("ext4", "raid1") for name in HOSTS if name.startswith("mdraid")},
+    "rented": ("ext3", "raid1"),
+    "lvm": ("ext4", "lvm"),
+    "btrfs": ("btrfs", "part"),
+}
+"""The file system of /boot and the type of its device, unless it is ext4 on a partition."""
 _START = re.compile(
     r"Linux version (\S+)(?:(?:(?!Linux version ).)*?Command line: ([^\n]*))?", re.DOTALL
 )
@@ -155,6 +162,7 @@ class _Play:
             node.fail(f"kernels started: {seen.starts}")
         if fault.default_lost:  # the daemon puts it back at a look
             node.wait_until(lambda: node.grubenv().get("saved_entry") == KNOWN_GOOD, 120)
+        _assert_layout(node, self._host)
         stories.end_probation(node)
         loaderfiles.assert_default_is_whole(node, self._last)
         pending = loaderfiles.pending(node)
@@ -170,6 +178,15 @@ class _Play:
             assert _is_kept(node), node.command_line()
             node.say("and the blessed one boots, from the known-good entry")
         seen.fine, seen.why = True, ""
+
+
+def _assert_layout(node: Node, host: Host) -> None:
+    """Check that the cell has run on the firmware, loader and disks that its host names."""
+    assert node.exists("/sys/firmware/efi") is (host.firmware == "uefi")
+    assert node.exists("/boot/grub") is (host.loader == "grub")
+    kind, device = node.exec("findmnt -n -o FSTYPE,SOURCE -T /boot").stdout.split()
+    below = node.exec(f"lsblk -n -o TYPE {device.partition('[')[0]}").stdout.strip()
+    assert (kind, below) == _BELOW_BOOT.get(host.name, ("ext4", "part"))
 
 
 def _is_kept(node: Node) -> bool:
@@ -212,11 +229,15 @@ if __name__ == "__main__":
     print(write_table().read_text())
 
 
-EVERYWHERE = ("nothing", "panic-early", "vmlinuz-missing")
+EVERYWHERE = ("nothing", "panic-early")
 """The faults of the hosts other than the base host, which has all but what it is not made for."""
 UNPROTECTED = "unprotected"
 BOOT_FULL = "boot-full-at-arming"
-MORE = {"separate-boot": (BOOT_FULL,)}
+MORE = {
+    "separate-boot": (BOOT_FULL,),
+    **dict.fromkeys(("systemd-boot", "mdraid", "mdraid-uefi", "lvm"), ("vmlinuz-missing",)),
+}
+"""A kernel that the loader cannot load is tried once for each other kind of one-shot."""
 
 
 def _faults_of(host: Host) -> tuple[str, ...]:

@@ -24,6 +24,8 @@ COMPILES = f"OBJECTS={_OBJECTS}"
 """The setting of a CNI that compiles, as Cilium does at each of its starts."""
 KEPT = "/var/lib/trialboot/objects.json"
 """Trialboot's record of the objects that it found."""
+ROLLBACK_SECONDS = 720
+"""Enough for a start, the deadline and a reboot."""
 TOYNIC_FIRMWARE = "/sys/module/toynic/parameters/firmware_loaded"
 
 
@@ -140,7 +142,7 @@ def choose_once(node: Node, release: str) -> None:
 
 def fall_back(node: Node, trial_boot: str) -> None:
     """Wait until the node has gone back by itself."""
-    node.wait_release(node.good, trial_boot, timeout=720)  # a start, the deadline, a reboot
+    node.wait_release(node.good, trial_boot, timeout=ROLLBACK_SECONDS)
     assert "trialboot.boot=" in node.command_line()
     node.say(f"the node has rebooted by itself: {node.good} is up, from the known-good entry")
 

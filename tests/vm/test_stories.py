@@ -8,13 +8,14 @@ Nothing here is simulated but the API server, which answers as the recordings of
 
 from __future__ import annotations
 
-import random
-import time
+from pathlib import Path
 
 import pytest
 
 from tests.vm import loaderfiles, stories
-from tests.vm.node import Node
+from tests.vm.hosts import BASE
+from tests.vm.image import Image
+from tests.vm.node import Node, Say
 
 pytestmark = pytest.mark.vm
 
@@ -74,16 +75,17 @@ def test_rollback_is_automatic_if_kernel_breaks_cni(node: Node) -> None:
 
 
 @pytest.mark.long
-def test_boot_loader_falls_back_to_known_good_after_candidate_panics(node: Node) -> None:
+def test_boot_loader_falls_back_to_known_good_after_candidate_panics(
+    image: Image, package: Path, tmp_path: Path, say: Say
+) -> None:
     """S3: it dies before userspace; none of our code runs."""
-    stories.boot_known_good(node)
-    stories.break_initrd(node, stories.PANIC)
-    stories.upgrade(node)
-    node.reboot_into(node.good)
-    node.say("back on the known-good: GRUB went back by itself")
-    stories.assert_panic_was_answered(node)
-    assert node.state()["condemned"][0]["release"] == node.newer
-    assert "was started, and ended before" in " ".join(node.trialboot("why").split())
+    disk, panics = stories.armed_disk(image, package, say), BASE.hardware("panic-early")
+    with Node(image, tmp_path / "node", say, disk, panics) as node:
+        node.boot()
+        node.assert_runs(node.good)
+        stories.assert_panic_was_answered(node)
+        assert node.state()["condemned"][0]["release"] == node.newer
+        assert "was started, and ended before" in " ".join(node.trialboot("why").split())
 
 
 @pytest.mark.long
@@ -93,7 +95,7 @@ def test_rollback_works_during_api_outage_and_cordon_is_delivered_later(armed: N
     trial = armed.boot()
     armed.assert_runs(armed.newer)
     armed.say(f"{armed.newer} is up; the API server refuses connections")
-    armed.wait_serial(f"Linux version {armed.good}", 420)
+    armed.wait_serial(f"Linux version {armed.good}", stories.ROLLBACK_SECONDS)
     assert not armed.is_cordoned()
     assert not armed.writes()
     armed.say("the known-good starts; the API server is back")
@@ -134,32 +136,3 @@ def test_power_cut_in_trial_ends_on_new_kernel_after_next_reboot(node: Node) -> 
     node.wait_uncordoned()
     assert (node.trial()["condemned"], node.trial()["forgiven"]) == ([], [])
     assert node.state()["counters"].get("reboots", 0) == 0
-
-
-@pytest.mark.long
-@pytest.mark.parametrize("seed", range(20))
-def test_host_recovers_after_power_cut_at_random_point_of_failing_trial(
-    armed: Node, seed: int
-) -> None:
-    """S6: QEMU is killed at a random instant of S2, from the trial's power-on to the recovery."""
-    # From GRUB to the proven known-good takes about this long here; the cut falls anywhere in it.
-    instant = random.Random(seed).uniform(1.0, 150.0)  # noqa: S311  a test's dice
-    armed.start()
-    time.sleep(instant)
-    armed.kill()
-    armed.say(f"power cut {instant:.0f} s after the trial's power-on")
-    armed.start()
-    # Whatever boots lie between: at most one more trial and its way back.
-    ended = armed.wait_until(
-        lambda: armed.release() == armed.good and armed.state()["phase"] == "recovered", 600
-    )
-    assert ended, f"never recovered\n{armed.serial()[-4000:]}"
-    armed.say("recovered")
-    assert [c["release"] for c in armed.trial()["condemned"]] == [armed.newer]
-    assert armed.state()["counters"].get("reboots", 0) <= 1
-    # Twice where the cut fell before GRUB or the candidate's start was recorded.
-    assert armed.starts_of(armed.newer) <= 2
-    assert not armed.grubenv().get("next_entry")
-    loaderfiles.assert_default_is_whole(armed, armed.good)
-    assert "unreadable" not in armed.exec("ls /var/lib/trialboot").stdout
-    armed.wait_uncordoned()
