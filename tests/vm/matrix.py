@@ -235,7 +235,9 @@ UNPROTECTED = "unprotected"
 BOOT_FULL = "boot-full-at-arming"
 MORE = {
     "separate-boot": (BOOT_FULL,),
-    **dict.fromkeys(("systemd-boot", "mdraid", "mdraid-uefi", "lvm"), ("vmlinuz-missing",)),
+    **dict.fromkeys(
+        ("systemd-boot", "mdraid-plain", "mdraid", "lvm", "mdraid-uefi-end"), ("vmlinuz-missing",)
+    ),
 }
 """A kernel that the loader cannot load is tried once for each other kind of one-shot."""
 

@@ -136,7 +136,7 @@ def _has_ended(state: Mapping[str, Any], *, has_told: bool) -> bool:
     """Tell whether a node has a verdict after which it stays up; an unsure one tells nobody."""
     outcome = (state.get("verdict") or {}).get("outcome")
     stays_up = bool(outcome) and state["phase"] in {"steady", "recovered", "stranded"}
-    return outcome == "unsure" or (stays_up and has_told)
+    return (outcome == "unsure" and state["phase"] != "condemned") or (stays_up and has_told)
 
 
 def _has_told(cluster: Cluster, name: str, said_before: Mapping[str, object]) -> bool:
