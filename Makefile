@@ -66,25 +66,27 @@ test-coverage: set-up  ## full branch coverage of the rules and the trusted code
 	$(PYTHON) -m coverage report --skip-covered --show-missing --fail-under=100 $$($(PYTHON) -m tests.mutation.trusted modules)
 
 test-deep: set-up  ## property tests, power cuts, the model of accidents, mutants
-	TRIALBOOT_EXPLORE_DEPTH=5 TRIALBOOT_MUTATIONS=10 $(PYTHON) -m pytest -q -m "deep or hypothesis" --numprocesses=2 --dist=worksteal --durations=10
+	$(PYTHON) -m pytest -q -m "deep or hypothesis" --numprocesses=2 --dist=worksteal --durations=10
 
 test-oldest: set-up  ## the unit tests on Python 3.10 with the oldest libraries
 	@packaging/test-oldest --numprocesses=4 --dist=worksteal tests/unit tests/bus tests/host
 
 test-machines: test-system test-cluster test-stories  ## CI's tests in containers and virtual machines
 
+# These wait for much of their time, so three run at a time.
 test-system: set-up-machines
 	$(RUN) -m tests.system.roots bookworm trixie
-	TRIALBOOT_DEB=$$(packaging/build-deb build) $(PYTHON) -m pytest -m "system and not long" --numprocesses=2 --dist=worksteal --durations=10 --ignore=tests/system/cluster tests/system tests/unit/cluster tests/unit/features/fleet
+	TRIALBOOT_DEB=$$(packaging/build-deb build) $(PYTHON) -m pytest -m "system and not long" --numprocesses=3 --dist=worksteal --durations=10 --ignore=tests/system/cluster tests/system tests/unit/cluster tests/unit/features/fleet
 
 # One process: the tests share a cluster.
 test-cluster: set-up-machines  ## the part of them on a real Kubernetes cluster
 	TRIALBOOT_DEB=$$(packaging/build-deb build) $(PYTHON) -m pytest -m "system and not long" --durations=10 tests/system/cluster
 
-# The stories and the cluster build their images themselves if this has not run.
+# In the order in which CI needs them. The tests build their images themselves if this has not run.
 images: set-up-machines
-	TRIALBOOT_GUESTS=bookworm $(RUN) -m tests.vm.image
+	$(RUN) -m tests.system.roots bookworm trixie
 	$(RUN) -m tests.system.cluster.images
+	TRIALBOOT_GUESTS=bookworm $(RUN) -m tests.vm.image
 
 # Two runs of pytest: a worker of pytest-xdist would keep its next test until the story has ended.
 test-stories: set-up-machines

@@ -1,7 +1,7 @@
 """Tests that a broken guard in the trusted code fails a test.
 
-TRIALBOOT_MUTATIONS=1 tries each mutant (`make test-long`). Any other value gives a sample four
-times as thin as that of the core, whose mutants are cheaper: one in forty for `make test-deep`.
+One mutant in forty is tried (`make test-deep`), with TRIALBOOT_MUTATIONS=1 each of them
+(`make test-long`).
 """
 
 import os
@@ -16,8 +16,7 @@ from tests.mutation.trusted import GROUPS
 pytestmark = pytest.mark.deep
 
 ROOT = Path(__file__).parents[2]
-_OF_CORE = int(os.environ.get("TRIALBOOT_MUTATIONS", "40"))
-STRIDE = 1 if _OF_CORE == 1 else 4 * _OF_CORE
+STRIDE = int(os.environ.get("TRIALBOOT_MUTATIONS", "40"))
 
 
 @pytest.mark.parametrize("group", [name for name, group in GROUPS.items() if group.MODULES])

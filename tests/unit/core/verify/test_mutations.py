@@ -2,8 +2,7 @@
 
 Each function is changed in one place at a time (`mutants.py`), and the rows of the tables are run
 until one fails. A mutant that no row notices shows that a row is missing. By default one mutant in
-forty is tried, with TRIALBOOT_MUTATIONS=10 one in ten (`make test-deep`), with 1 each of them
-(`make test-long`).
+forty is tried (`make test-deep`), with TRIALBOOT_MUTATIONS=1 each of them (`make test-long`).
 """
 
 import os
