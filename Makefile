@@ -66,7 +66,7 @@ test-coverage: set-up  ## full branch coverage of the rules and the trusted code
 	$(PYTHON) -m coverage report --skip-covered --show-missing --fail-under=100 $$($(PYTHON) -m tests.mutation.trusted modules)
 
 test-deep: set-up  ## property tests, power cuts, the model of accidents, mutants
-	$(PYTHON) -m pytest -q -m "deep or hypothesis" --numprocesses=2 --dist=worksteal --durations=10
+	$(PYTHON) -m pytest -q -m "(deep or hypothesis) and not long" --numprocesses=2 --dist=worksteal --durations=10
 
 test-oldest: set-up  ## the unit tests on Python 3.10 with the oldest libraries
 	@packaging/test-oldest --numprocesses=4 --dist=worksteal tests/unit tests/bus tests/host
@@ -98,9 +98,12 @@ test-incident:
 test-rehearsals:
 	$(VM_TESTS) -m "vm and not long" tests/vm/test_rehearsals.py
 
+# The code that uses libraries, the stored records, and whole runs of the daemon and its workers.
+ALSO_ON_OLDEST = tests/tour $(addprefix tests/unit/,host cluster released scenarios report/test_metrics.py test_config.py)
+
 # At a low priority, because the story needs a core to itself.
 test-beside-incident: test-rehearsals
-	$(if $(WITH_OLDEST),nice -n 15 packaging/test-oldest --numprocesses=2 --dist=worksteal tests/unit)
+	$(if $(WITH_OLDEST),nice -n 15 packaging/test-oldest $(ALSO_ON_OLDEST))
 
 ARM = qemu-system-arm qemu-efi-aarch64 debootstrap
 

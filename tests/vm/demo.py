@@ -26,6 +26,7 @@ def main() -> int:
     for left in range(_RERUNS, -1, -1):
         try:
             with prepared() as node:
+                stories.boot_known_good(node)
                 stories.incident(node)
                 loaderfiles.assert_default_is_whole(node, node.good)
         except InfrastructureError as error:  # noqa: PERF203  it seldom begins anew

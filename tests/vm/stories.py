@@ -31,9 +31,8 @@ TOYNIC_FIRMWARE = "/sys/module/toynic/parameters/firmware_loaded"
 
 def incident(node: Node) -> None:
     """The main job: only firmware, thought the administrator; 7.x came along, refused the CNI's
-    programs, and the node went back by itself.
+    programs, and the node went back by itself. It begins on a known-good that runs.
     """
-    boot_known_good(node)
     upgrade(node, candidate(node))
     assert f"{node.good} → {node.newer}" in node.trialboot("next")
     assert node.default_release() == node.good

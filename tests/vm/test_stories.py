@@ -52,8 +52,10 @@ def test_good_upgrade_is_blessed(node: Node) -> None:
     node.say(f"{old} is still bootable")
 
 
-def test_rollback_is_automatic_if_kernel_breaks_cni(node: Node) -> None:
+def test_rollback_is_automatic_if_kernel_breaks_cni(fresh: Node, package: Path) -> None:
     """S2: 7.x refuses the CNI's programs; the node goes back, and does not try 7.x again."""
+    node = fresh
+    node.set_up(package)
     stories.incident(node)
 
     cordons = [r for r in node.writes() if stories.is_cordon(r.body)]
@@ -66,11 +68,6 @@ def test_rollback_is_automatic_if_kernel_breaks_cni(node: Node) -> None:
     assert why[0].startswith(f"RECOVERED: {node.newer} failed at "), why
     assert why[2].split()[0] == "cause", why
     assert "refuse" in why[2], why
-    loaderfiles.assert_default_is_whole(node, node.good)
-
-    node.reboot_into(node.good)
-    node.say("rebooted once more: still the known-good")
-    assert node.wait_judged()["phase"] == "recovered"
     stories.assert_left_once(node)
 
 
@@ -110,6 +107,11 @@ def test_rollback_works_during_api_outage_and_cordon_is_delivered_later(armed: N
     for reason in ("TrialRunning", "TrialFailed", "Recovered"):
         assert len(armed.events(reason)) == 1, reason
     assert len([r for r in armed.writes() if stories.is_cordon(r.body)]) == 1
+
+    armed.reboot_into(armed.good)
+    armed.say("rebooted once more: still the known-good")
+    assert armed.wait_judged()["phase"] == "recovered"
+    stories.assert_left_once(armed)
 
 
 @pytest.mark.long

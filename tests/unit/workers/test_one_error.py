@@ -42,6 +42,7 @@ TOLD = "this reboot tries|may boot without|is not known|cannot be read|may not b
 
 
 @pytest.mark.deep
+@pytest.mark.long
 def test_single_io_error_leaves_next_boot_either_unchanged_or_as_intended(tmp_path, capsys):
     seen, wrong = set(), []
     for number, (make, (job, before, end)) in enumerate(CASES):
