@@ -13,21 +13,25 @@ pytestmark = [pytest.mark.vm, pytest.mark.long]
 
 
 def _reach_start_of_candidate(node: Node) -> None:
+    node.start()
     node.wait_serial(f"Linux version {node.newer}", stories.ROLLBACK_SECONDS)
     assert not node.writes()
 
 
 def _reach_trial(node: Node) -> None:
+    node.boot()
     assert node.wait_until(lambda: node.events("TrialRunning"), stories.ROLLBACK_SECONDS)
     assert not node.events("TrialFailed")
 
 
 def _reach_failure(node: Node) -> None:
+    node.boot()
     assert node.wait_until(lambda: node.events("TrialFailed"), stories.ROLLBACK_SECONDS)
     assert not node.starts_of(node.good)
 
 
 def _reach_start_of_known_good(node: Node) -> None:
+    node.boot()
     node.wait_serial(f"Linux version {node.good}", stories.ROLLBACK_SECONDS)
 
 
@@ -48,7 +52,6 @@ PHASES: dict[str, Callable[[Node], None]] = {
 
 @pytest.mark.parametrize("phase", PHASES)
 def test_host_recovers_after_power_cut_in_failing_trial(armed: Node, phase: str) -> None:
-    armed.start()
     PHASES[phase](armed)
     armed.kill()
     armed.say(f"the power is cut: {phase}")
