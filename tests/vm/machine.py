@@ -91,11 +91,15 @@ class Hardware:
     extras: tuple[Extra, ...] = ()
     card: str = "virtio-net-pci"
     """QEMU's model of the network card."""
+    memory_mib: int | None = None
+    """None: as much as the image's board has."""
 
     def words(self) -> list[str]:
         """QEMU's words for all but the firmware."""
         slots = enumerate(self.extras, _FREE_SLOTS)
         words = [word for slot, extra in slots for word in extra.words(slot)]
+        if self.memory_mib:
+            words += ["-m", str(self.memory_mib)]
         if self.watchdog:
             words += ["-device", "i6300esb", "-action", "watchdog=reset"]
         if self.serial_number:
@@ -108,6 +112,8 @@ class Machine:
 
     poll_seconds = 1.0
     """The pause in a wait. Each question takes a tenth of a second from an emulated guest."""
+    enter: tuple[str, ...] = ()
+    """Words before QEMU's command, to run it in another network namespace."""
 
     def __init__(
         self,
@@ -150,6 +156,7 @@ class Machine:
         if self.running():
             raise InfrastructureError("the machine runs already: power_off() or kill() it first")
         words = [
+            *self.enter,
             *self.image.board(),
             *(_ONE_PROCESSOR if self.image.accelerator() == "tcg" else ()),
             *self._disks(),

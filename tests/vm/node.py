@@ -44,40 +44,15 @@ units = ["testcni.service"]
 Say = Callable[[str], None]
 
 
-class Node(Machine):
-    """One node and its cluster."""
+class Guest(Machine):
+    """A machine with trialboot on it, whatever its cluster is."""
 
-    def __init__(
-        self,
-        image: Image,
-        folder: Path,
-        say: Say,
-        backing: Path | None = None,
-        hardware: Hardware = Hardware(),  # noqa: B008  frozen
-        *,
-        name: str = NODE,
-        api: ApiServer | None = None,
-    ) -> None:
-        """Make a node with a cluster of its own, or in the cluster that ``api`` serves."""
-        folder.mkdir(parents=True, exist_ok=True)
+    def __init__(self, image: Image, folder: Path, say: Say, name: str, **options: Any) -> None:
+        """Make the machine; the options are those of `Machine`."""
+        super().__init__(image, folder, **options)
         self.name, self.say = name, say
         self.good, self.newer = image.kernels[USUAL], image.kernels[NEXT]
         """The release of the first known-good, and the one that refuses the CNI's programs."""
-        self._has_own_api = api is None
-        # The guest's way to the API server is part of QEMU's command line: it listens first.
-        self.api = api or ApiServer(image.pki, log_file=folder / "api.log")
-        if self._has_own_api:
-            self.api.__enter__()
-        self.api.add_node(name)
-        super().__init__(image, folder, backing=backing, api_port=self.api.port, hardware=hardware)
-
-    def __enter__(self) -> Node:  # noqa: PYI034  Self came with Python 3.11
-        return self
-
-    def __exit__(self, *error: object) -> None:
-        super().__exit__(*error)
-        if self._has_own_api:
-            self.api.__exit__(None, None, None)
 
     # --- what the guest says
 
@@ -209,6 +184,71 @@ class Node(Machine):
         except (AgentGone, CommandFailed) as error:
             return f"the guest does not answer: {error}"
 
+    # --- doing
+
+    def apt(self, words: str) -> str:
+        """Run apt-get as an administrator types it, who answers each question with yes."""
+        return self.exec(f"DEBIAN_FRONTEND=noninteractive apt-get -y {words}", timeout=900).stdout
+
+    def install(self, packages: str) -> str:
+        return self.apt(f"install {packages}")
+
+    def install_trialboot(self, package: Path, words: str = "") -> None:
+        self.say("installing the .deb with apt")
+        self.write("/root/trialboot.deb", package.read_bytes())
+        self.install(f"{words} /root/trialboot.deb")
+
+    def arm(self, package: Path) -> None:
+        """Install the package, and have it learn what runs."""
+        self.install_trialboot(package)
+        self.write(CONFIGURATION, CONFIG)
+        self.exec("systemctl restart trialbootd.service")
+
+    def set_up(self, package: Path) -> None:
+        """Install the package, arm it, and wait until the running kernel is known-good."""
+        self.arm(package)
+        self.say("armed; the running kernel has to prove itself first")
+        state = self.wait_state(
+            "the running boot set is the pinned known-good",
+            lambda s: s["pinned"] and s["phase"] == "steady" and not s["cluster"]["waiting"],
+        )
+        self.say(f"known-good: {state['known_good']['release']}")
+
+
+class Node(Guest):
+    """One node and its cluster, which is a fake API server."""
+
+    def __init__(
+        self,
+        image: Image,
+        folder: Path,
+        say: Say,
+        backing: Path | None = None,
+        hardware: Hardware = Hardware(),  # noqa: B008  frozen
+        *,
+        name: str = NODE,
+        api: ApiServer | None = None,
+    ) -> None:
+        """Make a node with a cluster of its own, or in the cluster that ``api`` serves."""
+        folder.mkdir(parents=True, exist_ok=True)
+        self._has_own_api = api is None
+        # The guest's way to the API server is part of QEMU's command line: it listens first.
+        self.api = api or ApiServer(image.pki, log_file=folder / "api.log")
+        if self._has_own_api:
+            self.api.__enter__()
+        self.api.add_node(name)
+        super().__init__(
+            image, folder, say, name, backing=backing, api_port=self.api.port, hardware=hardware
+        )
+
+    def __enter__(self) -> Node:  # noqa: PYI034  Self came with Python 3.11
+        return self
+
+    def __exit__(self, *error: object) -> None:
+        super().__exit__(*error)
+        if self._has_own_api:
+            self.api.__exit__(None, None, None)
+
     # --- what the cluster says
 
     def in_cluster(self) -> Any:
@@ -243,36 +283,6 @@ class Node(Machine):
 
     def wait_uncordoned(self) -> None:
         self.wait_cluster("no cordon", lambda: not self.is_cordoned())
-
-    # --- doing
-
-    def apt(self, words: str) -> str:
-        """Run apt-get as an administrator types it, who answers each question with yes."""
-        return self.exec(f"DEBIAN_FRONTEND=noninteractive apt-get -y {words}", timeout=900).stdout
-
-    def install(self, packages: str) -> str:
-        return self.apt(f"install {packages}")
-
-    def install_trialboot(self, package: Path, words: str = "") -> None:
-        self.say("installing the .deb with apt")
-        self.write("/root/trialboot.deb", package.read_bytes())
-        self.install(f"{words} /root/trialboot.deb")
-
-    def arm(self, package: Path) -> None:
-        """Install the package, and have it learn what runs."""
-        self.install_trialboot(package)
-        self.write(CONFIGURATION, CONFIG)
-        self.exec("systemctl restart trialbootd.service")
-
-    def set_up(self, package: Path) -> None:
-        """Install the package, arm it, and wait until the running kernel is known-good."""
-        self.arm(package)
-        self.say("armed; the running kernel has to prove itself first")
-        state = self.wait_state(
-            "the running boot set is the pinned known-good",
-            lambda s: s["pinned"] and s["phase"] == "steady" and not s["cluster"]["waiting"],
-        )
-        self.say(f"known-good: {state['known_good']['release']}")
 
 
 # --- the package, and the disk that all stories begin with ---------------------------------------

@@ -13,7 +13,7 @@ from tests.bpf import objects
 from tests.vm import hosts, loaderfiles
 from tests.vm.hosts import BASE, Host
 from tests.vm.image import Image
-from tests.vm.node import OWNERSHIP, Node, Say, kept_disk, steady_disk
+from tests.vm.node import OWNERSHIP, Guest, Node, Say, kept_disk, steady_disk
 from tests.vm.releases import NEXT, USUAL
 
 GOOD, BAD = USUAL, NEXT
@@ -68,7 +68,7 @@ def boot_known_good(node: Node) -> str:
     return boot
 
 
-def upgrade(node: Node, packages: str = "") -> None:
+def upgrade(node: Guest, packages: str = "") -> None:
     """Install packages, or 7.x, as an administrator does, and wait until the change is armed."""
     packages = packages or f"linux-image-{node.newer}"
     node.say(f"apt-get install {packages}")
@@ -89,7 +89,7 @@ def write_objects(node: Node, sources: Mapping[str, str]) -> None:
         node.write(f"{_OBJECTS}/{name}", objects.build(source))
 
 
-def reboot_into_trial(node: Node, release: str = "") -> str:
+def reboot_into_trial(node: Guest, release: str = "") -> str:
     """Reboot as an administrator does; this kernel, or 7.x, is on trial. Gives its boot id."""
     node.say("the administrator reboots")
     boot = node.reboot_into(release or node.newer)
@@ -114,7 +114,7 @@ def end_probation(node: Node) -> None:
     node.say("the probation is ended")
 
 
-def wait_accepted(node: Node, release: str = "") -> None:
+def wait_accepted(node: Guest, release: str = "") -> None:
     """Wait until a candidate, 7.x unless another is named, is the known-good on probation."""
     wanted = release or node.newer
     node.wait_state(
