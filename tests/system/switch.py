@@ -41,6 +41,11 @@ class Switch:
         """Do it over there: sockets that are opened stay there."""
         return self._thread.submit(deed).result()
 
+    def add_tap(self, name: str) -> None:
+        """Add a port for a virtual machine, whose QEMU must run behind `enter`."""
+        command.output(*self.enter, "ip", "tuntap", "add", name, "mode", "tap")
+        command.output(*self.enter, "ip", "link", "set", name, "master", _BRIDGE, "up")
+
 
 def _make() -> str:
     if ctypes.CDLL(None, use_errno=True).unshare(_CLONE_NEWNET):

@@ -20,7 +20,7 @@ _PACKAGES: Final = (
     *("containerd", "runc", "containernetworking-plugins", "python3-grpcio", "busybox"),
     "python3-apt",  # for Ansible, which would fetch it
 )
-_FILES: Final = Path(__file__).with_name("root")
+FILES: Final = Path(__file__).with_name("root")
 _CONTRACT_SECONDS: Final = 30.0
 """How long agents must have run before a contract is learned, in place of five minutes."""
 _NOT_ON_OVERLAY: Final = "/var/lib/containerd"
@@ -39,7 +39,7 @@ def template(folder: Path) -> Iterator[Path]:
         shutil.copy(kubeserver.programs() / "kubelet", installed / "usr/bin")
         toys.lay(installed)
         Installed(installed).apt("update")
-        with cluster_node.bootable(installed, folder, _FILES) as place:
+        with cluster_node.bootable(installed, folder, FILES) as place:
             yield place
 
 
@@ -68,28 +68,36 @@ def joined(
     tunnel: bool,
 ) -> Iterator[Node]:
     """Boot a copy of the template as a node of a cluster, named as its folder."""
-    name, number = folder.name, number_of(folder.name)
+    name = folder.name
     with cluster_node.copied(original, folder) as place:
-        server.keys.issue_node(name, name=name)
-        kubelet.install(place, server.keys, server.url, name=name)
-        write(place, "etc/hostname", f"{name}\n")
-        write(place, "etc/default/uplink", f"ADDRESS=10.0.2.{number}\n")
-        peers = " ".join(str(number_of(other)) for other in others)
-        network = f'OWN={number}\nOTHERS="{peers}"\nTUNNEL={"yes" if tunnel else "no"}\n'
-        write(place, "etc/default/pod-network", network)
-        bridge = _bridge(pod_network_of(name), 1450 if tunnel else 1500)
-        write(place, "etc/cni/net.d/10-bridge.conflist", bridge)
+        configure(place, name, server, others=others, tunnel=tunnel)
         (folder / "containerd").mkdir()
         options = (
             f"--bind={folder / 'containerd'}:{_NOT_ON_OVERLAY}",
             "--system-call-filter=@keyring",
             "--resolv-conf=off",
         )
-        write(place, "etc/resolv.conf", "")
         node = Node(place, folder, name, switch, options=options, runs_containers=True)
         with closing(node.machine):
             node.boot()
             yield node
+
+
+def configure(
+    place: Path, name: str, server: KubeServer, *, others: Iterable[str], tunnel: bool
+) -> None:
+    """Write a node's name, credential and networks into its root."""
+    number = number_of(name)
+    server.keys.issue_node(name, name=name)
+    kubelet.install(place, server.keys, server.url, name=name)
+    write(place, "etc/hostname", f"{name}\n")
+    write(place, "etc/default/uplink", f"ADDRESS=10.0.2.{number}\n")
+    peers = " ".join(str(number_of(other)) for other in others)
+    network = f'OWN={number}\nOTHERS="{peers}"\nTUNNEL={"yes" if tunnel else "no"}\n'
+    write(place, "etc/default/pod-network", network)
+    bridge = _bridge(pod_network_of(name), 1450 if tunnel else 1500)
+    write(place, "etc/cni/net.d/10-bridge.conflist", bridge)
+    write(place, "etc/resolv.conf", "")
 
 
 def _bridge(pods: str, mtu: int) -> str:

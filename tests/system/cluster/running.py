@@ -24,7 +24,7 @@ STEADY: Final = "n4"
 """The node that tries nothing: it has the DNS pods, and answers while the others reboot."""
 QUICK: Final = "[verify]\nminimum_settle_seconds = 10\nsettle_seconds = 10\n"
 """Settings for the tests whose subject is not the verdict."""
-_WORKLOADS: Final = Path(__file__).with_name("workloads.yaml")
+WORKLOADS: Final = Path(__file__).with_name("workloads.yaml")
 _BOARD: Final = "/api/v1/namespaces/trialboot-system/configmaps/trialboot-fleet"
 _CONTROL_PLANE: Final = "node-role.kubernetes.io/control-plane"
 _DNS: Final = "/apis/apps/v1/namespaces/kube-system/deployments/coredns"
@@ -365,6 +365,6 @@ def cluster(
             "all nodes are Ready",
             lambda: all(made.condition(name, "Ready")[0] == "True" for name in names),
         )
-        server.kubectl("apply", "--filename", _WORKLOADS)
+        server.kubectl("apply", "--filename", WORKLOADS)
         made.set_up()
         yield made
