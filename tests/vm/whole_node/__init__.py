@@ -1,0 +1,1 @@
+"""A virtual machine with kubelet, containerd and kube-proxy, as a node of the real cluster."""
