@@ -6,8 +6,4 @@ from trialboot.verify import cluster_request
 from trialboot.workers import service
 
 if __name__ == "__main__":
-    sys.exit(
-        service.run_worker_main(
-            cluster_request.WORKER, cluster_request.serve_polls
-        )
-    )
+    sys.exit(service.run_worker_main(cluster_request.WORKER, cluster_request.serve_polls))
