@@ -122,7 +122,7 @@ $(LONG_PARTS): export PYTEST_ADDOPTS = -p tests.resume --passed=$(abspath $(PASS
 endif
 
 # These run one at a time.
-ALONE = $(patsubst %,tests/vm/test_%.py,load_stories healthy_reboots harness fleet_story dnf_story)
+ALONE = $(patsubst %,tests/vm/test_%.py,load_stories healthy_reboots harness fleet_story dnf_story whole_node)
 CARRIERS = tests/vm/test_carriers_under_uefi.py
 
 long-stories: set-up-machines  ## its queue of stories, and of faults on each disk layout
