@@ -7,7 +7,7 @@ import pytest
 from hypothesis import HealthCheck, given, settings
 from hypothesis import strategies as st
 
-from tests.unit.core.trial.flat import flat_replace, flat_trial
+from tests.unit.core.trial.flat import flat_replace
 from tests.unit.core.trial.samples import (
     ARMED,
     AT,
@@ -55,6 +55,7 @@ from trialboot.core.boot_set import BootSet
 from trialboot.core.facts import BootId, Unknown
 from trialboot.core.language import assert_never
 from trialboot.core.loaders.menu import KNOWN_GOOD
+from trialboot.core.record import convert
 from trialboot.core.timestamp import NEVER, Timestamp
 from trialboot.core.trial.actions import (
     BootOnce,
@@ -79,6 +80,7 @@ from trialboot.core.trial.machine.step import LEGAL, IllegalMoveError, step
 from trialboot.core.trial.node import DesiredState
 from trialboot.core.trial.policy import Policy
 from trialboot.core.trial.state import Decision, Trial
+from trialboot.core.trial.stored_trial import StoredTrial
 from trialboot.core.trial.values import AT_REST, MAX_ALLOWED, MAX_TIMELINE, Choice, VaultShortage
 from trialboot.core.verify.verdict import Verdict
 from trialboot.core.words import Outcome, Phase
@@ -901,7 +903,7 @@ def test_error_raised_by_assert_never_includes_unhandled_value() -> None:
 CHOICES = st.sampled_from([GOOD, NEW, OTHER])
 WANTED = CHOICES | st.sampled_from([LACKING, HINDERED]) | st.just(BLIND)
 TRIALS = st.builds(
-    flat_trial,
+    StoredTrial,
     phase=st.sampled_from(Phase),
     known_good=st.sampled_from([GOOD.boot_set, NEW.boot_set, None]),
     pinned=st.booleans(),
@@ -915,7 +917,8 @@ TRIALS = st.builds(
     refused=st.sampled_from([None, REFUSED]),
     allowed=st.sampled_from([(), (REFUSED.fingerprint,)]),
     report_only=st.sampled_from(["", "damaged"]),
-)
+).map(lambda stored: convert(stored, Trial))
+"""Trials as they are read from any record, also from one whose fields contradict one another."""
 EVENTS = st.one_of(
     st.builds(
         booted,
