@@ -5,8 +5,10 @@ from typing import Final
 import pytest
 
 _RARELY_BROKEN: Final = (
+    "test_new_node.py",
     "test_release.py",
     "test_rpm_releases.py",
+    "test_upgrade_setting.py",
     "test_watchdog_initrd.py",
     "test_package_quality.py::test_piuparts",
     "test_package_quality.py::test_autopkgtest",

@@ -73,6 +73,7 @@ def check_trial_tried_everything(cluster: Cluster, name: str, since: float) -> N
     assert "Failed" not in log
 
 
+@pytest.mark.long
 def test_control_plane_nodes_reboot_one_at_a_time_once_window_opens(
     cluster: Cluster, kured: Kured
 ) -> None:
