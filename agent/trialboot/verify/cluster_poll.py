@@ -52,7 +52,7 @@ class ClusterPoller:
         return self._view
 
     def close(self) -> None:
-        """Let the service end, because this verification asks no more."""
+        """Delete the announcement of more polls, so that the service ends."""
         with suppress(StoreError):  # it also ends by itself
             MORE_POLLS.remove(self._host)
 
