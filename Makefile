@@ -5,9 +5,8 @@ PYTHON = $(shell packaging/set-up --python)
 RUN = PYTHONPATH=agent $(PYTHON)
 
 VM_TESTS = $(PYTHON) -m pytest --capture=tee-sys -v -raR --reruns=2 --only-rerun=InfrastructureError
-STORIES = TRIALBOOT_DEB=$$(packaging/build-deb build) $(VM_TESTS) --numprocesses=2 --dist=worksteal
 
-.PHONY: help tour run demo rehearse quick test test-host test-coverage test-deep test-oldest test-machines test-system test-cluster images test-stories test-incident test-rehearsals test-beside-incident test-arm test-long long-stories long-alone long-trixie long-carriers long-system long-deep lint format picture renew bench bench-cluster fleet deb rpm dist clean set-up set-up-machines
+.PHONY: help tour run demo rehearse quick test test-host test-coverage test-deep test-oldest test-machines test-system test-cluster images test-stories test-incident test-rehearsals test-beside-incident test-long test-exhaustive lint format picture renew bench bench-cluster fleet deb rpm dist clean set-up set-up-machines
 
 help:  ## list the targets
 	@sed -n 's/^\([a-z-]*\):.*## /  make \1\t/p' Makefile | expand -t 22
@@ -107,41 +106,11 @@ test-beside-incident: test-rehearsals
 
 ARM = qemu-system-arm qemu-efi-aarch64 debootstrap
 
-test-arm: set-up-machines  ## the stories on an emulated arm64 server (1 hour)
+test-long: set-up-machines  ## the release suite (hours); run it again to resume; JOBS=lvm runs one job
 	dpkg-query --show $(ARM) > /dev/null 2>&1 || { apt-get -q update && apt-get -q -y install --no-install-recommends $(ARM); }
-	$(STORIES) -m vm tests/vm/test_arm_story.py
+	$(RUN) -m tests.release_suite $$(packaging/build-deb build) $(JOBS)
 
-LONG_PARTS = long-stories long-alone long-trixie long-carriers long-system long-deep test-oldest test-arm bench
-
-# A part goes on after a failed test, and the next part after a failed one.
-test-long:  ## all machine tests (a day); run it again to resume
-	$(MAKE) --keep-going $(LONG_PARTS) PASSED=$(or $(PASSED),build/passed-$$(git describe --always --dirty))
-
-ifdef PASSED
-$(LONG_PARTS): export PYTEST_ADDOPTS = -p tests.resume --passed=$(abspath $(PASSED))
-endif
-
-# These run one at a time.
-ALONE = $(patsubst %,tests/vm/test_%.py,load_stories healthy_reboots harness fleet_story dnf_story whole_node)
-CARRIERS = tests/vm/test_carriers_under_uefi.py
-
-long-stories: set-up-machines  ## its queue of stories, and of faults on each disk layout
-	$(STORIES) -m vm $(addprefix --ignore=,$(ALONE) $(CARRIERS) tests/vm/test_arm_story.py) tests/vm
-
-long-alone: set-up-machines
-	TRIALBOOT_DEB=$$(packaging/build-deb build) $(VM_TESTS) -m vm $(ALONE)
-
-long-trixie: set-up-machines
-	TRIALBOOT_GUESTS=trixie $(STORIES) -m vm -k good_upgrade tests/vm/test_stories.py
-
-long-carriers: set-up-machines
-	TRIALBOOT_GUESTS="bookworm trixie" $(STORIES) -m vm $(CARRIERS)
-
-long-system: set-up-machines  ## its part in containers and on the cluster
-	$(RUN) -m tests.system.roots
-	TRIALBOOT_DEB=$$(packaging/build-deb build) $(PYTHON) -m pytest -m "system and long" tests/system
-
-long-deep: set-up  ## its part with a deeper model and all mutants
+test-exhaustive: set-up  ## six steps of the model, and all mutants
 	TRIALBOOT_EXPLORE_DEPTH=6 TRIALBOOT_MUTATIONS=1 $(PYTHON) -m pytest -m deep
 
 lint: set-up  ## only the linters

@@ -1,7 +1,7 @@
 """Tests that a broken guard in the trusted code fails a test.
 
 One mutant in forty is tried (`make test-deep`), with TRIALBOOT_MUTATIONS=1 each of them
-(`make test-long`).
+(`make test-exhaustive`).
 """
 
 import os

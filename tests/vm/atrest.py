@@ -59,6 +59,7 @@ def change(machine: Machine, host: Host, script: str) -> None:
     words = [
         *image.board(),
         *(word for disk in machine.disks for word in qemu.disk(disk, "qcow2", "writeback")),
+        *machine.hardware.words(),
         *Extra("script", source, read_only=True).words(),
         *qemu.serial(console),
         *qemu.direct(kernel, initrd, line),

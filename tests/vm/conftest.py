@@ -8,7 +8,7 @@ from pathlib import Path
 
 import pytest
 
-from tests.vm import hosts, matrix, releases
+from tests.vm import hosts, releases
 from tests.vm import image as images
 from tests.vm.hosts import BASE, Host
 from tests.vm.image import Image
@@ -65,10 +65,3 @@ def fresh(image: Image, tmp_path: Path, say: Say, host: Host) -> Iterator[Node]:
     with Node(image, tmp_path / "node", say, hosts.disks(host, image), host.hardware()) as made:
         made.boot()
         yield made
-
-
-def pytest_terminal_summary(terminalreporter: pytest.TerminalReporter) -> None:
-    """Print what the cells of the matrix showed, those of earlier runs included."""
-    reports = terminalreporter.getreports("passed") + terminalreporter.getreports("failed")
-    if any("test_matrix" in report.nodeid for report in reports):
-        terminalreporter.write(f"\n{matrix.write_table().read_text()}")

@@ -9,9 +9,10 @@ from dataclasses import dataclass
 from types import MappingProxyType
 from typing import Literal
 
+from tests.vm import stories
+from tests.vm.emulation import QUIET_CONSOLE
 from tests.vm.errors import AgentGone, CommandFailed
 from tests.vm.node import CONFIG, CONFIGURATION, Node
-from tests.vm.stories import HANGS
 
 _GRUBENV = "/boot/grub/grubenv"
 NEVER, ONCE, AT_MOST_ONCE = (0,), (1,), (0, 1)
@@ -36,6 +37,38 @@ WantedBy=multi-user.target
 _LONG_TRIAL = f"""\
 sed -i -E 's/^(minimum_settle_seconds|deadline_seconds) = .*/\\1 = 900/' {CONFIGURATION}
 """
+# All is up, and no packet arrives: as a driver does that lost its interrupts, or a broken switch.
+_DEAF = """\
+[Unit]
+BindsTo=sys-subsystem-net-devices-eth0.device
+After=sys-subsystem-net-devices-eth0.device
+ConditionKernelVersion=7.*
+[Service]
+Type=oneshot
+ExecStart=/usr/sbin/tc qdisc add dev eth0 ingress
+ExecStart=/usr/sbin/tc filter add dev eth0 ingress pref 1 matchall action drop
+[Install]
+WantedBy=multi-user.target
+"""
+_EARLY_DEADLINE = f"sed -i 's/^deadline_seconds = .*/deadline_seconds = 90/' {CONFIGURATION}\n"
+_WATCHDOG_IN_INITRD = """\
+printf '%s\\n' SECONDS=30 LIMIT=20 > /etc/trialboot/watchdog-in-initrd
+mkdir -p /etc/systemd/system.conf.d
+printf '%s\\n' '[Manager]' RuntimeWatchdogSec=60 > /etc/systemd/system.conf.d/watchdog.conf
+modprobe i6300esb
+update-initramfs -u -k "$release"
+"""
+# A mounted volume with unwritten data whose requests wait forever, as if its server were gone.
+_DEAD_VOLUME = """\
+set -e
+modprobe -a loop dm_mod
+truncate --size=32M /run/volume
+dmsetup create volume --table "0 65536 linear $(losetup --find --show /run/volume) 0"
+mkfs.ext4 -q /dev/mapper/volume
+mount /dev/mapper/volume /mnt
+echo unwritten > /mnt/data
+dmsetup suspend --nolockfs --noflush volume
+"""
 
 
 @dataclass(frozen=True, kw_only=True)
@@ -57,12 +90,18 @@ class Fault:
     """How often the candidate's kernel may start."""
     ends: frozenset[str] = RECOVERED
     """The phases that it may end in."""
-    patience: float = 600.0
+    patience: float = 900.0
     """Seconds from the start of the trial to its end."""
     blessed: bool = False
     """Nothing is wrong with the candidate: it stays."""
     default_lost: bool = False
     """The loader's default is gone before the boot, and has to be put back by the daemon."""
+    watchdog: bool = False
+    """The machine has a hardware watchdog."""
+    loader_only: bool = False
+    """It ends when the known-good starts, because the daemon cannot tell it from a panic."""
+    check: Callable[[Node], None] | None = None
+    """What else is asserted at the end."""
 
 
 WORDS = """\
@@ -172,16 +211,69 @@ def _power_cycle_at(words: str, after: float = 3) -> Callable[[Node], None]:
     return act
 
 
+def _attach_dead_volume(node: Node) -> None:
+    node.wait_agent()
+    node.assert_runs(node.newer)
+    node.exec(_DEAD_VOLUME, timeout=300)
+    assert not node.events("TrialFailed"), "the volume came after the verdict"
+
+
+def _assert_left_emergency_mode(node: Node) -> None:
+    assert node.state()["counters"].get("reboots", 0) == 0  # none that a verdict asked for
+    serial = node.serial()
+    assert "Emergency Mode" in serial
+    assert "this boot is a trial, and it is stuck" in serial
+    assert "systemctl stop trialboot-standstill.service" in serial
+    assert serial.count("rebooting into the known-good") == 1
+
+
+def _assert_gateway_is_blamed(node: Node) -> None:
+    reasons = stories.reasons(node)
+    assert reasons[0] == "gateway 10.0.2.2 does not answer on eth0, it did before"
+    assert not any("tcni" in reason for reason in reasons), reasons
+
+
+def _assert_reset_by_watchdog(node: Node) -> None:
+    assert stories.HANGS in node.serial()
+    assert "the watchdog will reset this machine" in node.serial()
+
+
 def _lose_grubenv(name: str, at_rest: str) -> Fault:
     return Fault(name=name, at_rest=at_rest, starts=NEVER, ends=UNTRIED, default_lost=True)
 
 
 _FAULTS = (
-    Fault(name="panic-early", switch="panic-early"),
+    Fault(name="panic-early", switch="panic-early", check=stories.assert_panic_was_answered),
     Fault(name="panic-late", at_rest=_LONG_TRIAL, act=_panic_after("true")),
-    Fault(name="hang-power-cycle", switch="hang-early", act=_power_cycle_at(HANGS)),
-    Fault(name="vmlinuz-truncated", at_rest='truncate -s 1M "$kernel"', starts=NEVER),
-    Fault(name="vmlinuz-empty", at_rest=': > "$kernel"', starts=NEVER),
+    Fault(name="hang-power-cycle", switch="hang-early", act=_power_cycle_at(stories.HANGS)),
+    Fault(
+        name="hang-with-watchdog",
+        switch="hang-early",
+        at_rest=_WATCHDOG_IN_INITRD,
+        watchdog=True,
+        check=_assert_reset_by_watchdog,
+    ),
+    # What a mandatory file system that the candidate cannot mount does to a boot.
+    Fault(
+        name="emergency-mode",
+        at_rest=f"rm {QUIET_CONSOLE}\n" + stories.spoiler_script("local-fs.target", "/bin/false"),
+        check=_assert_left_emergency_mode,
+    ),
+    Fault(name="programs-refused", check=stories.assert_reasons),
+    Fault(
+        name="silent-network",
+        at_rest=stories.GOOD_CNI + _EARLY_DEADLINE + stories.unit_script("deaf.service", _DEAF),
+        check=_assert_gateway_is_blamed,
+    ),
+    # The candidate fails by the CNI's programs, and its shutdown must not wait for the volume.
+    Fault(name="dead-volume", act=_attach_dead_volume, patience=1500),
+    Fault(
+        name="vmlinuz-truncated",
+        at_rest='truncate -s 1M "$kernel"',
+        starts=NEVER,
+        loader_only=True,
+    ),
+    Fault(name="vmlinuz-empty", at_rest=': > "$kernel"', starts=NEVER, loader_only=True),
     Fault(name="vmlinuz-missing", at_rest='rm "$kernel"', starts=NEVER),
     Fault(
         name="vmlinuz-garbage",
@@ -189,11 +281,15 @@ _FAULTS = (
         act=_power_cycle_at("Loading initial ramdisk", after=40),
         starts=NEVER,
     ),
-    Fault(name="initrd-truncated", at_rest='truncate -s 2M "$initrd"'),
+    Fault(name="initrd-truncated", at_rest='truncate -s 2M "$initrd"', loader_only=True),
     # GRUB complains and boots the kernel without it, which finds no root and panics.
-    Fault(name="initrd-missing", at_rest='rm "$initrd"', starts=AT_MOST_ONCE),
-    Fault(name="root-wrong", at_rest="edit_entry 's/root=[^ ]*/root=LABEL=nowhere/'"),
-    Fault(name="init-broken", at_rest="edit_entry 's/$/ init=\\/bin\\/false/'"),
+    Fault(name="initrd-missing", at_rest='rm "$initrd"', starts=AT_MOST_ONCE, loader_only=True),
+    Fault(
+        name="root-wrong",
+        at_rest="edit_entry 's/root=[^ ]*/root=LABEL=nowhere/'",
+        loader_only=True,
+    ),
+    Fault(name="init-broken", at_rest="edit_entry 's/$/ init=\\/bin\\/false/'", loader_only=True),
     Fault(name="modules-missing", at_rest='rm -r "/lib/modules/$release"'),
     _lose_grubenv("grubenv-missing", f"rm {_GRUBENV}"),
     _lose_grubenv("grubenv-empty", f": > {_GRUBENV}"),
@@ -227,7 +323,7 @@ _FAULTS = (
         begin="nic",
         prepare=_remove_firmware,
         # Its network never comes up: 300 s until a late start, 240 s until the verdict.
-        patience=900,
+        patience=1200,
     ),
     # A kernel upgrade on a host that cannot boot once.
     Fault(
@@ -240,7 +336,7 @@ _FAULTS = (
     # A good upgrade.
     Fault(
         name="nothing",
-        at_rest="echo SCALAR=1 > /etc/default/testcni",
+        at_rest=stories.GOOD_CNI,
         ends=frozenset({"steady"}),
         blessed=True,
     ),

@@ -21,7 +21,7 @@ from dataclasses import dataclass
 from pathlib import Path
 from typing import Any, Literal, TypeVar
 
-from tests.vm import command, qemu
+from tests.vm import command, emulation, qemu
 from tests.vm.agent import Agent, Completed
 from tests.vm.disklayout import ROOT_UUID
 from tests.vm.errors import AgentGone, CommandFailed, InfrastructureError
@@ -42,14 +42,10 @@ _ONE_PROCESSOR = ("-smp", "1")
 BOOT_SECONDS = 300.0
 _VARIABLES = "variables.fd"
 _FREE_SLOTS = 0x10
+_MOST_BYTES = 1 << 20
+"""What the guest's agent takes in one command."""
 # Without a check whether the timer ticks: on a busy machine it may not have done so in time.
 _DIRECT = "net.ifnames=0 mitigations=off norandmaps panic=5 no_timer_check"
-# TCG empties its caches at each switch of processes, and 7.x switches every 0.7 ms, which halves
-# the speed of a busy guest. A kernel that is older than 6.6 or locked down ignores this.
-_LONG_TIME_SLICES = (
-    "unshare --mount sh -c 'mount -t debugfs none /mnt && cd /mnt/sched"
-    " && echo 20000000 > base_slice_ns && echo NO_HRTICK > features'"
-)
 # CSI and OSC sequences, then the rest of what moves a cursor.
 _ESCAPES = re.compile(
     r"\x1b\[[0-9;?]*[ -/]*[@-~]|\x1b\][^\x07]*\x07|\x1b[=>()][0-9A-B]?|\x1b[a-zA-Z]",
@@ -110,7 +106,7 @@ class Hardware:
 class Machine:
     """A machine that boots overlays of disks; what it writes is gone with its folder."""
 
-    poll_seconds = 1.0
+    poll_seconds = 3.0
     """The pause in a wait. Each question takes a tenth of a second from an emulated guest."""
     enter: tuple[str, ...] = ()
     """Words before QEMU's command, to run it in another network namespace."""
@@ -130,7 +126,7 @@ class Machine:
         """
         self.image = image
         self.folder = folder
-        self._hardware = hardware
+        self.hardware = hardware
         self._api_port = api_port
         self._process: subprocess.Popen[bytes] | None = None
         # The path of a socket may have 108 characters: folders of pytest are longer than that.
@@ -160,12 +156,12 @@ class Machine:
             *self.image.board(),
             *(_ONE_PROCESSOR if self.image.accelerator() == "tcg" else ()),
             *self._disks(),
-            *self._hardware.words(),
+            *self.hardware.words(),
             *qemu.serial(self.serial_path),
             *self._lines(),
             *self._network(),
         ]
-        if (kind := firmware or self._hardware.firmware) != "bios":
+        if (kind := firmware or self.hardware.firmware) != "bios":
             words += self._uefi(secure=kind == "secure")
         if kernel is not None:
             words += self._direct(kernel)
@@ -246,7 +242,7 @@ class Machine:
     def _lengthen_time_slices(self) -> None:
         if self.image.accelerator() == "tcg":
             with contextlib.suppress(AgentGone, CommandFailed):  # this boot may be ending
-                self.exec(_LONG_TIME_SLICES, check=False)
+                self.exec(emulation.LONG_TIME_SLICES, check=False)
 
     def wait_serial(self, text: str, timeout: float) -> None:
         """Wait until the serial console has said something."""
@@ -304,11 +300,12 @@ class Machine:
         name = shlex.quote(path)
         given = content.encode() if isinstance(content, str) else content
         draft = f"{name}.draft"
-        self.exec(
-            f'mkdir -p -- "$(dirname -- {name})" && cat > {draft}'
-            f" && chmod {mode:o} {draft} && mv -f -- {draft} {name}",
-            given=given,
-        )
+        parts = [given[at : at + _MOST_BYTES] for at in range(0, len(given) or 1, _MOST_BYTES)]
+        steps = [f'mkdir -p -- "$(dirname -- {name})" && cat > {draft}']
+        steps += [f"cat >> {draft}"] * (len(parts) - 1)
+        steps[-1] += f" && chmod {mode:o} {draft} && mv -f -- {draft} {name}"
+        for step, part in zip(steps, parts, strict=True):
+            self.exec(step, given=part)
 
     def exists(self, path: str) -> bool:
         """Say whether a path exists in the guest, dangling links included."""
@@ -351,7 +348,7 @@ class Machine:
     def _disks(self) -> Iterator[str]:
         """The disks that it boots, in their order."""
         for number, disk in enumerate(self.disks):
-            if self._hardware.nvme:
+            if self.hardware.nvme:
                 yield from ("-drive", f"file={disk},format=qcow2,if=none,id=nvme{number}")
                 yield from ("-device", f"nvme,drive=nvme{number},serial=nvme{number}")
             else:
@@ -374,7 +371,7 @@ class Machine:
             # Its complaints would reach the guest as if the API server had sent them.
             target = f"socat -lf /dev/null STDIO TCP:127.0.0.1:{self._api_port}"
             net += f",guestfwd=tcp:10.0.2.100:6443-cmd:{target}"
-        return ["-netdev", net, "-device", f"{self._hardware.card},netdev=net,romfile="]
+        return ["-netdev", net, "-device", f"{self.hardware.card},netdev=net,romfile="]
 
     def _uefi(self, *, secure: bool) -> list[str]:
         """Boot by UEFI, with variables of this machine's own."""

@@ -1,15 +1,11 @@
-"""One cell of the matrix faults x hosts: an armed node, a fault, and what came of it.
-
-Each cell leaves a file in build/matrix; ``python3 -m tests.vm.matrix`` makes the table of them.
-"""
+"""One cell of the matrix faults x hosts: an armed node, a fault, and what came of it."""
 
 from __future__ import annotations
 
-import json
 import re
 import time
 from collections.abc import Callable, Mapping
-from dataclasses import asdict, dataclass, field
+from dataclasses import dataclass, field, replace
 from pathlib import Path
 from types import MappingProxyType
 
@@ -17,10 +13,9 @@ from tests.vm import atrest, loaderfiles, stories
 from tests.vm.faults import FAULTS, WORDS, Fault
 from tests.vm.hosts import BASE, HOSTS, Host
 from tests.vm.image import Image
-from tests.vm.node import KNOWN_GOOD, REPOSITORY, Node, Say, steady_disk
+from tests.vm.node import KNOWN_GOOD, Node, Say, steady_disk
 from tests.vm.stories import armed_disk, nic_disk
 
-RESULTS = REPOSITORY / "build" / "matrix"
 _BELOW_BOOT = {
     **{name: ("ext4", "raid1") for name in HOSTS if name.startswith("mdraid")},
     "rented": ("ext3", "raid1"),
@@ -35,10 +30,8 @@ _START = re.compile(
 
 @dataclass(kw_only=True)
 class Seen:
-    """What a cell showed. A file of these words is all that is kept of it."""
+    """What a cell has shown so far."""
 
-    host: str
-    fault: str
     boot: str = ""
     """The id of the boot that it ended in."""
     starts: list[str] = field(default_factory=list)
@@ -48,14 +41,6 @@ class Seen:
     end_seconds: float = 0.0
     """From there until the end phase."""
     phase: str = ""
-    fine: bool = False
-    why: str = "it was not finished"
-
-    def keep(self, folder: Path = RESULTS) -> None:
-        """Write it where the table is made from."""
-        folder.mkdir(parents=True, exist_ok=True)
-        name = f"{self.host}--{self.fault}.json"
-        (folder / name).write_text(json.dumps(asdict(self), indent=1) + "\n")
 
 
 def kernel_starts(serial: str) -> list[str]:
@@ -80,15 +65,12 @@ class Cell:
         """Bring the fault about on this host, and see it to its end."""
         begin = _BEGINNINGS[self.fault.begin](image, package, say, self.host)
         hardware = self.host.hardware(serial_number=self.fault.switch)
-        seen = Seen(host=self.host.name, fault=self.fault.name)
+        hardware = replace(hardware, watchdog=self.fault.watchdog)
+        seen = Seen()
         with Node(image, folder, say, begin, hardware) as node:
             try:
                 _Play(self, node, seen).to_the_end()
-            except Exception as error:
-                seen.why = next(iter(str(error).splitlines()), repr(error))[:300]
-                raise
             finally:
-                seen.keep()
                 say(f"seen: {seen}")
 
 
@@ -107,8 +89,8 @@ class _Play:
         self._told_before = 0
         self._began = 0.0
 
-    def to_the_end(self) -> None:
-        """Begin, wait, and look."""
+    def _begin(self) -> None:
+        """Bring the fault about, and start the machine or reboot it."""
         node, fault = self._node, self._fault
         if fault.at_rest:
             script = WORDS.format(release=node.newer) + fault.at_rest
@@ -124,22 +106,36 @@ class _Play:
         else:
             self._began = time.monotonic()
             node.start()
+
+    def to_the_end(self) -> None:
+        """Begin, wait, and look."""
+        node, fault = self._node, self._fault
+        self._begin()
         try:
             if fault.act:
                 if self._left:  # the boot that goes down still answers for a moment
                     node.wait_reboot(self._left)
                 fault.act(node)
-            if not node.wait_until(self._is_the_end, fault.patience):
+            is_over = self._has_known_good_started if fault.loader_only else self._is_the_end
+            if not node.wait_until(is_over, fault.patience):
                 node.fail(f"after {fault.patience:.0f} s not the end: phase {self._seen.phase}")
         finally:
             self._seen.starts = kernel_starts(node.serial()[self._told_before :])
-        self._check()
+        self._check_starts()
+        if not fault.loader_only:
+            self._check_host()
+
+    def _has_known_good_started(self) -> bool:
+        """Return whether the console shows the known-good's kernel and initrd at work."""
+        self._seen.back_seconds = round(time.monotonic() - self._began)
+        _, found, since = self._node.serial().partition(f"Linux version {self._node.good}")
+        return bool(found) and "systemd[1]: " in since
 
     def _is_the_end(self) -> bool:
         """The kernel that is to stay has its verdict, and the phase is one to end in.
 
         If a fault has changed the candidate's files, `recovered` lasts only until the next
-        snapshot, which may end before the cluster knows. So `_check` waits for the cluster.
+        snapshot, which may end before the cluster knows. So `_check_host` waits for the cluster.
         """
         node, seen = self._node, self._seen
         boot, release, state = node.boot_id(), node.release(), node.state()
@@ -153,13 +149,19 @@ class _Play:
         seen.end_seconds = round(time.monotonic() - self._began - seen.back_seconds)
         return seen.phase in self._fault.ends
 
-    def _check(self) -> None:
-        """The common end: whole, where it should be, nothing pending, and no loop."""
+    def _check_starts(self) -> None:
+        """Check that there was no loop."""
         node, seen, fault = self._node, self._seen, self._fault
         candidates = [start for start in seen.starts if start.endswith(" candidate")]
         as_often = len(seen.starts) == len(candidates) + (0 if fault.blessed else 1)
         if not as_often or len(candidates) not in fault.starts:
             node.fail(f"kernels started: {seen.starts}")
+
+    def _check_host(self) -> None:
+        """Check that the default is whole, nothing is pending, and the cluster knows."""
+        node, seen, fault = self._node, self._seen, self._fault
+        if fault.check:
+            fault.check(node)
         if fault.default_lost:  # the daemon puts it back at a look
             node.wait_until(lambda: node.grubenv().get("saved_entry") == KNOWN_GOOD, 120)
         _assert_layout(node, self._host)
@@ -174,10 +176,7 @@ class _Play:
         node.wait_state("the cluster knows", lambda s: not s["cluster"]["waiting"], rest)
         node.wait_uncordoned()
         if fault.blessed:
-            node.reboot_into(self._last)
-            assert _is_kept(node), node.command_line()
-            node.say("and the blessed one boots, from the known-good entry")
-        seen.fine, seen.why = True, ""
+            stories.reboot_into_blessed(node)
 
 
 def _assert_layout(node: Node, host: Host) -> None:
@@ -193,58 +192,23 @@ def _is_kept(node: Node) -> bool:
     return "trialboot.boot=" in node.command_line()
 
 
-# --- the table ----------------------------------------------------------------------------------
-
-
-def table(folder: Path = RESULTS) -> str:
-    """Make the table of all results in a folder, a line a cell, in Markdown."""
-    cells = [json.loads(path.read_text()) for path in sorted(folder.glob("*.json"))]
-    cells.sort(key=lambda cell: (list(HOSTS).index(cell["host"]), cell["fault"]))
-    lines = [
-        "| host | fault | kernels that started | back after | end after | phase | |",
-        "|---|---|---|---|---|---|---|",
-        *map(_line, cells),
-    ]
-    return "\n".join(lines) + "\n"
-
-
-def _line(cell: dict[str, object]) -> str:
-    starts = ", ".join(cell["starts"]) if isinstance(cell["starts"], list) else ""
-    told = "as it should" if cell["fine"] else f"**{cell['why']}**"
-    return (
-        f"| {cell['host']} | {cell['fault']} | {starts} | {cell['back_seconds']:.0f} s "
-        f"| {cell['end_seconds']:.0f} s | {cell['phase']} | {told} |"
-    )
-
-
-def write_table() -> Path:
-    """Write the table beside the results."""
-    RESULTS.mkdir(parents=True, exist_ok=True)
-    path = RESULTS.with_suffix(".md")
-    path.write_text(table())
-    return path
-
-
-if __name__ == "__main__":
-    print(write_table().read_text())
-
-
 EVERYWHERE = ("nothing", "panic-early")
 """The faults of the hosts other than the base host, which has all but what it is not made for."""
 UNPROTECTED = "unprotected"
 BOOT_FULL = "boot-full-at-arming"
+DEAD_VOLUME = "dead-volume"
 MORE = {
     "separate-boot": (BOOT_FULL,),
-    **dict.fromkeys(
-        ("systemd-boot", "mdraid-plain", "mdraid", "lvm", "mdraid-uefi-end"), ("vmlinuz-missing",)
-    ),
+    "rented": (DEAD_VOLUME,),
+    "systemd-boot": ("vmlinuz-missing", "programs-refused"),
+    **dict.fromkeys(("mdraid-plain", "mdraid", "lvm", "mdraid-uefi-end"), ("vmlinuz-missing",)),
 }
 """A kernel that the loader cannot load is tried once for each other kind of one-shot."""
 
 
 def _faults_of(host: Host) -> tuple[str, ...]:
     if host is BASE:
-        return tuple(name for name in FAULTS if name not in {UNPROTECTED, BOOT_FULL})
+        return tuple(name for name in FAULTS if name not in {UNPROTECTED, BOOT_FULL, DEAD_VOLUME})
     if host.level == "none":
         return (UNPROTECTED,)
     return (*EVERYWHERE, *MORE.get(host.name, ()))

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import hashlib
+import inspect
 import json
 import re
 import shlex
@@ -14,7 +15,7 @@ from pathlib import Path
 from typing import Any, NoReturn, TextIO
 
 from tests.fakes.apiserver import ApiServer, Request
-from tests.vm import command, hosts
+from tests.vm import bytecode, command, emulation, hosts
 from tests.vm.errors import AgentGone, CommandFailed, InfrastructureError
 from tests.vm.hosts import BASE, Host
 from tests.vm.image import Image, cache, forget_old, kept
@@ -195,14 +196,24 @@ class Guest(Machine):
 
     def install_trialboot(self, package: Path, words: str = "") -> None:
         self.say("installing the .deb with apt")
+        if not self.exists(bytecode.PACKAGE_FOLDER):
+            self._provide_bytecode(package)
         self.write("/root/trialboot.deb", package.read_bytes())
-        self.install(f"{words} /root/trialboot.deb")
+        self.install(f"-o Dpkg::Options::=--force-confold {words} /root/trialboot.deb")
+        self.say("it is installed")
 
-    def arm(self, package: Path) -> None:
-        """Install the package, and have it learn what runs."""
+    def _provide_bytecode(self, package: Path) -> None:
+        version = self.exec("readlink /usr/bin/python3").stdout.strip().removeprefix("python")
+        if compiled := bytecode.compile_package(package, version):
+            self.write("/run/bytecode.tar.gz", compiled)
+            self.exec("tar -C / -xzf /run/bytecode.tar.gz && rm /run/bytecode.tar.gz")
+
+    def arm(self, package: Path, settings: str = CONFIG) -> None:
+        """Install the package with its settings in place, so that the daemon starts once."""
+        self.exec(emulation.FAST_BOOTS)
+        self.write(CONFIGURATION, settings)
         self.install_trialboot(package)
-        self.write(CONFIGURATION, CONFIG)
-        self.exec("systemctl restart trialbootd.service")
+        self.exec("systemctl start trialbootd.service")
 
     def set_up(self, package: Path) -> None:
         """Install the package, arm it, and wait until the running kernel is known-good."""
@@ -308,13 +319,13 @@ def kept_disk(
     """Give the disk on which a node has lived so, powered off. It is kept in the cache.
 
     The node's life begins on the disk `begin`, or on the image's. The key has all that made it:
-    image, package, configuration, this file, and the `recipe`.
+    image, package, configuration, the source of `live`, and the `recipe` for what that calls.
     """
-    made_by = (image.folder.name.encode(), CONFIG.encode(), Path(__file__).read_bytes())
+    made_by = (image.folder.name.encode(), CONFIG.encode())
     key = hashlib.sha256(b"\0".join((package.read_bytes(), *made_by))).hexdigest()[:16]
     folder = cache() / f"disks-{key}"
-    # Those of two builds and of each release stay: another story may be running on one.
-    forget_old((f for f in cache().glob("disks-*") if f != folder), keep=4)
+    # Those of two builds on each image stay: another story may be running on one.
+    forget_old((f for f in cache().glob("disks-*") if f != folder), keep=8)
     folder.mkdir(parents=True, exist_ok=True)
 
     def make(draft: Path) -> None:
@@ -324,7 +335,8 @@ def kept_disk(
             node.save(draft)
         shutil.rmtree(draft / "work")
 
-    return kept(folder / f"{name}-{hashlib.sha256(recipe.encode()).hexdigest()[:8]}", make)
+    life = hashlib.sha256((inspect.getsource(live) + recipe).encode()).hexdigest()[:8]
+    return kept(folder / f"{name}-{life}", make)
 
 
 def steady_disk(image: Image, package: Path, say: Say, host: Host = BASE) -> Path:

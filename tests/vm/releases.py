@@ -1,7 +1,7 @@
 """The Debian releases that the test machines run, and on what: the tables for all images.
 
 A machine of another architecture than this one's is emulated, and so are the programs that make
-its image: `make test-arm` installs what that takes for arm64.
+its image: `make test-long` installs what that takes for arm64.
 """
 
 from __future__ import annotations

@@ -26,6 +26,8 @@ KEPT = "/var/lib/trialboot/objects.json"
 """Trialboot's record of the objects that it found."""
 ROLLBACK_SECONDS = 720
 """Enough for a start, the deadline and a reboot."""
+GOOD_CNI = "echo SCALAR=1 > /etc/default/testcni\n"
+"""A shell command that gives the CNI programs that 7.x takes, too."""
 TOYNIC_FIRMWARE = "/sys/module/toynic/parameters/firmware_loaded"
 
 
@@ -34,7 +36,7 @@ def incident(node: Node) -> None:
     programs, and the node went back by itself. It begins on a known-good that runs.
     """
     upgrade(node, candidate(node))
-    assert f"{node.good} → {node.newer}" in node.trialboot("next")
+    assert f"{node.good} → {node.newer}" in node.show("next")
     assert node.default_release() == node.good
     assert node.once_kernel() == f"/boot/vmlinuz-{node.newer}"
     node.say(f"GRUB's default stays {node.good}; {node.newer} is booted once")
@@ -75,7 +77,7 @@ def upgrade(node: Guest, packages: str = "") -> None:
     node.install(packages)
     node.say("apt-get is done")
     node.wait_phase("armed")
-    node.show("next")
+    node.say(f"armed: {node.state()['next']['sentence']}")
 
 
 def repair_cni(node: Node, words: str = "") -> None:
@@ -128,6 +130,15 @@ def wait_accepted(node: Guest, release: str = "") -> None:
         ),
     )
     node.say(f"{wanted} is blessed")
+
+
+def reboot_into_blessed(node: Node) -> None:
+    """Reboot, and check that 7.x comes from the known-good entry, with only its own mark."""
+    mark = f"trialboot.boot={node.state()['known_good']['fingerprint']}"
+    node.reboot_into(node.newer)
+    assert [word for word in node.command_line().split() if "trialboot.boot=" in word] == [mark]
+    assert "trialboot: firmware: " in node.exec("dmesg").stdout
+    node.say("and the blessed one boots, from the known-good entry")
 
 
 def choose_once(node: Node, release: str) -> None:
@@ -255,11 +266,41 @@ RequiredBy={target}
 """
 
 
+def unit_script(name: str, text: str) -> str:
+    """Return shell commands that write a unit and enable it."""
+    write = f"cat > /etc/systemd/system/{name} << 'UNIT'\n{text}UNIT\n"
+    return f"{write}systemctl enable {name}\n"
+
+
+def spoiler_script(target: str, command: str) -> str:
+    """Return shell commands that add spoiler.service, without which 7.x misses a target."""
+    return unit_script("spoiler.service", _SPOILER.format(target=target, command=command))
+
+
 def spoil_start(node: Node, target: str, command: str) -> None:
-    """Have the spoiler.service, without which a target is not reached."""
-    unit = _SPOILER.format(target=target, command=command)
-    node.write("/etc/systemd/system/spoiler.service", unit)
-    node.exec("systemctl enable spoiler.service")
+    """Add spoiler.service to a running node."""
+    node.exec(spoiler_script(target, command))
+
+
+# The kernel passes over its initrd then, and finds no root by itself.
+_NO_INITRD = "sed -i '/^GRUB_CMDLINE_LINUX=/s,\"$, rdinit=/none\",' /etc/default/grub"
+
+
+def survive_panicking_argument(node: Node) -> None:
+    """Give the blessed 7.x an argument with which it panics, and come back without it."""
+    node.exec(f"{_NO_INITRD} && update-grub", timeout=300)
+    node.wait_phase("armed")
+    node.show("next")
+    node.reboot_into(node.newer)
+    assert "trialboot.boot=" in node.command_line()
+    node.say("back on the known-good: GRUB went back by itself")
+    state = node.wait_phase("recovered")
+    assert "was started, and ended before" in state["condemned"][0]["why"]
+    assert node.serial().count("Kernel panic - not syncing") == 1
+    assert state["counters"].get("reboots", 0) == 0
+    assert not loaderfiles.pending(node)
+    loaderfiles.assert_default_is_whole(node, node.newer)
+    node.wait_uncordoned()
 
 
 # --- disks that several stories begin with ------------------------------------------------------
@@ -271,14 +312,21 @@ def armed_disk(image: Image, package: Path, say: Say, host: Host = BASE) -> Path
     The machine's serial number says what its initrd does: "panic-early", "hang-early", or nothing.
     """
 
+    # Other hosts save a boot. But systemd-boot copies the running command line into a new entry.
+    from_known_good = host is BASE or host.loader == "systemd-boot"
+
     def live(node: Node) -> None:
-        boot_known_good(node)
+        if from_known_good:
+            boot_known_good(node)
+        else:
+            node.boot()
+            node.set_up(package)
         node.write(BOOT_ORDER, loaderfiles.boot_order(node))
         break_initrd(node, SWITCH)
         # Firmware renews the known-good's initrd too: one host shows that, others are quick.
         upgrade(node, candidate(node) if host is BASE else "")
 
-    begin = steady_disk(image, package, say, host)
+    begin = steady_disk(image, package, say, host) if from_known_good else hosts.disks(host, image)
     name = f"armed-{hosts.identity(host, image)}"
     return kept_disk(name, image, package, say, live, host=host, begin=begin, recipe=SWITCH)
 

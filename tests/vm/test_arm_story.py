@@ -27,8 +27,6 @@ from trialboot.host.programs import run_program_with_limits
 pytestmark = [pytest.mark.vm, pytest.mark.long]
 
 HOST = HOSTS["grub-uefi"]
-# The kernel passes over its initrd then, and finds no root by itself.
-PANIC = "sed -i '/^GRUB_CMDLINE_LINUX=/s,\"$, rdinit=/none\",' /etc/default/grub && update-grub"
 
 
 @pytest.fixture(scope="session")
@@ -37,28 +35,18 @@ def image() -> Image:
     return images.build(TRIXIE_ARM64)
 
 
-def test_arm64_good_upgrade_is_blessed_and_panic_is_rolled_back(node: Node) -> None:
-    stories.boot_known_good(node)
+def test_arm64_good_upgrade_is_blessed_and_panic_is_rolled_back(
+    fresh: Node, package: Path
+) -> None:
+    node = fresh
     node.assert_runs(node.good)
+    node.set_up(package)
     stories.repair_cni(node)
     stories.upgrade(node)
     stories.reboot_into_trial(node)
     stories.wait_blessed(node)
     loaderfiles.assert_default_is_whole(node, node.newer)
-
-    node.exec(PANIC, timeout=300)
-    node.wait_phase("armed")
-    node.show("next")
-    node.reboot_into(node.newer)
-    assert "trialboot.boot=" in node.command_line()
-    node.say("back on the known-good: GRUB went back by itself")
-    state = node.wait_phase("recovered")
-    assert "was started, and ended before" in state["condemned"][0]["why"]
-    assert node.serial().count("Kernel panic - not syncing") == 1
-    assert state["counters"].get("reboots", 0) == 0
-    assert not node.grubenv().get("next_entry")
-    loaderfiles.assert_default_is_whole(node, node.newer)
-    node.wait_uncordoned()
+    stories.survive_panicking_argument(node)
 
 
 def test_arm64_rehearsal_recreates_node_network_in_guest(

@@ -1,8 +1,4 @@
-"""Stories of boots that no daemon of ours sees, that no packet reaches, or that no loader made.
-
-Emergency mode, a start that never ends, kexec, a human at the menu, and a hang before userspace.
-As all stories, each on a fresh overlay of one image, on a really booted machine.
-"""
+"""Stories of unusual boots: a start that never ends, kexec, a human at the menu, a watchdog."""
 
 from __future__ import annotations
 
@@ -16,7 +12,7 @@ from tests.vm import stories
 from tests.vm.errors import AgentGone, CommandFailed
 from tests.vm.image import Image
 from tests.vm.machine import Hardware
-from tests.vm.node import CONFIGURATION, Node, Say, steady_disk
+from tests.vm.node import Node, Say, steady_disk
 
 pytestmark = pytest.mark.vm
 
@@ -34,28 +30,6 @@ libc.syscall(169, 0xfee1dead, 672274793, 0x45584543, None)
 """
 
 
-def test_trial_stuck_in_emergency_mode_is_rolled_back(node: Node) -> None:
-    """S8: local-fs.target fails on the candidate; trialbootd never starts."""
-    stories.boot_known_good(node)
-    # What a mandatory file system that the candidate cannot mount does to a boot.
-    stories.spoil_start(node, "local-fs.target", "/bin/false")
-    stories.upgrade(node)
-    left = node.begin_reboot()
-    node.wait_serial("this boot is a trial, and it is stuck", 300)
-    node.say("the candidate is in emergency mode, and says what will be done")
-    node.wait_release(node.good, left, timeout=400)
-    assert "trialboot.boot=" in node.command_line()
-    node.say("back on the known-good")
-    state = node.wait_phase("recovered")
-    assert [c["release"] for c in state["condemned"]] == [node.newer]
-    assert state["counters"].get("reboots", 0) == 0  # none that a verdict asked for
-    serial = node.serial()
-    assert "Emergency Mode" in serial
-    assert "systemctl stop trialboot-standstill.service" in serial
-    assert serial.count("rebooting into the known-good") == 1
-    stories.assert_left_once(node)
-
-
 def test_trial_is_rolled_back_even_if_network_online_is_never_reached(node: Node) -> None:
     """S9: network-online.target, which trialbootd is ordered after, is never reached."""
     stories.boot_known_good(node)
@@ -71,37 +45,6 @@ def test_trial_is_rolled_back_even_if_network_online_is_never_reached(node: Node
     stories.fall_back(node, trial)
     stories.recover(node)
     stories.assert_left_once(node)
-
-
-# All is up, and no packet arrives: as a driver does that lost its interrupts, or a broken switch.
-DEAF = """\
-[Unit]
-BindsTo=sys-subsystem-net-devices-eth0.device
-After=sys-subsystem-net-devices-eth0.device
-ConditionKernelVersion=7.*
-[Service]
-Type=oneshot
-ExecStart=/usr/sbin/tc qdisc add dev eth0 ingress
-ExecStart=/usr/sbin/tc filter add dev eth0 ingress pref 1 matchall action drop
-[Install]
-WantedBy=multi-user.target
-"""
-
-
-def test_candidate_dropping_all_incoming_packets_is_rolled_back(node: Node) -> None:
-    """S9: bond and cards say «up», the CNI has made everything, and nothing passes."""
-    stories.boot_known_good(node)
-    stories.repair_cni(node)
-    node.write("/etc/systemd/system/deaf.service", DEAF)
-    node.exec("systemctl enable deaf.service")
-    node.exec(f"sed -i 's/^deadline_seconds = .*/deadline_seconds = 90/' {CONFIGURATION}")
-    stories.upgrade(node)
-    trial = stories.reboot_into_trial(node)
-    stories.fall_back(node, trial)
-    stories.recover(node)
-    told = stories.reasons(node)
-    assert told[0] == "gateway 10.0.2.2 does not answer on eth0, it did before"
-    assert not any("tcni" in reason for reason in told), told
 
 
 def test_manual_kexec_into_candidate_is_not_treated_as_trial(node: Node) -> None:
@@ -167,10 +110,9 @@ def _take_the_first_entry(node: Node) -> None:
         time.sleep(0.05)
 
 
-def test_watchdog_resets_candidate_hanging_in_initrd(
+def test_healthy_boot_hands_watchdog_over_from_initrd_to_systemd(
     image: Image, package: Path, tmp_path: Path, say: Say
 ) -> None:
-    """S11: a healthy boot hands the watchdog over to systemd; a candidate that hangs is reset."""
     hardware = Hardware(watchdog=True)
     with Node(image, tmp_path / "node", say, steady_disk(image, package, say), hardware) as node:
         stories.boot_known_good(node)
@@ -179,7 +121,6 @@ def test_watchdog_resets_candidate_hanging_in_initrd(
         stories.feed_watchdog(node)
         node.write("/etc/trialboot/watchdog-in-initrd", "SECONDS=30\nLIMIT=20\n")
         _hand_over(node)
-        _hang(node)
 
 
 def _hand_over(node: Node) -> None:
@@ -197,17 +138,3 @@ def _hand_over(node: Node) -> None:
     assert float(node.read("/proc/uptime").split()[0]) > 60
     assert node.boot_id() == trial
     node.say("systemd has taken the watchdog over; the boot is blessed")
-
-
-def _hang(node: Node) -> None:
-    stories.break_initrd(node, stories.HANG)
-    stories.upgrade(node)
-    left = node.begin_reboot()
-    node.wait_serial(stories.HANGS, 240)
-    node.say("the candidate hangs in its initrd")
-    node.wait_release(node.good, left, timeout=420)
-    node.say("the watchdog has reset the machine: it is back on the known-good")
-    state = node.wait_phase("recovered")
-    assert [c["release"] for c in state["condemned"]] == [node.newer]
-    assert "the watchdog will reset this machine" in node.serial()
-    stories.assert_left_once(node)

@@ -5,6 +5,8 @@ GRUB can write nowhere on this host, so each reset, whatever caused it, ends on 
 
 from __future__ import annotations
 
+from pathlib import Path
+
 import pytest
 
 from tests.vm import loaderfiles, stories
@@ -17,10 +19,11 @@ HOST = HOSTS["mdraid-end"]
 ALLOWED = f"{CONFIG}\n[boot]\nby_kexec = true\n"
 
 
-@pytest.fixture(autouse=True)
-def allowed(node: Node) -> None:
+@pytest.fixture
+def node(fresh: Node, package: Path) -> Node:
     """The known-good runs, and the operator has allowed it."""
-    stories.boot_known_good(node)
+    node = fresh
+    node.set_up(package)
     assert node.state()["next"]["protection"]["level"] == "none"
     node.write(CONFIGURATION, ALLOWED)
     node.exec("systemctl restart trialbootd.service")
@@ -29,6 +32,7 @@ def allowed(node: Node) -> None:
         lambda s: s["next"] and s["next"]["protection"]["level"] == "panic-only",
     )
     node.say(f"allowed: {state['next']['protection']['notes']}")
+    return node
 
 
 def arm(node: Node) -> None:
@@ -38,8 +42,8 @@ def arm(node: Node) -> None:
     assert block == "/boot/grub/trialboot/trial.env"
 
 
-def test_good_candidate_booted_by_kexec_is_blessed(node: Node) -> None:
-    """S13: a power cycle tries nothing; a reboot does; the blessed one boots by GRUB."""
+def test_good_upgrade_by_kexec_is_blessed_and_panic_is_rolled_back(node: Node) -> None:
+    """A power cycle tries nothing; a reboot does; after a panic GRUB boots the blessed one."""
     stories.repair_cni(node)
     arm(node)
     node.exec("sync")
@@ -59,9 +63,7 @@ def test_good_candidate_booted_by_kexec_is_blessed(node: Node) -> None:
     stories.wait_blessed(node)
     loaderfiles.assert_default_is_whole(node, node.newer)
     node.wait_uncordoned()
-    node.reboot_into(node.newer)
-    assert "trialboot.boot=" in node.command_line()
-    node.say("and it boots by GRUB from the known-good entry")
+    stories.survive_panicking_argument(node)
 
 
 def test_candidate_without_network_is_rolled_back(node: Node) -> None:
@@ -73,12 +75,3 @@ def test_candidate_without_network_is_rolled_back(node: Node) -> None:
     stories.assert_left_once(node)
     node.reboot_into(node.good)
     node.say("and a reboot boots the known-good again")
-
-
-def test_panicking_candidate_falls_back_to_known_good(node: Node) -> None:
-    """S15: it dies in its initrd; the reset leads to GRUB, whose default never was another."""
-    stories.break_initrd(node, stories.PANIC)
-    arm(node)
-    node.reboot_into(node.good)
-    node.say("back on the known-good: the firmware and GRUB went back by themselves")
-    stories.assert_panic_was_answered(node)

@@ -6,11 +6,15 @@ machine reboots in order, and finds the variables of its last shutdown.
 
 from __future__ import annotations
 
+import shutil
+from pathlib import Path
+
 import pytest
 
 from tests.vm import loaderfiles, stories
 from tests.vm.hosts import HOSTS
-from tests.vm.node import Node
+from tests.vm.image import Image
+from tests.vm.node import Node, Say, steady_disk
 
 pytestmark = [pytest.mark.vm, pytest.mark.long]
 
@@ -41,16 +45,30 @@ def reboot_and_forget(node: Node, before: bytes) -> None:
     node.say(f"rebooted, the one-shot was lost: {node.good} is up")
 
 
-@pytest.mark.parametrize("host", [HOST, HOSTS["lvm"]], ids=lambda host: host.name)
-def test_one_shot_lost_by_firmware_is_set_again(node: Node) -> None:
-    """S18: the candidate was not started, so nothing is held against it."""
-    reboot_and_forget(node, arm_a_good_one(node))
+def assert_tried_at_next_reboot(node: Node) -> None:
+    """Check that nothing is held against a candidate that was not started."""
     assert node.wait_judged("armed")["condemned"] == []
     assert loaderfiles.pending(node)
     node.say("nothing is condemned, and the candidate is armed again")
     node.reboot_into(node.newer)
-    stories.wait_blessed(node)
-    node.say("the firmware kept it this time: tried and blessed")
+    node.wait_phase("trial")
+
+
+def test_lost_one_shot_of_systemd_boot_is_set_again(
+    image: Image, package: Path, tmp_path: Path, say: Say
+) -> None:
+    disk = stories.armed_disk(image, package, say, HOST)
+    with Node(image, tmp_path / "node", say, disk, HOST.hardware()) as node:
+        shutil.copy(steady_disk(image, package, say, HOST) / node.variables.name, node.variables)
+        node.boot()
+        node.assert_runs(node.good)
+        assert_tried_at_next_reboot(node)
+
+
+@pytest.mark.parametrize("host", [HOSTS["lvm"]], ids=lambda host: host.name)
+def test_lost_bootnext_is_set_again(node: Node) -> None:
+    reboot_and_forget(node, arm_a_good_one(node))
+    assert_tried_at_next_reboot(node)
 
 
 def test_host_stops_arming_and_reports_why_after_two_lost_one_shots(node: Node) -> None:

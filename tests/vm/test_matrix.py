@@ -1,7 +1,6 @@
 """The matrix faults x hosts: whatever the candidate does, the host comes back whole, and once.
 
-``pytest -m vm tests/vm/test_matrix.py -k lvm-panic-early`` runs one cell. The table of what was
-seen is in build/matrix.md.
+``pytest -m vm tests/vm/test_matrix.py -k lvm-panic-early`` runs one cell.
 """
 
 from __future__ import annotations

@@ -9,14 +9,15 @@ from pathlib import Path
 
 import pytest
 
-from tests.vm import loaderfiles, stories
+from tests.vm import atrest, loaderfiles, stories
 from tests.vm.hosts import BASE
 from tests.vm.image import Image
-from tests.vm.node import Node, Say, kept_disk, steady_disk
+from tests.vm.node import Node, Say, kept_disk
 
 pytestmark = [pytest.mark.vm, pytest.mark.long]
 
 UEFI = replace(BASE, firmware="uefi")
+_PREPARE = f"{stories.GOOD_CNI}systemctl unmask systemd-pstore; systemctl enable systemd-pstore"
 
 
 @pytest.fixture
@@ -24,16 +25,13 @@ def disk(image: Image, package: Path, say: Say) -> Path:
     """A disk on which 7.x has passed its trial, and is on probation."""
 
     def live(node: Node) -> None:
-        stories.boot_known_good(node)
-        node.exec("systemctl unmask systemd-pstore && systemctl enable systemd-pstore")
-        stories.repair_cni(node)
-        stories.break_initrd(node, stories.SWITCH)
-        stories.upgrade(node)
-        stories.reboot_into_trial(node)
+        atrest.change(node, BASE, _PREPARE)
+        node.boot()
+        node.assert_runs(node.newer)
         stories.wait_accepted(node)
         _wait_guarded(node, abrupt_ends=0)
 
-    begin = steady_disk(image, package, say)
+    begin = stories.armed_disk(image, package, say)
     return kept_disk("probation", image, package, say, live, host=UEFI, begin=begin)
 
 

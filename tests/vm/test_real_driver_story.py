@@ -14,7 +14,7 @@ import pytest
 
 from tests.vm import real_driver, stories
 from tests.vm.machine import Hardware
-from tests.vm.node import CONFIGURATION, Node, Say
+from tests.vm.node import Node, Say
 from tests.vm.real_driver import FILE, SEEN_IN_INITRD
 
 pytestmark = [pytest.mark.vm, pytest.mark.long]
@@ -31,9 +31,7 @@ def node(package: Path, tmp_path: Path, say: Say) -> Iterator[Node]:
     with Node(real_driver.build(), tmp_path / "node", say, hardware=hardware) as made:
         made.poll_seconds = 5
         made.boot()
-        made.install_trialboot(package)
-        made.write(CONFIGURATION, 'mode = "armed"\n')
-        made.exec("systemctl restart trialbootd.service")
+        made.arm(package, 'mode = "armed"\n')
         stories.wait_accepted(made, made.good)
         yield made
 

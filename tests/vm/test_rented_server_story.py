@@ -5,7 +5,6 @@ It is armed after an update, rolls a bad firmware update back, and then blesses 
 
 from __future__ import annotations
 
-import time
 from pathlib import Path
 from typing import Any
 
@@ -32,17 +31,6 @@ echo toynic > /etc/modules-load.d/toynic.conf
 networkctl reload
 modprobe toynic
 """
-DEAD_VOLUME = """\
-set -e
-modprobe -a loop dm_mod
-truncate --size=32M /run/volume
-dmsetup create volume --table "0 65536 linear $(losetup --find --show /run/volume) 0"
-mkfs.ext4 -q /dev/mapper/volume
-mount /dev/mapper/volume /mnt
-echo unwritten > /mnt/data
-dmsetup suspend --nolockfs --noflush volume
-"""
-"""A mounted volume with unwritten data whose requests wait forever, as if its server were gone."""
 
 
 @pytest.fixture(scope="module")
@@ -68,15 +56,6 @@ def test_update_with_bad_firmware_is_rolled_back_then_blessed_once_fixed(
     ]
     assert loaderfiles.boot_order(fresh) == order
     assert not fresh.exec("find /boot/efi -iname '*trial*'").stdout
-
-
-def test_rollback_does_not_hang_on_unreachable_network_volume(fresh: Node, package: Path) -> None:
-    update_without_reboot(fresh)
-    install_and_arm(fresh, package)
-    install_bad_firmware(fresh)
-    trial = start_failing_trial(fresh)
-    outlast_dead_volume(fresh)
-    roll_back(fresh, trial)
 
 
 def update_without_reboot(node: Node) -> None:
@@ -122,15 +101,6 @@ def start_failing_trial(node: Node) -> str:
     assert loaderfiles.pending(node) == {}
     node.wait_cluster("a cordon during the trial", node.ownership)
     return trial
-
-
-def outlast_dead_volume(node: Node) -> None:
-    """Attach a volume that no longer answers, and wait until the known-good starts anyway."""
-    node.exec(DEAD_VOLUME)
-    node.wait_cluster("the failed trial", lambda: node.events("TrialFailed"))
-    failed = time.monotonic()
-    assert node.wait_until(lambda: node.starts_of(node.good) == 2, 900), node.serial()[-3000:]
-    node.say(f"the known-good starts {time.monotonic() - failed:.0f} s after the verdict")
 
 
 def roll_back(node: Node, trial: str) -> None:

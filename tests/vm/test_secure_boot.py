@@ -1,4 +1,4 @@
-"""Secure Boot: the incident on a machine that starts nothing unsigned, and what differs there.
+"""Secure Boot: trials on a machine that starts nothing unsigned.
 
 Debian's own chain, from Microsoft's keys in the firmware: shim, GRUB and kernels as Debian signed
 them. docs/operations/secure-boot.md says what was seen here.
@@ -6,13 +6,19 @@ them. docs/operations/secure-boot.md says what was seen here.
 
 from __future__ import annotations
 
+import base64
+import re
+from collections.abc import Callable
 from pathlib import Path
 
 import pytest
 
-from tests.vm import command, loaderfiles, packages, stories
+from tests.vm import atrest, command, emulation, loaderfiles, packages, stories
 from tests.vm.disklayout import ROOT_UUID
-from tests.vm.node import Node
+from tests.vm.hosts import BASE
+from tests.vm.image import Image
+from tests.vm.machine import Hardware
+from tests.vm.node import Node, Say
 
 pytestmark = pytest.mark.vm
 
@@ -37,70 +43,64 @@ def signed(tmp_path_factory: pytest.TempPathFactory) -> Path:
     return folder / "tree"
 
 
-def test_secure_boot_host_rolls_back_after_cni_failure_or_bad_signature(
-    node: Node, signed: Path
-) -> None:
-    """S12: known-good, candidate, way back and a kernel whose signature is broken."""
-    _install_chain(node, signed)
-    node.say("shim and GRUB as Debian signed them are on the ESP; Secure Boot is switched on")
-    node.start(firmware="secure")
-    node.wait_agent(timeout=600)
-    _assert_locked_down(node)
-    node.wait_sound()
-    node.say("its network is proven: our readers of eBPF work under the kernel's lockdown")
+@pytest.fixture
+def secure(
+    image: Image, package: Path, signed: Path, tmp_path: Path, say: Say
+) -> Callable[..., Node]:
+    """Makes the armed node with Debian's signed chain, after a script at rest. Still off."""
 
-    stories.upgrade(node)
-    trial = stories.reboot_into_trial(node)
-    assert "Secure boot enabled" in node.exec("dmesg").stdout
-    assert not node.grubenv().get("next_entry")
-    node.say("the one-shot was cleared by the signed GRUB: it writes its environment block")
-    stories.fall_back(node, trial)
-    stories.recover(node)
-    loaderfiles.assert_default_is_whole(node, node.good)
+    def make(script: str = "", switch: str = "") -> Node:
+        hardware = Hardware(firmware="secure", serial_number=switch)
+        disk = stories.armed_disk(image, package, say)
+        node = Node(image, tmp_path / "node", say, disk, hardware)
+        prepare = _chain_script(signed) + emulation.FAST_LOCKED_DOWN_BOOTS
+        atrest.change(node, BASE, prepare + script.format(release=node.newer))
+        return node
 
-    _break_signature(node)
-    node.say("GRUB said:")
-    for line in node.serial().splitlines():
-        if line.startswith("error:"):
-            node.say(f"  {line}")
+    return make
 
 
-def _install_chain(node: Node, signed: Path) -> None:
-    node.boot()
-    node.exec("mountpoint -q /boot/efi || mount /dev/vda1 /boot/efi")
-    for source, target in FILES.items():
-        # The guest's agent takes no more than so many bytes at once.
-        content = (signed / source).read_bytes()
-        node.write(target, content[: 1 << 20])
-        for at in range(1 << 20, len(content), 1 << 20):
-            node.exec(f"cat >> {target}", given=content[at : at + (1 << 20)])
-        assert node.exec(f"stat -c %s {target}").stdout.strip() == str(len(content))
-    node.write("/boot/efi/EFI/debian/grub.cfg", STUB)
-    node.exec("umount /boot/efi")
-    node.power_off()
+def _chain_script(signed: Path) -> str:
+    """Return shell commands that put shim, GRUB and its stub on the ESP."""
+    files = {target: (signed / source).read_bytes() for source, target in FILES.items()}
+    files["/boot/efi/EFI/debian/grub.cfg"] = STUB.encode()
+    return "mkdir -p /boot/efi/EFI/debian\n" + "".join(
+        f"base64 -d > {target} << 'FILE'\n{base64.encodebytes(content).decode()}FILE\n"
+        for target, content in files.items()
+    )
+
+
+def test_good_upgrade_is_blessed(secure: Callable[..., Node]) -> None:
+    """Our readers of eBPF work under the kernel's lockdown, and the kept kernel is accepted."""
+    with secure(stories.GOOD_CNI) as node:
+        node.boot()
+        node.assert_runs(node.newer)
+        _assert_locked_down(node)
+        assert not node.grubenv().get("next_entry"), "the signed GRUB writes its block"
+        stories.wait_blessed(node)
+        loaderfiles.assert_default_is_whole(node, node.newer)
+        stories.reboot_into_blessed(node)
+
+
+def test_panic_is_rolled_back(secure: Callable[..., Node]) -> None:
+    with secure(switch="panic-early") as node:
+        node.boot()
+        node.assert_runs(node.good)
+        _assert_locked_down(node)
+        assert node.exec("insmod /lib/modules/*/updates/toynic.ko", check=False).code != 0
+        stories.assert_panic_was_answered(node)
+
+
+def test_kernel_with_broken_signature_is_not_started(secure: Callable[..., Node]) -> None:
+    with secure("truncate -s -4096 /boot/vmlinuz-{release}") as node:
+        node.boot()
+        node.assert_runs(node.good)
+        assert "trialboot.boot=" in node.command_line()
+        assert node.starts_of(node.newer) == 0
+        assert re.search("(?m)error: .*signature", node.serial())
 
 
 def _assert_locked_down(node: Node) -> None:
-    node.assert_runs(node.good)
     assert loaderfiles.efi_variable(node, f"SecureBoot-{loaderfiles.GLOBAL}") == "01"
-    kernel_log = node.exec("dmesg").stdout
-    assert "Secure boot enabled" in kernel_log
+    assert "Secure boot enabled" in node.exec("dmesg").stdout
     assert "[integrity]" in node.read("/sys/kernel/security/lockdown")
-    node.say("Secure Boot is on, and the kernel is locked down (integrity)")
-    assert "trialboot.boot=" in node.command_line()
-    assert "trialboot: firmware: " in kernel_log
-    node.say("the kept kernel's signature is accepted, and the second initrd is taken")
-    refused = node.exec("insmod /lib/modules/*/updates/toynic.ko", check=False)
-    assert refused.code != 0
-    node.say(f"an unsigned module is refused: {refused.stderr.strip()}")
-
-
-def _break_signature(node: Node) -> None:
-    """Boot a kernel once that is shorter than what was signed: the known-good comes up."""
-    node.exec(f"truncate -s -4096 /boot/vmlinuz-{node.newer}")
-    stories.choose_once(node, node.newer)
-    starts = node.starts_of(node.newer)
-    node.reboot_into(node.good, timeout=420)
-    assert "trialboot.boot=" in node.command_line()
-    assert node.starts_of(node.newer) == starts
-    node.say("a kernel whose signature is broken is not started; GRUB fell back to the known-good")

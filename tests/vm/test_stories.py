@@ -1,7 +1,6 @@
 """The stories, each on a fresh overlay of one image, on a really booted machine.
 
-One of them is for each change: on two cores without KVM a story takes some ten minutes.
-`make test-long` has the others.
+CI runs only the rollback: on two cores without KVM a story takes ten minutes or more.
 
 Nothing here is simulated but the API server, which answers as the recordings of a real one do.
 """
@@ -13,9 +12,7 @@ from pathlib import Path
 import pytest
 
 from tests.vm import loaderfiles, stories
-from tests.vm.hosts import BASE
-from tests.vm.image import Image
-from tests.vm.node import Node, Say
+from tests.vm.node import Node
 
 pytestmark = pytest.mark.vm
 
@@ -69,20 +66,6 @@ def test_rollback_is_automatic_if_kernel_breaks_cni(fresh: Node, package: Path) 
     assert why[2].split()[0] == "cause", why
     assert "refuse" in why[2], why
     stories.assert_left_once(node)
-
-
-@pytest.mark.long
-def test_boot_loader_falls_back_to_known_good_after_candidate_panics(
-    image: Image, package: Path, tmp_path: Path, say: Say
-) -> None:
-    """S3: it dies before userspace; none of our code runs."""
-    disk, panics = stories.armed_disk(image, package, say), BASE.hardware("panic-early")
-    with Node(image, tmp_path / "node", say, disk, panics) as node:
-        node.boot()
-        node.assert_runs(node.good)
-        stories.assert_panic_was_answered(node)
-        assert node.state()["condemned"][0]["release"] == node.newer
-        assert "was started, and ended before" in " ".join(node.trialboot("why").split())
 
 
 @pytest.mark.long

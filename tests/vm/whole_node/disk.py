@@ -14,7 +14,7 @@ from tests.fakes.folder import write
 from tests.system import kubeserver, roots
 from tests.system.cluster import nodes
 from tests.system.packages import Installed
-from tests.vm import command, disklayout, image, machine
+from tests.vm import command, disklayout, emulation, image
 from tests.vm.command import Progress
 from tests.vm.image import Image
 from tests.vm.node import CONFIGURATION
@@ -34,15 +34,6 @@ _SHARED: Final = (
 _GRACEFUL: Final = "shutdownGracePeriod: 30s\nshutdownGracePeriodCriticalPods: 10s\n"
 _LESS_WORK: Final = "[Service]\nEnvironment=GOGC=400 MORE_ARGUMENTS=--housekeeping-interval=60s\n"
 """Without this, an idle kubelet takes a quarter of an emulated processor."""
-_EARLY_TIME_SLICES: Final = f"""\
-[Unit]
-DefaultDependencies=no
-[Service]
-ExecStart=-{machine._LONG_TIME_SLICES}
-[Install]
-WantedBy=sysinit.target
-"""
-"""The guest's agent would set them only a minute into the boot."""
 _AFTER_CARD: Final = """\
 [Unit]
 Requires=sys-subsystem-net-devices-eth0.device
@@ -107,8 +98,7 @@ def _install_kubelet(place: Path) -> None:
 
 def _spare_emulator(place: Path) -> None:
     write(place, "etc/systemd/system/kubelet.service.d/emulated.conf", _LESS_WORK)
-    write(place, "etc/systemd/system/time-slices.service", _EARLY_TIME_SLICES)
-    roots.chroot_run(place, ("systemctl", "enable", "time-slices.service"))
+    roots.chroot_run(place, ("sh", "-ec", emulation.FAST_BOOTS))
 
 
 def _install_trialboot(place: Path, package: Path) -> None:

@@ -35,7 +35,7 @@ class WholeNode(Guest):
 
     def _network(self) -> list[str]:
         net = f"tap,id=net,ifname={_TAP},script=no,downscript=no"
-        return ["-netdev", net, "-device", f"{self._hardware.card},netdev=net,romfile="]
+        return ["-netdev", net, "-device", f"{self.hardware.card},netdev=net,romfile="]
 
     def get(self, path: str) -> Any:
         """Return an object of the API server."""

@@ -2,7 +2,7 @@
 
 Each function is changed in one place at a time (`mutants.py`), and the rows of the tables are run
 until one fails. A mutant that no row notices shows that a row is missing. By default one mutant in
-forty is tried (`make test-deep`), with TRIALBOOT_MUTATIONS=1 each of them (`make test-long`).
+forty is tried (`make test-deep`); `make test-exhaustive` tries all.
 """
 
 import os

@@ -1,10 +1,10 @@
-"""`make test-long PASSED=FILE` continues a run that was interrupted."""
+"""A run of pytest that was interrupted goes on where it has stopped."""
 
 import subprocess
 import sys
 from pathlib import Path
 
-ROOT = Path(__file__).parents[2]
+ROOT = Path(__file__).parents[3]
 TESTS = """\
 import pytest
 
@@ -23,7 +23,7 @@ def test_teardown(broken_teardown): pass
 def test_resuming_pytest_skips_only_tests_that_already_passed(tmp_path: Path) -> None:
     (tmp_path / "test_it.py").write_text(TESTS)
     passed = tmp_path / "passed.txt"
-    options = ["-p", "tests.resume", f"--passed={passed}", "-v", tmp_path]
+    options = ["-p", "tests.release_suite.resume", f"--passed={passed}", "-v", tmp_path]
     command = [sys.executable, "-m", "pytest", "--rootdir", tmp_path, "-c", "/dev/null", *options]
     for wanted in ("test_good PASSED", "test_good SKIPPED"):
         run = subprocess.run(command, cwd=ROOT, capture_output=True, text=True, check=False)

@@ -1,7 +1,7 @@
 """A pytest plugin that lets a run of many hours be interrupted and continued.
 
-With `-p tests.resume --passed=FILE`, each test that passes is added to the file, and tests that
-are in it are not run again. FILE.tsv gets the seconds and the outcome of each attempt.
+With `-p tests.release_suite.resume --passed=FILE`, each test that passes is added to the file, and
+tests that are in it are not run again. FILE.tsv gets the seconds and the outcome of each attempt.
 """
 
 from __future__ import annotations

@@ -1,0 +1,52 @@
+"""The jobs of the release suite, in the order in which they start."""
+
+import sys
+from dataclasses import dataclass
+from typing import Final
+
+from tests.release_suite import booted
+
+
+@dataclass(frozen=True)
+class Job:
+    """One run of pytest."""
+
+    name: str
+    command: tuple[str, ...]
+    alone: bool = False
+    """It needs both cores; other jobs need one."""
+
+
+_PYTEST: Final = (sys.executable, "-m", "pytest", "-v", "-ra")
+_GUESTS: Final = ("env", "TRIALBOOT_GUESTS=bookworm trixie")
+_LONGEST: Final = ("whole-node", "arm64", "e100", "debian-13", "dnf", "last-release")
+"""They start first, so that no core is idle at the end."""
+
+
+def _machine_job(name: str, *tests: str) -> Job:
+    return Job(name, (*_GUESTS, *_PYTEST, "--capture=tee-sys", "-m", "vm", *tests))
+
+
+def _booted_jobs() -> list[Job]:
+    rows = (*booted.HOSTS, *booted.FAULTS, *booted.UPGRADES)
+    # The base host comes before all, because other jobs would wait for its disks.
+    order = {name: place for place, name in enumerate((rows[0].name, *_LONGEST))}
+    ordered = sorted(rows, key=lambda row: order.get(row.name, len(order)))
+    return [_machine_job(row.name, *row.tests) for row in ordered]
+
+
+_LONG_SYSTEM: Final = (*_PYTEST, "-m", "system and long")
+_DEEPER: Final = ("env", "TRIALBOOT_EXPLORE_DEPTH=5", "TRIALBOOT_MUTATIONS=10")
+
+JOBS: Final = (
+    *_booted_jobs(),
+    _machine_job("signed-grub", "tests/vm/test_carriers_under_uefi.py"),
+    Job("rules", (*_DEEPER, *_PYTEST, "-m", "deep")),
+    Job("oldest-python", ("packaging/test-oldest", "tests/unit", "tests/bus", "tests/host")),
+    Job(
+        "containers",
+        (*_LONG_SYSTEM, "--numprocesses=3", "--ignore=tests/system/cluster", "tests/system"),
+        alone=True,
+    ),
+    Job("cluster", (*_LONG_SYSTEM, "tests/system/cluster"), alone=True),
+)

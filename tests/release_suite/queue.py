@@ -1,0 +1,45 @@
+"""Runs the jobs that have not passed yet, one on each core, and goes on after a failure."""
+
+import os
+import subprocess
+import time
+from collections.abc import Sequence
+from concurrent.futures import ThreadPoolExecutor
+from pathlib import Path
+
+from tests.release_suite.jobs import Job
+from tests.release_suite.results import Attempt, Results
+from tests.vm.node import REPOSITORY
+
+
+def run_jobs(jobs: Sequence[Job], package: Path, results: Results, cores: int) -> None:
+    """Run the jobs in their order; those that need the whole machine come last."""
+    passed = results.passed_jobs()
+    left = [job for job in jobs if job.name not in passed]
+    for alone, workers in ((False, cores), (True, 1)):
+        with ThreadPoolExecutor(workers) as pool:
+            chosen = (job for job in left if job.alone is alone)
+            list(pool.map(lambda job: _run_job(job, package, results), chosen))
+
+
+def _run_job(job: Job, package: Path, results: Results) -> None:
+    environment = os.environ | {
+        "TRIALBOOT_DEB": str(package.absolute()),
+        "PYTEST_ADDOPTS": f"-p tests.release_suite.resume --passed={results.passed_file}",
+    }
+    print(f"{time.strftime('%X')} {job.name}: started", flush=True)
+    began = time.monotonic()
+    with results.log(job.name).open("a") as log:
+        ended = subprocess.run(
+            job.command,
+            cwd=REPOSITORY,
+            env=environment,
+            stdin=subprocess.DEVNULL,
+            stdout=log,
+            stderr=subprocess.STDOUT,
+            check=False,
+        )
+    outcome = "failed" if ended.returncode else "passed"
+    attempt = Attempt(round(time.monotonic() - began), outcome, job.name)
+    results.record_job(attempt)
+    print(f"{time.strftime('%X')} {job.name}: {outcome} in {attempt.seconds} s", flush=True)

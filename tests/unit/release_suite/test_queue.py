@@ -1,0 +1,65 @@
+"""The queue goes on after a failure, resumes, and keeps the results of each package apart."""
+
+import pytest
+
+from tests.release_suite import report
+from tests.release_suite.jobs import Job
+from tests.release_suite.queue import run_jobs
+from tests.release_suite.results import Results
+
+
+@pytest.fixture
+def package(tmp_path, monkeypatch):
+    monkeypatch.setenv("TRIALBOOT_CACHE", str(tmp_path / "cache"))
+    file = tmp_path / "trialboot.deb"
+    file.write_text("one build")
+    return file
+
+
+def job(name, script="", *, alone=False):
+    """Return a job that adds its name to a file beside the package, and then runs a script."""
+    return Job(name, ("sh", "-c", f'echo {name} >> "$TRIALBOOT_DEB.ran"; {script}'), alone)
+
+
+def run(jobs, package):
+    """Run the queue on one core, and return the names of the jobs that have run."""
+    ran = package.with_suffix(".deb.ran")
+    ran.write_text("")
+    run_jobs(jobs, package, Results.of(package), cores=1)
+    return ran.read_text().split()
+
+
+def test_failed_job_stops_no_other_and_only_it_is_run_again(package):
+    jobs = [job("bad", "echo why; false"), job("good")]
+    assert run(jobs, package) == ["bad", "good"]
+    assert run(jobs, package) == ["bad"]
+    results = Results.of(package)
+    assert results.passed_jobs() == {"good"}
+    assert results.log("bad").read_text() == "why\nwhy\n"
+
+
+def test_another_package_starts_from_the_beginning(package):
+    run([job("good")], package)
+    package.write_text("another build")
+    assert run([job("good")], package) == ["good"]
+
+
+def test_job_that_needs_the_whole_machine_comes_last(package):
+    assert run([job("large", alone=True), job("small")], package) == ["small", "large"]
+
+
+def test_summary_names_each_job_and_each_test_that_has_ever_failed(package):
+    results = Results.of(package)
+    (results.folder / "jobs.tsv").write_text(
+        "60\tfailed\tone\n120\tpassed\tone\n60\tfailed\ttwo\n"
+    )
+    (results.folder / "passed.tsv").write_text("1\tfailed\ta\n1\tpassed\ta\n1\tfailed\tb\n")
+    results.passed_file.write_text("a\n")
+    assert report.summary([job("one"), job("two"), job("three")], results).splitlines() == [
+        "   2 min  passed   one",
+        "   1 min  failed   two",
+        "          not run  three",
+        "needed another try: a",
+        "failed: b",
+        f"4 minutes in all attempts; the logs are in {results.folder}",
+    ]
