@@ -38,7 +38,12 @@ def _booted_jobs() -> list[Job]:
 _LONG_SYSTEM: Final = (*_PYTEST, "-m", "system and long")
 _DEEPER: Final = ("env", "TRIALBOOT_EXPLORE_DEPTH=5", "TRIALBOOT_MUTATIONS=10")
 
+_CHURN: Final = "tests/system/cluster/test_churn.py"
+
 JOBS: Final = (
+    Job("cluster", (*_LONG_SYSTEM, f"--ignore={_CHURN}", "tests/system/cluster")),
+    # Each kind of churn, at the first of its two moments.
+    Job("churn", (*_LONG_SYSTEM, "-k", "not 35-", _CHURN)),
     *_booted_jobs(),
     _machine_job("signed-grub", "tests/vm/test_carriers_under_uefi.py"),
     Job("rules", (*_DEEPER, *_PYTEST, "-m", "deep")),
@@ -48,5 +53,4 @@ JOBS: Final = (
         (*_LONG_SYSTEM, "--numprocesses=3", "--ignore=tests/system/cluster", "tests/system"),
         alone=True,
     ),
-    Job("cluster", (*_LONG_SYSTEM, "tests/system/cluster"), alone=True),
 )

@@ -1,7 +1,8 @@
 """A pytest plugin that lets a run of many hours be interrupted and continued.
 
 With `-p tests.release_suite.resume --passed=FILE`, each test that passes is added to the file, and
-tests that are in it are not run again. FILE.tsv gets the seconds and the outcome of each attempt.
+tests that are in it are not run again. FILE.tsv gets the seconds and the outcome of each attempt,
+and FILE.failures each failure at once: pytest prints them only at its end.
 """
 
 from __future__ import annotations
@@ -40,6 +41,9 @@ class PassedTests:
         if self._is_xdist_worker or report.nodeid in self._earlier:
             return
         self._record_attempt(report)
+        if report.failed:
+            with Path(f"{self._file}.failures").open("a") as file:
+                print(f"=== {report.nodeid}", report.longreprtext, sep="\n", file=file)
         if not report.passed:
             return
         if report.when == "call":

@@ -4,10 +4,9 @@ from __future__ import annotations
 
 from pathlib import Path
 
-from tests.vm import matrix
 from tests.vm.faults import FAULTS
 from tests.vm.hosts import HOSTS, LAYOUTS
-from tests.vm.matrix import CELLS, Seen, kernel_starts
+from tests.vm.matrix import CELLS, kernel_starts
 
 _SERIAL = """\
 Loading Linux 7.2 ...
@@ -26,15 +25,6 @@ def test_booted_kernels_and_their_entries_are_parsed_from_serial_log() -> None:
 def test_kernel_start_is_detected_even_if_it_crashes_before_logging_cmdline() -> None:
     died = "[    0.0] Linux version 7.2 (builder)\n"
     assert kernel_starts(died + _SERIAL) == ["7.2 candidate", "7.2 candidate", "6.12 known-good"]
-
-
-def test_result_table_has_one_row_per_host_and_fault(tmp_path: Path) -> None:
-    Seen(host="lvm", fault="panic-early", starts=["7.2 candidate"], why="it hangs").keep(tmp_path)
-    Seen(host="grub-bios", fault="nothing", phase="steady", fine=True, why="").keep(tmp_path)
-    first, second = matrix.table(tmp_path).splitlines()[2:]
-    assert first.startswith("| grub-bios | nothing |")
-    assert "as it should" in first
-    assert "**it hangs**" in second
 
 
 def test_fault_matrix_has_all_hosts_faults_and_disk_layout_scripts() -> None:

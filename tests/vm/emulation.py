@@ -4,7 +4,8 @@ from typing import Final
 
 LONG_TIME_SLICES: Final = (
     "unshare --mount sh -c 'mount -t debugfs none /mnt && cd /mnt/sched"
-    " && echo 20000000 > base_slice_ns && echo NO_HRTICK > features'"
+    " && echo 60000000 > base_slice_ns && echo NO_WAKEUP_PREEMPTION > features"
+    " && echo NO_HRTICK > features'"
 )
 """TCG empties its caches at each switch of processes. Linux switches every 0.7 ms, which makes a
 busy guest three times slower. A kernel that is older than 6.6 or locked down ignores this."""
@@ -12,7 +13,7 @@ busy guest three times slower. A kernel that is older than 6.6 or locked down ig
 # sched_setattr(2) for systemd, whose services inherit the slice. It needs Linux 6.12 on x86-64.
 _SLICE_OF_INIT: Final = (
     'python3 -IS -c "import ctypes, struct; ctypes.CDLL(None)'
-    ".syscall(314, 1, struct.pack('IIQiIQQQ', 48, 0, 0, 0, 0, 20000000, 0, 0), 0)\""
+    ".syscall(314, 1, struct.pack('IIQiIQQQ', 48, 0, 0, 0, 0, 60000000, 0, 0), 0)\""
 )
 
 

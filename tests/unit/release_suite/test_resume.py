@@ -34,3 +34,4 @@ def test_resuming_pytest_skips_only_tests_that_already_passed(tmp_path: Path) ->
     assert all(seconds.isdigit() for seconds, _, _ in rows)
     outcomes = [outcome for _, outcome, name in rows if name.endswith(("good", "bad"))]
     assert outcomes == ["passed", "failed", "failed"]
+    assert "assert False" in (tmp_path / "passed.txt.failures").read_text()
