@@ -477,6 +477,20 @@ def test_damaged_known_good_is_repaired(machine: Machine) -> None:
     assert told
 
 
+def test_snapshot_that_overlaps_the_first_pin_reports_no_damage(machine: Machine) -> None:
+    half_written = {**outlook(damage=("the boot set is not kept",)), "delay": 2.0}
+    machine.script(
+        snapshot=[outlook(), half_written, outlook()],
+        verify=[{**judgement(Outcome.SOUND), "delay": 1.0}],
+    )
+    daemon = machine.runs_until(VERIFY)
+    machine.ask("Look")
+    wait_for("the repeated snapshot", lambda: len(machine.starts(SNAPSHOT)) > 2)
+    machine.rests()
+    assert [todo(pin)[0] for pin in machine.starts(PIN)] == ["Keep good"]
+    assert "not whole" not in machine.said[daemon.pid].read_text()
+
+
 def test_failure_to_repair_known_good_does_not_block_verdict(machine: Machine) -> None:
     machine.remembers(Decision(trial=EARNED))
     why = "/lib/modules/6.1-good lacks modules.dep"

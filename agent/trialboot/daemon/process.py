@@ -268,6 +268,10 @@ class Daemon:
         self._judging.on_api_server_result(answered=result == "done")
 
     def _on_snapshot_ended(self, result: str) -> None:
+        if not self._snapshots.repeat_if_outdated():
+            self._handle_snapshot(result)
+
+    def _handle_snapshot(self, result: str) -> None:
         """Pass on what a snapshot has found: first what runs, then what would boot next."""
         for_notice = self._snapshots.record_end()
         outlook = store.OUTLOOK.load(self._host)

@@ -1,7 +1,8 @@
 """Starts snapshots after package runs and changes of boot files, once the changes have stopped.
 
 In the middle of a package run, boot files are neither the old nor the new ones. So a snapshot that
-was taken meanwhile is not used for decisions.
+was taken meanwhile is not used for decisions. Nor is one that overlaps a run of the pin worker: it
+would take a known-good that is still being stored for a damaged one.
 """
 
 import os
@@ -83,6 +84,8 @@ class SnapshotScheduler:
         """One more snapshot was requested while one was being taken."""
         self._for_notice = False
         """The running snapshot is only for a notice, and leads to no decision."""
+        self._is_outdated = False
+        """The pin worker has run since the running snapshot began."""
         self._changed = False
         """Something has changed since the last snapshot began."""
         self.disturbed = False
@@ -103,6 +106,7 @@ class SnapshotScheduler:
             self._another = True
             return
         self.disturbed, self._changed = bool(self.runs.active_package_manager), False
+        self._is_outdated = False
         if self._jobs.start(SNAPSHOT):
             self._running_until = self._host.monotonic() + LONGEST_RUN
             self._overdue.set(LONGEST_RUN)
@@ -126,6 +130,12 @@ class SnapshotScheduler:
     def schedule_snapshot_retry(self) -> None:
         """Start a snapshot after `TRY_AGAIN` seconds, because something has failed."""
         self._next.set(TRY_AGAIN)
+
+    def repeat_if_outdated(self) -> bool:
+        """If the pin worker has run during the snapshot that has ended, repeat it; return True."""
+        if self._is_outdated:
+            (self._notice if self.record_end() else self._next).set(0)
+        return self._is_outdated
 
     def record_end(self) -> bool:
         """Record that a snapshot has ended; return whether it was only for a notice."""
@@ -172,9 +182,9 @@ class SnapshotScheduler:
         self._unread_notes.set(0)
 
     @contextmanager
-    def ignore_file_events(self) -> Iterator[None]:
-        """Ignore changed files while we write to /boot ourselves."""
-        self._ignoring_files = True
+    def writing_boot_files(self) -> Iterator[None]:
+        """While we write to /boot ourselves, ignore changed files and outdate any snapshot."""
+        self._ignoring_files = self._is_outdated = True
         try:
             yield
         finally:

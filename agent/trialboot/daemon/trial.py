@@ -424,7 +424,7 @@ class TrialRunner:
                 self.persist_decision(rest)
                 self.perform_pin_actions(rest.todo[:1])
             return  # after the next snapshot, a loader that is recorded as pinned is given back
-        with self._snapshots.ignore_file_events():
+        with self._snapshots.writing_boot_files():
             error = _run_pin_worker(self._host, self._jobs)
         if error is None:
             self._clear_boot_loader_trouble()
