@@ -6,10 +6,14 @@ import time
 from collections.abc import Sequence
 from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
+from typing import Final
 
 from tests.release_suite.jobs import Job
 from tests.release_suite.results import Attempt, Results
 from tests.vm.node import REPOSITORY
+
+_OPTIONS: Final = "-p tests.release_suite.resume -o tmp_path_retention_count=99"
+"""pytest would otherwise delete the consoles and disks of a failed job three jobs later."""
 
 
 def run_jobs(jobs: Sequence[Job], package: Path, results: Results, cores: int) -> None:
@@ -25,7 +29,7 @@ def run_jobs(jobs: Sequence[Job], package: Path, results: Results, cores: int) -
 def _run_job(job: Job, package: Path, results: Results) -> None:
     environment = os.environ | {
         "TRIALBOOT_DEB": str(package.absolute()),
-        "PYTEST_ADDOPTS": f"-p tests.release_suite.resume --passed={results.passed_file}",
+        "PYTEST_ADDOPTS": f"{_OPTIONS} --passed={results.passed_file}",
     }
     print(f"{time.strftime('%X')} {job.name}: started", flush=True)
     began = time.monotonic()

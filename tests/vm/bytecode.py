@@ -4,6 +4,7 @@ The package's own postinst still runs py3compile, and finds each file up to date
 """
 
 import io
+import os
 import tarfile
 import tempfile
 from pathlib import Path
@@ -32,5 +33,6 @@ def compile_package(package: Path, version: str) -> bytes | None:
 
 def _find_python(version: str) -> Path | None:
     system = Path("/usr/bin").glob(f"python{version}")
-    pyenv = Path.home().glob(f".pyenv/versions/{version}.*/bin/python")
+    root = Path(os.environ.get("PYENV_ROOT") or Path.home() / ".pyenv")
+    pyenv = root.glob(f"versions/{version}.*/bin/python")
     return next(iter((*system, *pyenv)), None)
