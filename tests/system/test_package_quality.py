@@ -31,7 +31,7 @@ def test_piuparts_finds_nothing_left_behind(package: Path, tmp_path: Path) -> No
     ignored = [f"--ignore={path}" for path in NOT_OURS]
     words = [
         # No mount of piuparts' is left behind, and nothing comes from a mirror.
-        *("unshare", "--mount", "--net", "piuparts"),
+        *(*roots.CLEAN, "unshare", "--mount", "--net", "piuparts"),
         *("--existing-chroot", str(roots.root("bookworm")), "--keep-sources-list"),
         *("--distribution=bookworm", "--no-eatmydata", "--tmpdir", str(tmp_path), *ignored),
         # The archive has no version to upgrade from: test_maintainer_scripts upgrades.
