@@ -1,6 +1,7 @@
 """A plugin of pytest that fails each test which is skipped for a reason that is not listed.
 
-CI loads it, so that a missing tool or a shallow clone cannot switch tests off unnoticed.
+CI and the release suite load it, so that a missing tool or a shallow clone cannot switch tests off
+unnoticed.
 """
 
 import re
@@ -12,6 +13,8 @@ LISTED = (
     "this kernel has no (netkit|dummy)",
     # Debian's package would install a boot loader on the machine that runs the tests.
     "not installed: bootctl",
+    # The release suite resumes.
+    "has passed before: ",
 )
 
 

@@ -36,7 +36,8 @@ def _booted_jobs() -> list[Job]:
 
 
 _LONG_SYSTEM: Final = (*_PYTEST, "-m", "system and long")
-_DEEPER: Final = ("env", "TRIALBOOT_EXPLORE_DEPTH=5", "TRIALBOOT_MUTATIONS=10")
+_DEEPER: Final = ("env", "TRIALBOOT_EXPLORE_DEPTH=5")
+_OLDEST: Final = ("env", "TRIALBOOT_WITHOUT_OLDEST=1", "packaging/test-oldest")
 
 _CHURN: Final = "tests/system/cluster/test_churn.py"
 
@@ -47,7 +48,7 @@ JOBS: Final = (
     *_booted_jobs(),
     _machine_job("signed-grub", "tests/vm/test_carriers_under_uefi.py"),
     Job("rules", (*_DEEPER, *_PYTEST, "-m", "deep")),
-    Job("oldest-python", ("packaging/test-oldest", "tests/unit", "tests/bus", "tests/host")),
+    Job("oldest-python", (*_OLDEST, "tests/unit", "tests/bus", "tests/host")),
     Job(
         "containers",
         (*_LONG_SYSTEM, "--numprocesses=3", "--ignore=tests/system/cluster", "tests/system"),

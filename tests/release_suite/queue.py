@@ -29,6 +29,7 @@ def run_jobs(jobs: Sequence[Job], package: Path, results: Results, cores: int) -
 def _run_job(job: Job, package: Path, results: Results) -> None:
     environment = os.environ | {
         "TRIALBOOT_DEB": str(package.absolute()),
+        "TRIALBOOT_ONLY_LISTED_SKIPS": "1",
         "PYTEST_ADDOPTS": f"{_OPTIONS} --passed={results.passed_file}",
     }
     print(f"{time.strftime('%X')} {job.name}: started", flush=True)

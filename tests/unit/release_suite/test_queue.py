@@ -1,5 +1,7 @@
 """The queue goes on after a failure, resumes, and keeps the results of each package apart."""
 
+import sys
+
 import pytest
 
 from tests.release_suite import report
@@ -46,6 +48,17 @@ def test_another_package_starts_from_the_beginning(package):
 
 def test_job_that_needs_the_whole_machine_comes_last(package):
     assert run([job("large", alone=True), job("small")], package) == ["small", "large"]
+
+
+def test_job_fails_if_a_test_is_skipped_for_an_unlisted_reason(package, tmp_path):
+    test = tmp_path / "test_needs_a_tool.py"
+    test.write_text("import pytest\ndef test_it(): pytest.skip('no such tool')\n")
+    pytest_with_our_plugins = (sys.executable, "-m", "pytest", "-p", "tests.conftest")
+    run_jobs(
+        [Job("skips", (*pytest_with_our_plugins, str(test)))], package, Results.of(package), 1
+    )
+    assert not Results.of(package).passed_jobs()
+    assert "not listed in tests/skips.py" in Results.of(package).log("skips").read_text()
 
 
 def test_summary_names_each_job_and_each_test_that_has_ever_failed(package):
