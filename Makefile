@@ -6,7 +6,7 @@ RUN = PYTHONPATH=agent $(PYTHON)
 
 VM_TESTS = $(PYTHON) -m pytest --capture=tee-sys -v -raR --reruns=2 --only-rerun=InfrastructureError
 
-.PHONY: help tour run demo rehearse quick test test-host test-coverage test-deep test-oldest test-machines test-system test-cluster images test-stories test-incident test-rehearsals test-beside-incident test-long test-exhaustive lint format picture renew bench bench-cluster fleet deb rpm dist clean set-up set-up-machines
+.PHONY: help tour run demo rehearse quick test test-host test-coverage test-deep test-oldest test-machines test-system test-cluster images test-stories test-incident test-rehearsals test-some-on-oldest test-beside-incident test-long test-exhaustive lint format picture renew bench bench-cluster fleet deb rpm dist clean set-up set-up-machines
 
 help:  ## list the targets
 	@sed -n 's/^\([a-z-]*\):.*## /  make \1\t/p' Makefile | expand -t 22
@@ -64,13 +64,13 @@ test-coverage: set-up  ## full branch coverage of the rules and the trusted code
 	$(PYTHON) -m pytest -q -m "trusted and not hypothesis and not deep" $(addprefix --cov=agent/trialboot/,daemon loaders nextboot workers writers) --cov-report= --numprocesses=2 --dist=worksteal $$($(PYTHON) -m tests.mutation.trusted tests)
 	$(PYTHON) -m coverage report --skip-covered --show-missing --fail-under=100 $$($(PYTHON) -m tests.mutation.trusted modules)
 
-test-deep: set-up  ## property tests, power cuts, the model of accidents, mutants
+test-deep: set-up  ## property tests, power cuts, the model of accidents
 	$(PYTHON) -m pytest -q -m "(deep or hypothesis) and not long" --numprocesses=2 --dist=worksteal --durations=10
 
 test-oldest: set-up  ## the unit tests on Python 3.10 with the oldest libraries
 	@packaging/test-oldest --numprocesses=4 --dist=worksteal tests/unit tests/bus tests/host
 
-test-machines: test-system test-cluster test-stories  ## CI's tests in containers and virtual machines
+test-machines: test-system test-stories  ## CI's tests in containers and virtual machines
 
 # These wait for much of their time, so three run at a time.
 test-system: set-up-machines
@@ -79,7 +79,7 @@ test-system: set-up-machines
 
 # One process: the tests share a cluster.
 test-cluster: set-up-machines  ## the part of them on a real Kubernetes cluster
-	TRIALBOOT_DEB=$$(packaging/build-deb build) $(PYTHON) -m pytest -m "system and not long" --durations=10 tests/system/cluster
+	TRIALBOOT_DEB=$(or $(BUILT),$$(packaging/build-deb build)) $(PYTHON) -m pytest -m "system and not long" --durations=10 tests/system/cluster
 
 # In the order in which CI needs them. The tests build their images themselves if this has not run.
 images: set-up-machines
@@ -87,9 +87,9 @@ images: set-up-machines
 	$(RUN) -m tests.system.cluster.images
 	TRIALBOOT_GUESTS=bookworm $(RUN) -m tests.vm.image
 
-# Two runs of pytest: a worker of pytest-xdist would keep its next test until the story has ended.
+# The story is the longest part and needs one core. The cluster and the rehearsals get the other.
 test-stories: set-up-machines
-	TRIALBOOT_DEB=$$(packaging/build-deb build) TRIALBOOT_GUESTS=bookworm $(MAKE) --jobs=2 --keep-going test-incident test-beside-incident
+	deb=$$(packaging/build-deb build) && TRIALBOOT_DEB=$$deb TRIALBOOT_GUESTS=bookworm $(MAKE) --jobs=2 --keep-going BUILT=$$deb test-incident test-beside-incident
 
 test-incident:
 	$(VM_TESTS) -m "vm and not long" -k breaks_cni tests/vm/test_stories.py
@@ -100,9 +100,12 @@ test-rehearsals:
 # The code that uses libraries, the stored records, and whole runs of the daemon and its workers.
 ALSO_ON_OLDEST = tests/tour $(addprefix tests/unit/,host cluster released scenarios report/test_metrics.py test_config.py)
 
-# At a low priority, because the story needs a core to itself.
-test-beside-incident: test-rehearsals
-	$(if $(WITH_OLDEST),nice -n 15 packaging/test-oldest $(ALSO_ON_OLDEST))
+test-some-on-oldest:
+	packaging/test-oldest $(ALSO_ON_OLDEST)
+
+# One at a time and at a lower priority, because the story needs a core to itself.
+test-beside-incident:
+	nice -n 5 $(MAKE) --jobs=1 --keep-going test-cluster test-rehearsals $(if $(WITH_OLDEST),test-some-on-oldest)
 
 ARM = qemu-system-arm qemu-efi-aarch64 debootstrap
 

@@ -1,6 +1,6 @@
 """Tests that a broken guard in the trusted code fails a test.
 
-One mutant in forty is tried (`make test-deep`), with TRIALBOOT_MUTATIONS=1 each of them
+One mutant in ten is tried (`make test-long`), with TRIALBOOT_MUTATIONS=1 each of them
 (`make test-exhaustive`).
 """
 
@@ -13,10 +13,10 @@ import pytest
 
 from tests.mutation.trusted import GROUPS
 
-pytestmark = pytest.mark.deep
+pytestmark = [pytest.mark.deep, pytest.mark.long]
 
 ROOT = Path(__file__).parents[2]
-STRIDE = int(os.environ.get("TRIALBOOT_MUTATIONS", "40"))
+STRIDE = int(os.environ.get("TRIALBOOT_MUTATIONS", "10"))
 
 
 @pytest.mark.parametrize("group", [name for name, group in GROUPS.items() if group.MODULES])

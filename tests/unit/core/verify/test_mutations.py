@@ -2,7 +2,7 @@
 
 Each function is changed in one place at a time (`mutants.py`), and the rows of the tables are run
 until one fails. A mutant that no row notices shows that a row is missing. By default one mutant in
-forty is tried (`make test-deep`); `make test-exhaustive` tries all.
+ten is tried (`make test-long`); `make test-exhaustive` tries all.
 """
 
 import os
@@ -57,14 +57,14 @@ from trialboot.core.verify.network import (
 from trialboot.core.verify.network.comparison import build_comparison_context
 from trialboot.core.verify.verdict import CheckAnswer
 
-pytestmark = pytest.mark.deep
+pytestmark = [pytest.mark.deep, pytest.mark.long]
 
 LAW = (
     checks, comparison, contracts, datapath, network_summary, promises, reach, route_summary,
     routing, running, sysctls, verdict, cluster_checks, cluster_promises, host_checks,
     host_promises, network_policy, old_faults, usual_work,
 )  # fmt: skip
-STRIDE = int(os.environ.get("TRIALBOOT_MUTATIONS", "40"))
+STRIDE = int(os.environ.get("TRIALBOOT_MUTATIONS", "10"))
 LEAST = 1300
 """With fewer mutants something is wrong with how they are made."""
 
