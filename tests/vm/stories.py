@@ -362,4 +362,6 @@ RequiredForOnline=no
 ActivationPolicy=up
 [Network]
 LinkLocalAddressing=no
+# Without an address it would be a spare link, whose loss fails no trial.
+Address=192.0.2.1/32
 """
