@@ -17,7 +17,7 @@ from pathlib import Path
 
 from tests.fakes import pki
 from tests.system import roots, rpm_releases
-from tests.vm import command, disklayout, image
+from tests.vm import bytecode, command, disklayout, image
 from tests.vm.command import Progress
 from tests.vm.image import Image
 from tests.vm.node import KNOWN_GOOD, Node
@@ -50,6 +50,11 @@ class DnfNode(Node):
     def install_trialboot(self, package: Path, words: str = "") -> None:
         self.write("/root/trialboot.rpm", package.read_bytes())
         self.dnf(f"dnf5 install {words} /root/trialboot.rpm")
+        self.exec(bytecode.dataclasses_script("/usr/lib/trialboot/modules"), timeout=600)
+
+    def patience(self, seconds: float) -> float:
+        """Wait longer than for other guests: with dracut, a boot takes twice as long."""
+        return 1.5 * super().patience(seconds)
 
     def grubenv(self, block: str = "/boot/grub2/grubenv") -> dict[str, str]:
         return super().grubenv(block)

@@ -4,11 +4,11 @@ from typing import Final
 
 LONG_TIME_SLICES: Final = (
     "unshare --mount sh -c 'mount -t debugfs none /mnt && cd /mnt/sched"
-    " && echo 60000000 > base_slice_ns && echo NO_WAKEUP_PREEMPTION > features"
-    " && echo NO_HRTICK > features'"
+    " && echo NO_WAKEUP_PREEMPTION > features && echo NO_HRTICK > features"
+    " && echo 60000000 | tee base_slice_ns min_granularity_ns > /dev/null'"
 )
 """TCG empties its caches at each switch of processes. Linux switches every 0.7 ms, which makes a
-busy guest three times slower. A kernel that is older than 6.6 or locked down ignores this."""
+busy guest three times slower. The slice has another name since 6.6. Lockdown forbids this."""
 
 # sched_setattr(2) for systemd, whose services inherit the slice. It needs Linux 6.12 on x86-64.
 _SLICE_OF_INIT: Final = (
