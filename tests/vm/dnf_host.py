@@ -52,10 +52,6 @@ class DnfNode(Node):
         self.dnf(f"dnf5 install {words} /root/trialboot.rpm")
         self.exec(bytecode.dataclasses_script("/usr/lib/trialboot/modules"), timeout=600)
 
-    def patience(self, seconds: float) -> float:
-        """Wait longer than for other guests: with dracut, a boot takes twice as long."""
-        return 1.5 * super().patience(seconds)
-
     def grubenv(self, block: str = "/boot/grub2/grubenv") -> dict[str, str]:
         return super().grubenv(block)
 
