@@ -50,7 +50,8 @@ def test_job_that_needs_the_whole_machine_comes_last(package):
     assert run([job("large", alone=True), job("small")], package) == ["small", "large"]
 
 
-def test_job_fails_if_a_test_is_skipped_for_an_unlisted_reason(package, tmp_path):
+def test_job_fails_if_a_test_is_skipped_for_an_unlisted_reason(package, tmp_path, monkeypatch):
+    monkeypatch.setenv("PYTHONPATH", "agent")
     test = tmp_path / "test_needs_a_tool.py"
     test.write_text("import pytest\ndef test_it(): pytest.skip('no such tool')\n")
     pytest_with_our_plugins = (sys.executable, "-m", "pytest", "-p", "tests.conftest")
