@@ -12,7 +12,7 @@ from tests.release_suite.jobs import Job
 from tests.release_suite.results import Attempt, Results
 from tests.vm.node import REPOSITORY
 
-_OPTIONS: Final = "-p tests.release_suite.resume -o tmp_path_retention_count=99"
+_OPTIONS: Final = ("-p", "tests.release_suite.resume", "-o", "tmp_path_retention_count=99")
 """pytest would otherwise delete the consoles and disks of a failed job three jobs later."""
 
 
@@ -30,13 +30,14 @@ def _run_job(job: Job, package: Path, results: Results) -> None:
     environment = os.environ | {
         "TRIALBOOT_DEB": str(package.absolute()),
         "TRIALBOOT_ONLY_LISTED_SKIPS": "1",
-        "PYTEST_ADDOPTS": f"{_OPTIONS} --passed={results.passed_file}",
     }
+    # Not in PYTEST_ADDOPTS: some tests start a pytest of their own, which would inherit them.
+    command = (*job.command, *_OPTIONS, f"--passed={results.passed_file}")
     print(f"{time.strftime('%X')} {job.name}: started", flush=True)
     began = time.monotonic()
     with results.log(job.name).open("a") as log:
         ended = subprocess.run(
-            job.command,
+            command,
             cwd=REPOSITORY,
             env=environment,
             stdin=subprocess.DEVNULL,

@@ -62,6 +62,17 @@ def test_job_fails_if_a_test_is_skipped_for_an_unlisted_reason(package, tmp_path
     assert "not listed in tests/skips.py" in Results.of(package).log("skips").read_text()
 
 
+def test_pytest_that_a_test_starts_adds_nothing_to_the_results(package, tmp_path):
+    (tmp_path / "test_inner.py").write_text("def test_inner(): pass\n")
+    inner = [sys.executable, "-m", "pytest", str(tmp_path / "test_inner.py")]
+    outer = tmp_path / "test_outer.py"
+    outer.write_text(f"import subprocess\ndef test_outer(): subprocess.check_call({inner})\n")
+    results = Results.of(package)
+    run_jobs([Job("nested", (sys.executable, "-m", "pytest", str(outer)))], package, results, 1)
+    (passed,) = results.passed_file.read_text().splitlines()
+    assert passed.endswith("::test_outer")
+
+
 def test_summary_names_each_job_and_each_test_that_has_ever_failed(package):
     results = Results.of(package)
     (results.folder / "jobs.tsv").write_text(
