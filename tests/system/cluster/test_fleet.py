@@ -57,16 +57,21 @@ def test_recall_rolls_nodes_back_one_at_a_time_via_kured(cluster: Cluster, kured
         cluster.nodes[name].ask("fleet")  # instead of waiting for its hourly poll
         return bool(cluster.nodes[name].state()["known_good"]["release"] != release)
 
+    def has_flag(name: str) -> bool:
+        return (cluster.nodes[name].machine.inside() / "run/reboot-required").exists()
+
     cluster.set_board(recall=release)
     try:
-        cluster.wait("n1 has heard of the recall", lambda: has_heard("n1"))
-        kured.wait_for_sentinel("n1")
-        cluster.wait("n2 has heard of the recall", lambda: has_heard("n2"))
-        cluster.wait("n2 waits", lambda: waits_because(cluster, "n2", "n1 is to be rebooted"))
-        flags = [cluster.nodes[name].machine.inside() / "run/reboot-required" for name in names]
-        assert [flag.exists() for flag in flags] == [True, False]
+        cluster.wait("both have heard of the recall", lambda: all(map(has_heard, names)))
+        # Either may be the first: a node also reads the board by itself after its trial.
+        cluster.wait("one wants a reboot", lambda: any(map(has_flag, names)))
+        first, second = names if has_flag("n1") else reversed(names)
+        kured.wait_for_sentinel(first)
+        reason = f"{first} is to be rebooted"
+        cluster.wait(f"{second} waits", lambda: waits_because(cluster, second, reason))
+        assert (has_flag(first), has_flag(second)) == (True, False)
         assert [cluster.booted[name] for name in names] == [[release], [release]]
-        for name in names:
+        for name in (first, second):
             try_change(kured, name)
     finally:
         cluster.set_board(recall="")
