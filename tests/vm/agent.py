@@ -38,8 +38,8 @@ class Completed:
 class Agent:
     """The guest agent behind a socket: runs commands, reads files and shuts down."""
 
-    def __init__(self, path: Path) -> None:
-        self._path = path
+    def __init__(self, path: Path, slowness: int = 1) -> None:
+        self._path, self._slowness = path, slowness
 
     def present(self) -> bool:
         """Say whether the agent answers right now."""
@@ -87,7 +87,7 @@ class Agent:
         """Connect, and make sure that the next answer is to our next question."""
         try:
             with socket.socket(socket.AF_UNIX, socket.SOCK_STREAM) as line:
-                line.settimeout(patience)
+                line.settimeout(patience * self._slowness)
                 line.connect(str(self._path))
                 with line.makefile("rwb") as talk:
                     number = random.getrandbits(32)

@@ -131,7 +131,7 @@ class Machine:
         self._process: subprocess.Popen[bytes] | None = None
         # The path of a socket may have 108 characters: folders of pytest are longer than that.
         self._sockets = Path(tempfile.mkdtemp(prefix="trialboot-"))
-        self._agent = Agent(self._sockets / "agent")
+        self._agent = Agent(self._sockets / "agent", image.architecture.slowness)
         folder.mkdir(parents=True, exist_ok=True)
         backings = [image.disk] if backing is None else sorted(backing.glob("*.qcow2"))
         self.disks = [_overlay(disk, folder / disk.name) for disk in backings]
