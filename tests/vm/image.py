@@ -275,7 +275,11 @@ def _packages(release: Release) -> tuple[str, ...]:
 
 
 def _unpack_debian(progress: Progress, image: Image, parts: Path) -> None:
-    """Unpack Debian, of which nothing runs here, and the kernel that is to install it."""
+    """Unpack Debian, of which nothing runs here, and the kernel that is to install it.
+
+    The list of packages is cut down to those unpacked. The second stage reads it several times for
+    each pre-dependency, and the whole list takes an emulated Perl a minute.
+    """
     release, draft = image.release, image.folder
     progress.say(f"unpacking {release.told}")
     mirror = next((line.split()[1] for line in mirrors(release)), "")
@@ -283,6 +287,11 @@ def _unpack_debian(progress: Progress, image: Image, parts: Path) -> None:
         set -e; cd "{draft}"
         debootstrap --foreign --variant=minbase --arch={release.architecture.debian} \
             --include={",".join(_packages(release))} {release.suite} root {mirror}
+        for list in root/var/lib/apt/lists/*_Packages; do
+            awk 'NR == FNR {{ unpacked[$1]; next }} $2 in unpacked' \
+                root/debootstrap/debpaths RS= ORS='\\n\\n' "$list" > short-list
+            mv short-list "$list"
+        done
         tar -x -C root -f overlay.tar
         mkdir -p root/srv root/parts
         cp -R "{parts}/repo" root/srv
@@ -402,6 +411,8 @@ def _run_first(
     architecture = image.architecture
     console = image.folder / f"{last_word.lower()}.console"
     line = f"root={root} rootwait rw console={architecture.console} panic=-1"
+    if architecture.debian == "arm64":
+        line += " kpti=0"  # see install.sh
     line += f" mitigations=off norandmaps init={script.replace(' ', ' -- ', 1)}"
     words = [
         *image.board(),

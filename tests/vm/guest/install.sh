@@ -74,6 +74,9 @@ enable_units() {
 }
 
 sed -i "s/ttyS0/$console/" /etc/default/grub
+# On arm64, KASLR turns page table isolation on despite mitigations=off. With it, TCG empties its
+# caches at each system call.
+[ "$(dpkg --print-architecture)" != arm64 ] || sed -i 's/mitigations=off/& kpti=0/' /etc/default/grub
 say "installing kernels and toy firmware"
 use_own_repository
 install_kernels
