@@ -124,9 +124,18 @@ def _describe_failing_applications(
     }
     if len({*cases.values()}) >= MIN_APPLICATIONS:
         working = sum(one.works for one in present)
-        before = sum(one.works for one in past.values()) / len(past) if past else 1
-        if working / (working + len(cases)) <= before / 2:
+        if working / (working + len(cases)) <= _expect_working_share(past.values()) / 2:
             yield f"applications are not ready, or keep restarting: {_format_names(cases)}"
+
+
+def _expect_working_share(past: Collection[Application]) -> float:
+    """Return the share of applications that should work, judged by those that ran here before.
+
+    The past is a single moment, and may have been a bad one. If nothing worked, it counts as
+    empty. It never lowers the share below a half, or it would excuse any later failure.
+    """
+    working = sum(one.works for one in past)
+    return max(working / len(past), 1 / 2) if working else 1
 
 
 def _name_independent_case(

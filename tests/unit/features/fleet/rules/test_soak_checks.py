@@ -62,6 +62,12 @@ FALLS = {
     "all crash": (RUNNING, broken("abcdef"), f"{FALL}a, b, c"),
     "the past is not known": (None, broken("xy"), f"{FALL}x, y"),
     "half hang": (RUNNING, (*apps("ab"), *apps("xy", is_ready=False)), f"{FALL}x, y"),
+    "the only one before was failing": (broken("a"), (app("a"), *broken("xy")), f"{FALL}x, y"),
+    "most were failing before": (
+        (app("a"), *broken("bcde")),
+        (app("a"), *broken("xyz")),
+        f"{FALL}x, y, z",
+    ),
     "they keep restarting": (RUNNING, apps("ab", restarted_at=at(45)), f"{FALL}a, b"),
     "one release that ran here": (RUNNING, broken("ab", release="shop"), f"{FALL}a, b"),
     "one release that the runtime refuses": (
@@ -94,6 +100,8 @@ HARMLESS = {
     "a bad release on an empty node": (RUNNING, broken("xyz", release="shop")),
     "broken before": ((stuck("db"), stuck("q"), *RUNNING), (stuck("db"), stuck("q"))),
     "as many were broken before": ((*apps("ab"), *broken("cd")), (*apps("ab"), *broken("xy"))),
+    "more were broken before": ((app("a"), *broken("bcde")), (app("a"), *broken("xy"))),
+    "a minority, and none worked before": (broken("d"), (*broken("xy"), *RUNNING)),
     "they have recovered": (RUNNING, apps("abc", restarted_at=at(40))),
 }
 
