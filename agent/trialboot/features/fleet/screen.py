@@ -10,7 +10,7 @@ from trialboot.features.fleet.board_reports import (
     render_reports_table,
 )
 from trialboot.report.layout import Block, Command, Headline, Table, Tone
-from trialboot.report.next_boot import is_waiting_for_fleet
+from trialboot.report.next_boot import is_waiting_for_fleet, why_known_good_boots_next
 
 
 def render_fleet_screen(state: Mapping[str, Any], age: str, lock: str = "") -> list[Block]:
@@ -71,6 +71,8 @@ def _render_fleet_headline(state: Mapping[str, Any], fleet: Mapping[str, Any]) -
     if answer == Answer.AWAY:
         return Headline(Tone.BAD, "NO ANSWER", why)
     if state["phase"] == Phase.ARMED:
+        if answer == Answer.GO:  # a recall comes first, and has turns of its own
+            why = why_known_good_boots_next(state)
         has_failed = answer == Answer.FAILED
         return Headline(*((Tone.BAD, "BLOCKED") if has_failed else (Tone.WARNING, "WAITING")), why)
     if turn := fleet.get("return_waits"):

@@ -102,6 +102,12 @@ def test_screen_of_recalled_node_shows_which_node_goes_first() -> None:
     assert found[0] == "WAITING: this node needs a reboot, but a goes first"
 
 
+def test_headline_says_what_holds_back_a_change_that_has_permission() -> None:
+    asked = replace(ASKED, permission=Permission(answer=Answer.GO, why="this node tries it first"))
+    found = lines(asked=asked, is_member=True, no_permission="a is to be rebooted first")
+    assert found[0] == "WAITING: a is to be rebooted first"
+
+
 @pytest.mark.parametrize(
     ("part", "shown"),
     [
