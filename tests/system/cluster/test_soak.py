@@ -11,7 +11,6 @@ from tests.system.cluster import faults, registry
 from tests.system.cluster.reboots import Kured
 from tests.system.cluster.running import QUICK, TRYING, Cluster, is_ready
 from tests.system.cluster.silence import frozen, waits_because
-from tests.system.packages import Installed
 from trialboot.core.verify.cluster.usual_work import START_SECONDS
 
 pytestmark = pytest.mark.long
@@ -54,15 +53,14 @@ def deployment(name: str, *, works_if: str = "[ ! -e /faults/applications ]") ->
 
 @pytest.fixture(scope="module")
 def applications(started: Cluster) -> Iterator[None]:
-    """Applications that each node has learned as its usual work, sooner than in five minutes."""
+    """Applications that each node has learned as its usual work."""
     for name in APPLICATIONS:
         status, answer = started.server.ask("POST", DEPLOYMENTS, deployment(name))
         assert status == 201, answer
-    for node in started.nodes.values():
-        Installed(node.place).hasten("usual_work", 5.0)
+    started.wait("all pods are ready", started.all_pods_are_ready)
+    # Each verification learns anew, and leaves younger pods out.
+    started.sleep(START_SECONDS)
     started.wait_until_settled()
-    for node in started.nodes.values():
-        Installed(node.place).hasten("usual_work", START_SECONDS)
     yield
     started.server.kubectl("delete", "deployments", *APPLICATIONS)
 
