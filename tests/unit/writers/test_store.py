@@ -479,3 +479,9 @@ def test_damaged_records_of_losses_accept_and_show_nothing(tmp_path: Path) -> No
     for record in (store.ACCEPTED, store.LOSSES):
         host.path(record).write_text("{")
     assert (store.load_acceptances(host), store.load_last_losses(host)) == ((), LastLosses())
+
+
+def test_damaged_record_of_waiting_update_reads_as_none(host: Host) -> None:
+    host.path(store.STATE).mkdir(parents=True, exist_ok=True)
+    host.path(store.BEHIND).write_text("{")
+    assert store.load_behind(host) is None
