@@ -27,8 +27,7 @@ def main() -> int:
         run_jobs(jobs, asked.package, results, len(os.sched_getaffinity(0)))
     if not asked.jobs:
         name = f"`{asked.package.name}`, whose SHA-256 begins `{package_digest(asked.package)}`"
-        tables = report.booted_tables(name, results.passed_tests())
-        report.replace_block(REPOSITORY / "docs/seen.md", tables)
+        report.write_support_matrix(REPOSITORY / "docs/seen.md", name, results)
     print(report.summary(jobs, results))
     return 0 if results.passed_jobs() >= {job.name for job in jobs} else 1
 

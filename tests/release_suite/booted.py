@@ -168,3 +168,5 @@ UPGRADES: Final = (
         ),
     ),
 )
+
+ROWS: Final = (*HOSTS, *FAULTS, *UPGRADES)

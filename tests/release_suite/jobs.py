@@ -31,7 +31,7 @@ def _machine_job(name: str, *tests: str) -> Job:
 
 
 def _booted_jobs() -> list[Job]:
-    rows = (*booted.HOSTS, *booted.FAULTS, *booted.UPGRADES)
+    rows = booted.ROWS
     # The base host comes before all, because other jobs would wait for its disks.
     order = {name: place for place, name in enumerate((rows[0].name, *_LONGEST))}
     ordered = sorted(rows, key=lambda row: order.get(row.name, len(order)))

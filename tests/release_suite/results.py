@@ -41,6 +41,10 @@ class Results:
     def passed_tests(self) -> set[str]:
         return set(_lines(self.passed_file))
 
+    def failed_tests(self) -> set[str]:
+        """Return the tests that have ever failed, also those that passed later."""
+        return {one.name for one in self.test_attempts() if one.outcome == "failed"}
+
     def test_attempts(self) -> list[Attempt]:
         return list(_attempts(self.folder / "passed.tsv"))
 
