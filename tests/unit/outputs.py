@@ -104,9 +104,11 @@ def screens(text: str) -> str:
 
 @leaving
 def laid_out_screens(text: str) -> str:
+    # Only the daemon fills `losses`, and masks it before a screen quotes it for the shell.
+    published = (state | {"losses": mask_json(state["losses"])} for state in states(text))
     blocks = [
         block
-        for state in states(text)
+        for state in published
         for screen in (build_status_screen, build_next_boot_screen, build_why_screen)
         for block in screen(state, verbose=True).to_blocks()
     ]

@@ -30,12 +30,14 @@ from trialboot.core.trial.execution.observed import Observed, Would
 from trialboot.core.trial.queries.behind import Behind, Wait
 from trialboot.core.trial.state import Trial
 from trialboot.core.trial.values import Comparison, Drill, Drilled, Failure, Hold, Probation
+from trialboot.core.verify.losses import Acceptance, LastLosses, Losses
 from trialboot.core.words import Control, Level, Phase
 from trialboot.features.doctor.rules.diagnosis import Diagnosis
 from trialboot.features.doctor.rules.facts import DoctorRow, Severity
 from trialboot.features.history.rules.boots import History
 from trialboot.features.notify.rules.notification import Notification, NotifiedEvent
 from trialboot.features.rehearsal.rules.result import LostProgram, Rehearsal
+from trialboot.report.loss_state import losses_to_json
 from trialboot.report.metrics import CHECKS
 from trialboot.writers.store import Delivered
 
@@ -74,6 +76,7 @@ def states() -> Iterator[dict[str, Any]]:
     yield state(trial(Phase.STEADY, drill=drill))
     yield troubled()
     yield in_doubt()
+    yield with_losses()
     unknown = Unknown("why")
     yield state(Trial(), outlook=outlook(changes=unknown, wanted=unknown))
 
@@ -143,6 +146,13 @@ def in_doubt() -> dict[str, Any]:
         behind=Behind(since=AT, release="r", reason=Wait.DOUBT, why="w"),
         observed=Observed(good=GOOD.boot_set, boots=(observed(Would.ROLL_BACK, "r"),)),
     )
+
+
+def with_losses() -> dict[str, Any]:
+    """Return the state of a node with one accepted loss, and one that failed its trial."""
+    made = trial(Phase.RECOVERED, candidate=NEW, condemned=condemned("r"))
+    last = LastLosses(trial=Losses(at=AT, subjects=("link: a",), may_be_intended=True))
+    return state(made, losses=losses_to_json(made, last, [Acceptance(subject="link: b", at=AT)]))
 
 
 def measured() -> dict[str, Any]:

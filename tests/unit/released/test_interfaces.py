@@ -1,8 +1,8 @@
 """What people and programs rely on keeps working; new interfaces come beside it.
 
 `interfaces.json` was written by `interfaces.py` at the commits of the releases 0.1.0 (cad2b0d),
-0.2.0 (2d4cdc1), 0.3.0 (5eb7a6a), 0.4.0 (f932b250) and 0.5.0 (ef50121f). Nothing is ever taken out
-of it; what a later release adds is added when that release is made.
+0.2.0 (2d4cdc1), 0.3.0 (5eb7a6a), 0.4.0 (f932b250), 0.5.0 (ef50121f) and 0.6.0. Nothing is ever
+taken out of it; what a later release adds is added when that release is made.
 """
 
 import importlib.util
@@ -12,6 +12,7 @@ from typing import Final
 
 import pytest
 
+from tests.unit.released import samples
 from tests.unit.released.interfaces import collect, never_filled
 
 RELEASED: Final = json.loads((Path(__file__).parent / "interfaces.json").read_text())
@@ -31,6 +32,10 @@ def test_what_units_start_is_there():
         assert importlib.util.find_spec(module), row
 
 
+def test_each_key_of_the_state_has_a_sample():
+    assert never_filled(samples.states()) == []
+
+
 def test_a_key_without_any_sample_is_told() -> None:
-    samples = [{"a": None, "b": {"c": None}, "d": None}, {"a": 1, "b": None, "d": {"e": 2}}]
-    assert never_filled(samples) == ["b", "b.c"]
+    states = [{"a": None, "b": {"c": None}, "d": None}, {"a": 1, "b": None, "d": {"e": 2}}]
+    assert never_filled(states) == ["b", "b.c"]
