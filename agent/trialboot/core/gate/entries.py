@@ -28,7 +28,7 @@ class StoredEntry:
     STORED_AS: ClassVar[str] = "Entry"
     LEFT_OUT: ClassVar[frozenset[str]] = frozenset(
         {"shared", "soaking", "boot", "volunteers", "control_plane", "doubts", "retries"}
-        | {"local", "idle", "rechecked", "days", "doubted", "unwell", "relapsed"}
+        | {"local", "idle", "rechecked", "days", "doubted", "unwell", "relapsed", "depends_on"}
     )
 
     node: str
@@ -52,6 +52,7 @@ class StoredEntry:
     doubted: Timestamp = NEVER
     unwell: bool = False
     relapsed: bool = False
+    depends_on: tuple[str, ...] = ()
     earlier: tuple[Entry, ...] = ()
 
 
@@ -174,6 +175,8 @@ class Rejected(Entry):
 
     unless: tuple[str, ...] = ()
     """It does not apply to a candidate with all of these parts, like the one now armed there."""
+    depends_on: tuple[str, ...] = ()
+    """What the failed checks depended on besides the boot set, such as the CNI's image."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
