@@ -20,8 +20,9 @@ from tests.fakes.pki import PKI
 from tests.fleet.cluster import Cluster, Rebooter, Story, make_keys
 from tests.system import kubeserver
 from tests.unit.cluster.desired_states import NOTICE, TRIAL
+from trialboot.host import records
 from trialboot.host.door import Host
-from trialboot.writers import store
+from trialboot.writers.store import node_records
 
 _NODE: Final = "worker-1"
 _ROUNDS: Final = 5
@@ -88,7 +89,7 @@ def _cordon(keys: PKI, folder: Path) -> list[dict[str, Any]]:
 
         def by_worker() -> float:
             _uncordon(server)
-            store.remove(host, "/var/lib/trialboot/delivered.json")
+            records.remove(host, "/var/lib/trialboot/delivered.json")
             return python_ms(_WORKER, str(host.root))
 
         spent = least(_ROUNDS, by_worker)
@@ -105,7 +106,7 @@ def _wishing_host(root: Path, keys: PKI, server: ApiServer) -> Host:
     kubelet.install(root, keys, server.url, name=_NODE)
     write(root, "/proc/sys/kernel/random/boot_id", f"{TRIAL.boot}\n")
     host = folder_host(root)
-    store.save_desired_state(host, replace(TRIAL, notices=(NOTICE,)))
+    node_records.save_desired_state(host, replace(TRIAL, notices=(NOTICE,)))
     return host
 
 

@@ -24,15 +24,15 @@ from tests.fakes.module_files import program
 from tests.host.conftest import run_inside, sh
 from tests.unit.workers.debian_host import NEW, OLD
 from trialboot.cli import commands as cli
+from trialboot.core import places
 from trialboot.core.loaders.grub_script import parse_script
 from trialboot.host.door import Host, utc_now
 from trialboot.workers import snapshot
-from trialboot.writers import store
 
 _ROUNDS: Final = 9
 _COLD_ROUNDS: Final = 3
 _NAMES: Final = {".ko": "next", ".ko.xz": "next_xz"}
-_REMEMBERED: Final = (f"{store.STATE}/content-cache.json", f"{store.STATE}/ran.json")
+_REMEMBERED: Final = (f"{places.STATE}/content-cache.json", f"{places.STATE}/ran.json")
 _COMMAND: Final = """
 import sys
 from pathlib import Path
@@ -123,11 +123,11 @@ def _next(host: Host) -> None:
 @contextmanager
 def _forgotten(host: Host) -> Iterator[None]:
     """Put away what is remembered: the command itself remembers nothing."""
-    places = [host.path(path) for path in _REMEMBERED]
-    for place in places:
+    paths = [host.path(path) for path in _REMEMBERED]
+    for place in paths:
         place.rename(place.with_suffix(".away"))
     yield
-    for place in places:
+    for place in paths:
         place.with_suffix(".away").rename(place)
 
 

@@ -32,7 +32,7 @@ from tests.unit.core.trial.flat import flat_trial
 from trialboot.core.trial.actions import SecureRollback
 from trialboot.core.trial.state import Decision
 from trialboot.core.words import Outcome, Phase
-from trialboot.writers import store
+from trialboot.writers.store import trial_records, verdict_records
 
 _ROUNDS: Final = 3
 _WORKER: Final = """\
@@ -53,7 +53,7 @@ def figures() -> list[dict[str, Any]]:
         pin_all(host, wanted)
         todo = (SecureRollback(wanted.boot_set),)
         trial = flat_trial(known_good=wanted.boot_set, pinned=True, phase=Phase.CONDEMNED)
-        store.save_decision(host, Decision(trial=trial, todo=todo))
+        trial_records.save_decision(host, Decision(trial=trial, todo=todo))
         secured = least(_ROUNDS, lambda: _seconds([sys.executable, "-c", _WORKER, str(root)]))
         summed = least(_ROUNDS, lambda: _seconds(["/bin/sh", "-c", _BY_HAND, "sh", str(root)]))
     told = least(_ROUNDS, _rolled_back)
@@ -75,5 +75,5 @@ def _rolled_back() -> float:
         machine.script(snapshot=[outlook(NEW, NEW)], verify=[judgement(Outcome.WORSE)])
         machine.start()
         (called,) = wait_for("the reboot", machine.reboots)
-        judged = (machine.root / store.JUDGEMENT.lstrip("/")).stat().st_mtime
+        judged = (machine.root / verdict_records.JUDGEMENT.lstrip("/")).stat().st_mtime
         return float(called["at"]) - (time.monotonic() - (time.time() - judged))

@@ -23,7 +23,8 @@ from trialboot.features.rehearsal.outlook import read_outlook
 from trialboot.loaders.grub import Grub
 from trialboot.nextboot import snapshot
 from trialboot.workers import snapshot as snapshot_worker
-from trialboot.writers import hash_cache, store
+from trialboot.writers import hash_cache
+from trialboot.writers.store import trial_records
 from trialboot.writers.vault import boot_sets, parts
 from trialboot.writers.vault.boot_sets import BootSetSources
 
@@ -184,7 +185,7 @@ def _make_known_good(root: Path) -> None:
     Grub(host).make_default(KNOWN_GOOD)
     hash_cache.save(host, cache)
     trial = flat_trial(known_good=good, pinned=True, running=outlook.running)
-    store.save_decision(host, Decision(trial=replace(trial, boot=outlook.boot)))
+    trial_records.save_decision(host, Decision(trial=replace(trial, boot=outlook.boot)))
 
 
 def _before_upgrade(root: Path) -> Callable[..., str]:

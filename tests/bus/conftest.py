@@ -27,8 +27,9 @@ from trialboot.core.trial.state import Decision
 from trialboot.core.trial.values import Choice
 from trialboot.core.verify.verdict import Verdict
 from trialboot.core.words import Level, Outcome
+from trialboot.host import records
 from trialboot.host.door import Host
-from trialboot.writers import store
+from trialboot.writers.store import boot_records, trial_records, verdict_records
 from trialboot.writers.worker_trouble import Trouble, worker_trouble_record
 
 HERE: Final = Path(__file__).parent
@@ -75,7 +76,7 @@ def wait_for(what: str, look: Callable[[], _T | None]) -> _T:
 
 def record(value: object) -> str:
     """Give a record as the workers leave it."""
-    return json.dumps({"format": store.FORMAT, "value": to_json_value(value)})
+    return json.dumps({"format": records.FORMAT, "value": to_json_value(value)})
 
 
 def outlook(
@@ -96,14 +97,14 @@ def outlook(
         protection=Protection(level=Level.FULL),
         **{"changes": (), "sentence": "The next boot changes nothing.", **more},
     )
-    return {"files": {store.OUTLOOK: record(seen)}}
+    return {"files": {boot_records.OUTLOOK: record(seen)}}
 
 
 def judgement(outcome: Outcome, *reasons: str) -> dict[str, Any]:
     """Script a verify worker that judges so."""
     verdict = Verdict(outcome=outcome, reasons=reasons or (f"because {outcome}",))
     return {
-        "files": {store.JUDGEMENT: record(Judgement(boot=BOOT, at=AT, verdict=verdict))},
+        "files": {verdict_records.JUDGEMENT: record(Judgement(boot=BOOT, at=AT, verdict=verdict))},
     }
 
 
@@ -146,7 +147,7 @@ class Machine:
         self.write("/script.json", json.dumps(known))
 
     def remembers(self, decision: Decision) -> None:
-        store.save_decision(self.host, decision)
+        trial_records.save_decision(self.host, decision)
 
     def configure(self, text: str) -> None:
         self.write("/etc/trialboot/trialboot.toml", text)
@@ -245,7 +246,7 @@ class Machine:
         return found
 
     def decision(self) -> Decision:
-        found = store.read_decision(self.host)  # it changes nothing beside the daemon
+        found = trial_records.read_decision(self.host)  # it changes nothing beside the daemon
         assert isinstance(found, Decision)
         return found
 

@@ -4,7 +4,7 @@ import pytest
 
 from tests.bus.conftest import AT, GOOD, NEW, Machine, outlook, wait_for
 from trialboot.core.trial.queries.behind import Behind, Wait
-from trialboot.writers import store
+from trialboot.writers.store import status_records
 
 pytestmark = pytest.mark.bus
 
@@ -13,10 +13,10 @@ def test_observing_node_is_behind_until_its_update_is_removed(machine: Machine) 
     machine.configure('mode = "observe"\n')
     machine.script(snapshot=[outlook(GOOD, NEW)])
     machine.runs()
-    assert store.load_behind(machine.host) == Behind(
+    assert status_records.load_behind(machine.host) == Behind(
         since=AT, release=NEW.boot_set.release, reason=Wait.REBOOT, why="it waits for a reboot"
     )
     assert machine.state()["behind"]["since"] == AT
     machine.script(snapshot=[outlook()])
     machine.ask("Reload")
-    wait_for("the end of the wait", lambda: not machine.host.exists(store.BEHIND))
+    wait_for("the end of the wait", lambda: not machine.host.exists(status_records.BEHIND))

@@ -56,7 +56,8 @@ from trialboot.core.verify.unlearned import Unlearned
 from trialboot.core.words import NOT_LOOKED_AT, Area, Outcome, Phase
 from trialboot.daemon.verifications import SHORTEST_PAUSE
 from trialboot.features.notify import queue
-from trialboot.writers import store
+from trialboot.host import records
+from trialboot.writers.store import boot_records, node_records, request_records, verdict_records
 from trialboot.writers.worker_trouble import Trouble, worker_trouble_record
 
 pytestmark = pytest.mark.bus
@@ -356,7 +357,9 @@ def test_verification_is_repeated_once_contract_can_be_learned(
     machine: Machine, young: float, pause: int
 ) -> None:
     judged = judgement(Outcome.SOUND)
-    judged["files"][store.UNLEARNED] = record(Unlearned(why="its agents are young", seconds=young))
+    judged["files"][verdict_records.UNLEARNED] = record(
+        Unlearned(why="its agents are young", seconds=young)
+    )
     machine.script(verify=[judged])
     machine.runs()
     machine.passes(pause - 15)
@@ -435,7 +438,7 @@ def test_worse_verdict_at_rest_cordons_if_configured_but_does_not_reboot(
     wait_for("the verdict", lambda: machine.state()["verdict"]["outcome"] == "worse")
     machine.rests()
     assert machine.state()["cluster"]["cordon_wished"] is cordons
-    found = store.load_desired_state(machine.host)
+    found = node_records.load_desired_state(machine.host)
     assert isinstance(found, DesiredState)
     assert (found.reason, found.condition, len(found.notices)) == ("NetworkWorse", "False", 1)
     assert (machine.state()["phase"], machine.reboots()) == ("steady", [])
@@ -619,7 +622,9 @@ def test_verification_during_shutdown_is_discarded_if_canceled_or_worse(
     machine.rests()
     assert (machine.state()["phase"], machine.state()["verdict"]) == ("trial", None)
     assert (machine.reboots(), machine.starts(PIN)) == ([], [])
-    assert store.load(machine.host, store.JUDGEMENT, Judgement) is None, "boot-check goes by it"
+    assert records.load(machine.host, verdict_records.JUDGEMENT, Judgement) is None, (
+        "boot-check goes by it"
+    )
     machine.write("/units.json", "{}")  # somebody called it off
     machine.later(SHORTEST_PAUSE)
     wait_for("the verdict", lambda: machine.state()["phase"] == "steady")
@@ -822,7 +827,7 @@ def test_observe_mode_gives_verdict_without_pin_reboot_or_cordon(
     assert machine.state()["mode"] == "observe"
     assert machine.state()["verdict"]["outcome"] == outcome
     assert (machine.starts(PIN), machine.reboots()) == ([], [])
-    assert store.load_desired_state(machine.host) is None
+    assert node_records.load_desired_state(machine.host) is None
 
 
 def test_failing_trial_is_not_rolled_back_in_observe_mode(machine: Machine) -> None:
@@ -877,7 +882,7 @@ def test_failed_unpin_is_reported_and_retried_without_blocking_verdict(
 ) -> None:
     machine.configure(config)
     machine.remembers(Decision(trial=EARNED))
-    store.save(machine.host, store.UNKNOWN_SINCE, AT)
+    records.save(machine.host, boot_records.UNKNOWN_SINCE, AT)
     machine.script(snapshot=[outlook(GOOD, Unknown("GRUB_DEFAULT is odd"))], pin=[refused])
     machine.runs()
     state = machine.state()
@@ -886,7 +891,7 @@ def test_failed_unpin_is_reported_and_retried_without_blocking_verdict(
     assert told.startswith(HELD)
     assert told.endswith(f": {why}")
     assert machine.decision().todo == ()
-    desired = store.load_desired_state(machine.host)
+    desired = node_records.load_desired_state(machine.host)
     assert isinstance(desired, DesiredState)
     assert "6.1-good" in desired.message
     machine.script(pin=[{}])
@@ -1111,7 +1116,7 @@ def test_full_disk_does_not_prevent_rollback(machine: Machine) -> None:
     ahead = DesiredState(
         cordoned=True, reason="TrialAhead", message="m", condition="F", boot="b", at=AT
     )
-    store.save_desired_state(machine.host, ahead)
+    node_records.save_desired_state(machine.host, ahead)
     drafts = fill_disk(machine)
     daemon = machine.runs()
     (reboot,) = machine.reboots()
@@ -1157,7 +1162,7 @@ def test_failure_to_start_pin_job_is_reported_instead_of_older_error(
     """As where /boot cannot be mounted: the worker does not get as far as to forget it."""
     on_trial(machine, Outcome.WORSE)
     old = Trouble(kind="VaultError", why="vmlinuz has changed since it was kept")
-    store.save(machine.host, worker_trouble_record("pin"), old)
+    records.save(machine.host, worker_trouble_record("pin"), old)
     machine.script(pin=[{"result": "dependency"}])
     machine.start()
     wait_for("the trouble", lambda: machine.state()["trouble"])
@@ -1331,12 +1336,12 @@ def test_desired_node_state_of_earlier_boot_is_replaced(machine: Machine) -> Non
     desired = DesiredState(
         cordoned=True, reason="TrialAhead", message="m", condition="F", boot="b", at=AT
     )
-    store.save_desired_state(machine.host, desired)
+    node_records.save_desired_state(machine.host, desired)
     machine.script(node=[{"deliver": True}])
     machine.start()
     wait_for("the delivery", lambda: machine.state()["cluster"]["seen_at"])
-    found = store.load_delivered_state(machine.host)
-    assert isinstance(found, store.Delivered)
+    found = node_records.load_delivered_state(machine.host)
+    assert isinstance(found, node_records.Delivered)
     assert (found.desired.boot, found.cordoned) == (BOOT, False)
 
 
@@ -1344,7 +1349,7 @@ def test_node_worker_never_starts_when_node_updates_are_disabled(machine: Machin
     machine.runs()
     machine.passes(400)
     assert machine.starts(NODE) == []
-    assert isinstance(store.load_desired_state(machine.host), DesiredState)
+    assert isinstance(node_records.load_desired_state(machine.host), DesiredState)
     assert machine.state()["cluster"]["waiting"] is False
 
 
@@ -1358,10 +1363,15 @@ def test_rollback_reason_reaches_api_server_before_reboot(
     (reboot,) = machine.reboots()
     calls = machine.calls()
     assert NODE in {call.get("unit") for call in calls[: calls.index(reboot)]}
-    found = store.load_desired_state(machine.host)
+    found = node_records.load_desired_state(machine.host)
     assert isinstance(found, DesiredState)
-    assert (found.reason, store.is_desired_state_delivered(machine.host)) == ("TrialFailed", True)
-    wait_for("the time of the order", lambda: store.load(machine.host, store.ORDERED, float))
+    assert (found.reason, node_records.is_desired_state_delivered(machine.host)) == (
+        "TrialFailed",
+        True,
+    )
+    wait_for(
+        "the time of the order", lambda: records.load(machine.host, request_records.ORDERED, float)
+    )
 
 
 def test_unreachable_api_server_delays_rollback_only_briefly(machine: Machine) -> None:
@@ -1370,7 +1380,8 @@ def test_unreachable_api_server_delays_rollback_only_briefly(machine: Machine) -
     machine.script(node=[{"delay": 600.0}])
     machine.start()
     wait_for(
-        "the last word", lambda: store.load_desired_state(machine.host) and machine.starts(NODE)
+        "the last word",
+        lambda: node_records.load_desired_state(machine.host) and machine.starts(NODE),
     )
     machine.rests()
     assert machine.reboots() == []

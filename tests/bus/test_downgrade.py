@@ -26,7 +26,7 @@ from trialboot.core.words import Outcome, Phase
 from trialboot.features.history.history_file import HISTORY, read_history
 from trialboot.features.history.rules.boots import End, PastBoot
 from trialboot.features.notify import queue
-from trialboot.writers import store
+from trialboot.host import records
 
 pytestmark = pytest.mark.bus
 
@@ -127,7 +127,7 @@ def test_state_and_history_survive_downgrade_and_upgrade(
     machine.remembers(Decision(trial=FAILED))
     machine.write(NOTIFIER, "#!/bin/sh\n")
     (machine.root / NOTIFIER).chmod(0o755)
-    store.save(machine.host, HISTORY, (BLESSED,))
+    records.save(machine.host, HISTORY, (BLESSED,))
     before = _lives(machine)
     history = _boots(machine)
     assert _lives(machine, older)["version"] == older.version

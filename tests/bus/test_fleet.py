@@ -5,13 +5,14 @@ import pytest
 from tests.bus.conftest import AT, NEW, SNAPSHOT, Machine, outlook, record, wait_for
 from tests.bus.trial_steps import EARNED
 from tests.unit.core.trial.flat import flat_replace
+from trialboot.core import places
 from trialboot.core.gate.board import Asked, Membership, Permission
 from trialboot.core.trial.failed_firmware import FirmwareFailure
 from trialboot.core.trial.state import Decision
 from trialboot.core.words import Answer, Phase
 from trialboot.features.fleet.rules.poll import Looked
 from trialboot.features.fleet.stored_state import LOOKED
-from trialboot.writers import store
+from trialboot.writers.store import fleet_records
 
 pytestmark = pytest.mark.bus
 FLEET = "trialboot-fleet.service"
@@ -21,7 +22,10 @@ LATER = "2099-01-01T00:00:00Z"
 def answers(permission, **more):
     """Script a look that finds this answer for the new boot set."""
     asked = Asked(at=AT, permission=permission, fingerprint=NEW.boot_set.fingerprint)
-    files = {store.ASKED: asked, store.MEMBERSHIP: Membership(seen=True, looked_at=LATER)}
+    files = {
+        fleet_records.ASKED: asked,
+        fleet_records.MEMBERSHIP: Membership(seen=True, looked_at=LATER),
+    }
     return {"files": {path: record(value) for path, value in {**files, **more}.items()}}
 
 
@@ -81,7 +85,9 @@ def test_firmware_that_failed_on_another_node_starts_a_snapshot(member: Machine)
 
     def count_snapshots_after_poll(*failures: FirmwareFailure) -> int:
         polls = len(member.starts(FLEET))
-        member.script(fleet=[answers(stopped, **{f"{store.STATE}/fleet-firmware.json": failures})])
+        member.script(
+            fleet=[answers(stopped, **{f"{places.STATE}/fleet-firmware.json": failures})]
+        )
         member.ask("LookAtBoard")
         wait_for("the poll", lambda: len(member.starts(FLEET)) > polls)
         member.rests()

@@ -16,10 +16,10 @@ from trialboot.daemon.fleet import FleetPollScheduler
 from trialboot.daemon.jobs import DaemonContext
 from trialboot.daemon.loop import Task, Timer
 from trialboot.daemon.state import StatePublisher
+from trialboot.host import records
 from trialboot.host.door import Host
 from trialboot.report.state import StateSources
 from trialboot.workers import fleet as poll_worker
-from trialboot.writers import store
 from trialboot.writers.worker_trouble import Trouble, clear_worker_trouble, worker_trouble_record
 
 
@@ -106,7 +106,7 @@ class Looks:
             poll_worker.work(self._host)
         except TrialbootError as error:
             trouble = Trouble(kind=type(error).__name__, why=str(error))
-            store.save(self._host, worker_trouble_record("fleet"), trouble)
+            records.save(self._host, worker_trouble_record("fleet"), trouble)
             self._result = "failed"
         else:
             self._result = "done"

@@ -24,7 +24,14 @@ from trialboot.core.trial.values import Choice
 from trialboot.core.verify.verdict import Verdict
 from trialboot.workers import ask_fleet as ask_worker
 from trialboot.workers import node
-from trialboot.writers import reboot_flag, store
+from trialboot.writers import reboot_flag
+from trialboot.writers.store import (
+    boot_records,
+    fleet_records,
+    node_records,
+    request_records,
+    trial_records,
+)
 
 UPDATE: Final = ("kernel 6.12.117 #1 SMP Debian 6.12.117-1",)
 """What the update changes, as other nodes know it."""
@@ -64,7 +71,7 @@ class Machine(Node):
 
     @property
     def membership(self) -> Membership:
-        return store.load_fleet_membership(self.host)
+        return fleet_records.load_fleet_membership(self.host)
 
     @property
     def is_proven(self) -> bool:
@@ -97,7 +104,7 @@ class Machine(Node):
             return False
         self._looks.poll()
         if reserve and not self._looks.why_no_permission:
-            store.REBOOT_INTENT.save(self.host, self.host.timestamp())
+            request_records.REBOOT_INTENT.save(self.host, self.host.timestamp())
             self._looks.poll()
         return self._is_reboot_useful_and_safe(self._looks.why_no_permission)
 
@@ -110,7 +117,7 @@ class Machine(Node):
         shutil.rmtree(self.host.path("/run"), ignore_errors=True)
         write(self.host.root, "/proc/sys/kernel/random/boot_id", f"{self.boot}\n")
         write(self.host.root, "/proc/uptime", "0.00 0.00\n")
-        self.decision = store.load_or_recover_decision(self.host)
+        self.decision = trial_records.load_or_recover_decision(self.host)
         self._looks = Looks(
             self.host,
             self._agenda,
@@ -132,27 +139,27 @@ class Machine(Node):
         self._looks.pass_time()
         ask_worker.work(self.host)
         self._read_board()
-        answer = store.PERMISSION.load(self.host)
+        answer = fleet_records.PERMISSION.load(self.host)
         return answer if isinstance(answer, Asked) else None
 
     def _read_outlook(self) -> Outlook:
         outlook = super()._read_outlook()
-        store.OUTLOOK.save(self.host, outlook)
+        boot_records.OUTLOOK.save(self.host, outlook)
         return outlook
 
     def _set_waiting(self, waiting: Waiting | None) -> None:
         super()._set_waiting(waiting)
         if waiting:
-            store.WAITING.save(self.host, waiting)
+            fleet_records.WAITING.save(self.host, waiting)
         else:
-            store.WAITING.remove(self.host)
+            fleet_records.WAITING.remove(self.host)
 
     def persist_decision(self, decision: Decision) -> None:
-        store.save_decision(self.host, decision)
+        trial_records.save_decision(self.host, decision)
         self.decision = decision
 
     def set_desired_state(self, desired: DesiredState) -> None:
-        store.save_desired_state(self.host, desired)
+        node_records.save_desired_state(self.host, desired)
 
 
 def _systemctl(argv: Sequence[str], **_: Any) -> str:

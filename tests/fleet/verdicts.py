@@ -18,6 +18,7 @@ from tests.fleet.faults import LONG_AGO, Fault, Scene, observe, ping, view_of
 from tests.unit.core.trial.flat import flat_trial
 from tests.unit.core.trial.samples import GOOD, NEW, OTHER
 from trialboot.config import Config, VerifyConfig
+from trialboot.core import places
 from trialboot.core.facts import ApiServer, BootId, Unknown
 from trialboot.core.timestamp import add_seconds
 from trialboot.core.trial.execution.reboot_cordon import desired_state_before_trial
@@ -30,10 +31,11 @@ from trialboot.core.verify.verdict import Verdict
 from trialboot.core.words import Phase
 from trialboot.features.fleet.rules.soak import SoakObservation
 from trialboot.features.fleet.soak import judge_soak
+from trialboot.host import records
 from trialboot.host.door import Host
 from trialboot.verify import cluster_request, contract_store, proof, verification
-from trialboot.writers import store
 from trialboot.writers.contracts import CONTRACTS
+from trialboot.writers.store import node_records, trial_records
 
 Learned: TypeAlias = tuple[tuple[str, str], ...]
 """The name and the text of each record that verifications have left on a node."""
@@ -144,16 +146,18 @@ class _Verification:
     def run(self, learned: Learned, trial: Trial) -> Verified:
         host = self._host
         for name, text in learned:
-            write(host.root, f"{store.STATE}/{name}", text)
-        store.save_decision(host, Decision(trial=trial))
+            write(host.root, f"{places.STATE}/{name}", text)
+        trial_records.save_decision(host, Decision(trial=trial))
         ahead = desired_state_before_trial(trial, NEW, LONG_AGO)
-        store.DELIVERED.save(host, store.Delivered(desired=ahead, cordoned=True, foreign=False))
+        node_records.DELIVERED.save(
+            host, node_records.Delivered(desired=ahead, cordoned=True, foreign=False)
+        )
         judgement, seen = verification.verify_this_boot(host, _CONFIG, lambda _: None, self._look)
         contract = contract_store.learn_and_store_contract(host, judgement, seen)
         contract_store.store_reached_targets_if_sound(host, judgement)
         if not isinstance(contract, Unknown):
             CONTRACTS.save(host, (contract,))  # older ones only serve to repair it
-        files = sorted(host.path(store.STATE).glob("*.json"))
+        files = sorted(host.path(places.STATE).glob("*.json"))
         return Verified(
             verdict=judgement.verdict,
             seconds=self._clock.seconds,
@@ -171,7 +175,7 @@ class _Verification:
         write(host.root, "/proc/uptime", f"{course.uptime + seconds:.2f} 0.00\n")
         if Fault.API_AWAY in course.scene.faults:
             server = ApiServer(address="api", answered=Fault.API_AWAY in over, is_own=False)
-            store.API_SERVER.save(host, server)
+            node_records.API_SERVER.save(host, server)
         pods = view_of(self._scene).pods
         for pid, pod in enumerate(pods, 100):
             if pod not in self._pods or not pod.is_ready:
@@ -198,7 +202,7 @@ class _Verification:
             case ("StartUnit", "trialboot-view-cluster.service", _):
                 is_away = Fault.API_AWAY in self._scene.faults
                 view = Unknown("no answer") if is_away else view_of(self._scene)
-                store.save(self._host, cluster_request.VIEW, view, is_large=True)
+                records.save(self._host, cluster_request.VIEW, view, is_large=True)
             case ("Get", _, "Job"):
                 return (0, "/")
             case ("ListUnitsByNames", _):
@@ -212,7 +216,7 @@ def observe_soak(learned: Learned, scene: Scene, minutes: float, soak: float) ->
     with TemporaryDirectory(dir=MEMORY) as folder:
         host = folder_host(Path(folder))
         for name, text in learned:
-            write(host.root, f"{store.STATE}/{name}", text)
+            write(host.root, f"{places.STATE}/{name}", text)
         now = host.timestamp()
         view = view_of(scene, add_seconds(now, -60 * minutes))
         return judge_soak(host, view, NEW.boot_set.fingerprint, soak=soak, now=now)

@@ -25,11 +25,11 @@ from trialboot.features.load_test.load_test import load_object_in_child_process
 from trialboot.features.load_test.loaded_programs import read_loaded_programs
 from trialboot.features.load_test.probes import run_feature_probes
 from trialboot.features.load_test.rules.result import Accepted, Manifest, RefusedProgram
-from trialboot.host import confined
+from trialboot.host import confined, records
 from trialboot.host.door import Host
 from trialboot.host.programs import ProgramResult, run_program_with_limits
 from trialboot.workers import keep_objects
-from trialboot.writers import store
+from trialboot.writers.store import verdict_records
 
 pytestmark = pytest.mark.host
 
@@ -291,11 +291,11 @@ def test_unused_and_duplicate_bpf_objects_in_cni_image_are_not_kept(
         at=host.timestamp(),
         verdict=Verdict(outcome=Outcome.SOUND, reasons=()),
     )
-    store.save(host, store.JUDGEMENT, judgement)
+    records.save(host, verdict_records.JUDGEMENT, judgement)
     with _loaded(shipped["a.o"]):
         for _ in range(2):  # there is nothing left to do for the second one
             keep_objects.work(host)
-            kept = store.load(host, load_test.MANIFEST, Manifest)
+            kept = records.load(host, load_test.MANIFEST, Manifest)
             assert isinstance(kept, Manifest)
             assert [Path(one.name).name for one in kept.objects] == ["bpf_sock.o", "a.o"]
             assert kept.left_out == (

@@ -20,10 +20,10 @@ from trialboot.core.verify.network.active_proof import (
 from trialboot.core.verify.network.ping_plan import build_ping_request
 from trialboot.core.verify.network.pings import contract_lines_for_ping_baseline
 from trialboot.core.verify.verdict import CheckAnswer
+from trialboot.host import records
 from trialboot.host.door import Host
 from trialboot.host.shared_records import REACHED
 from trialboot.verify import proof as proving
-from trialboot.writers import store
 
 pytestmark = pytest.mark.host
 
@@ -32,7 +32,7 @@ SECONDS = 1.0
 
 
 def send_pings(cluster: Cluster, ignore: tuple[str, ...] = ()) -> Proof:
-    store.save(Host(), proving.ORDER, build_ping_request(cluster.view(), ignore))
+    records.save(Host(), proving.ORDER, build_ping_request(cluster.view(), ignore))
     return proving.run_active_proof(Host(), Config(prove=ProveConfig(seconds=SECONDS)))
 
 
@@ -52,7 +52,7 @@ def compare(
             sh("mount -t tmpfs tmpfs /var/lib")
             prepare(cluster)
             before = update_reachability_baseline(send_pings(cluster), ())
-            store.save(Host(), REACHED, before)
+            records.save(Host(), REACHED, before)
             change(cluster)
             began = time.monotonic()
             return before, send_pings(cluster), time.monotonic() - began

@@ -34,13 +34,13 @@ from trialboot.features.load_test.rules.result import (
     Tried,
 )
 from trialboot.features.load_test.verdict import verify_with_load_test
-from trialboot.host import record_repair
+from trialboot.host import record_repair, records
 from trialboot.host.door import Host
 from trialboot.host.programs import ProgramResult
 from trialboot.verify import contract_store as learning
 from trialboot.verify.readings import PendingVerdict
 from trialboot.workers import verify
-from trialboot.writers import store
+from trialboot.writers.store import node_records, trial_records, verdict_records
 
 pytestmark = pytest.mark.host
 
@@ -101,7 +101,7 @@ class Watched:
 def worked(host: Host) -> Verdict:
     """Do the work of the verify worker, and give the verdict that it has stored."""
     verify.work(host)
-    judged = store.load(host, store.JUDGEMENT, Judgement)
+    judged = records.load(host, verdict_records.JUDGEMENT, Judgement)
     assert isinstance(judged, Judgement)
     return judged.verdict
 
@@ -240,7 +240,7 @@ def test_route_lost_by_cni_change_is_tolerated_unless_pinned_or_during_a_trial(
         if pinned:
             (tmp_path / "etc/trialboot").mkdir()
             (tmp_path / "etc/trialboot/contract.toml").write_text(f'pin = ["{pinned}"]')
-        store.save_decision(host, Decision(trial=flat_trial(phase=phase)))
+        trial_records.save_decision(host, Decision(trial=flat_trial(phase=phase)))
         verdict, learned = worked(host), learning.load_newest_contract(host)
         assert isinstance(learned, Contract)
         return verdict.outcome, learned.cni.plugins
@@ -307,7 +307,7 @@ def test_deleting_broken_pod_makes_verdict_unsure_until_a_new_pod_passes(
             watched.clock = 0.0
             judged = watched.judge()
             trial = Trial(boot=judged.boot, judged=judged.verdict)
-            store.save_decision(watched.host, Decision(trial=trial))
+            trial_records.save_decision(watched.host, Decision(trial=trial))
             found.append(judged.verdict)
         return found
 
@@ -353,16 +353,16 @@ def test_candidate_is_sound_only_after_api_server_has_answered(
 ) -> None:
     def flow(watched: Watched) -> tuple[Judgement, float]:
         host = watched.host
-        store.save_decision(host, Decision(trial=flat_trial(phase=phase)))
-        store.save_delivered_state(
-            host, store.Delivered(desired=WISH, cordoned=False, foreign=False)
+        trial_records.save_decision(host, Decision(trial=flat_trial(phase=phase)))
+        node_records.save_delivered_state(
+            host, node_records.Delivered(desired=WISH, cordoned=False, foreign=False)
         )
         silent = ApiServer(address="https://10.1.0.9:6443", answered=False)
-        store.save(host, store.API_SERVER, silent)
+        records.save(host, node_records.API_SERVER, silent)
 
         def answer() -> None:
             if answers_at and watched.clock >= answers_at:
-                store.save(host, store.API_SERVER, replace(silent, answered=True))
+                records.save(host, node_records.API_SERVER, replace(silent, answered=True))
 
         watched.while_asleep = answer
         return watched.judge(Config(node=node)), watched.clock
@@ -394,8 +394,8 @@ def test_worse_verdict_identifies_bpf_programs_refused_by_kernel(
         )  # fmt: skip
         tried = Tried(name="bpf.o", digest="d", result=no)
         found = LoadTest(boot=host.boot_id(), release="6.12", objects=(tried,))
-        store.save(host, load_test.MANIFEST, manifest)
-        store.save(host, load_test.RESULT, found)
+        records.save(host, load_test.MANIFEST, manifest)
+        records.save(host, load_test.RESULT, found)
         return watched.judge().verdict
 
     verdict = watching(tmp_path, flow)
@@ -407,7 +407,7 @@ def test_unreadable_contract_gives_unsure_verdict_in_any_phase(
     tmp_path: Path, phase: Phase
 ) -> None:
     def flow(watched: Watched) -> Judgement:
-        store.save_decision(watched.host, Decision(trial=flat_trial(phase=phase)))
+        trial_records.save_decision(watched.host, Decision(trial=flat_trial(phase=phase)))
         newer = {"format": 1, "value": [{"format": 9, "new": 1}]}
         (tmp_path / CONTRACTS).write_text(json.dumps(newer))
         return watched.judge()

@@ -7,8 +7,9 @@ from tests.system.nspawn import Machine
 from trialboot.core.trial.events import Judgement
 from trialboot.core.verify.verdict import Verdict
 from trialboot.core.words import Outcome
+from trialboot.host import records
 from trialboot.host.door import Host
-from trialboot.writers import store
+from trialboot.writers.store import verdict_records
 
 Record = TypeVar("Record")
 
@@ -23,7 +24,7 @@ def start(machine: Machine, worker: str) -> None:
 
 
 def load(machine: Machine, path: str, kind: type[Record]) -> Record:
-    found = store.load(host_of(machine), path, kind)
+    found = records.load(host_of(machine), path, kind)
     assert isinstance(found, kind), found
     return found
 
@@ -32,4 +33,4 @@ def judge(machine: Machine, outcome: Outcome, *reasons: str) -> None:
     """Leave a verdict on this boot, as the verify worker does."""
     host, verdict = host_of(machine), Verdict(outcome=outcome, reasons=reasons)
     judgement = Judgement(boot=machine.boot_id(), at=host.timestamp(), verdict=verdict)
-    store.save(host, store.JUDGEMENT, judgement, mode=0o644)
+    records.save(host, verdict_records.JUDGEMENT, judgement, mode=0o644)

@@ -23,7 +23,7 @@ from trialboot.features.fleet.board_client import (
 from trialboot.features.fleet.rules.messages import MAX_BYTES
 from trialboot.host.door import utc_now
 from trialboot.workers import node
-from trialboot.writers import store
+from trialboot.writers.store import node_records
 
 
 @pytest.fixture
@@ -42,9 +42,9 @@ def host(tmp_path, kube):
 
 
 def deliver(host, desired):
-    store.save_desired_state(host, desired)
+    node_records.save_desired_state(host, desired)
     node.work(host)
-    return store.load_delivered_state(host)
+    return node_records.load_delivered_state(host)
 
 
 def found(kube, kind="node"):

@@ -28,9 +28,9 @@ from trialboot.features.load_test.rules.result import (
     RefusedProgram,
     judge_load_test,
 )
+from trialboot.host import records
 from trialboot.report import state as report
 from trialboot.report.state_file import write_state_and_login_message
-from trialboot.writers import store
 
 OTHER_KERNEL = "4.19.0-other"
 CILIUM = "/run/cilium/state"
@@ -95,7 +95,7 @@ def comes_from_another_kernel(machine: Machine) -> None:
         for one in before.objects
     )
     other = replace(before, release=OTHER_KERNEL, version=OTHER_KERNEL, objects=tuple(kept))
-    store.save(host_of(machine), MANIFEST, other)
+    records.save(host_of(machine), MANIFEST, other)
 
 
 @on_each_suite
@@ -218,7 +218,7 @@ def keep_from_another_kernel(machine: Machine, objects: dict[str, bytes]) -> Non
         about = {"name": name, "size": len(raw), "shipped": False, "control": Accepted()}
         kept.append(KeptObject(digest=object_store.store_object(host, raw), **about))
     other = {"release": OTHER_KERNEL, "version": OTHER_KERNEL, "seen": ""}
-    store.save(host, MANIFEST, Manifest(boot=BootId("before"), objects=tuple(kept), **other))
+    records.save(host, MANIFEST, Manifest(boot=BootId("before"), objects=tuple(kept), **other))
 
 
 def ended(machine: Machine) -> tuple[str, bool]:

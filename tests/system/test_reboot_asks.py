@@ -11,7 +11,8 @@ from tests.unit.core.trial.outlooks import OUTLOOK
 from trialboot.core.gate.board import Asked, Membership
 from trialboot.core.trial.state import Decision
 from trialboot.core.words import Answer
-from trialboot.writers import store
+from trialboot.host import records
+from trialboot.writers.store import boot_records, fleet_records, trial_records
 from trialboot.writers.worker_trouble import Trouble
 
 UNITS = "/etc/systemd/system"
@@ -47,9 +48,9 @@ def arm(machine):
     """Leave the records of an armed node whose cluster has a board."""
     host = folder_host(machine.inside())
     host.path("/etc/trialboot/trialboot.toml").write_text('mode = "armed"\n')
-    store.save(host, store.MEMBERSHIP, Membership(seen=True))
-    store.save(host, store.OUTLOOK, replace(OUTLOOK, parts=("kernel",), like="ice"))
-    store.save_decision(host, Decision(trial=trials.WAITING))
+    records.save(host, fleet_records.MEMBERSHIP, Membership(seen=True))
+    records.save(host, boot_records.OUTLOOK, replace(OUTLOOK, parts=("kernel",), like="ice"))
+    trial_records.save_decision(host, Decision(trial=trials.WAITING))
 
 
 def test_shutdown_asks_fleet_while_network_is_up_and_sets_one_shot_later(machine):
@@ -61,8 +62,8 @@ def test_shutdown_asks_fleet_while_network_is_up_and_sets_one_shot_later(machine
     assert set(order[2:4]) == set(OTHERS)
     assert order[4:] == ["trialboot-take", "trialboot-kexec"]
     host = folder_host(machine.place)
-    asked = store.load(host, "/srv/trialboot-ask/leave", Asked)
+    asked = records.load(host, "/srv/trialboot-ask/leave", Asked)
     assert asked.permission.answer is Answer.AWAY
     assert "no kubelet credential found" in asked.permission.why
-    trouble = store.load(host, "/srv/trialboot-take/take-turn.trouble", Trouble)
+    trouble = records.load(host, "/srv/trialboot-take/take-turn.trouble", Trouble)
     assert "what this reboot boots is not known: " in trouble.why, "there is no boot loader here"

@@ -22,7 +22,8 @@ from trialboot.features.load_test.rules.result import Accepted, Manifest
 from trialboot.features.rehearsal.last_result import RECORD
 from trialboot.features.rehearsal.rules.guest import FOLDER
 from trialboot.features.rehearsal.rules.result import Rehearsal, list_rehearsal_failures_as_changes
-from trialboot.writers import store
+from trialboot.host import records
+from trialboot.writers.store import boot_records
 
 pytestmark = pytest.mark.long
 
@@ -80,7 +81,7 @@ def test_rehearsal_fails_if_next_kernel_refuses_old_cilium_program(
     MANIFEST.save(node.host, replace(kept, release=image.kernels[GOOD], objects=accepted))
 
     outlook = outlook_of(node.runs, node.wants, machine.boot_id())
-    store.save(node.host, store.OUTLOOK, outlook, mode=0o644)
+    records.save(node.host, boot_records.OUTLOOK, outlook, mode=0o644)
     start(machine, "rehearse")
     found = load(machine, RECORD, Rehearsal)
     assert [each.program for each in found.refused] == ["cil_set_retval"], found

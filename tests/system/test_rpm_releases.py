@@ -17,7 +17,7 @@ from tests.vm import command
 from tests.vm.node import REPOSITORY
 from trialboot.core.trial.events import Judgement
 from trialboot.core.words import Outcome
-from trialboot.writers import store
+from trialboot.writers.store import verdict_records
 
 PYTHON = "/usr/lib/trialboot/python/bin/python3"
 PLUGIN = "/usr/lib/python3/dist-packages/dnf-plugins/trialboot.py"
@@ -152,7 +152,7 @@ def assert_workers_succeed(machine: Machine) -> None:
     # The first start may only join a verification that began without the link.
     for worker in ("snapshot", "verify", "verify", "render"):
         start(machine, worker)
-    verdict = load(machine, store.JUDGEMENT, Judgement).verdict
+    verdict = load(machine, verdict_records.JUDGEMENT, Judgement).verdict
     assert verdict.outcome is Outcome.SOUND, verdict
     assert "default via 10.9.9.1 dev eth0" in machine.run(("trialboot", "contract"))
     machine.wait_for(("cat", "/run/trialboot/metrics.prom"), "\ntrialboot_phase")

@@ -26,7 +26,7 @@ from trialboot.host.door import Host
 from trialboot.nextboot.boot_marks import FORETOLD, MARKS, read_marks, read_predicted_boot_entry
 from trialboot.readers import kernel
 from trialboot.workers.standstill import GRACE
-from trialboot.writers import store
+from trialboot.writers.store import trial_records
 
 UNITS = "etc/systemd/system"
 # As after a failed check: the root is read-only, and nothing can be made in /tmp.
@@ -83,7 +83,7 @@ def start_daemon_soon(machine: Machine) -> None:
 
 
 def record(machine: Machine) -> Decision:
-    found = store.read_decision(folder_host(machine.place))
+    found = trial_records.read_decision(folder_host(machine.place))
     assert isinstance(found, Decision)
     return found
 
@@ -100,7 +100,7 @@ def arm_what_runs(machine: Machine) -> None:
         command_line=normalize_command_line(runs.command_line),
     )
     armed = flat_replace(trial, candidate=replace(trial.candidate, boot_set=boot_set))
-    store.save_decision(folder_host(machine.place), Decision(trial=armed))
+    trial_records.save_decision(folder_host(machine.place), Decision(trial=armed))
 
 
 @pytest.mark.parametrize("machine", ["trixie", "sid"], indirect=True)
@@ -171,7 +171,7 @@ def put_on_trial(machine: Machine) -> Trial:
         running=decision.trial.candidate,
         next_unknown="",  # a look may have come first or not
     )
-    store.save_decision(folder_host(machine.place), Decision(trial=on_trial))
+    trial_records.save_decision(folder_host(machine.place), Decision(trial=on_trial))
     _forget_what_it_saw(machine)
     machine.run(("systemctl", "start", "trialbootd.service"))
     _wait_until_it_has_looked(machine)

@@ -15,8 +15,9 @@ from trialboot.core.trial.events import Judgement
 from trialboot.core.verify.learned.contract import Contract, contract_lines_with_subjects
 from trialboot.core.verify.verdict import Verdict
 from trialboot.core.words import Outcome
-from trialboot.writers import store
+from trialboot.host import records
 from trialboot.writers.contracts import CONTRACTS
+from trialboot.writers.store import verdict_records
 
 pytestmark = on_each_suite
 
@@ -146,11 +147,11 @@ def node(debian: Installed, tmp_path: Path) -> Iterator[Machine]:
 
 def judged(machine: Machine) -> Verdict:
     start(machine, "verify")
-    return load(machine, store.JUDGEMENT, Judgement).verdict
+    return load(machine, verdict_records.JUDGEMENT, Judgement).verdict
 
 
 def learned(machine: Machine) -> list[str]:
-    found = store.load(host_of(machine), CONTRACTS, tuple[Contract, ...])
+    found = records.load(host_of(machine), CONTRACTS, tuple[Contract, ...])
     assert isinstance(found, tuple), found
     assert found[0].cni.images == (("cilium-agent", IMAGE),)
     return [line for _, line in contract_lines_with_subjects(found[0])]

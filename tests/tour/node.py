@@ -30,7 +30,7 @@ from trialboot.core.verify.sample.facts import Cni, Observation
 from trialboot.host.door import Host, utc_now
 from trialboot.nextboot.boot_ends import UPTIMES
 from trialboot.workers import pin, snapshot, take_turn, verify
-from trialboot.writers import store
+from trialboot.writers.store import package_records
 
 BAD_FIRMWARE: Final = "ice 1.3.36.0"
 """The network card does not start with this one."""
@@ -133,7 +133,7 @@ class SimulatedNode(Life):
             note = f"event={event}\nboot={self.boot}\nup={up}\npid=9\nchain=8:apt-get\nend\n"
             draft = self.write("/note", note)
             self.date("/note", int(now.timestamp()))
-            draft.rename(self.host.path(f"{store.SPOOL}/{number}.ev"))
+            draft.rename(self.host.path(f"{package_records.SPOOL}/{number}.ev"))
 
     # --- the two ends of `restart`
 
@@ -191,7 +191,7 @@ def simulated_node() -> Iterator[SimulatedNode]:
         node.write("/sys/devices/sda/sda2/partition", "2\n")
         node.write("/units.json", "{}")
         node.host.path("/sys/fs/cgroup/system.slice/trialbootd.service").mkdir(parents=True)
-        node.host.path(store.SPOOL).mkdir(parents=True)
+        node.host.path(package_records.SPOOL).mkdir(parents=True)
         node.packages["linux-firmware"] = "20260901"
         node.write_packages()
         node.menu(OLD)

@@ -40,7 +40,7 @@ from trialboot.core.trial.policy import Policy
 from trialboot.core.trial.state import Decision
 from trialboot.daemon.settings import CurrentConfig
 from trialboot.host.door import Host
-from trialboot.writers import store
+from trialboot.writers.store import trial_records
 
 DEFAULTS = Config(
     mode=Mode.OBSERVE,
@@ -410,7 +410,7 @@ def test_config_error_does_not_stop_daemon_on_pinned_host(tmp_path: Path, wrong:
     if "moed" in wrong:
         host.path(f"{DROP_INS}/site.toml").unlink()
     trial = STEADY
-    store.save_decision(host, Decision(trial=trial))
+    trial_records.save_decision(host, Decision(trial=trial))
     current = CurrentConfig(host, publisher=None)
     assert current.mode(trial, None) is Mode.ARMED
     assert current.config.node.enabled is False

@@ -15,12 +15,12 @@ from trialboot.core.facts import Unknown
 from trialboot.core.formats.elf import read_sections
 from trialboot.core.formats.toml_file import parse_document
 from trialboot.core.loaders.uki import ImageSection, UnifiedImage, parse_unified_image
+from trialboot.host import records
 from trialboot.host.door import Host
 from trialboot.host.kmod import _is_valid_module_index
 from trialboot.host.netlink import parse_dump
 from trialboot.verify.amendments import parse_contract_amendments
 from trialboot.workers import service
-from trialboot.writers import store
 from trialboot.writers.worker_trouble import Trouble, worker_trouble_record
 
 DEEP = "[" * 100_000
@@ -108,7 +108,7 @@ def test_unexpected_worker_exception_is_recorded_and_reraised(
 
     with pytest.raises(KeyError):
         service.run_worker_main("node", work)
-    trouble = store.load(host, worker_trouble_record("node"), Trouble)
+    trouble = records.load(host, worker_trouble_record("node"), Trouble)
     assert not isinstance(trouble, Unknown)
     assert trouble == Trouble(kind="KeyError", why="a fault in trialboot: KeyError('spec')")
 
@@ -123,6 +123,6 @@ def test_worker_io_error_is_recorded_with_file_name(
         raise OSError(5, "Input/output error", "/boot/grub/grub.cfg")
 
     assert service.run_worker_main("pin", work) == HostError.exit_code
-    trouble = store.load(host, worker_trouble_record("pin"), Trouble)
+    trouble = records.load(host, worker_trouble_record("pin"), Trouble)
     assert isinstance(trouble, Trouble)
     assert trouble.why == "[Errno 5] Input/output error: '/boot/grub/grub.cfg'"

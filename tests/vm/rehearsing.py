@@ -31,9 +31,9 @@ from trialboot.features.rehearsal.rules.guest import (
 )
 from trialboot.features.rehearsal.rules.result import Rehearsal
 from trialboot.features.rehearsal.run import rehearse
+from trialboot.host import records
 from trialboot.host.door import Host
 from trialboot.host.programs import run_command, run_program_with_limits
-from trialboot.writers import store
 
 ROOT: Final = "root=UUID=0b5e0f3c-5a0c-4a8e-9a55-0f6f4e0e7c11"
 _ENTRY: Final = """\
@@ -104,7 +104,7 @@ class RehearsingNode:
             boot=BootId("b" * 32), release=self.runs, version="", seen="+".join(compiled),
             objects=tuple(kept),
         )  # fmt: skip
-        store.save(self.host, object_store.MANIFEST, manifest)
+        records.save(self.host, object_store.MANIFEST, manifest)
 
     def lie_on_a_disk(self) -> None:
         """Mount a root, as a host with one plain disk has it. The kernels boot with `ROOT`."""

@@ -25,12 +25,13 @@ CONDEMN = f"""
 from dataclasses import replace
 from trialboot.core.trial.values import Condemned
 from trialboot.host.door import Host
-from trialboot.writers import store
+from trialboot.writers.store import trial_records
 host = Host()
-decision = store.read_decision(host)
+decision = trial_records.read_decision(host)
 at = "2026-01-01T00:00:00Z"
 failed = Condemned(fingerprint="f" * 64, release="{FAILED}", why="worse", at=at)
-store.save_decision(host, replace(decision, trial=replace(decision.trial, condemned=(failed,))))
+trial = replace(decision.trial, condemned=(failed,))
+trial_records.save_decision(host, replace(decision, trial=trial))
 """
 # Again and again: what status says of the default, and only then what the loader has.
 WATCH = """

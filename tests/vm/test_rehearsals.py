@@ -24,7 +24,7 @@ from trialboot.features.rehearsal.rules.guest import (
 )
 from trialboot.features.rehearsal.rules.result import were_programs_and_initrd_accepted
 from trialboot.features.rehearsal.virtual_machines import EntryFiles, GuestRunner
-from trialboot.writers import store
+from trialboot.host import records
 
 pytestmark = pytest.mark.vm
 
@@ -109,7 +109,7 @@ FORMS = ("cilium", "iproute2", "iproute2_in_memory", "iproute2_set_retval", "ipr
 def _ask(node: RehearsingNode) -> Report:
     """Boot the kernel that the node runs in a small virtual machine, and load what is kept."""
     host = node.host
-    manifest = store.load(host, object_store.MANIFEST, Manifest)
+    manifest = records.load(host, object_store.MANIFEST, Manifest)
     assert isinstance(manifest, Manifest)
     host.path(FOLDER).mkdir(parents=True)
     machines = GuestRunner(

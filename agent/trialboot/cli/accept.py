@@ -31,7 +31,7 @@ from trialboot.report.rows import AT_REST
 from trialboot.verify.amendments import PATH, read_amendments_file
 from trialboot.verify.contract_store import load_newest_contract
 from trialboot.verify.loss_store import read_baseline_lines
-from trialboot.writers import store
+from trialboot.writers.store import loss_records, verdict_records
 
 State = dict[str, Any]
 _NOT_SOUND: Final = 1
@@ -46,11 +46,11 @@ def accept_command(host: Host, *, lines: Sequence[str], undo: bool) -> int:
     Returns 1 if this boot is still not sound. Raises `TrialbootError`.
     """
     require_root()
-    state, last = _query_state(host), store.load_last_losses(host)
+    state, last = _query_state(host), loss_records.load_last_losses(host)
     if undo:
         return _withdraw_acceptances(host, lines)
     accepted = _store_acceptances(host, lines, last)
-    before = store.JUDGEMENT.load(host)
+    before = verdict_records.JUDGEMENT.load(host)
     _restart_verification(host)
     if last.now and (rest := uncovered_subjects(last.now.subjects, accepted)):
         print_message_to_stderr(f"still broken: {', '.join(rest)}; see «trialboot status»")
@@ -85,12 +85,12 @@ def _store_acceptances(host: Host, lines: Sequence[str], last: LastLosses) -> li
     known = [*(subject for subject, _ in baseline), *(s for x in offered for s in x.subjects)]
     subjects = _select_subjects(lines, known, "is no line of «trialboot contract»")
     _refuse_pinned_lines(host, set(known).difference(uncovered_subjects(known, subjects)))
-    kept = [one for one in store.load_acceptances(host) if one.subject not in subjects]
+    kept = [one for one in loss_records.load_acceptances(host) if one.subject not in subjects]
     new = [
         Acceptance(subject=subject, at=host.timestamp(), lines=covered_lines(subject, baseline))
         for subject in subjects
     ]
-    store.ACCEPTED.save(host, (*kept, *new))
+    loss_records.ACCEPTED.save(host, (*kept, *new))
     for one in new:
         for line in one.lines or [one.subject]:
             print_message_to_stderr(f"accepted: {line}")
@@ -119,9 +119,9 @@ def _refuse_pinned_lines(host: Host, subjects: set[str]) -> None:
 
 
 def _withdraw_acceptances(host: Host, lines: Sequence[str]) -> int:
-    accepted = store.load_acceptances(host)
+    accepted = loss_records.load_acceptances(host)
     subjects = _select_subjects(lines, [one.subject for one in accepted], "is not accepted")
-    store.ACCEPTED.save(host, tuple(one for one in accepted if one.subject not in subjects))
+    loss_records.ACCEPTED.save(host, tuple(one for one in accepted if one.subject not in subjects))
     _restart_verification(host)
     for subject in subjects:
         print_message_to_stderr(f"counts again: {subject}")
@@ -147,7 +147,7 @@ def _wait_for_verdict(host: Host, before: object) -> State:
         seconds,
         lambda state: (
             _is_in_order(state)
-            or (not state["verifying"] and store.JUDGEMENT.load(host) != before)
+            or (not state["verifying"] and verdict_records.JUDGEMENT.load(host) != before)
         ),
     )
 

@@ -25,7 +25,7 @@ from trialboot.report.layout import Block, ColoredText, Headline, Table, Tone
 from trialboot.report.observed import PENDING, observed_reasons
 from trialboot.report.rows import WOULD, Row, format_mm_ss
 from trialboot.report.state import observed_boot_to_json
-from trialboot.writers import store
+from trialboot.writers.store import boot_records, status_records
 
 DIGITS: Final = 4
 """The minimum number of boot id digits shown; `trialboot report --boot` accepts them."""
@@ -38,9 +38,11 @@ EMPTY: Final = "No boot is recorded yet: that happens with its first verdict."
 def history_command(host: Host, *, as_json: bool) -> int:
     """Print the history of this node. Raises `HostError` if it cannot be read."""
     boots = read_history_or_raise(host)
-    record, runs = store.load_boot_ends(host), read_package_runs(host)
+    record, runs = boot_records.load_boot_ends(host), read_package_runs(host)
     ends = record.ends[::-1] if record else ()
-    observed = [observed_boot_to_json(each, runs) for each in store.load_observed(host).boots]
+    observed = [
+        observed_boot_to_json(each, runs) for each in status_records.load_observed(host).boots
+    ]
     if as_json:
         more = {"ends": [*map(boot_end_to_json, ends)], "observed": observed[::-1]}
         print_json({**history_to_json(boots), **more})

@@ -15,13 +15,14 @@ from trialboot.cli.refresh import FRESH, read_state_after_board_poll
 from trialboot.cli.terminal import print_message_to_stderr, print_text_or_json
 from trialboot.core.errors import HostError, StoreError
 from trialboot.core.gate.questions import Questions, is_polled, note_question
+from trialboot.core.places import RUN
 from trialboot.core.timestamp import Timestamp, seconds_between
 from trialboot.core.words import Phase
 from trialboot.host.door import Host
 from trialboot.host.records import Record
 from trialboot.report import screens
 from trialboot.report.next_boot import is_reboot_safe_but_not_a_trial
-from trialboot.writers.store import REBOOT_INTENT, RUN
+from trialboot.writers.store.request_records import REBOOT_INTENT
 
 State = dict[str, Any]
 

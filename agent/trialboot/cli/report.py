@@ -17,7 +17,7 @@ from trialboot.features.history.rules.past_trial import (
 from trialboot.host.door import Host
 from trialboot.host.files import reraise_oserror_as
 from trialboot.host.output import write_and_flush
-from trialboot.writers import store
+from trialboot.writers.store import status_records, trial_records
 
 _HOST_NAME = "/proc/sys/kernel/hostname"
 
@@ -35,7 +35,7 @@ def report_command(host: Host, *, boot: str = "", output: str = "", bundle: bool
     history = read_history_or_raise(host)
     if not history:
         raise HostError(EMPTY)
-    observed = store.load_observed(host).boots
+    observed = status_records.load_observed(host).boots
     place = (
         _find_boot_index(history, boot)
         if boot
@@ -43,7 +43,7 @@ def report_command(host: Host, *, boot: str = "", output: str = "", bundle: bool
     )
     node = host.read_text(_HOST_NAME).strip()
     trial = find_trial_for_boot_index(history, place)
-    doubts = open_doubts(store.read_trial(host))
+    doubts = open_doubts(trial_records.read_trial(host))
     page = render_trial_page(
         trial, node, host.timestamp(), read_package_runs(host), observed, doubts=doubts
     )

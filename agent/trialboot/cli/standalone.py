@@ -36,7 +36,7 @@ from trialboot.features.load_test.verdict import (
     verify_with_load_test,
 )
 from trialboot.features.rehearsal.outlook import take_snapshot_and_read_outlook
-from trialboot.host import record_repair
+from trialboot.host import record_repair, records
 from trialboot.host.door import Host
 from trialboot.readers.ebpf_objects import read_bpf_objects
 from trialboot.report import state as report
@@ -50,8 +50,8 @@ from trialboot.verify.amendments import read_amendments_file
 from trialboot.verify.readings import (
     PendingVerdict,
 )
-from trialboot.writers import store
 from trialboot.writers.contracts import CONTRACTS
+from trialboot.writers.store import loss_records, trial_records
 
 OUTCOME_CODES: Final[Mapping[Outcome, int]] = {
     Outcome.SOUND: 0,
@@ -104,7 +104,9 @@ def contract_command(host: Host, *, as_json: bool, forget: bool) -> int:
         print_json({"why": why, "contract": to_json_without_type_tags(known), "reach": pings})
     else:
         written = read_amendments_file(host)
-        accepted = patterns_for_subjects(one.subject for one in store.load_acceptances(host))
+        accepted = patterns_for_subjects(
+            one.subject for one in loss_records.load_acceptances(host)
+        )
         print_lines(format_contract_lines(newest, written, reached, accepted))
         for warning in describe_unmatched_patterns(newest, written):
             print_message_to_stderr(warning)
@@ -123,7 +125,7 @@ def _forget_contract(host: Host) -> int:
     if isinstance(kept, Unknown):
         aside = CONTRACTS.set_aside(host)
     else:
-        store.save(host, aside, kept)
+        records.save(host, aside, kept)
     # An empty record shows that this is intended: a missing one would be restored from its copy.
     CONTRACTS.save(host, ())
     record_repair.delete_note_about_lost_record(host, CONTRACTS)
@@ -169,7 +171,7 @@ def run_command(host: Host, *, port: int, once: bool) -> int:
 
 def compute_state_without_daemon(host: Host) -> dict[str, Any]:
     """Return the state as it is now, read in this process. Nothing is stored."""
-    trial = store.read_trial(host)
+    trial = trial_records.read_trial(host)
     outlook = take_snapshot_and_read_outlook(host, trial)
     config = read_config(host)
     # A FleetLock server is only asked at shutdown.

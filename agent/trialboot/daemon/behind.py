@@ -9,7 +9,7 @@ from trialboot.core.trial.queries.behind import update_behind
 from trialboot.core.trial.state import Trial
 from trialboot.daemon.clock import ClockWatch
 from trialboot.host.door import Host
-from trialboot.writers import store
+from trialboot.writers.store import status_records
 
 
 class BehindClock:
@@ -18,7 +18,7 @@ class BehindClock:
     def __init__(self, host: Host) -> None:
         self._host = host
         self._clock = ClockWatch(host)
-        self.behind = self._stored = store.load_behind(host)
+        self.behind = self._stored = status_records.load_behind(host)
 
     def update(self, trial: Trial, outlook: Outlook, no_permission: str) -> bool:
         """Bring `behind` up to date; return whether the stored record has changed."""
@@ -35,8 +35,8 @@ class BehindClock:
             return False
         with suppress(StoreError):  # on a full disk it runs in memory, and is stored later
             if behind:
-                store.BEHIND.save(self._host, behind)
+                status_records.BEHIND.save(self._host, behind)
             else:
-                store.BEHIND.remove(self._host)
+                status_records.BEHIND.remove(self._host)
             self._stored = behind
         return self._stored != stored

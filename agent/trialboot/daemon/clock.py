@@ -9,7 +9,7 @@ from trialboot.core.errors import StoreError
 from trialboot.core.timestamp import to_timestamp
 from trialboot.host.door import Host
 from trialboot.readers.clock import is_ntp_synchronised
-from trialboot.writers import store
+from trialboot.writers.store import boot_records
 
 
 class ClockWatch:
@@ -48,7 +48,7 @@ class UnknownBootSetTimer:
         in_process = self._host.monotonic() - self._since
         if not self._clock.is_trustworthy():
             return in_process
-        since = store.UNKNOWN_SINCE.load(self._host)
+        since = boot_records.UNKNOWN_SINCE.load(self._host)
         try:
             began = datetime.fromisoformat(str(since).replace("Z", "+00:00"))
             passed = (self._host.now() - began).total_seconds()
@@ -57,11 +57,11 @@ class UnknownBootSetTimer:
         if passed < 0:  # or it was stored by a clock that was ahead
             began = self._host.now() - timedelta(seconds=in_process)
             with suppress(StoreError):  # on a full disk the next process counts from zero
-                store.UNKNOWN_SINCE.save(self._host, to_timestamp(began))
+                boot_records.UNKNOWN_SINCE.save(self._host, to_timestamp(began))
         return max(in_process, passed)
 
     def reset(self) -> None:
         """Stop counting, because the wanted boot set is known again."""
         self._since = 0.0
         with suppress(StoreError):
-            store.UNKNOWN_SINCE.remove(self._host)
+            boot_records.UNKNOWN_SINCE.remove(self._host)

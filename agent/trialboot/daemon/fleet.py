@@ -35,7 +35,8 @@ from trialboot.features.fleet.rules.reservation import (
     is_second_trial_armed,
 )
 from trialboot.features.fleet.stored_state import read_last_fleet_answer, read_local_fleet_state
-from trialboot.writers import reboot_flag, store
+from trialboot.writers import reboot_flag
+from trialboot.writers.store import fleet_records
 
 FLEET: Final = "trialboot-fleet.service"
 FIRST_PAUSE: Final = 60.0
@@ -227,7 +228,7 @@ class FleetPollScheduler:
         """Whether this node uses a rollout board."""
         config = self._current_config
         uses_board = config.node.enabled and not config.fleet.lock
-        return uses_board and store.load_fleet_membership(self._host).seen
+        return uses_board and fleet_records.load_fleet_membership(self._host).seen
 
     def _update_reboot_required_flag(self) -> None:
         """Raise the reboot-required flag while it is this node's turn and nobody else does."""

@@ -18,7 +18,7 @@ from trialboot.features.history.rules.boots import (
 )
 from trialboot.host import records
 from trialboot.host.door import Host
-from trialboot.writers import store
+from trialboot.writers.store import status_records
 
 _RELEASE = "/proc/sys/kernel/osrelease"
 
@@ -38,7 +38,7 @@ class HistoryRecorder:
 
     def record(self, trial: Trial, outlook: Outlook | None) -> None:
         """Write the trial's current state. A failure is logged, once for each reason."""
-        away = store.load_downtime_seconds(self._host, self._boot)
+        away = status_records.load_downtime_seconds(self._host, self._boot)
         if self._seen == (trial, outlook, away):
             return
         try:
@@ -65,7 +65,7 @@ class HistoryRecorder:
         if trial.boot != self._boot and all(past.boot != trial.boot for past in history):
             return  # an earlier boot's entry may be updated (a blessing ends late), not added
         started = self._host.now() - timedelta(seconds=self._host.uptime())
-        seconds = store.BOOT_DURATION.load(self._host)
+        seconds = status_records.BOOT_DURATION.load(self._host)
         runs = trial.running
         now = RunningBoot(
             at=self._host.timestamp(),

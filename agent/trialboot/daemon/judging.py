@@ -22,7 +22,7 @@ from trialboot.daemon.settings import CurrentConfig
 from trialboot.daemon.snapshots import SnapshotScheduler
 from trialboot.daemon.trial import TrialRunner
 from trialboot.daemon.verifications import VerificationScheduler
-from trialboot.writers import store
+from trialboot.writers.store import status_records, verdict_records
 
 BOOT_CHECK: Final = "trialboot-boot-check.service"
 VERIFY: Final = "trialboot-verify.service"
@@ -84,14 +84,14 @@ class VerdictHandler:
             self._discard_judgement_and_reverify(0)
             return
         journal.log_verdict(judgement.verdict)
-        if not self._host.exists(store.BOOT_DURATION):
+        if not self._host.exists(status_records.BOOT_DURATION):
             self._store_boot_duration()
         self._runner.process_event(judgement)
         if self._runner.decision.trial.phase is not trial.phase:
             self._snapshots.mark_stale()  # the next boot is decided again
         repeat = self._settings.config.verify.repeat_seconds
         self.verifications.record_end(
-            seconds_to_next_verification(repeat, store.UNLEARNED.load(self._host))
+            seconds_to_next_verification(repeat, verdict_records.UNLEARNED.load(self._host))
         )
         is_quiet = (
             self.verifications.is_routine
@@ -124,7 +124,7 @@ class VerdictHandler:
 
     def _read_verification_result(self, result: str) -> Judgement | None:
         """Return the judgement, or an unsure one if there is none; None to verify again."""
-        record = store.JUDGEMENT.load(self._host)
+        record = verdict_records.JUDGEMENT.load(self._host)
         judgement = record if result == "done" and isinstance(record, Judgement) else None
         if not is_verdict_valid_during_shutdown(judgement) and self._jobs.is_system_going_down():
             journal.log("the system goes down: what was being verified is not judged")
@@ -150,7 +150,7 @@ class VerdictHandler:
         """Store how long this boot took, from power-on to its first verdict."""
         try:
             seconds = self._bus.firmware_and_loader_seconds() + self._host.uptime()
-            store.BOOT_DURATION.save(self._host, seconds)
+            status_records.BOOT_DURATION.save(self._host, seconds)
         except TrialbootError as error:
             journal.log(f"not known how long this boot took: {error}")
 
@@ -162,9 +162,9 @@ class VerdictHandler:
         trial, boot = self._runner.decision.trial, self._runner.boot
         if trial.judged and trial.boot == boot and self._jobs.is_system_going_down():
             last = Judgement(boot=boot, at=self._host.timestamp(), verdict=trial.judged)
-            store.JUDGEMENT.save(self._host, last)
+            verdict_records.JUDGEMENT.save(self._host, last)
         else:
-            store.delete_stored_verdict(self._host)
+            verdict_records.delete_stored_verdict(self._host)
         self.verifications.record_end(pause)
 
     def _start_verification(self) -> bool:

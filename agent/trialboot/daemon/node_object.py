@@ -16,8 +16,8 @@ from trialboot.core.trial.node import DesiredState, merge_with_previous_desired_
 from trialboot.core.trial.outlook import Outlook
 from trialboot.core.trial.state import Trial
 from trialboot.daemon.jobs import DaemonContext
-from trialboot.writers import store
-from trialboot.writers.store import RETRY_REQUEST
+from trialboot.writers.store import node_records
+from trialboot.writers.store.request_records import RETRY_REQUEST
 
 NODE: Final = "trialboot-node.service"
 LIMIT: Final = 20.0
@@ -56,12 +56,12 @@ class NodeReconciler:
     @property
     def is_delivery_pending(self) -> bool:
         """Whether the desired state has not reached the Node object yet."""
-        if not self._is_enabled() or isinstance(store.NO_CLUSTER.load(self._host), str):
+        if not self._is_enabled() or isinstance(node_records.NO_CLUSTER.load(self._host), str):
             return False
-        return not store.is_desired_state_delivered(self._host)
+        return not node_records.is_desired_state_delivered(self._host)
 
     def _load_desired_state(self) -> DesiredState | None:
-        desired = store.load_desired_state(self._host)
+        desired = node_records.load_desired_state(self._host)
         return desired if isinstance(desired, DesiredState) else None
 
     @property
@@ -82,7 +82,9 @@ class NodeReconciler:
     def set_desired_state(self, desired: DesiredState) -> None:
         """Store a desired state, and deliver it as soon as possible."""
         before = self._load_desired_state()
-        store.save_desired_state(self._host, merge_with_previous_desired_state(before, desired))
+        node_records.save_desired_state(
+            self._host, merge_with_previous_desired_state(before, desired)
+        )
         if not self._is_refused:
             self._pause = FIRST_PAUSE
         elif before and (before.reason, before.cordoned) == (desired.reason, desired.cordoned):
@@ -145,7 +147,7 @@ class NodeReconciler:
             self._is_refused = False
             self.seen_at = (
                 NEVER
-                if isinstance(store.NO_CLUSTER.load(self._host), str)
+                if isinstance(node_records.NO_CLUSTER.load(self._host), str)
                 else self._host.timestamp()
             )
             self._publisher.clear_trouble("node")
@@ -173,8 +175,8 @@ class NodeReconciler:
     def _seconds_to_next_node_check(self) -> float:
         if self._wants_cordon:
             return SOON  # somebody may drain the node, especially if it waits for an operator
-        seen = store.load_delivered_state(self._host)
-        if isinstance(seen, store.Delivered) and (seen.cordoned or seen.ready is False):
+        seen = node_records.load_delivered_state(self._host)
+        if isinstance(seen, node_records.Delivered) and (seen.cordoned or seen.ready is False):
             return SOON if self._host.uptime() < AFTER_BOOT else RARELY
         return DAILY
 

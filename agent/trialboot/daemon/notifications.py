@@ -8,6 +8,7 @@ from contextlib import suppress
 from dataclasses import replace
 from typing import Final
 
+from trialboot.core import places
 from trialboot.core.errors import StoreError, TrialbootError
 from trialboot.core.trial.execution.after_downgrade import is_placeholder_record
 from trialboot.core.trial.execution.observed import ObservedBoot, Would
@@ -23,7 +24,7 @@ from trialboot.features.notify.rules.notification import (
 )
 from trialboot.host.records import Record
 from trialboot.readers.operator_programs import list_notifier_programs
-from trialboot.writers import store
+from trialboot.writers.store import status_records
 
 NOTIFY: Final = "trialboot-notify.service"
 BEFORE_REBOOT: Final = 10.0
@@ -31,7 +32,7 @@ BEFORE_REBOOT: Final = 10.0
 FIRST_PAUSE, LONGEST_PAUSE = 60.0, 14400.0
 """Seconds between two attempts to deliver: at first, and at most."""
 _BACKOFF_FACTOR: Final = 4
-KNOWN: Final = Record(f"{store.STATE}/notified.json", Known)
+KNOWN: Final = Record(f"{places.STATE}/notified.json", Known)
 """The state at the last event, so that a decision just before a power cut is reported after it."""
 
 
@@ -70,7 +71,7 @@ class NotificationScheduler:
             self._publisher.clear_trouble("notices")
 
     def _read_last_observed_result(self) -> ObservedBoot | None:
-        boots = reversed(store.load_observed(self._host).boots)
+        boots = reversed(status_records.load_observed(self._host).boots)
         return next((boot for boot in boots if boot.result is not Would.PENDING), None)
 
     def _queue_events_for_state_change(self, before: Known, after: Known) -> Known:

@@ -28,8 +28,8 @@ from trialboot.core.trial.outlook import Outlook
 from trialboot.host import record_repair
 from trialboot.host.door import Host
 from trialboot.readers import spool
-from trialboot.writers import store
-from trialboot.writers.store import JOURNAL
+from trialboot.writers.store import package_records
+from trialboot.writers.store.package_records import JOURNAL
 
 MAX_BYTES: Final = 8 << 20
 """The maximum size of the journal. Ours has a limited number of rows, and memory is tight."""
@@ -45,7 +45,7 @@ class PackageRuns:
 
     def _load_package_journal(self) -> Journal:
         size = 0
-        with suppress(OSError):  # `store.load` returns what is wrong with the file
+        with suppress(OSError):  # `Record.load` returns what is wrong with the file
             size = self._host.path(JOURNAL).stat().st_size
         if size > MAX_BYTES:
             why = f"{JOURNAL} has {size} bytes, more than a journal may have"
@@ -112,9 +112,9 @@ class PackageRuns:
         # A list replaces the older one only once the journal has their difference. Without an
         # older list there is no difference, and the new list becomes the first.
         if isinstance(outlook.packages, tuple) or not isinstance(
-            store.PACKAGES.load(self._host), tuple
+            package_records.PACKAGES.load(self._host), tuple
         ):
-            store.promote_package_list_to_baseline(self._host)
+            package_records.promote_package_list_to_baseline(self._host)
         last = self.journal[-1] if self.journal else None
         return last if last and last.settled and last.key not in settled else None
 

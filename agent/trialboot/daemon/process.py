@@ -41,8 +41,15 @@ from trialboot.host.door import Host
 from trialboot.host.record_repair import read_notes_about_lost_records
 from trialboot.report.loss_state import losses_to_json
 from trialboot.report.state import StateSources
-from trialboot.writers import store
 from trialboot.writers.fleet_firmware import load_fleet_firmware_failures
+from trialboot.writers.store import (
+    boot_records,
+    loss_records,
+    node_records,
+    request_records,
+    status_records,
+    trial_records,
+)
 
 RENDER: Final = "trialboot-render.service"
 WATCHDOG: Final = 60.0
@@ -92,7 +99,7 @@ class Daemon:
         self._jobs = jobs = Jobs(host, bus, loop, publisher)
         tools = DaemonContext(host, loop, publisher, jobs)
         self._snapshots = snapshots = SnapshotScheduler(tools)
-        decision = store.load_or_recover_decision(host)
+        decision = trial_records.load_or_recover_decision(host)
         self._notices = NotificationScheduler(tools, decision)
         observer = _HistoryAndNoticeObserver(HistoryRecorder(host, host.boot_id()), self._notices)
         self._runner = runner = TrialRunner(
@@ -180,11 +187,11 @@ class Daemon:
     def _store_shutdown_request_time(self) -> None:
         """Store when a shutdown was ordered: from then on no pod is scheduled to this node."""
         with suppress(StoreError):
-            store.ORDERED.save(self._host, self._host.uptime())
+            request_records.ORDERED.save(self._host, self._host.uptime())
 
     def _delete_shutdown_request_time(self) -> None:
         with suppress(StoreError):
-            store.ORDERED.remove(self._host)
+            request_records.ORDERED.remove(self._host)
 
     def _request_stop(self) -> None:
         self._stopping = True
@@ -274,7 +281,7 @@ class Daemon:
     def _handle_snapshot(self, result: str) -> None:
         """Pass on what a snapshot has found: first what runs, then what would boot next."""
         for_notice = self._snapshots.record_end()
-        outlook = store.OUTLOOK.load(self._host)
+        outlook = boot_records.OUTLOOK.load(self._host)
         if result != "done" or not isinstance(outlook, Outlook):
             self._publisher.add_worker_trouble("snapshot", result, outlook)
             self._snapshots.schedule_snapshot_retry()
@@ -359,10 +366,10 @@ class Daemon:
         runner, snapshots = self._runner, self._snapshots
         decision, trial = runner.decision, runner.decision.trial
         desired, delivered = (
-            store.load_desired_state(self._host),
-            store.load_delivered_state(self._host),
+            node_records.load_desired_state(self._host),
+            node_records.load_delivered_state(self._host),
         )
-        boot_duration = store.BOOT_DURATION.load(self._host)
+        boot_duration = status_records.BOOT_DURATION.load(self._host)
         no_permission = self._fleet.why_no_permission
         # After «disarm» the loader is still ours, until the next snapshot.
         unfinished = bool(decision.todo) or (runner.mode is Mode.OBSERVE and trial.pinned)
@@ -371,14 +378,14 @@ class Daemon:
             mode=str(runner.mode),
             trial=trial,
             boot_duration=boot_duration if isinstance(boot_duration, float) else None,
-            away=store.load_downtime_seconds(self._host, runner.boot),
+            away=status_records.load_downtime_seconds(self._host, runner.boot),
             outlook=runner.outlook,
             outdated=why_outlook_outdated(
                 snapshots.runs.active_package_manager, stale=snapshots.stale
             ),
             verifying=self._judging.is_running,
             desires_cordon=isinstance(desired, DesiredState) and desired.cordoned,
-            delivered=delivered if isinstance(delivered, store.Delivered) else None,
+            delivered=delivered if isinstance(delivered, node_records.Delivered) else None,
             node_seen_at=runner.node.seen_at,
             waiting=runner.node.is_delivery_pending,
             trouble=self._publisher.trouble_lines,
@@ -394,14 +401,16 @@ class Daemon:
                 without_change=self._settings.config.may_reboot.without_change,
             ),
             transactions=snapshots.runs.journal,
-            ends=store.load_boot_ends(self._host),
+            ends=boot_records.load_boot_ends(self._host),
             probation_seconds=runner.probation_seconds,
             failed_differences=read_failed_differences(self._host, trial),
             last_sound_start=read_last_sound_boot_time_if_needed(self._host, trial),
             behind=self._behind.behind,
             observed=runner.observed,
             losses=losses_to_json(
-                trial, store.load_last_losses(self._host), store.load_acceptances(self._host)
+                trial,
+                loss_records.load_last_losses(self._host),
+                loss_records.load_acceptances(self._host),
             ),
             second_trial_at=runner.second_trial_at,
             asked=self._fleet.last_answer,

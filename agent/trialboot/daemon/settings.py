@@ -15,7 +15,7 @@ from trialboot.core.trial.state import Trial
 from trialboot.daemon import journal
 from trialboot.daemon.state import StatePublisher
 from trialboot.host.door import Host
-from trialboot.writers import store
+from trialboot.writers.store import trial_records
 
 
 class CurrentConfig:
@@ -31,7 +31,7 @@ class CurrentConfig:
         except ConfigError as error:
             mode = read_mode(host)
             if is_config_error_fatal(
-                store.read_decision(host),
+                trial_records.read_decision(host),
                 is_readable=not isinstance(error.__cause__, OSError),
                 says_observe=mode is Mode.OBSERVE,
             ):

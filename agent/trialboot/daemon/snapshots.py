@@ -24,7 +24,7 @@ from trialboot.host.inotify import (
     IN_MOVED_TO,
     watch_folders,
 )
-from trialboot.writers import store
+from trialboot.writers.store import package_records
 
 SNAPSHOT: Final = "trialboot-snapshot.service"
 QUIET_AFTER_PACKAGES: Final = 5.0
@@ -161,7 +161,7 @@ class SnapshotScheduler:
     def watch_boot_and_package_files(self) -> None:
         """Watch the notes of package hooks, and the files of packages and boot loaders."""
         try:
-            spool = watch_folders({self._host.path(store.SPOOL): IN_MOVED_TO})
+            spool = watch_folders({self._host.path(package_records.SPOOL): IN_MOVED_TO})
             self._loop.watch_and_drain(spool, self.process_hook_notes)
         except HostError as error:
             why = f"{error}; package runs are only seen at the next start"

@@ -4,6 +4,7 @@ from collections.abc import Callable, Mapping
 from contextlib import suppress
 from typing import Any, Final
 
+from trialboot.core import places
 from trialboot.core.errors import RefusedError, StoreError
 from trialboot.core.facts import Unknown
 from trialboot.core.plain_text import escape_to_single_line, to_printable_json
@@ -14,7 +15,7 @@ from trialboot.host.door import Host
 from trialboot.host.systemd import why_unit_failed
 from trialboot.report import state as report
 from trialboot.report import state_file
-from trialboot.writers import store
+from trialboot.writers.store import status_records
 from trialboot.writers.worker_trouble import Trouble, worker_trouble_record
 
 RENDER_AFTER: Final = 10.0
@@ -42,7 +43,7 @@ class StatePublisher:
         self._render = render
         self._view = view
         self._trouble: dict[str, str] = {}
-        stored = store.COUNTERS.load(host)
+        stored = status_records.COUNTERS.load(host)
         self.counters: dict[str, int] = dict(stored) if isinstance(stored, tuple) else {}
         self.announce: Callable[[str, str], None] = lambda _phase, _meaning: None
         """Called with the phase and its meaning when they have changed."""
@@ -99,7 +100,7 @@ class StatePublisher:
         if name and by:
             self.counters[name] = self.counters.get(name, 0) + by
             with suppress(StoreError):  # on a full disk only the stored number is lost
-                store.COUNTERS.save(self._host, tuple(self.counters.items()))
+                status_records.COUNTERS.save(self._host, tuple(self.counters.items()))
 
     def state_as_json(self) -> str:
         """Return the state as JSON."""
@@ -111,7 +112,7 @@ class StatePublisher:
         try:
             state_file.write_state_and_login_message(self._host, state)
         except OSError as error:  # a full /run must not end the daemon
-            journal.log(f"{store.STATE_FILE} was not updated: {error.strerror}")
+            journal.log(f"{places.STATE_FILE} was not updated: {error.strerror}")
         else:
             rendered, self._rendered = self._rendered, _hash_for_metrics(state)
             if rendered != self._rendered:

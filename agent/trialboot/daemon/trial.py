@@ -58,7 +58,8 @@ from trialboot.daemon.snapshots import SnapshotScheduler
 from trialboot.host.door import Host
 from trialboot.host.files import free_bytes
 from trialboot.nextboot import drill
-from trialboot.writers import power, store
+from trialboot.writers import power
+from trialboot.writers.store import boot_records, status_records, trial_records
 from trialboot.writers.worker_trouble import Trouble, clear_worker_trouble, worker_trouble_record
 
 TRY_AGAIN: Final = 300.0
@@ -118,7 +119,7 @@ class TrialRunner:
         self._observer = observer
         self.boot: BootId = tools.host.boot_id()
         self.decision = decision
-        self.observed = store.load_observed(tools.host)
+        self.observed = status_records.load_observed(tools.host)
         self.outlook: Outlook | None = None
         """What the last snapshot has found."""
         self.node = NodeReconciler(tools, lambda: settings.config.node.enabled)
@@ -205,14 +206,14 @@ class TrialRunner:
         would count as booted and never come up.
         """
         if is_placeholder_record(self.decision.trial):  # the trial's record may be readable by now
-            self.decision = store.load_or_recover_decision(self._host)
+            self.decision = trial_records.load_or_recover_decision(self._host)
         self.finish_pending_actions()
         if self._armed_late:
             self._armed_late = False
             self._snapshots.request()
             return False
         order = drill.read_drill_order(self._host, self.decision.trial)
-        ends = store.load_boot_ends(self._host)
+        ends = boot_records.load_boot_ends(self._host)
         event = replace(make_booted_event(outlook), ends=ends.ends if ends else ())
         if order:
             event = replace(event, failed_at=order.failed_at, failed=order.failed)
@@ -323,7 +324,7 @@ class TrialRunner:
         if observed != self.observed:
             # The verify worker reads the record, so only what is stored counts.
             with suppress(StoreError):
-                store.OBSERVED.save(self._host, observed)
+                status_records.OBSERVED.save(self._host, observed)
                 self.observed = observed
 
     @property
@@ -403,7 +404,7 @@ class TrialRunner:
 
     def persist_decision(self, decision: Decision) -> None:
         """Store a decision on disk."""
-        store.save_decision(self._host, decision)
+        trial_records.save_decision(self._host, decision)
         drill.save_drill_order(self._host, decision.trial)
         self._publisher.clear_trouble("record")
         self.decision = decision
@@ -412,7 +413,7 @@ class TrialRunner:
         """Store a decision for this boot only."""
         why = "the disk accepts no record: this trial is kept in memory"
         self._publisher.set_trouble("record", why)
-        store.save_decision_until_reboot(self._host, decision)
+        trial_records.save_decision_until_reboot(self._host, decision)
         self.decision = decision
 
     def perform_pin_actions(self, actions: Sequence[Action]) -> None:

@@ -1,7 +1,4 @@
-"""The records that a verification's services share with others.
-
-They are not in `writers.store`, whose import of the whole trial would slow each sample down.
-"""
+"""The records that a verification's services share with others."""
 
 from typing import Final
 

@@ -8,15 +8,16 @@ from contextlib import suppress
 from pathlib import Path
 from typing import Final
 
+from trialboot.core import places
 from trialboot.core.facts import BootId
 from trialboot.core.trial.boot_end import EndedBoot, Evidence, is_unrecorded_boot, record_boot_ends
 from trialboot.core.trial.state import Trial
+from trialboot.host import records
 from trialboot.host.door import Host
 from trialboot.nextboot.crash_logs import load_and_upgrade_boot_ends, save_boot_ends
 from trialboot.readers.crashes import read_crash_logs, was_reset_by_watchdog
-from trialboot.writers import store
 
-UPTIMES: Final = f"{store.STATE}/uptimes"
+UPTIMES: Final = f"{places.STATE}/uptimes"
 
 
 def record_how_earlier_boots_ended(host: Host, trial: Trial) -> None:
@@ -42,7 +43,7 @@ def record_how_earlier_boots_ended(host: Host, trial: Trial) -> None:
     )
     save_boot_ends(host, record_boot_ends(before, found, boot, host.timestamp()))
     for path in files:
-        store.remove(host, f"{UPTIMES}/{path.name}")
+        records.remove(host, f"{UPTIMES}/{path.name}")
 
 
 def _read_ended_boots(files: list[Path]) -> tuple[EndedBoot, ...]:

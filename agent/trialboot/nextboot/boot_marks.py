@@ -9,17 +9,18 @@ from datetime import datetime, timezone
 from pathlib import Path
 from typing import Final
 
+from trialboot.core import places
 from trialboot.core.errors import StoreError
 from trialboot.core.facts import BootId, Unknown
 from trialboot.core.timestamp import Timestamp
 from trialboot.core.trial.queries.marks import Foretold, Mark, parse_mark
+from trialboot.host import records
 from trialboot.host.door import Host
 from trialboot.host.files import reraise_oserror_as
 from trialboot.host.records import Record
-from trialboot.writers import store
 
-MARKS: Final = f"{store.STATE}/boots"
-FORETOLD: Final = Record(f"{store.STATE}/foretold.json", Foretold)
+MARKS: Final = f"{places.STATE}/boots"
+FORETOLD: Final = Record(f"{places.STATE}/foretold.json", Foretold)
 _ENDING: Final = ".mark"
 
 
@@ -86,7 +87,7 @@ def disable_boot_marks(host: Host) -> None:
 def _delete_marks_and_prediction(host: Host) -> None:
     marks = (f"{MARKS}/{file.name}" for file in host.path(MARKS).glob("*"))
     for path in (FORETOLD, *marks):
-        store.remove(host, path)
+        records.remove(host, path)
 
 
 def _create_marks_folder(host: Host) -> None:

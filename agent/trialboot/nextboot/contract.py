@@ -5,8 +5,8 @@ from trialboot.core.verify.learning import why_trial_awaits_contract
 from trialboot.host.door import Host
 from trialboot.host.shared_records import CLUSTER_REFUSAL
 from trialboot.readers.cni.configuration import read_cni_configuration
-from trialboot.writers import store
 from trialboot.writers.contracts import CONTRACTS
+from trialboot.writers.store import verdict_records
 
 
 def why_trial_must_wait_for_contract(host: Host) -> str:
@@ -15,5 +15,5 @@ def why_trial_must_wait_for_contract(host: Host) -> str:
     needs_view = isinstance(contracts, tuple) and any(one.node_ready for one in contracts[:1])
     if needs_view and isinstance(refusal, str) and read_config_ignoring_errors(host).node.enabled:
         return f"a trial would get no verdict, because this node's pods cannot be read: {refusal}"
-    unlearned = store.UNLEARNED.load(host)
+    unlearned = verdict_records.UNLEARNED.load(host)
     return why_trial_awaits_contract(contracts, read_cni_configuration(host), unlearned)

@@ -11,7 +11,7 @@ from typing import Final
 from trialboot.core.trial.boot_end import MAX_DUMPS, Ends
 from trialboot.host.door import Host
 from trialboot.readers.crashes import identify_joined_logs, read_crash_logs
-from trialboot.writers import store
+from trialboot.writers.store import boot_records
 
 _MARK: Final = "parts in "
 """With the id of a boot: that boot has listed the parts."""
@@ -19,13 +19,13 @@ _MARK: Final = "parts in "
 
 def load_and_upgrade_boot_ends(host: Host) -> Ends | None:
     """Return the record; one of 0.4.0 with the parts that were there. Raises `StoreError`."""
-    ends = store.load_boot_ends(host)
+    ends = boot_records.load_boot_ends(host)
     if ends is None or f"{_MARK}{ends.boot}" in ends.dumps:
         return ends
     if ends.boot == host.boot_id():
         return save_boot_ends(host, ends)
     try:
-        written = host.path(store.ENDS).stat().st_mtime
+        written = host.path(boot_records.ENDS).stat().st_mtime
     except OSError:  # only its copy is left
         return ends
     return _with_dumps(ends, (dump.identity for dump in read_crash_logs(host, until=written)))
@@ -35,7 +35,7 @@ def save_boot_ends(host: Host, ends: Ends) -> Ends:
     """Store and return the record, with all present logs accounted for. Raises `StoreError`."""
     parts = (dump.identity for dump in read_crash_logs(host))
     ends = _with_dumps(ends, (*identify_joined_logs(host), *parts, f"{_MARK}{ends.boot}"))
-    store.ENDS.save(host, ends)
+    boot_records.ENDS.save(host, ends)
     return ends
 
 

@@ -7,7 +7,7 @@ from trialboot.core.loaders.menu import MenuEntry
 from trialboot.core.trial.state import Trial
 from trialboot.host.hashes import cached_sha256
 from trialboot.nextboot.detail import NextBootContext, entry_file_paths
-from trialboot.writers import store
+from trialboot.writers.store import status_records
 
 
 def find_good_entry(context: NextBootContext, trial: Trial) -> str:
@@ -15,7 +15,7 @@ def find_good_entry(context: NextBootContext, trial: Trial) -> str:
 
     The entry that once booted it will not do: a menu's first entry passes to each newer kernel.
     """
-    good, menu = store.load_observed(context.host).good, context.menu
+    good, menu = status_records.load_observed(context.host).good, context.menu
     if trial.pinned or good is None or isinstance(menu, Unknown):
         return ""
     if good.release == context.kernel.release:

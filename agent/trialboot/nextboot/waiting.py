@@ -8,12 +8,14 @@ from trialboot.core.gate.one_shot import FleetSettings, reboot_needs_permission
 from trialboot.core.trial.state import Trial
 from trialboot.core.words import Phase
 from trialboot.host.door import Host
-from trialboot.writers import store
+from trialboot.writers.store import fleet_records
 
 
 def needs_fleet_permission(host: Host) -> bool:
     """Return whether a reboot needs permission here: a board was seen, or a lock is set."""
-    return reboot_needs_permission(store.load_fleet_membership(host), _read_fleet_settings(host))
+    return reboot_needs_permission(
+        fleet_records.load_fleet_membership(host), _read_fleet_settings(host)
+    )
 
 
 def _read_fleet_settings(host: Host) -> FleetSettings | Unknown:
@@ -28,7 +30,10 @@ def is_candidate_waiting(host: Host, trial: Trial) -> bool:
     """Return whether the armed candidate waits for a reboot with permission."""
     if trial.phase is not Phase.ARMED:
         return False
-    waiting = store.WAITING.load(host)
+    waiting = fleet_records.WAITING.load(host)
     return is_awaiting_permission(
-        trial, waiting, store.load_fleet_membership(host), asks=needs_fleet_permission(host)
+        trial,
+        waiting,
+        fleet_records.load_fleet_membership(host),
+        asks=needs_fleet_permission(host),
     )

@@ -10,7 +10,7 @@ from trialboot.report.blame import failure_reasons
 from trialboot.report.next_boot import failure_of_own_default
 from trialboot.report.state import StateSources, build_state_json
 from trialboot.report.state_file import read_state
-from trialboot.writers import store
+from trialboot.writers.store import trial_records
 
 
 def read_warning_before_leaving(host: Host) -> list[str]:
@@ -18,7 +18,7 @@ def read_warning_before_leaving(host: Host) -> list[str]:
     try:
         state = read_state(host)
     except HostError:  # the daemon has not run in this boot
-        trial = store.read_trial(host)
+        trial = trial_records.read_trial(host)
         state = build_state_json(
             StateSources(at=host.timestamp(), mode="observe", trial=trial, outlook=None)
         )

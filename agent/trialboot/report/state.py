@@ -54,7 +54,7 @@ from trialboot.report.crashes import crashes_to_json, probation_to_json
 from trialboot.report.fleet_state import fleet_answer_to_json
 from trialboot.report.origin_state import differences_to_json, find_blamed_differences
 from trialboot.report.state_file import FORMAT, to_json_without_type_tags
-from trialboot.writers.store import Delivered
+from trialboot.writers.store.node_records import Delivered
 
 MAX_TRANSACTIONS: Final = 10
 MAX_PACKAGES: Final = 50

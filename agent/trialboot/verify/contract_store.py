@@ -5,6 +5,7 @@ from dataclasses import replace
 from glob import escape
 from typing import Final
 
+from trialboot.core import places
 from trialboot.core.errors import StoreError
 from trialboot.core.facts import Unknown
 from trialboot.core.trial.events import Judgement
@@ -38,11 +39,11 @@ from trialboot.verify import proof as proving
 from trialboot.verify.amendments import read_contract_amendments
 from trialboot.verify.loss_store import end_acceptances, store_losses
 from trialboot.verify.work_store import remember_work
-from trialboot.writers import store
 from trialboot.writers.contracts import CONTRACTS, CONTRACTS_KEPT
+from trialboot.writers.store import node_records, verdict_records
 
-OLD_FAULTS: Final = Record(f"{store.STATE}/old-faults.json", OldFaults)
-SETTLED: Final = Record(f"{store.STATE}/settled.json", float)
+OLD_FAULTS: Final = Record(f"{places.STATE}/old-faults.json", OldFaults)
+SETTLED: Final = Record(f"{places.STATE}/settled.json", float)
 """The seconds that the last sound trial needed for its verdict."""
 _NOT_READY: Final = "the cluster says that this node is not Ready"
 LOST: Final = (
@@ -190,7 +191,7 @@ def _why_contract_cannot_be_learned(host: Host, judgement: Judgement, seen: Obse
         return f"the verdict is {judgement.verdict.outcome}"
     if isinstance(seen.cluster, ClusterView) and seen.cluster.is_of_this_boot:
         return _NOT_READY if seen.cluster.unready else ""
-    delivered = store.load_delivered_state(host)
+    delivered = node_records.load_delivered_state(host)
     if isinstance(delivered, Unknown):
         return f"it is not known whether this node is Ready: {delivered.why}"
     is_unready = delivered is not None and delivered.ready is False
@@ -202,11 +203,11 @@ def store_why_no_contract_was_learned(
 ) -> None:
     """Store why nothing was learned from a sample. No change is tried without a contract."""
     if isinstance(learned, Unknown) and has_pod_network(seen.cni):
-        store.UNLEARNED.save(
+        verdict_records.UNLEARNED.save(
             host, explain_why_no_contract_learned(learned.why, seen.cni, host.now())
         )
     else:
-        store.UNLEARNED.remove(host)
+        verdict_records.UNLEARNED.remove(host)
 
 
 def store_reached_targets_if_sound(host: Host, judgement: Judgement) -> None:

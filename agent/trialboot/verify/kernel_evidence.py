@@ -3,6 +3,7 @@
 from dataclasses import dataclass
 from typing import Final
 
+from trialboot.core import places
 from trialboot.core.differences import compare_boot_sets, names_change
 from trialboot.core.errors import HostError
 from trialboot.core.facts import Unknown
@@ -19,7 +20,7 @@ from trialboot.host.bind_mounts import MODULES
 from trialboot.host.door import Host
 from trialboot.host.records import Record
 from trialboot.readers.kernel_log import read_kernel_errors
-from trialboot.writers import store
+from trialboot.writers.store import boot_records, status_records, trial_records
 
 _RENEW_SECONDS: Final = 6 * 3600.0
 _MAX_CHANGES: Final = 100
@@ -34,7 +35,7 @@ class UsualErrors:
     lines: tuple[str, ...]
 
 
-USUAL_ERRORS: Final = Record(f"{store.STATE}/kernel-errors.json", UsualErrors)
+USUAL_ERRORS: Final = Record(f"{places.STATE}/kernel-errors.json", UsualErrors)
 
 
 def remember_errors_if_sound(host: Host, judgement: Judgement) -> None:
@@ -70,11 +71,11 @@ def read_kernel_evidence(host: Host, contract: Contract | None) -> KernelEvidenc
 
 def _read_changes(host: Host) -> tuple[Change, ...]:
     """Return how this boot differs from the last good one. Only a kept one has its files."""
-    trial = store.read_trial(host)
-    good = trial.known_good if trial.pinned else store.load_observed(host).good
+    trial = trial_records.read_trial(host)
+    good = trial.known_good if trial.pinned else status_records.load_observed(host).good
     if not (good and trial.running) or trial.running.boot_set == good:
         return ()
-    outlook, running = store.OUTLOOK.load(host), trial.running.boot_set
+    outlook, running = boot_records.OUTLOOK.load(host), trial.running.boot_set
     if (
         trial.pinned
         and isinstance(outlook, Outlook)

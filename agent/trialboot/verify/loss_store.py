@@ -16,7 +16,7 @@ from trialboot.core.words import Outcome, Phase
 from trialboot.host.door import Host
 from trialboot.host.shared_records import REACHED
 from trialboot.verify.amendments import read_contract_amendments
-from trialboot.writers import store
+from trialboot.writers.store import loss_records, trial_records
 
 
 def read_baseline_lines(host: Host, contract: Contract) -> list[tuple[str, str]]:
@@ -29,23 +29,23 @@ def store_losses(
     host: Host, judgement: Judgement, network: Network, contract: Contract | None
 ) -> None:
     """Store the losses of a verdict, for the screens and for `accept`. Raises `StoreError`."""
-    before = store.load_last_losses(host)
+    before = loss_records.load_last_losses(host)
     after = replace(before, now=None)
     if contract and judgement.verdict.outcome is Outcome.WORSE:
         case = build_comparison_context(contract, network, read_contract_amendments(host))
         now = describe_losses(judgement.verdict, case, judgement.at)
-        is_trial = store.read_trial(host).phase is Phase.TRIAL
+        is_trial = trial_records.read_trial(host).phase is Phase.TRIAL
         after = LastLosses(now=now, trial=now if is_trial else before.trial)
     if after != before:
-        store.LOSSES.save(host, after)
+        loss_records.LOSSES.save(host, after)
 
 
 def end_acceptances(host: Host, learned: Contract) -> None:
     """Delete the acceptances that a new contract has made needless. Raises `StoreError`."""
-    if not (accepted := store.load_acceptances(host)):
+    if not (accepted := loss_records.load_acceptances(host)):
         return
     baseline = read_baseline_lines(host, learned)
-    awaits_trial = store.read_trial(host).phase is Phase.ARMED
+    awaits_trial = trial_records.read_trial(host).phase is Phase.ARMED
     ended = [
         one
         for one in accepted
@@ -57,4 +57,6 @@ def end_acceptances(host: Host, learned: Contract) -> None:
     if isinstance(reached, tuple):  # accepted pings are not sent, so their loss is never learned
         REACHED.save(host, without_ping_groups(reached, [one.subject for one in ended]))
     # The operator may have accepted more meanwhile.
-    store.ACCEPTED.save(host, tuple(x for x in store.load_acceptances(host) if x not in ended))
+    loss_records.ACCEPTED.save(
+        host, tuple(x for x in loss_records.load_acceptances(host) if x not in ended)
+    )

@@ -50,7 +50,7 @@ from trialboot.verify.readings import (
 )
 from trialboot.verify.sample import take_host_sample
 from trialboot.verify.slow_checks import SlowChecks
-from trialboot.writers import store
+from trialboot.writers.store import node_records, status_records, trial_records
 
 Look = Callable[[Host], Observation]
 """Takes one sample. The API server is polled unless the sample has its view."""
@@ -58,10 +58,12 @@ Look = Callable[[Host], Observation]
 
 def read_verification_baseline(host: Host, config: Config) -> Baseline:
     """Read what this boot is compared with. Raises `ConfigError`."""
-    decision = store.read_decision(host)
+    decision = trial_records.read_decision(host)
     trial = decision.trial if isinstance(decision, Decision) else Trial()
     contract, amendments = load_newest_contract(host), read_contract_amendments(host)
-    is_observed = contract is not None and store.load_observed(host).unproven == host.boot_id()
+    is_observed = (
+        contract is not None and status_records.load_observed(host).unproven == host.boot_id()
+    )
     on_trial = (
         isinstance(decision, Unknown)
         or is_observed
@@ -74,8 +76,8 @@ def read_verification_baseline(host: Host, config: Config) -> Baseline:
     ):
         contract = None
     # The API server knows this node if a delivery record exists, even an unreadable one.
-    delivered = store.load_delivered_state(host) if config.node.enabled else None
-    answered_before = isinstance(delivered, store.Delivered) and (
+    delivered = node_records.load_delivered_state(host) if config.node.enabled else None
+    answered_before = isinstance(delivered, node_records.Delivered) and (
         is_observed or delivered.desired.reason == AHEAD
     )
     settled = SETTLED.load(host) if on_trial else None
@@ -216,4 +218,4 @@ def _load_api_server_reachability(
     """Return whether the API server has answered in this boot; None if that is no question."""
     if not baseline.asks_cluster or isinstance(seen.cluster, ClusterView):
         return None
-    return store.API_SERVER.load(host) or Unknown("nobody has asked it yet")
+    return node_records.API_SERVER.load(host) or Unknown("nobody has asked it yet")

@@ -4,6 +4,7 @@ from contextlib import suppress
 from dataclasses import dataclass, replace
 from typing import Final
 
+from trialboot.core import places
 from trialboot.core.boot_set import Fingerprint
 from trialboot.core.errors import StoreError
 from trialboot.core.facts import Unknown
@@ -15,7 +16,7 @@ from trialboot.core.verify.sample.cluster_view import ClusterView
 from trialboot.core.words import Phase
 from trialboot.host.door import Host
 from trialboot.host.records import Record
-from trialboot.writers import store
+from trialboot.writers.store import trial_records
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -34,7 +35,7 @@ class KnownWork:
         return self.earlier if fingerprint == self.fingerprint else self.usual
 
 
-_RECORD: Final = Record(f"{store.STATE}/work.json", KnownWork)
+_RECORD: Final = Record(f"{places.STATE}/work.json", KnownWork)
 
 
 def load_known_work(host: Host) -> KnownWork:
@@ -47,7 +48,7 @@ def remember_work(host: Host, judgement: Judgement, view: ClusterView | Unknown 
     """Update the record from the last view of a verification."""
     if not isinstance(view, ClusterView) or view.unready or not view.is_of_this_boot:
         return
-    trial = store.read_trial(host)
+    trial = trial_records.read_trial(host)
     if trial.running is None or trial.boot != judgement.boot:
         return
     after = known = load_known_work(host)

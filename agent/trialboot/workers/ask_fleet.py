@@ -59,7 +59,7 @@ from trialboot.nextboot.waiting import is_candidate_waiting, needs_fleet_permiss
 from trialboot.readers import startup
 from trialboot.workers import service
 from trialboot.workers.node import work as update_node
-from trialboot.writers import store
+from trialboot.writers.store import fleet_records, node_records, trial_records
 
 _SOCKET_SECONDS: Final = 5.0
 """The timeout of each wait for the API server; the unit's own limit is 45 seconds."""
@@ -75,8 +75,8 @@ def work(host: Host) -> None:
 
     Then cordon the node, if this reboot tries the candidate.
     """
-    store.PERMISSION.remove(host)
-    decision = store.read_decision(host)
+    fleet_records.PERMISSION.remove(host)
+    decision = trial_records.read_decision(host)
     armed = armed_candidate_if_pinned(decision) if isinstance(decision, Decision) else None
     if armed is None or not isinstance(decision, Decision) or is_armed(host) is not True:
         return
@@ -94,8 +94,8 @@ def work(host: Host) -> None:
         asked = _store_answer_for_later_boots(
             host, armed, _request_permission(host, decision.trial, armed)
         )
-        store.PERMISSION.save(host, asked)
-        service.save_if_possible(lambda: store.ASKED.save(host, asked))
+        fleet_records.PERMISSION.save(host, asked)
+        service.save_if_possible(lambda: fleet_records.ASKED.save(host, asked))
         if not asked.permission.is_granted:
             return
     _try_cordon_node(host, desired_state_before_trial(decision.trial, armed, host.timestamp()))
@@ -105,9 +105,9 @@ def _try_cordon_node(host: Host, desired: DesiredState) -> None:
     """Cordon the node if the API server answers; the trial requests the cordon again anyway."""
     if not read_config(host).node.enabled:
         return
-    before = store.load_desired_state(host)
+    before = node_records.load_desired_state(host)
     try:
-        store.save_desired_state(
+        node_records.save_desired_state(
             host,
             merge_with_previous_desired_state(
                 before if isinstance(before, DesiredState) else None, desired
@@ -211,7 +211,7 @@ def _store_answer_for_later_boots(host: Host, armed: Choice, asked: Asked) -> As
     The candidate is stored as waiting before the claim is stored, because a claimed candidate that
     is neither waiting nor running counts as failed.
     """
-    membership = store.load_fleet_membership(host)
+    membership = fleet_records.load_fleet_membership(host)
     if asked.permission.answer is Answer.OFF:
         membership = replace(membership, seen=False)
     if asked.permission.is_granted and asked.candidate:
@@ -222,8 +222,8 @@ def _store_answer_for_later_boots(host: Host, armed: Choice, asked: Asked) -> As
     try:
         if asked.permission.is_granted:
             waiting = Waiting(entry=armed.entry, fingerprint=armed.boot_set.fingerprint)
-            store.WAITING.save(host, waiting)
-            store.MEMBERSHIP.save(host, membership)
+            fleet_records.WAITING.save(host, waiting)
+            fleet_records.MEMBERSHIP.save(host, membership)
     except StoreError as error:
         return replace(asked, permission=Permission(answer=Answer.WAIT, why=str(error)))
     return asked

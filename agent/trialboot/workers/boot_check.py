@@ -15,7 +15,7 @@ from trialboot.readers.boot_counting import (
     is_recordfail_tied_to_boot_complete,
 )
 from trialboot.workers import service
-from trialboot.writers import store
+from trialboot.writers.store import verdict_records
 
 _PAUSE = 2.0
 
@@ -32,7 +32,7 @@ def work(host: Host) -> None:
         return
     boot = host.boot_id()
     while True:
-        judgement = store.JUDGEMENT.load(host)
+        judgement = verdict_records.JUDGEMENT.load(host)
         if isinstance(judgement, Judgement) and judgement.boot == boot:
             break
         host.sleep(_PAUSE)

@@ -23,7 +23,8 @@ from trialboot.nextboot.drill import ORDER
 from trialboot.nextboot.way_back import read_menu_if_loader_writable, why_known_good_damaged
 from trialboot.readers import efi, kernel
 from trialboot.workers import service
-from trialboot.writers import failing, store
+from trialboot.writers import failing
+from trialboot.writers.store import trial_records
 
 _PATIENCE: Final = 120.0
 """Seconds to wait for a watchdog or a network card."""
@@ -38,7 +39,7 @@ _FAIL: Final = {
 
 def work(host: Host) -> None:
     """Make this boot fail, or print why it must not fail."""
-    decision = store.read_decision(host)
+    decision = trial_records.read_decision(host)
     trial = decision.trial if isinstance(decision, Decision) else decision
     order = ORDER.load(host)
     why = why_failure_must_not_be_injected(

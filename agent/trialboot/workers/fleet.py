@@ -70,9 +70,10 @@ from trialboot.host.door import Host
 from trialboot.host.output import print_error
 from trialboot.host.record_repair import repair_record
 from trialboot.workers import service
-from trialboot.writers import reboot_flag, store
+from trialboot.writers import reboot_flag
 from trialboot.writers.fleet_firmware import save_fleet_firmware_failures
-from trialboot.writers.store import REBOOT_INTENT
+from trialboot.writers.store import boot_records, fleet_records, trial_records
+from trialboot.writers.store.request_records import REBOOT_INTENT
 
 _NO_BOARD: Final = Permission(answer=Answer.OFF, why="this cluster has no board")
 _NOT_ASKED: Final = Permission(
@@ -109,7 +110,7 @@ def work(host: Host) -> None:
 
 def _poll_board(host: Host, config: Config) -> None:
     """Poll the board. Once seen, it counts as present until the API server says otherwise."""
-    trial, before = _read_trial(host), store.load_fleet_membership(host)
+    trial, before = _read_trial(host), fleet_records.load_fleet_membership(host)
     candidate, seen = candidate_if_armed(trial), before.seen
     without = Asked(
         at=host.timestamp(),
@@ -153,7 +154,7 @@ def _without_answer(host: Host, asked: Asked, error: ClusterError) -> Asked:
 
 
 def _read_local_node_state(host: Host, config: Config, api: Api, trial: Trial) -> ThisNode:
-    armed, outlook = candidate_if_armed(trial), store.OUTLOOK.load(host)
+    armed, outlook = candidate_if_armed(trial), boot_records.OUTLOOK.load(host)
     node = resolve_node_name(api, config.node.name or None)
     is_control_plane = read_control_plane_flag(host)
     if is_control_plane is None or _has_new_reason_to_reboot(host, trial):
@@ -219,7 +220,7 @@ def _update_entry_and_reservation(
         result.asked, at=empty.asked.at, must_reserve=must_reserve, was_missed=was_missed
     )
     # This query is not urgent, and a waiting node sends enough requests already.
-    policies = store.load_fleet_membership(host).has_policies
+    policies = fleet_records.load_fleet_membership(host).has_policies
     should_ask = policies is not True and candidate is None
     return _PollOutcome(
         asked=asked,
@@ -255,17 +256,17 @@ def _query_admission_policy_support(api: Api) -> bool | None:
 
 
 def _store_fleet_answer(host: Host, asked: Asked) -> None:
-    service.save_if_possible(lambda: store.ASKED.save(host, asked))
+    service.save_if_possible(lambda: fleet_records.ASKED.save(host, asked))
 
 
 def _update_fleet_membership_record(
     host: Host, *, seen: bool, at: Timestamp = NEVER, policies: bool | None = None
 ) -> None:
     """Update the membership record, keeping the current values of its other fields."""
-    repair_record(host, store.MEMBERSHIP, Membership)
-    if isinstance(store.MEMBERSHIP.load(host), Unknown):
-        store.MEMBERSHIP.set_aside(host)
-    now = store.load_fleet_membership(host)
+    repair_record(host, fleet_records.MEMBERSHIP, Membership)
+    if isinstance(fleet_records.MEMBERSHIP.load(host), Unknown):
+        fleet_records.MEMBERSHIP.set_aside(host)
+    now = fleet_records.load_fleet_membership(host)
     after = replace(
         now,
         seen=seen,
@@ -273,11 +274,11 @@ def _update_fleet_membership_record(
         has_policies=now.has_policies if policies is None else policies,
     )
     if after != now:
-        store.MEMBERSHIP.save(host, after)
+        fleet_records.MEMBERSHIP.save(host, after)
 
 
 def _read_trial(host: Host) -> Trial:
-    return without_stale_running_boot_set(store.read_trial(host), host.boot_id())
+    return without_stale_running_boot_set(trial_records.read_trial(host), host.boot_id())
 
 
 # --- FleetLock ----------------------------------------------------------------------------------
@@ -313,7 +314,7 @@ def _reserve_slot_if_requested(host: Host, config: Config) -> bool:
 
 def _release_slot_if_allowed(host: Host, config: Config) -> None:
     """Give the slot back, unless this node has to keep it: then the daemon tries again later."""
-    trial, claim = _read_trial(host), store.load_fleet_membership(host).claim
+    trial, claim = _read_trial(host), fleet_records.load_fleet_membership(host).claim
     if why_keep_fleetlock_slot(trial, claim, now=host.timestamp(), uptime=host.uptime()):
         return
     node = fleetlock_client.read_fleetlock_node_id(host)
@@ -322,7 +323,7 @@ def _release_slot_if_allowed(host: Host, config: Config) -> None:
     fleetlock_client.release_slot(config.fleet.lock, config.fleet.group, node)
     LOOKED.save(host, Looked(boot=host.boot_id()))
     _update_fleet_membership_record(
-        host, seen=store.load_fleet_membership(host).seen, at=host.timestamp()
+        host, seen=fleet_records.load_fleet_membership(host).seen, at=host.timestamp()
     )
 
 

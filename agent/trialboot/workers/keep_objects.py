@@ -8,7 +8,7 @@ from trialboot.features.load_test.keep_objects import keep_objects_for_load_test
 from trialboot.host.door import Host
 from trialboot.host.output import print_line
 from trialboot.workers import service
-from trialboot.writers import store
+from trialboot.writers.store import verdict_records
 
 _SECONDS = 240.0
 """Well within TimeoutStartSec of the unit."""
@@ -16,7 +16,7 @@ _SECONDS = 240.0
 
 def work(host: Host) -> None:
     """Keep the programs if this boot is judged sound: only then are they known to work."""
-    judgement = store.JUDGEMENT.load(host)
+    judgement = verdict_records.JUDGEMENT.load(host)
     if not isinstance(judgement, Judgement) or judgement.boot != host.boot_id():
         print_line("this boot has no verdict: nothing is kept")
         return

@@ -26,7 +26,7 @@ from trialboot.loaders.interface import Loader
 from trialboot.loaders.menu_files import menu_path_to_host_path
 from trialboot.loaders.systemd_boot_files import is_secure_boot_enabled
 from trialboot.nextboot.substitution import build_extra_initrds
-from trialboot.writers import store
+from trialboot.writers.store import boot_records
 from trialboot.writers.vault import boot_sets, remains
 from trialboot.writers.vault.boot_sets import BootSetSources
 from trialboot.writers.vault.layout import kept_firmware_path
@@ -43,7 +43,7 @@ def store_menu_entry_files_in_vault(
         with suppress(VaultError):  # a damaged one is kept again, from the entry's files
             boot_sets.verify_kept_boot_set(host, boot_set.fingerprint)
             return
-    plan = find_substitution(store.OUTLOOK.load(host), choice)
+    plan = find_substitution(boot_records.OUTLOOK.load(host), choice)
     name = plan.entry if plan else choice.entry
     entry = next((each for each in loader.state().entries if each.id == name), None)
     if entry is None:

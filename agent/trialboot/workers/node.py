@@ -23,6 +23,7 @@ from trialboot.cluster.node import (
     resolve_node_name,
 )
 from trialboot.config import Config, read_config
+from trialboot.core import places
 from trialboot.core.errors import (
     ClusterAwayError,
     ClusterError,
@@ -45,8 +46,14 @@ from trialboot.host.output import print_error
 from trialboot.host.record_repair import repair_record
 from trialboot.host.records import Record
 from trialboot.workers import service
-from trialboot.writers import store
-from trialboot.writers.store import RETRY_REQUEST
+from trialboot.writers.store import (
+    boot_records,
+    node_records,
+    request_records,
+    status_records,
+    trial_records,
+)
+from trialboot.writers.store.request_records import RETRY_REQUEST
 
 _OVERRULED: Final = (
     "the cordon was taken off again and again: it stays off until this node has proven itself or "
@@ -54,7 +61,7 @@ _OVERRULED: Final = (
 )
 _LEAVING_SECONDS: Final = 2.0
 """The timeout of each wait for the API server while the package is being removed."""
-PODS: Final = Record(f"{store.RUN}/pods.json", PodsSeen)
+PODS: Final = Record(f"{places.RUN}/pods.json", PodsSeen)
 """The last poll of this node's pods, kept while the node has our cordon."""
 
 
@@ -64,16 +71,16 @@ def work(host: Host, *, timeout: float = SOCKET_SECONDS) -> None:
     `timeout` is in seconds, for each wait on the API server.
     """
     with suppress(StoreError):  # on a full disk the copy is still read
-        repair_record(host, store.DELIVERED, store.Delivered)
+        repair_record(host, node_records.DELIVERED, node_records.Delivered)
     desired, boot = _read_desired_state(host), host.boot_id()
     if desired is None or desired.boot != boot:
         return  # the desired state of another boot may not apply to this one
     config = read_config(host)
-    before = store.load_delivered_state(host)
+    before = node_records.load_delivered_state(host)
     if _note_if_without_cluster(host, config, was_node=before is not None):
         return
     summary = _read_node_summary(host, config, desired)
-    sent = before.notices if isinstance(before, store.Delivered) else ()
+    sent = before.notices if isinstance(before, node_records.Delivered) else ()
     with (
         Api(host, config.node.kubeconfig or None, timeout=timeout) as api,
         _record_api_reachability(host, api),
@@ -92,13 +99,13 @@ def work(host: Host, *, timeout: float = SOCKET_SECONDS) -> None:
         )
         _record_downtime(host, desired, result, now=api.server_time(), delivered=before)
     _handle_node_update_result(host, result)
-    notices = (*sent, *sorted(result.notices))[-store.NOTICES_REMEMBERED :]
+    notices = (*sent, *sorted(result.notices))[-node_records.NOTICES_REMEMBERED :]
     why = "; ".join(str(error) for error in result.trouble)
     if not all(isinstance(error, RefusedError) for error in result.trouble):
         # The cordon is written; the rest is not stored as delivered, and follows later.
-        store.save_delivered_notices(host, notices)
+        node_records.save_delivered_notices(host, notices)
         raise ClusterAwayError(why)
-    delivered = store.Delivered(
+    delivered = node_records.Delivered(
         desired=desired,
         cordoned=result.cordoned,
         foreign=bool(result.whose),
@@ -107,7 +114,7 @@ def work(host: Host, *, timeout: float = SOCKET_SECONDS) -> None:
         notices=notices,
     )
     if delivered != before:
-        store.save_delivered_state(host, delivered)
+        node_records.save_delivered_state(host, delivered)
         if desired.cordoned and not result.cordoned:  # somebody keeps removing the cordon
             print_error(_OVERRULED)
     if why:
@@ -117,10 +124,10 @@ def work(host: Host, *, timeout: float = SOCKET_SECONDS) -> None:
 def _note_if_without_cluster(host: Host, config: Config, *, was_node: bool) -> bool:
     """Store and return whether nothing shows that this host is, or was, a node of a cluster."""
     if not (was_node or config.node.kubeconfig or config.node.name or has_traces_of_kubelet(host)):
-        store.NO_CLUSTER.save(host, host.timestamp())
+        node_records.NO_CLUSTER.save(host, host.timestamp())
         return True
-    if host.exists(store.NO_CLUSTER):
-        store.NO_CLUSTER.remove(host)
+    if host.exists(node_records.NO_CLUSTER):
+        node_records.NO_CLUSTER.remove(host)
     return False
 
 
@@ -128,7 +135,7 @@ def remove_node_labels_and_condition(host: Host) -> None:
     """Remove our labels and our condition from the Node, in one brief attempt. Never raises."""
     try:
         config = read_config(host).node
-        if not config.enabled or not host.exists(store.DELIVERED):
+        if not config.enabled or not host.exists(node_records.DELIVERED):
             return
         with Api(host, config.kubeconfig or None, timeout=_LEAVING_SECONDS) as api:
             name = resolve_node_name(api, config.name or None)
@@ -140,7 +147,7 @@ def remove_node_labels_and_condition(host: Host) -> None:
 
 def _read_node_summary(host: Host, config: Config, desired: DesiredState) -> NodeSummary | None:
     """Return the summary to publish; None once a disarmed node has its boot loader back."""
-    trial, outlook = store.read_trial(host), store.OUTLOOK.load(host)
+    trial, outlook = trial_records.read_trial(host), boot_records.OUTLOOK.load(host)
     if desired.reason == OBSERVING and not trial.pinned:
         return None
     return build_node_summary(
@@ -149,7 +156,7 @@ def _read_node_summary(host: Host, config: Config, desired: DesiredState) -> Nod
         late=config.fleet.late_seconds,
         has_lock=bool(config.fleet.lock),
         in_vain=why_stop_requesting_reboots(read_reservation(host, trial)),
-        behind=store.load_behind(host),
+        behind=status_records.load_behind(host),
     )
 
 
@@ -166,16 +173,16 @@ def _handle_node_update_result(host: Host, result: NodeUpdate) -> None:
 
 def _read_desired_state(host: Host) -> DesiredState | None:
     """Return the stored desired state. Set an unreadable one aside, and raise `StoreError`."""
-    desired = store.load_desired_state(host)
+    desired = node_records.load_desired_state(host)
     if isinstance(desired, Unknown):
-        aside = store.DESIRED.set_aside(host)
+        aside = node_records.DESIRED.set_aside(host)
         raise StoreError(f"{desired.why}; set aside as {aside}; the next verdict makes a new one")
     return desired
 
 
 def _may_have_missed_uncordon(before: object, desired: DesiredState, uptime: float) -> bool:
     """Return whether somebody else may have uncordoned the node long before this check."""
-    if not isinstance(before, store.Delivered):
+    if not isinstance(before, node_records.Delivered):
         return False
     if before.desired.boot != desired.boot:  # only their cordon was left when that boot ended
         return not before.desired.cordoned
@@ -186,11 +193,11 @@ def _record_downtime(
     host: Host, desired: DesiredState, update: NodeUpdate, *, now: Timestamp, delivered: object
 ) -> None:
     """Store since when this node is out of service, or how long it was."""
-    record = store.ABSENCE.load(host)
+    record = status_records.ABSENCE.load(host)
     before = record if isinstance(record, Absence) else None
     if before is None and desired.reason != AHEAD:
         return
-    uptime, ordered = host.uptime(), store.ORDERED.load(host)
+    uptime, ordered = host.uptime(), request_records.ORDERED.load(host)
     absence = update_downtime(
         before,
         desired,
@@ -200,9 +207,9 @@ def _record_downtime(
         late=_may_have_missed_uncordon(delivered, desired, uptime),
     )
     if absence is None:
-        service.save_if_possible(lambda: store.ABSENCE.remove(host))
+        service.save_if_possible(lambda: status_records.ABSENCE.remove(host))
     elif absence != before:
-        service.save_if_possible(lambda: store.ABSENCE.save(host, absence))
+        service.save_if_possible(lambda: status_records.ABSENCE.save(host, absence))
 
 
 def _poll_drain_progress(host: Host, api: Api, name: str) -> DrainProgress:
@@ -211,7 +218,7 @@ def _poll_drain_progress(host: Host, api: Api, name: str) -> DrainProgress:
     Single evictions may have another cause, so they count as a drain only until `AFTER_BOOT`.
     """
     before = PODS.load(host)
-    absence = store.ABSENCE.load(host)
+    absence = status_records.ABSENCE.load(host)
     since = api.server_time()
     if isinstance(absence, Absence) and absence.seconds is None:
         since = absence.since  # it was cordoned before the reboot
@@ -238,26 +245,26 @@ def _keys_of_events_not_to_resend(before: object, desired: DesiredState) -> froz
 
     They are sent again with the next desired state.
     """
-    is_same = isinstance(before, store.Delivered) and before.desired == desired
+    is_same = isinstance(before, node_records.Delivered) and before.desired == desired
     return frozenset(notice.key for notice in desired.notices) if is_same else frozenset()
 
 
 @contextmanager
 def _record_api_reachability(host: Host, api: Api) -> Iterator[None]:
     """Store whether the API server answers in this boot: «no» first, as a request may hang."""
-    before = store.API_SERVER.load(host)
+    before = node_records.API_SERVER.load(host)
     if isinstance(before, ApiServer) and before.answered:
         yield
         return
     address = api.server_url
     server = ApiServer(address=address, answered=False, is_own=_is_local_api_server(host, address))
-    service.save_if_possible(lambda: store.API_SERVER.save(host, server))
+    service.save_if_possible(lambda: node_records.API_SERVER.save(host, server))
     try:
         yield
     finally:
         if api.answered:
             answered = replace(server, answered=True)
-            service.save_if_possible(lambda: store.API_SERVER.save(host, answered))
+            service.save_if_possible(lambda: node_records.API_SERVER.save(host, answered))
 
 
 def _is_local_api_server(host: Host, address: str) -> bool:

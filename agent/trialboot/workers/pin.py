@@ -63,7 +63,8 @@ from trialboot.workers.keeping import (
     store_menu_entry_files_in_vault,
     why_entry_file_missing,
 )
-from trialboot.writers import apt_protection, hash_cache, store
+from trialboot.writers import apt_protection, hash_cache
+from trialboot.writers.store import boot_records, fleet_records, trial_records
 from trialboot.writers.vault import (
     boot_sets,
     linked_modules,
@@ -76,7 +77,7 @@ from trialboot.writers.vault import (
 
 def work(host: Host) -> None:
     """Perform the actions that the stored decision has for this worker, and tidy the vault."""
-    decision = store.read_decision(host)
+    decision = trial_records.read_decision(host)
     if not isinstance(decision, Decision):
         # Without it no boot set would count as needed, and all would be deleted.
         raise StoreError(decision.why if decision else "there is no record of what to do")
@@ -170,7 +171,7 @@ def _perform_action_with_safeguards(
     """Perform an action. If the known-good cannot be repaired, give the host's default back."""
     if isinstance(action, BootOnce):
         if other := one_shot.find_new_foreign_one_shot(
-            loader.state(), store.OUTLOOK.load(host), trial
+            loader.state(), boot_records.OUTLOOK.load(host), trial
         ):
             reset_boot_marks(host)
             print_error(f"somebody has set «{other}» to boot once meanwhile: our one-shot waits")
@@ -181,7 +182,7 @@ def _perform_action_with_safeguards(
             trial, asks=needs_fleet_permission(host)
         ):
             loader.clear_one_shot()  # like a one-shot that is set at once, it replaces any other
-            store.WAITING.save(host, waiting)
+            fleet_records.WAITING.save(host, waiting)
             return
     try:
         perform_action(host, loader, action, cache)
@@ -193,7 +194,7 @@ def _perform_action_with_safeguards(
 
 def _delete_record_of_waiting_one_shot(host: Host) -> None:
     """Delete the waiting one-shot. A failure is harmless: a reboot only tries what is armed."""
-    service.save_if_possible(lambda: store.WAITING.remove(host))
+    service.save_if_possible(lambda: fleet_records.WAITING.remove(host))
 
 
 def perform_action(host: Host, loader: Loader, action: Action, cache: Cache) -> None:
@@ -220,7 +221,7 @@ def perform_action(host: Host, loader: Loader, action: Action, cache: Cache) -> 
 def _perform_loader_action(host: Host, loader: Loader, action: Action) -> None:
     match action:
         case BootOnce(entry):
-            store.WAITING.remove(host)
+            fleet_records.WAITING.remove(host)
             reset_boot_marks(host)
             loader.boot_once(entry)
         case ForgetOnce(spent=True):

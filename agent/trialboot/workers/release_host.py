@@ -12,7 +12,8 @@ from trialboot.loaders.choice import (
 from trialboot.loaders.known_good_file import KNOWN_GOOD_FILE
 from trialboot.loaders.menu_files import read_menu
 from trialboot.workers import service
-from trialboot.writers import apt_protection, store
+from trialboot.writers import apt_protection
+from trialboot.writers.store import trial_records
 
 
 def restore_host_configuration(host: Host) -> None:
@@ -29,8 +30,8 @@ def restore_host_configuration(host: Host) -> None:
 
 def _schedule_pin_for_next_install(host: Host) -> None:
     """Record that a reinstalled trialboot must first make the known-good the default again."""
-    if decision := removal.decision_for_reinstall(store.read_decision(host)):
-        store.save_decision(host, decision)
+    if decision := removal.decision_for_reinstall(trial_records.read_decision(host)):
+        trial_records.save_decision(host, decision)
 
 
 def _restore_boot_loader(host: Host) -> None:
@@ -41,7 +42,7 @@ def _restore_boot_loader(host: Host) -> None:
     if isinstance(loader, Unknown):
         raise LoaderError(loader.why)
     try:
-        if not removal.is_foreign_one_shot(menu, store.read_decision(host)):
+        if not removal.is_foreign_one_shot(menu, trial_records.read_decision(host)):
             loader.clear_one_shot()
     finally:
         loader.remove()  # even if the one-shot cannot be deleted
@@ -49,6 +50,6 @@ def _restore_boot_loader(host: Host) -> None:
 
 def _was_ever_armed(host: Host) -> bool:
     """Return whether this host was ever armed; if not, its loader contains nothing of ours."""
-    return removal.may_have_pinned_known_good(store.read_decision(host)) or host.exists(
+    return removal.may_have_pinned_known_good(trial_records.read_decision(host)) or host.exists(
         KNOWN_GOOD_FILE
     )

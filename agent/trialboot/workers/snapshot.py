@@ -4,6 +4,7 @@ import signal
 import sys
 from dataclasses import replace
 
+from trialboot.core import places
 from trialboot.core.errors import StoreError
 from trialboot.core.facts import Package, Unknown
 from trialboot.core.nextboot.snapshot import Snapshot
@@ -15,14 +16,15 @@ from trialboot.host.records import Record
 from trialboot.nextboot import snapshot
 from trialboot.nextboot.boot_ends import record_how_earlier_boots_ended
 from trialboot.workers import service
-from trialboot.writers import hash_cache, store
+from trialboot.writers import hash_cache
+from trialboot.writers.store import boot_records, package_records, trial_records
 
-SNAPSHOT = Record(f"{store.STATE}/snapshot.json", Snapshot, is_large=True)
+SNAPSHOT = Record(f"{places.STATE}/snapshot.json", Snapshot, is_large=True)
 
 
 def work(host: Host) -> None:
     """Store the outlook for the daemon, and the whole snapshot for people."""
-    trial = store.read_trial(host)
+    trial = trial_records.read_trial(host)
     service.save_if_possible(lambda: record_how_earlier_boots_ended(host, trial))
     cache = hash_cache.load(host)
     links: Links = {}
@@ -37,7 +39,7 @@ def work(host: Host) -> None:
         packages=_diff_and_store_package_list(host, taken.packages),
         condition=taken.condition,
     )
-    store.OUTLOOK.save(host, outlook)
+    boot_records.OUTLOOK.save(host, outlook)
     service.save_if_possible(lambda: SNAPSHOT.save(host, taken))
 
 
@@ -53,10 +55,10 @@ def _diff_and_store_package_list(
     if isinstance(packages, Unknown):
         return packages
     try:
-        store.PACKAGES_SEEN.save(host, packages)
+        package_records.PACKAGES_SEEN.save(host, packages)
     except StoreError as error:
         return Unknown(str(error))
-    before = store.PACKAGES.load(host)
+    before = package_records.PACKAGES.load(host)
     if before is None:
         return Unknown("there is no package list from before")
     return before if isinstance(before, Unknown) else diff_packages(before, packages)

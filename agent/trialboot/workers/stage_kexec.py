@@ -13,6 +13,7 @@ from pathlib import Path
 from typing import Final
 
 from trialboot.config import is_armed
+from trialboot.core import places
 from trialboot.core.errors import HostError, LoaderError
 from trialboot.core.facts import Unknown
 from trialboot.core.loaders.menu import KEXEC_WORD, MenuEntry
@@ -24,9 +25,9 @@ from trialboot.loaders.menu_files import menu_path_to_host_path, read_menu
 from trialboot.loaders.one_shots.kexec import KexecCarrier
 from trialboot.readers import efi, kernel, startup
 from trialboot.workers import service
-from trialboot.writers import store
+from trialboot.writers.store import trial_records
 
-MARK: Final = f"{store.RUN}/kexec"
+MARK: Final = f"{places.RUN}/kexec"
 """Exists when the staged kernel is ours. It is in memory, so it is gone after any reboot."""
 _FIRMWARE_SETUP: Final = 0x1
 """EFI_OS_INDICATIONS_BOOT_TO_FW_UI (UEFI specification 2.10, 8.5.4)."""
@@ -54,7 +55,7 @@ def work(
 
 def _read_kexec_facts(host: Host) -> KexecFacts:
     running = kernel.read_running_kernel_info(host)
-    decision = store.read_decision(host)
+    decision = trial_records.read_decision(host)
     return KexecFacts(
         rebooting=startup.is_rebooting(host),
         armed=is_armed(host),

@@ -21,7 +21,8 @@ from trialboot.nextboot import way_back
 from trialboot.readers import efi, kernel, startup
 from trialboot.readers.critical_work import find_work_unsafe_to_interrupt
 from trialboot.workers import service
-from trialboot.writers import power, store
+from trialboot.writers import power
+from trialboot.writers.store import trial_records
 
 GRACE: Final = 60.0
 """Seconds before the reboot, in which it can be stopped at the console."""
@@ -51,7 +52,7 @@ def work(host: Host) -> None:
 
 
 def _why_reboot_not_allowed(host: Host) -> str:
-    decision = store.read_decision(host)
+    decision = trial_records.read_decision(host)
     trial = decision.trial if isinstance(decision, Decision) else decision
     running = kernel.read_running_kernel_info(host)
     out_of_reach = None

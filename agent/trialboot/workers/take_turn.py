@@ -39,14 +39,17 @@ from trialboot.nextboot.waiting import is_candidate_waiting, needs_fleet_permiss
 from trialboot.readers.efi import describe_efi_boot_next
 from trialboot.readers.startup import read_next_boot_maintenance_task
 from trialboot.workers import service
-from trialboot.writers import hash_cache, store
+from trialboot.writers import hash_cache
+from trialboot.writers.store import fleet_records, trial_records
 
 
 def work(host: Host) -> None:
     """Set the boot loader, print on the console what boots and why, and store what boots."""
-    answer = store.PERMISSION.load(host)
-    service.save_if_possible(lambda: store.PERMISSION.remove(host))  # valid for this reboot only
-    decision = decision_if_pinned(store.read_decision(host))
+    answer = fleet_records.PERMISSION.load(host)
+    service.save_if_possible(
+        lambda: fleet_records.PERMISSION.remove(host)
+    )  # valid for this reboot only
+    decision = decision_if_pinned(trial_records.read_decision(host))
     if decision is None:
         return
     found = read_writable_loader_and_menu(host)
@@ -190,7 +193,7 @@ def _set_one_shot(host: Host, loader: Loader, candidate: Choice) -> None:
     try:
         reset_boot_marks(host)
         loader.boot_once(candidate.entry)
-        store.WAITING.remove(host)
+        fleet_records.WAITING.remove(host)
     except (LoaderError, StoreError, OSError):
         with suppress(LoaderError, OSError):
             loader.clear_one_shot()
@@ -200,7 +203,9 @@ def _set_one_shot(host: Host, loader: Loader, candidate: Choice) -> None:
 def _withdraw_one_shot(host: Host, loader: Loader, candidate: Choice) -> None:
     """Store that the candidate waits, then delete its one-shot."""
     # If this cannot be stored it still waits, because it never had permission.
-    service.save_if_possible(lambda: store.WAITING.save(host, make_waiting_record(candidate)))
+    service.save_if_possible(
+        lambda: fleet_records.WAITING.save(host, make_waiting_record(candidate))
+    )
     loader.clear_one_shot()
 
 

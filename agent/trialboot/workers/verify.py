@@ -6,6 +6,7 @@ from functools import partial
 from typing import Any
 
 from trialboot.config import read_config, read_config_ignoring_errors
+from trialboot.core import places
 from trialboot.core.cause import sort_cause_first
 from trialboot.core.errors import ConfigError
 from trialboot.core.facts import Unknown
@@ -35,13 +36,13 @@ from trialboot.verify.readings import (
 )
 from trialboot.verify.sample import take_host_sample
 from trialboot.workers import service
-from trialboot.writers import store
+from trialboot.writers.store import verdict_records
 
-NETWORK = Record(f"{store.STATE}/network.json", Observation)
+NETWORK = Record(f"{places.STATE}/network.json", Observation)
 """The last sample, from which the verdict was made; for people."""
 
 _OBJECTS_OR_WHY_NOT: Any = BpfObjects | Unknown
-EBPF: Record[BpfObjects | Unknown] = Record(f"{store.STATE}/ebpf.json", _OBJECTS_OR_WHY_NOT)
+EBPF: Record[BpfObjects | Unknown] = Record(f"{places.STATE}/ebpf.json", _OBJECTS_OR_WHY_NOT)
 """The eBPF programs that are loaded, and what is kept of them; for people."""
 
 
@@ -70,7 +71,7 @@ def work(host: Host, look: verification.Look = take_host_sample) -> None:
         raise mistake
     objects = read_bpf_objects(host)
     with_headroom = add_notes_on_bpf_verifier_limit(judgement, objects)
-    store.JUDGEMENT.save(host, with_headroom)
+    verdict_records.JUDGEMENT.save(host, with_headroom)
     service.save_if_possible(
         lambda: _learn_contract_or_store_why_not(host, judgement, observation)
     )

@@ -1,4 +1,4 @@
-"""Declares the record of contracts. It is not in `store`, because the daemon never loads it."""
+"""Declares the record of contracts."""
 
 from typing import Final
 

@@ -8,6 +8,7 @@ _CARRIERS = (
     "boot_next", "carriers", "efi_variable", "environment_block", "kexec", "lost", "own_block",
     "raid_member", "second_block", "trial_block",
 )  # fmt: skip
+_SUBJECTS = ("boot", "fleet", "loss", "node", "package", "status", "trial", "verdict")
 _SLOWER = "the same result, only slower"
 _FOR_MYPY = "it only narrows a type for mypy"
 
@@ -15,7 +16,7 @@ MODULES = (
     *(f"loaders.{name}" for name in _LOADERS),
     *(f"loaders.one_shots.{name}" for name in _CARRIERS),
     "writers.power",
-    "writers.store",
+    *(f"writers.store.{name}_records" for name in _SUBJECTS),
     "writers.worker_trouble",
 )
 TESTS = ("tests/unit/loaders", "tests/unit/writers")

@@ -24,7 +24,7 @@ from trialboot.report.loss_state import losses_to_json
 from trialboot.report.status_screen import build_status_screen
 from trialboot.report.why_screen import build_why_screen
 from trialboot.verify.amendments import PATH
-from trialboot.writers import store
+from trialboot.writers.store import loss_records
 
 STORAGE = route("10.7.0.0/24", device="eth1", protocol=KERNEL)
 TWO_CARDS = Moment(K3S.plus(links=(nic("eth1", 2),), routes=(STORAGE,)))
@@ -53,7 +53,9 @@ class Operator(Screen):
     @property
     def state(self) -> dict[str, Any]:
         host, trial = self.node.host, self.node.trial
-        losses = losses_to_json(trial, store.load_last_losses(host), store.load_acceptances(host))
+        losses = losses_to_json(
+            trial, loss_records.load_last_losses(host), loss_records.load_acceptances(host)
+        )
         return state(trial, losses=losses)
 
     def offered(self) -> str:
@@ -140,8 +142,8 @@ def test_accepted_ping_leaves_the_baseline_with_its_acceptance(root: Operator) -
     assert root.offered() == "trialboot accept 'reach: pod egress over IPv4'"
     node.now = replace(TWO_CARDS, pings=TWO_CARDS.pings[:-1])  # it is not sent any more
     assert root.run("accept", "reach: pod egress*") == 0
-    (accepted,) = store.load_acceptances(node.host)
-    store.ACCEPTED.save(node.host, (replace(accepted, at="2020-01-01T00:00:00Z"),))
+    (accepted,) = loss_records.load_acceptances(node.host)
+    loss_records.ACCEPTED.save(node.host, (replace(accepted, at="2020-01-01T00:00:00Z"),))
     node.verify(node.now)
     assert (root.state["losses"], node.verify(FIREWALL).outcome) == (None, "sound")
 

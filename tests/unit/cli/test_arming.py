@@ -22,7 +22,8 @@ from trialboot.core.errors import ConfigError, HostError, LoaderError
 from trialboot.core.trial.state import Decision, Trial
 from trialboot.core.verify.unlearned import Unlearned
 from trialboot.features.doctor.rules.diagnosis import ROWS
-from trialboot.writers import store
+from trialboot.host import records
+from trialboot.writers.store import trial_records, verdict_records
 
 RAID: Final = "22 1 9:0 / / rw - ext4 /dev/md0 rw\n"
 LEAST: Final = "boot.least_protection"
@@ -150,7 +151,9 @@ def test_doctor_shows_only_blockers_if_arming_is_impossible(node: Shell) -> None
 
 def test_doctor_headline_shows_whether_host_is_armed(node: Shell) -> None:
     node.write("/proc/sys/kernel/random/boot_id", "b\n")
-    store.save_decision(node.host, Decision(trial=Trial(boot=node.host.boot_id(), judged=PROVEN)))
+    trial_records.save_decision(
+        node.host, Decision(trial=Trial(boot=node.host.boot_id(), judged=PROVEN))
+    )
     assert node.run("doctor") == 0
     assert node.out.startswith("READY TO ARM: protection panic-only")
     assert node.out.endswith("\nRun: trialboot arm\n")
@@ -237,7 +240,7 @@ def test_arm_lists_failure_types_that_host_cannot_recover_from(node: Shell) -> N
 
 def test_arm_reports_when_contract_is_expected_to_be_learned(node: Shell) -> None:
     young = Unlearned(why="its agents are young", until="12:05 UTC")
-    store.save(node.host, store.UNLEARNED, young)
+    records.save(node.host, verdict_records.UNLEARNED, young)
     assert node.run("arm") == 0
     assert "updates wait while this node's baseline is learned until 12:05 UTC" in node.err
 

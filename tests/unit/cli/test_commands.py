@@ -28,13 +28,13 @@ from trialboot.core.errors import HostError
 from trialboot.core.nextboot.change import Change
 from trialboot.core.trial.state import Trial
 from trialboot.core.words import Area, Outcome, Phase
+from trialboot.host import records
 from trialboot.host.shared_records import REACHED
 from trialboot.report.layout import Style, render_blocks
 from trialboot.report.next_screen import build_next_boot_screen
 from trialboot.report.status_screen import build_status_screen
 from trialboot.report.why_screen import build_why_screen
 from trialboot.verify.proof import load_reached_targets
-from trialboot.writers import store
 from trialboot.writers.contracts import CONTRACTS
 
 # --- reading ------------------------------------------------------------------------------------
@@ -434,7 +434,7 @@ def test_unhandled_exception_exits_70(
 
 
 def test_forgetting_the_contract_also_forgets_which_targets_were_reached(shell: Shell) -> None:
-    store.save(shell.host, CONTRACTS, (contract(),))
-    store.save(shell.host, REACHED, ("gateway",))
+    records.save(shell.host, CONTRACTS, (contract(),))
+    records.save(shell.host, REACHED, ("gateway",))
     assert shell.run("contract", "--forget") == 0
     assert load_reached_targets(shell.host) == ()

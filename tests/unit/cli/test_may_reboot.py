@@ -13,8 +13,8 @@ from trialboot.cli.may_reboot import PAUSE, RESERVE_PATIENCE
 from trialboot.core.errors import HostError
 from trialboot.core.gate.board import Asked, Permission
 from trialboot.core.words import Answer, Phase
-from trialboot.writers import store
-from trialboot.writers.store import REBOOT_INTENT
+from trialboot.host import records
+from trialboot.writers.store.request_records import REBOOT_INTENT
 
 FIRST = "worker-1 tries it first"
 AWAY = "org.trialboot1 Status: The name org.trialboot1 was not provided by any .service files"
@@ -124,7 +124,7 @@ class ControlPlane(Shell):
 
     def _call(self, *words: Any, **_options: Any) -> str:
         if "LookAtBoard" in words and self.reaches_board and self.host.exists(REBOOT_INTENT):
-            store.remove(self.host, REBOOT_INTENT)
+            records.remove(self.host, REBOOT_INTENT)
             self.answer = replace(self.answer, reserved_at=self.host.timestamp())
         armed = trial(Phase.ARMED, candidate=NEW)
         return json.dumps(state(armed, asked=self.answer, is_member=True))

@@ -18,7 +18,7 @@ from trialboot.core.gate.board import Asked, Permission
 from trialboot.core.nextboot.change import Change
 from trialboot.core.words import NOT_LOOKED_AT, Answer, Area, Phase
 from trialboot.report import state_file
-from trialboot.writers.store import Delivered
+from trialboot.writers.store.node_records import Delivered
 
 CHANGE = Change(area=Area.KERNEL, subject="release", before="6.1", after="6.2")
 

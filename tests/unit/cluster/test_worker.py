@@ -11,14 +11,16 @@ from tests.fakes.kube_answers import Refused, failure
 from tests.fakes.kube_cluster import Pods
 from tests.unit.cluster.desired_states import NOTICE, PROVEN, TRIAL
 from trialboot.cluster.cordon import OWNERSHIP
+from trialboot.core import places
 from trialboot.core.errors import ClusterAwayError, ClusterError, RefusedError
 from trialboot.core.facts import ApiServer as Met
 from trialboot.core.trial.execution.reboot_cordon import AFTER_BOOT
 from trialboot.core.trial.queries.downtime import Absence
+from trialboot.host import records
 from trialboot.host.door import Host
 from trialboot.workers import node
 from trialboot.workers.node import PODS
-from trialboot.writers import store
+from trialboot.writers.store import node_records, request_records, status_records
 
 pytestmark = pytest.mark.usefixtures("compared")
 
@@ -26,19 +28,19 @@ pytestmark = pytest.mark.usefixtures("compared")
 @pytest.fixture(autouse=True)
 def boot(host: Host, server: ApiServer) -> None:
     write(host.root, "/proc/sys/kernel/random/boot_id", f"{TRIAL.boot}\n")
-    store.save_desired_state(host, TRIAL)
+    node_records.save_desired_state(host, TRIAL)
     _at(server, 0)
 
 
 def met(host: Host) -> object:
-    return store.load(host, store.API_SERVER, Met)
+    return records.load(host, node_records.API_SERVER, Met)
 
 
 def test_desired_state_from_another_boot_is_not_sent(host: Host, server: ApiServer) -> None:
-    store.save_desired_state(host, replace(TRIAL, boot="before"))
+    node_records.save_desired_state(host, replace(TRIAL, boot="before"))
     node.work(host)
     assert server.log == []
-    assert not store.is_desired_state_delivered(host)
+    assert not node_records.is_desired_state_delivered(host)
 
 
 def test_outage_does_not_erase_record_that_api_server_once_answered(
@@ -59,9 +61,9 @@ def test_http_403_marks_api_server_as_reachable(host: Host, server: ApiServer) -
 
 
 def test_worker_writes_nothing_if_cordon_is_unchanged(host: Host, server: ApiServer) -> None:
-    store.save_desired_state(host, replace(TRIAL, notices=(NOTICE,)))
+    node_records.save_desired_state(host, replace(TRIAL, notices=(NOTICE,)))
     node.work(host)
-    record = host.path(store.STATE) / "delivered.json"
+    record = host.path(places.STATE) / "delivered.json"
     written = record.stat().st_ino
     server.log.clear()
     node.work(host)
@@ -82,24 +84,24 @@ def test_worker_logs_once_when_it_stops_restoring_cordon(
 def test_event_rejected_with_403_is_resent_only_with_next_desired_state(
     host: Host, server: ApiServer
 ) -> None:
-    store.save_desired_state(host, replace(TRIAL, notices=(NOTICE,)))
+    node_records.save_desired_state(host, replace(TRIAL, notices=(NOTICE,)))
     server.fail_next(403, method="POST")
     with pytest.raises(RefusedError, match="event Condemned: the API server answered 403"):
         node.work(host)
-    assert store.is_desired_state_delivered(host)
+    assert node_records.is_desired_state_delivered(host)
     node.work(host)
     assert server.events == []
-    store.save_desired_state(host, replace(TRIAL, at="2026-11-22T12:10:00Z"))
+    node_records.save_desired_state(host, replace(TRIAL, at="2026-11-22T12:10:00Z"))
     node.work(host)
     assert len(server.events) == 1
 
 
 def test_event_is_resent_after_http_503(host: Host, server: ApiServer) -> None:
-    store.save_desired_state(host, replace(TRIAL, notices=(NOTICE,)))
+    node_records.save_desired_state(host, replace(TRIAL, notices=(NOTICE,)))
     server.fail_next(503, method="POST")
     with pytest.raises(ClusterAwayError, match="event Condemned"):
         node.work(host)
-    assert not store.is_desired_state_delivered(host)
+    assert not node_records.is_desired_state_delivered(host)
     node.work(host)
     assert len(server.events) == 1
 
@@ -108,14 +110,18 @@ def test_new_event_is_sent_once_even_if_list_of_sent_events_is_full(
     host: Host, server: ApiServer
 ) -> None:
     """The key of an Event begins with the id of its boot, which is random."""
-    earlier = tuple(f"ffff{number:04}-bootproven" for number in range(store.NOTICES_REMEMBERED))
-    store.save_delivered_state(
-        host, store.Delivered(desired=TRIAL, cordoned=True, foreign=False, notices=earlier)
+    earlier = tuple(
+        f"ffff{number:04}-bootproven" for number in range(node_records.NOTICES_REMEMBERED)
     )
-    store.save_desired_state(host, replace(TRIAL, notices=(replace(NOTICE, key="0000-stranded"),)))
+    node_records.save_delivered_state(
+        host, node_records.Delivered(desired=TRIAL, cordoned=True, foreign=False, notices=earlier)
+    )
+    node_records.save_desired_state(
+        host, replace(TRIAL, notices=(replace(NOTICE, key="0000-stranded"),))
+    )
     node.work(host)
     assert len(server.events) == 1
-    assert store.load_undelivered_notices(host) == ()
+    assert node_records.load_undelivered_notices(host) == ()
 
 
 @pytest.mark.parametrize("status", [0, 500, 503])
@@ -173,7 +179,7 @@ def cordoned(host: Host, server: ApiServer) -> Pods:
 def _prove(host: Host, server: ApiServer) -> tuple[bool, str]:
     """Deliver a sound verdict; return whether the node is cordoned, and what its Event says."""
     notice = replace(NOTICE, key="proven", message=PROVEN.message)
-    store.save_desired_state(host, replace(PROVEN, notices=(notice,)))
+    node_records.save_desired_state(host, replace(PROVEN, notices=(notice,)))
     node.work(host)
     spec = server.nodes["node-a"]["spec"]
     return spec.get("unschedulable", False), server.events[-1]["message"]
@@ -193,8 +199,8 @@ def test_node_drained_during_trial_stays_cordoned_with_uncordon_hint(
     assert is_cordoned
     assert "the node stays cordoned for whoever drained it" in told
     assert "«kubectl uncordon node-a» ends that" in told
-    delivered = store.load_delivered_state(host)
-    assert isinstance(delivered, store.Delivered)
+    delivered = node_records.load_delivered_state(host)
+    assert isinstance(delivered, node_records.Delivered)
     assert (delivered.foreign, delivered.whose[:8]) == (True, "cordoned")
     server.uncordon_as("kubectl-uncordon")
     node.work(host)
@@ -260,7 +266,9 @@ def test_node_is_uncordoned_if_eviction_happened_before_reboot(
 def test_node_stays_cordoned_if_drained_during_reboot(host: Host, server: ApiServer) -> None:
     """The kubelet ends the pods once it is back, maybe before the first look."""
     host.path("/proc/uptime").write_text("10.00 0.00\n")
-    store.save(host, store.ABSENCE, Absence(boot="before", since="2026-12-22T12:00:00Z"))
+    records.save(
+        host, status_records.ABSENCE, Absence(boot="before", since="2026-12-22T12:00:00Z")
+    )
     pods = server.cluster.pods
     pods.now = lambda: "2026-12-22T12:01:00Z"
     pods.add("web", "node-a")
@@ -325,16 +333,16 @@ def _at(server: ApiServer, minute: int) -> None:
 def test_node_downtime_is_measured_by_api_server_clock(host: Host, server: ApiServer) -> None:
     """This host's own clock is never asked: it may be wrong after the start."""
     host.path("/proc/uptime").write_text("1030.00 0.00\n")
-    store.save(host, store.ORDERED, 1000.0)
-    store.save_desired_state(host, replace(TRIAL, reason="TrialAhead"))
+    records.save(host, request_records.ORDERED, 1000.0)
+    node_records.save_desired_state(host, replace(TRIAL, reason="TrialAhead"))
     _at(server, 0)
     node.work(host)
     host.path("/proc/sys/kernel/random/boot_id").write_text("next\n")
     for minute, desired in ((1, TRIAL), (2, PROVEN), (9, PROVEN)):
         _at(server, minute)
-        store.save_desired_state(host, replace(desired, boot="next"))
+        node_records.save_desired_state(host, replace(desired, boot="next"))
         node.work(host)
-    absence = store.load(host, store.ABSENCE, Absence)
+    absence = records.load(host, status_records.ABSENCE, Absence)
     assert isinstance(absence, Absence)
     assert (absence.boot, absence.seconds) == ("next", 150.0)
 
@@ -347,11 +355,11 @@ def test_downtime_is_unknown_if_a_crash_follows_an_uncordon_by_hand(
     ahead = replace(TRIAL, reason="TrialAhead")
     for boot, desired in (("old", ahead), ("trial", PROVEN), ("crashed", PROVEN)):
         write(host.root, "/proc/sys/kernel/random/boot_id", boot)
-        store.save_desired_state(host, replace(desired, boot=boot))
+        node_records.save_desired_state(host, replace(desired, boot=boot))
         node.work(host)
         if boot == "trial":
             server.uncordon_as("kubectl-uncordon")
-    assert store.ABSENCE.load(host) is None
+    assert status_records.ABSENCE.load(host) is None
 
 
 @pytest.mark.parametrize(
@@ -359,19 +367,21 @@ def test_downtime_is_unknown_if_a_crash_follows_an_uncordon_by_hand(
     [
         ("/var/lib/kubelet/pods/a", ""),
         ("/etc/trialboot/trialboot.toml", 'node.name = "node-a"'),
-        (store.DELIVERED, ""),
+        (node_records.DELIVERED, ""),
     ],
 )
 def test_missing_credential_is_trouble_only_on_a_node(tmp_path, path: str, text: str) -> None:
     plain = folder_host(tmp_path / "plain")
     write(plain.root, "/proc/sys/kernel/random/boot_id", TRIAL.boot)
-    store.save_desired_state(plain, TRIAL)
+    node_records.save_desired_state(plain, TRIAL)
     node.work(plain)
-    assert plain.exists(store.NO_CLUSTER)
-    if path == store.DELIVERED:
-        store.DELIVERED.save(plain, store.Delivered(desired=TRIAL, cordoned=True, foreign=False))
+    assert plain.exists(node_records.NO_CLUSTER)
+    if path == node_records.DELIVERED:
+        node_records.DELIVERED.save(
+            plain, node_records.Delivered(desired=TRIAL, cordoned=True, foreign=False)
+        )
     else:
         write(plain.root, path, text)
     with pytest.raises(ClusterError, match=r"node\.enabled = false"):
         node.work(plain)
-    assert not plain.exists(store.NO_CLUSTER)
+    assert not plain.exists(node_records.NO_CLUSTER)

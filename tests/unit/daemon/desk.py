@@ -12,8 +12,8 @@ from trialboot.core.trial.state import Trial
 from trialboot.daemon.jobs import DaemonContext
 from trialboot.daemon.loop import Loop
 from trialboot.daemon.state import StatePublisher
+from trialboot.host import records
 from trialboot.report.state import StateSources
-from trialboot.writers import store
 from trialboot.writers.worker_trouble import Trouble, clear_worker_trouble, worker_trouble_record
 
 
@@ -70,7 +70,7 @@ class Desk:
         clear_worker_trouble(self.host, self.worker)
         if self.error:
             trouble = Trouble(kind=type(self.error).__name__, why=str(self.error))
-            store.save(self.host, worker_trouble_record(self.worker), trouble)
+            records.save(self.host, worker_trouble_record(self.worker), trouble)
             return "failed"
         self.work()
         return "done"

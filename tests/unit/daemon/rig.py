@@ -9,6 +9,7 @@ from tests.fakes.folder import Clock, folder_host, write
 from tests.unit.core.trial.outlooks import OUTLOOK
 from tests.unit.core.trial.samples import AT, HERE, todo_of
 from trialboot.config import PATH
+from trialboot.core import places
 from trialboot.core.errors import HostError, TrialbootError
 from trialboot.core.facts import Unknown
 from trialboot.core.trial.actions import Action
@@ -24,7 +25,7 @@ from trialboot.daemon.state import StatePublisher
 from trialboot.daemon.trial import TrialRunner
 from trialboot.report.state import StateSources
 from trialboot.report.state_file import read_state
-from trialboot.writers import store
+from trialboot.writers.store import package_records, trial_records
 from trialboot.writers.worker_trouble import Trouble, worker_trouble_record
 
 BACKUP = ("shutdown", "backup", "it runs", "block", 0, 42)
@@ -136,7 +137,7 @@ class Rig:
         self.set_uptime(100)
         self.configure(mode)
         decision = Decision(trial=trial, todo=todo)
-        store.save_decision(host, decision)
+        trial_records.save_decision(host, decision)
         self.loop = loop = Loop(host)
         self.publisher = StatePublisher(host, loop.create_timer(lambda: None), self._view)
         self.settings = CurrentConfig(host, self.publisher)
@@ -165,7 +166,7 @@ class Rig:
         )
 
     def _pin(self) -> str:
-        self.pinned.append(todo_of(store.load_or_recover_decision(self.host)))
+        self.pinned.append(todo_of(trial_records.load_or_recover_decision(self.host)))
         if not self.pin_errors:
             return "done"
         error = self.pin_errors.pop(0)
@@ -197,16 +198,16 @@ class Rig:
         """Leave the note of a running apt-get, which the daemon has not read then."""
         write(self.root, f"/proc/{_APT}/stat", f"{_APT} (apt-get) S {'0 ' * 18}1000 0\n")
         note = f"event=begin\nup=90.00\nboot={HERE}\npid=900\nchain={_APT}:apt-get\nend\n"
-        write(self.root, f"{store.SPOOL}/1-begin.ev", note)
+        write(self.root, f"{package_records.SPOOL}/1-begin.ev", note)
 
     def break_disk(self) -> None:
         """Make the decision unwritable; the one for this boot only can still be written."""
-        decision = self.host.path(f"{store.STATE}/decision.json")
+        decision = self.host.path(f"{places.STATE}/decision.json")
         decision.unlink()
         decision.mkdir()
 
     def repair_disk(self) -> None:
-        self.host.path(f"{store.STATE}/decision.json").rmdir()
+        self.host.path(f"{places.STATE}/decision.json").rmdir()
 
     def later(self, seconds: float = 0.0) -> list[str]:
         """Let time pass, run what is due then, and return the units started since the last call.
@@ -233,7 +234,7 @@ class Rig:
 
     @property
     def stored(self) -> Decision:
-        return store.load_or_recover_decision(self.host)
+        return trial_records.load_or_recover_decision(self.host)
 
     @property
     def state(self) -> dict[str, Any]:

@@ -25,7 +25,7 @@ from trialboot.core.trial.state import Decision
 from trialboot.core.trial.values import Choice
 from trialboot.core.words import Outcome, Phase
 from trialboot.report.state_file import read_state
-from trialboot.writers import store
+from trialboot.writers.store import trial_records
 
 dbus = pytest.importorskip("dbus")
 pytestmark = pytest.mark.deep
@@ -192,7 +192,7 @@ def play(root: Path, scene: Scene, lost: str = "", **fault: Any) -> tuple[object
     host = folder_host(machine.root, now=clock.now, monotonic=clock.monotonic, call=machine.call)
     for path, text in FILES.items():
         write(root, path, text)
-    store.save_decision(host, scene.decision)
+    trial_records.save_decision(host, scene.decision)
     handlers = {each: signal.getsignal(each) for each in (signal.SIGTERM, signal.SIGHUP)}
     vars(disk).update(vars(Disk(str(root), **fault)))
     try:
@@ -205,7 +205,7 @@ def play(root: Path, scene: Scene, lost: str = "", **fault: Any) -> tuple[object
         for descriptor in {each.name for each in Path("/proc/self/fd").iterdir()} - opened:
             with suppress(OSError):  # the one of this list is closed already
                 os.close(int(descriptor))
-    trial = store.load_or_recover_decision(host).trial
+    trial = trial_records.load_or_recover_decision(host).trial
     marks = tuple(each.fingerprint for each in trial.condemned)
     # What was lost for good is told for a day; all else ends with its cause.
     now = () if machine.reboots else read_state(host)["trouble"]

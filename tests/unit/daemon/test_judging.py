@@ -25,7 +25,7 @@ from trialboot.core.verify.unlearned import Unlearned
 from trialboot.core.verify.verdict import Verdict
 from trialboot.core.words import Outcome, Phase
 from trialboot.daemon.jobs import CANCELED
-from trialboot.writers import store
+from trialboot.writers.store import status_records, verdict_records
 
 TIMES = VerifyConfig()
 
@@ -37,7 +37,7 @@ def begin(rig: Rig) -> None:
 
 def end(rig: Rig, verdict: Verdict | None, result: str = "done") -> None:
     if verdict:
-        store.JUDGEMENT.save(rig.host, judged(verdict))
+        verdict_records.JUDGEMENT.save(rig.host, judged(verdict))
     rig.judging.on_verification_ended(result)
 
 
@@ -101,7 +101,7 @@ def test_each_request_trouble_or_new_verdict_is_followed_by_a_snapshot(start) ->
 
 def test_next_verification_comes_earlier_if_contract_could_not_be_learned_yet(start) -> None:
     rig = start(STEADY)
-    store.UNLEARNED.save(rig.host, Unlearned(why="the agent is young", seconds=200))
+    verdict_records.UNLEARNED.save(rig.host, Unlearned(why="the agent is young", seconds=200))
     verify(rig, SOUND)
     assert rig.starts_after(200, "verify")
 
@@ -132,7 +132,7 @@ def test_boot_duration_is_measured_until_first_verdict(start) -> None:
     rig.later()
     rig.set_uptime(700)
     verify(rig, UNSURE)
-    assert store.BOOT_DURATION.load(rig.host) == 105
+    assert status_records.BOOT_DURATION.load(rig.host) == 105
 
 
 def test_verdict_is_recorded_even_if_boot_duration_is_unknown(start, caplog) -> None:
@@ -151,7 +151,7 @@ def test_dead_worker_is_restarted_before_the_deadline(start) -> None:
     rig.set_uptime(TIMES.deadline_seconds - 1)
     rig.leave_trouble("verify", ConfigError("contract.toml:3"))
     verify(rig, WORSE, "failed")
-    assert (rig.trial, store.JUDGEMENT.load(rig.host)) == (TRYING, None)
+    assert (rig.trial, verdict_records.JUDGEMENT.load(rig.host)) == (TRYING, None)
     assert rig.troubles == {"verify": "contract.toml:3"}
     assert rig.starts_after(SHORTEST_PAUSE, "verify")
     end(rig, SOUND)
@@ -170,7 +170,7 @@ def test_dead_worker_after_the_deadline_makes_the_verdict_unsure(start) -> None:
 
 def test_corrupt_judgement_record_gives_unsure_verdict(start) -> None:
     rig = start(STEADY)
-    write(rig.root, store.JUDGEMENT, "{")
+    write(rig.root, verdict_records.JUDGEMENT, "{")
     verify(rig, None)
     assert rig.trial.judged.outcome is Outcome.UNSURE
 
@@ -208,7 +208,7 @@ def test_only_a_shutdown_leaves_the_last_verdict_stored(start, leaving) -> None:
     verify(rig, SOUND)
     rig.bus.leaving = leaving
     rig.judging.on_verification_ended("canceled")
-    stored = store.JUDGEMENT.load(rig.host)
+    stored = verdict_records.JUDGEMENT.load(rig.host)
     assert (stored and stored.verdict) == (SOUND if leaving else None)
 
 
@@ -217,14 +217,14 @@ def test_shutdown_stores_no_verdict_that_this_boot_did_not_get(start, trial) -> 
     rig = start(trial)
     rig.bus.leaving = True
     verify(rig, WORSE)
-    assert store.JUDGEMENT.load(rig.host) is None
+    assert verdict_records.JUDGEMENT.load(rig.host) is None
 
 
 def test_last_verdict_replaces_one_that_saw_the_shutdown(start) -> None:
     rig = start(replace(STEADY, judged=SOUND))
     rig.bus.leaving = True
     verify(rig, WORSE)
-    assert store.JUDGEMENT.load(rig.host).verdict == SOUND
+    assert verdict_records.JUDGEMENT.load(rig.host).verdict == SOUND
 
 
 def test_sound_verdict_during_shutdown_blesses_candidate(start) -> None:
@@ -239,7 +239,7 @@ def test_verification_from_before_the_trial_is_repeated_at_once(start, caplog) -
     begin(rig)
     rig.runner.handle_running_boot_set(outlook_of(NEW, NEW))
     end(rig, SOUND)
-    assert (rig.trial.phase, store.JUDGEMENT.load(rig.host)) == (Phase.TRIAL, None)
+    assert (rig.trial.phase, verdict_records.JUDGEMENT.load(rig.host)) == (Phase.TRIAL, None)
     assert rig.later() == ["verify"]
     assert "what runs was not known when this verification began: once more" in caplog.messages
 

@@ -21,8 +21,9 @@ from trialboot.daemon.node_object import (
     SOON,
     NodeReconciler,
 )
-from trialboot.writers import store
-from trialboot.writers.store import RETRY_REQUEST
+from trialboot.host import records
+from trialboot.writers.store import node_records
+from trialboot.writers.store.request_records import RETRY_REQUEST
 
 HOUR = 3600
 AT = "2026-01-01T00:00:00Z"
@@ -48,14 +49,14 @@ class NodeDesk(Desk):
         self.write("/proc/uptime", f"{uptime:.2f} 0.00\n")
 
     def work(self) -> None:
-        desired = store.load_desired_state(self.host)
-        delivered = store.Delivered(
+        desired = node_records.load_desired_state(self.host)
+        delivered = node_records.Delivered(
             desired=desired,
             cordoned=desired.cordoned or self.cordoned,
             foreign=self.cordoned,
             ready=self.ready,
         )
-        store.save_delivered_state(self.host, delivered)
+        node_records.save_delivered_state(self.host, delivered)
 
 
 @pytest.fixture
@@ -141,7 +142,7 @@ def test_phase_change_during_worker_run_triggers_another_label_update(desk: Node
 
 
 def test_retry_request_is_consumed_once(desk: NodeDesk) -> None:
-    store.save(desk.host, RETRY_REQUEST, AT)
+    records.save(desk.host, RETRY_REQUEST, AT)
     assert [desk.node.consume_retry_request() for _ in range(2)] == [True, False]
 
 
@@ -165,17 +166,17 @@ def test_not_ready_node_is_polled_until_ready(desk: NodeDesk) -> None:
 
 
 def test_desired_state_from_another_boot_is_not_delivered(desk: NodeDesk) -> None:
-    store.save_desired_state(desk.host, replace(FREE, boot="a"))
+    node_records.save_desired_state(desk.host, replace(FREE, boot="a"))
     desk.node.start_worker()
     assert desk.later(2 * DAILY) == 0
 
 
 def test_new_boot_replaces_desired_state_of_previous_boot(desk: NodeDesk) -> None:
-    store.save_desired_state(desk.host, replace(CORDON, reason="TrialAhead", boot="a"))
+    node_records.save_desired_state(desk.host, replace(CORDON, reason="TrialAhead", boot="a"))
     steady = Trial(boot=BootId("b"))
     desk.node.init_desired_state(steady, AT)
     assert desk.later(1) == 1
-    desired = store.load_delivered_state(desk.host).desired
+    desired = node_records.load_delivered_state(desk.host).desired
     assert (desired.boot, desired.cordoned, desired.condition) == ("b", False, "Unknown")
     desk.node.init_desired_state(steady, AT)
     assert desk.later(HOUR) == 0, "it is told once"
@@ -193,7 +194,7 @@ def test_cordon_is_applied_within_seconds_after_api_outage(desk: NodeDesk) -> No
     desk.later(600)
     desk.error = None
     assert desk.later(FIRST_PAUSE) == 1
-    assert store.is_desired_state_delivered(desk.host)
+    assert node_records.is_desired_state_delivered(desk.host)
 
 
 def test_failed_node_poll_is_retried_and_reported(desk: NodeDesk) -> None:
@@ -248,7 +249,7 @@ def test_transient_403_delays_cordon_only_by_seconds(desk: NodeDesk) -> None:
     desk.later(10)
     desk.error = None
     assert desk.later(10) == 1
-    assert store.is_desired_state_delivered(desk.host)
+    assert node_records.is_desired_state_delivered(desk.host)
 
 
 def test_desired_state_changed_during_worker_run_is_sent_without_error(
@@ -256,11 +257,11 @@ def test_desired_state_changed_during_worker_run_is_sent_without_error(
 ) -> None:
     desk.node.set_desired_state(CORDON)
     desk.later(1)
-    store.save_desired_state(desk.host, FREE)
+    node_records.save_desired_state(desk.host, FREE)
     desk.node.on_worker_ended("done")
     assert caplog.messages == []
     assert desk.later(10) == 1
-    assert store.is_desired_state_delivered(desk.host)
+    assert node_records.is_desired_state_delivered(desk.host)
 
 
 def test_polling_continues_if_node_was_updated_for_reboot_that_never_happens(
@@ -297,7 +298,7 @@ def test_disabling_node_integration_stops_polling_and_clears_error(desk: NodeDes
 
 
 def test_host_without_a_cluster_waits_for_no_api_server(desk: NodeDesk) -> None:
-    desk.work = lambda: store.NO_CLUSTER.save(desk.host, AT)
+    desk.work = lambda: node_records.NO_CLUSTER.save(desk.host, AT)
     desk.node.set_desired_state(FREE)
     assert desk.later(HOUR) == 1
     assert (desk.node.is_delivery_pending, desk.node.seen_at) == (False, "")

@@ -14,10 +14,11 @@ from trialboot.core.facts import BootId, Unknown
 from trialboot.core.packages.change import PackageChange
 from trialboot.core.packages.transaction import State
 from trialboot.daemon.package_runs import MAX_BYTES, PackageRuns
+from trialboot.host import records
 from trialboot.host.record_repair import read_notes_about_lost_records
 from trialboot.readers.spool import FOLDER
-from trialboot.writers import store
-from trialboot.writers.store import JOURNAL
+from trialboot.writers.store import package_records
+from trialboot.writers.store.package_records import JOURNAL
 
 BOOT = BootId("boot-now")
 APT = 777
@@ -158,12 +159,12 @@ def test_snapshot_closes_finished_package_run_and_stores_new_package_list(place:
     place.note(300, "begin", KERNEL)
     place.note(310, "end")
     runs.import_hook_notes()
-    place.write(store.PACKAGES_SEEN, "newer")
+    place.write(package_records.PACKAGES_SEEN, "newer")
     ended = runs.reconcile_with_snapshot(outlook(), TIME)
     assert ended is not None
     assert (ended.state, ended.settled) == (State.CLOSED, True)
-    assert place.host.read_text(store.PACKAGES) == "newer"
-    assert not place.host.exists(store.PACKAGES_SEEN)
+    assert place.host.read_text(package_records.PACKAGES) == "newer"
+    assert not place.host.exists(package_records.PACKAGES_SEEN)
     assert runs.reconcile_with_snapshot(outlook(), TIME) is None
 
 
@@ -173,28 +174,28 @@ NOT_READ = Unknown("the database cannot be read")
 def test_new_package_list_is_stored_only_after_its_changes_are_recorded(place: Place) -> None:
     """A snapshot saw a newer list, the daemon died, the next snapshot could read nothing."""
     runs = place.runs()
-    store.save(place.host, store.PACKAGES, ())
-    place.write(store.PACKAGES_SEEN, "newer")
+    records.save(place.host, package_records.PACKAGES, ())
+    place.write(package_records.PACKAGES_SEEN, "newer")
     runs.reconcile_with_snapshot(outlook(packages=NOT_READ), TIME)
-    assert place.host.read_text(store.PACKAGES_SEEN) == "newer"
+    assert place.host.read_text(package_records.PACKAGES_SEEN) == "newer"
     change = PackageChange(name="a", architecture="all", before="1", after="2")
     ended = runs.reconcile_with_snapshot(outlook(packages=(change,)), TIME)
     assert ended is not None
     assert ended.changes == (change,)
-    assert place.host.read_text(store.PACKAGES) == "newer"
+    assert place.host.read_text(package_records.PACKAGES) == "newer"
 
 
 @pytest.mark.parametrize("before", [None, "", "no list"])
 def test_first_package_list_becomes_the_baseline(place: Place, before: str | None) -> None:
     if before is not None:
-        place.write(store.PACKAGES, before)
-    place.write(store.PACKAGES_SEEN, "first")
+        place.write(package_records.PACKAGES, before)
+    place.write(package_records.PACKAGES_SEEN, "first")
     place.runs().reconcile_with_snapshot(outlook(packages=NOT_READ), TIME)
-    assert place.host.read_text(store.PACKAGES) == "first"
+    assert place.host.read_text(package_records.PACKAGES) == "first"
 
 
 def test_oversized_package_journal_is_moved_aside(place: Place) -> None:
-    store.save(place.host, JOURNAL, ())
+    records.save(place.host, JOURNAL, ())
     path = place.root / JOURNAL.lstrip("/")
     path.write_bytes(path.read_bytes().ljust(MAX_BYTES))
     place.runs()

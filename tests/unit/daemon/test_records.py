@@ -21,7 +21,7 @@ from trialboot.core.trial.execution.observed import Observed, ObservedBoot, Woul
 from trialboot.core.trial.queries.behind import Behind, Wait
 from trialboot.core.trial.state import Trial
 from trialboot.daemon.behind import BehindClock
-from trialboot.writers import store
+from trialboot.writers.store import node_records, status_records
 
 UPDATED = outlook_of(GOOD, NEW)
 BEHIND = Behind(since=AT, release="6.1-new", reason=Wait.FLEET, why="wait")
@@ -47,18 +47,24 @@ def test_behind_clock_survives_restarts_and_ignores_rewording(start) -> None:
     assert BehindClock(host).update(WAITING, UPDATED, "wait")
     clock = BehindClock(host)
     assert not clock.update(WAITING, replace(UPDATED, taken_at="2026-02-01T00:00:00Z"), "soon")
-    assert (store.load_behind(host), clock.behind) == (BEHIND, replace(BEHIND, why="soon"))
+    assert (status_records.load_behind(host), clock.behind) == (
+        BEHIND,
+        replace(BEHIND, why="soon"),
+    )
     assert clock.update(BLESSED, outlook_of(NEW, NEW), "")
-    assert not host.exists(store.BEHIND)
+    assert not host.exists(status_records.BEHIND)
 
 
 def test_behind_clock_runs_in_memory_until_it_can_be_stored(start) -> None:
     host = start(WAITING).host
-    host.path(store.BEHIND).mkdir()
+    host.path(status_records.BEHIND).mkdir()
     clock = BehindClock(host)
     assert (clock.update(WAITING, UPDATED, "wait"), clock.behind) == (False, BEHIND)
-    host.path(store.BEHIND).rmdir()
-    assert (clock.update(WAITING, UPDATED, "wait"), store.load_behind(host)) == (True, BEHIND)
+    host.path(status_records.BEHIND).rmdir()
+    assert (clock.update(WAITING, UPDATED, "wait"), status_records.load_behind(host)) == (
+        True,
+        BEHIND,
+    )
 
 
 def observing(start) -> Rig:
@@ -83,8 +89,12 @@ def test_observed_failure_is_stored_and_nothing_is_done(start) -> None:
         reasons=WORSE.reasons,
     )
     stored = Observed(good=GOOD.boot_set, entry="Linux 6.1-good", unproven=HERE, boots=(boot,))
-    assert store.load_observed(rig.host) == stored
-    assert (rig.pinned, rig.bus.reboots, store.load_desired_state(rig.host)) == ([], [], None)
+    assert status_records.load_observed(rig.host) == stored
+    assert (rig.pinned, rig.bus.reboots, node_records.load_desired_state(rig.host)) == (
+        [],
+        [],
+        None,
+    )
 
 
 def test_observed_boot_gets_another_verification_after_a_dead_worker(start) -> None:
@@ -96,7 +106,7 @@ def test_observed_boot_gets_another_verification_after_a_dead_worker(start) -> N
 
 def test_unchanged_observation_is_not_stored_again(start) -> None:
     rig = observing(start)
-    store.OBSERVED.remove(rig.host)
+    status_records.OBSERVED.remove(rig.host)
     rig.runner.handle_running_boot_set(rig.runner.outlook)
     rig.runner.handle_wanted_boot_set(rig.runner.outlook)
-    assert not rig.host.exists(store.OBSERVED)
+    assert not rig.host.exists(status_records.OBSERVED)

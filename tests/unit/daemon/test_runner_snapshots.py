@@ -22,6 +22,7 @@ from tests.unit.core.trial.samples import (
     condemned,
 )
 from tests.unit.daemon.rig import outlook_of
+from trialboot.core import places
 from trialboot.core.errors import HostError
 from trialboot.core.trial.actions import BootOnce, ForgetOnce
 from trialboot.core.trial.boot_end import BootEnd, Ending, Ends
@@ -34,7 +35,7 @@ from trialboot.core.trial.values import Drill, Failure, Hold, Probation
 from trialboot.core.words import Phase
 from trialboot.daemon.trial import MAX_UNKNOWN_SECONDS
 from trialboot.nextboot import drill
-from trialboot.writers import store
+from trialboot.writers.store import boot_records, node_records, request_records, trial_records
 
 UNCHANGED = outlook_of(GOOD, GOOD)
 DAMAGED = replace(UNCHANGED, damage=("its kernel is gone",))
@@ -75,23 +76,23 @@ def test_unfinished_decision_is_completed_before_the_booted_event(start) -> None
 @pytest.mark.parametrize(("running", "boot"), [(GOOD, HERE), (BLIND, LATER)])
 def test_desired_state_is_renewed_once_the_running_boot_set_is_known(start, running, boot) -> None:
     rig = start(of_last_boot(STEADY))
-    store.save_desired_state(
+    node_records.save_desired_state(
         rig.host, make_node_update_action(rig.trial, AT, "BootProven", "sound").desired
     )
     rig.runner.handle_running_boot_set(outlook_of(running, GOOD))
-    assert store.load_desired_state(rig.host).boot == boot
+    assert node_records.load_desired_state(rig.host).boot == boot
 
 
 def test_placeholder_record_is_replaced_once_real_record_becomes_readable(start) -> None:
     rig = start(Trial(report_only="the record cannot be read"))
-    store.save_decision(rig.host, Decision(trial=STEADY))
+    trial_records.save_decision(rig.host, Decision(trial=STEADY))
     rig.runner.handle_running_boot_set(UNCHANGED)
     assert rig.trial == STEADY
 
 
 def test_record_corrupted_after_startup_leaves_trial_unchanged(start) -> None:
     rig = start(STEADY)
-    for file in rig.host.path(store.STATE).rglob("decision.json"):
+    for file in rig.host.path(places.STATE).rglob("decision.json"):
         file.write_text("{")
     rig.runner.handle_running_boot_set(UNCHANGED)
     assert rig.trial == STEADY
@@ -100,7 +101,7 @@ def test_record_corrupted_after_startup_leaves_trial_unchanged(start) -> None:
 def test_crash_of_previous_boot_counts_against_probation(start) -> None:
     rig = start(of_last_boot(ON_PROBATION))
     end = BootEnd(boot=LATER, found_in=HERE, at=AT, release="6.1-new", how=Ending.PANIC)
-    store.ENDS.save(rig.host, Ends(boot=HERE, ends=(end,)))
+    boot_records.ENDS.save(rig.host, Ends(boot=HERE, ends=(end,)))
     rig.runner.handle_running_boot_set(outlook_of(NEW, NEW))
     assert rig.trial.probation.crashes == 1
     assert rig.runner.probation_seconds == 7 * 86400
@@ -260,7 +261,7 @@ def test_recall_applies_only_to_known_good_and_only_after_boot_is_identified(
 
 def test_retry_request_from_node_object_clears_failure_and_triggers_snapshot(start) -> None:
     rig = start(RECOVERED)
-    store.RETRY_REQUEST.save(rig.host, AT)
+    request_records.RETRY_REQUEST.save(rig.host, AT)
     rig.runner.on_node_worker_ended("done")
     assert (rig.trial.condemned, rig.snapshots.stale, rig.later()) == ((), True, ["snapshot"])
 

@@ -11,10 +11,10 @@ from tests.unit.core.trial.outlooks import OUTLOOK
 from trialboot.core.trial.state import Trial
 from trialboot.daemon.loop import Loop
 from trialboot.daemon.state import StatePublisher
+from trialboot.host import records
 from trialboot.report.metrics import render_metrics_page
 from trialboot.report.state import StateSources
 from trialboot.report.state_file import read_state
-from trialboot.writers import store
 from trialboot.writers.worker_trouble import Trouble, worker_trouble_record
 
 
@@ -53,5 +53,5 @@ def test_worker_timeout_or_failure_is_reported_with_its_cause(
     view = StateSources(at="2026-01-01T00:00:00Z", mode="armed", trial=Trial(), outlook=None)
     publisher = StatePublisher(host, Loop(host).create_timer(print), lambda: view)
     assert publisher.add_worker_trouble("snapshot", result, None) == told
-    store.save(host, worker_trouble_record("snapshot"), Trouble(kind="x", why="no /boot"))
+    records.save(host, worker_trouble_record("snapshot"), Trouble(kind="x", why="no /boot"))
     assert publisher.add_worker_trouble("snapshot", result, None) == "no /boot"

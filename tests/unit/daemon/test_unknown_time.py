@@ -7,8 +7,9 @@ from typing import Any, Final
 
 from trialboot.core.errors import HostError
 from trialboot.daemon.clock import ClockWatch, UnknownBootSetTimer
+from trialboot.host import records
 from trialboot.host.door import Host
-from trialboot.writers import store
+from trialboot.writers.store import boot_records
 
 NOON: Final = datetime(2026, 3, 1, 12, tzinfo=timezone.utc)
 DAY: Final = 86400.0
@@ -49,7 +50,7 @@ class Machine:
 
 
 def since(machine: Machine) -> object:
-    return store.load(machine.host, store.UNKNOWN_SINCE, str)
+    return records.load(machine.host, boot_records.UNKNOWN_SINCE, str)
 
 
 def test_time_with_unknown_boot_set_is_counted_across_restarts_and_reboots(tmp_path: Path) -> None:
@@ -92,7 +93,7 @@ def test_stored_start_time_in_the_future_is_reset(
     tmp_path: Path,
 ) -> None:
     machine = Machine(tmp_path)
-    store.save(machine.host, store.UNKNOWN_SINCE, "2036-01-01T00:00:00Z")
+    records.save(machine.host, boot_records.UNKNOWN_SINCE, "2036-01-01T00:00:00Z")
     assert UnknownBootSetTimer(machine.host).elapsed_seconds() == 0
     assert since(machine) == "2026-03-01T12:00:00Z"
 
@@ -101,7 +102,7 @@ def test_clock_is_trusted_after_six_hours_if_systemd_timedated_is_unavailable(
     tmp_path: Path,
 ) -> None:
     machine = Machine(tmp_path)
-    store.save(machine.host, store.UNKNOWN_SINCE, "2026-02-28T12:00:00Z")
+    records.save(machine.host, boot_records.UNKNOWN_SINCE, "2026-02-28T12:00:00Z")
     machine.synchronised = None
     unknown = UnknownBootSetTimer(machine.host)
     assert unknown.elapsed_seconds() == 0

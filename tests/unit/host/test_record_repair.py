@@ -8,14 +8,15 @@ import pytest
 
 from tests.fakes.folder import folder_host
 from tests.unit.loaders.host_folder import refused_below
+from trialboot.core import places
 from trialboot.core.errors import StoreError
 from trialboot.core.facts import Unknown
 from trialboot.features.load_test.object_store import MANIFEST
 from trialboot.features.rehearsal.last_result import RECORD
 from trialboot.host import record_repair, records, shared_records
 from trialboot.host.door import Host
-from trialboot.writers import store
 from trialboot.writers.contracts import CONTRACTS
+from trialboot.writers.store import fleet_records, node_records, status_records
 
 REACHED: Final = "/var/lib/trialboot/reached.json"
 WORDS: Final = tuple[str, ...]
@@ -44,8 +45,8 @@ def copy_of(host: Host) -> Path:
 
 def test_critical_records_have_backup_copy() -> None:
     assert {
-        *(f"{store.STATE}/decision.json", CONTRACTS, shared_records.REACHED, MANIFEST, RECORD),
-        *(store.DESIRED, store.DELIVERED, store.MEMBERSHIP),
+        *(f"{places.STATE}/decision.json", CONTRACTS, shared_records.REACHED, MANIFEST, RECORD),
+        *(node_records.DESIRED, node_records.DELIVERED, fleet_records.MEMBERSHIP),
     } == records.COPIED
 
 
@@ -61,7 +62,7 @@ def test_failed_save_leaves_backup_copy_unchanged(host: Host) -> None:
 
 
 def test_non_critical_record_has_no_backup_copy(host: Host) -> None:
-    records.save(host, store.COUNTERS, ())
+    records.save(host, status_records.COUNTERS, ())
     assert not host.path("/var/lib/trialboot/copies").exists()
 
 

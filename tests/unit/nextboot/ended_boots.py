@@ -6,7 +6,7 @@ from tests.fakes.folder import folder_host, write
 from trialboot.core.trial.boot_end import Ends
 from trialboot.core.trial.state import Trial
 from trialboot.nextboot.boot_ends import UPTIMES, record_how_earlier_boots_ended
-from trialboot.writers import store
+from trialboot.writers.store import boot_records
 
 PANIC = "Kernel panic - not syncing: Fatal exception"
 LOG = f"<0>[ 9.1] {PANIC}\n"
@@ -18,6 +18,6 @@ def boot(root: Path, name: str) -> Ends:
     write(root, f"{UPTIMES}/{name}.up", "7.0\n")
     host = folder_host(root)
     record_how_earlier_boots_ended(host, Trial())
-    ends = store.load_boot_ends(host)
+    ends = boot_records.load_boot_ends(host)
     assert ends
     return ends

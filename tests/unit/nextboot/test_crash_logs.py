@@ -9,7 +9,7 @@ import pytest
 from tests.fakes.folder import folder_host, write
 from tests.unit.nextboot.ended_boots import LOG, boot
 from trialboot.core.trial.boot_end import MAX_DUMPS, Ends
-from trialboot.writers import store
+from trialboot.writers.store import boot_records
 
 ARCHIVE = "var/lib/systemd/pstore"
 PART = f"{ARCHIVE}/dmesg-ramoops-0"
@@ -30,7 +30,7 @@ def root(tmp_path: Path) -> Path:
     boot(tmp_path, "a")
     write(tmp_path, f"/{ARCHIVE}/dmesg.txt", JOINED)
     write(tmp_path, f"/{PART}", LOG)
-    store.ENDS.save(folder_host(tmp_path), Ends(boot="a", dumps=(identity(JOINED),)))
+    boot_records.ENDS.save(folder_host(tmp_path), Ends(boot="a", dumps=(identity(JOINED),)))
     return tmp_path
 
 
@@ -58,5 +58,5 @@ def test_upgrade_within_a_boot_trusts_no_clock(root: Path) -> None:
 
 def test_full_record_keeps_present_logs_under_the_names_of_both_releases(root: Path) -> None:
     dumps = (identity(LOG), *map(str, range(MAX_DUMPS - 2)), "parts in a")
-    store.ENDS.save(folder_host(root), Ends(boot="a", dumps=dumps))
+    boot_records.ENDS.save(folder_host(root), Ends(boot="a", dumps=dumps))
     assert boot(root, "b").dumps == (*dumps[2:-1], identity(JOINED), identity(LOG), "parts in b")

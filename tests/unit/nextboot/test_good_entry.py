@@ -5,12 +5,12 @@ from pathlib import Path
 from tests.unit.scenarios.node import node
 from tests.unit.workers.debian_host import NEW, OLD
 from trialboot.core.trial.execution.observed import Observed
-from trialboot.writers import store
+from trialboot.writers.store import status_records
 
 
 def test_entry_is_found_in_the_present_menu_while_its_kernel_is_there(tmp_path: Path) -> None:
     host = node(tmp_path)
-    store.OBSERVED.save(host.host, Observed(good=host.look().running.boot_set))
+    status_records.OBSERVED.save(host.host, Observed(good=host.look().running.boot_set))
     assert host.install_next().look().good_entry == ""
     host.boots(NEW)
     assert host.look().good_entry == f"Debian GNU/Linux, with Linux {OLD}"

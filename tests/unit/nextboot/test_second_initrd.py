@@ -20,7 +20,7 @@ from trialboot.host.hashes import MODULE_ENDINGS, file_sha256, hash_tree
 from trialboot.loaders.menu_files import menu_path_to_host_path, read_menu
 from trialboot.nextboot import snapshot
 from trialboot.workers import pin
-from trialboot.writers import store
+from trialboot.writers.store import trial_records
 from trialboot.writers.vault import boot_sets, parts
 
 RUNNING = {
@@ -58,7 +58,7 @@ def kept_by_an_older_version(host: BootHost, size: int) -> tuple[Trial, Path]:
     )
     trial = flat_trial(known_good=good, pinned=True)
     todo = (Keep(good, EntryId(entry.id)), PinKnownGood(good))
-    store.save_decision(host.host, Decision(trial=trial, todo=todo))
+    trial_records.save_decision(host.host, Decision(trial=trial, todo=todo))
     pin.work(host.host)
     folder = parts.kept_boot_files_folder(host.host, good.fingerprint)
     second, manifest = folder / "firmware.cpio", folder / "manifest.json"
@@ -85,7 +85,7 @@ def test_repair_compresses_firmware_cpio_if_systemd_boot_would_misalign_it(
         second.write_bytes(gzip.compress(plain, mtime=0))
         with pytest.raises(VaultError, match="it changed"):
             boot_sets.verify_kept_boot_set(host.host, trial.known_good.fingerprint)
-    store.save_decision(host.host, Decision(trial=trial, todo=(Repair(trial.known_good),)))
+    trial_records.save_decision(host.host, Decision(trial=trial, todo=(Repair(trial.known_good),)))
     pin.work(host.host)
     assert gzip.decompress(second.read_bytes()) == plain
     boot_sets.verify_kept_boot_set(host.host, trial.known_good.fingerprint)

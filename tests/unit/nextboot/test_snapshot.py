@@ -58,13 +58,14 @@ from trialboot.core.verify.learned.contract import CniPromise
 from trialboot.core.verify.unlearned import Unlearned
 from trialboot.core.words import Area, Phase
 from trialboot.features.rehearsal.outlook import read_outlook
+from trialboot.host import records
 from trialboot.host.hashes import file_sha256
 from trialboot.loaders import own_menu
 from trialboot.loaders.one_shots.kexec import KNOWN_BY
 from trialboot.nextboot import read_errors, snapshot
 from trialboot.nextboot.boot_marks import save_predicted_boot_entry
-from trialboot.writers import store
 from trialboot.writers.contracts import CONTRACTS
+from trialboot.writers.store import verdict_records
 from trialboot.writers.vault import boot_sets, own_files, parts
 
 NOTHING: Final = "The next boot changes nothing that could be seen."
@@ -441,11 +442,13 @@ def test_lack_of_vault_space_is_an_obstacle_until_space_is_freed(
 
 def test_missing_contract_is_an_obstacle_on_node_with_cni(upgraded: Debian) -> None:
     upgraded.write("/etc/cni/net.d/05-cilium.conflist", '{"plugins": [{"type": "cilium-cni"}]}')
-    store.save(upgraded.host, store.UNLEARNED, Unlearned(why="cilium-agent is too young"))
+    records.save(
+        upgraded.host, verdict_records.UNLEARNED, Unlearned(why="cilium-agent is too young")
+    )
     (why,) = wanted_by(upgraded).obstacles
     assert why.endswith("there is none yet: cilium-agent is too young")
     here = CniPromise(plugins=("cilium-cni",))
-    store.save(upgraded.host, CONTRACTS, (replace(contract(), cni=here),))
+    records.save(upgraded.host, CONTRACTS, (replace(contract(), cni=here),))
     assert wanted_by(upgraded).obstacles == ()
 
 

@@ -10,7 +10,7 @@ from tests.unit.scenarios.node import BUILDS, NEW, OLD, Node, node
 from tests.unit.workers.debian_host import NEXT_BOOT
 from trialboot.core.nextboot.change import Kind
 from trialboot.core.nextboot.snapshot import StartedPrograms
-from trialboot.writers import store
+from trialboot.host import records
 
 RECORD = "/var/lib/trialboot/started.json"
 THIRD_BOOT = "33333333-3333-3333-3333-333333333333"
@@ -56,18 +56,18 @@ def test_mismatch_between_grub_core_and_modules_is_reported_until_next_boot(host
 
 def test_record_of_boot_loader_programs_is_kept_across_kexec(host: Node) -> None:
     install(host, "2.04")
-    before = store.load(host.host, RECORD, StartedPrograms)
+    before = records.load(host.host, RECORD, StartedPrograms)
     host.boots(OLD, boot=THIRD_BOOT)
     host.write("/proc/sys/kernel/bootloader_type", f"{0xD1}\n")
     host.look()
     assert isinstance(before, StartedPrograms)
-    assert store.load(host.host, RECORD, StartedPrograms) == before
+    assert records.load(host.host, RECORD, StartedPrograms) == before
 
 
 def test_boot_loader_replaced_since_boot_is_not_recorded_as_the_one_that_ran(host: Node) -> None:
     host.boots(OLD, boot=THIRD_BOOT, started=1_765_000_000)
     host.look()
-    stored = store.load(host.host, RECORD, StartedPrograms)
+    stored = records.load(host.host, RECORD, StartedPrograms)
     assert isinstance(stored, StartedPrograms)
     assert stored.boot == NEXT_BOOT
 

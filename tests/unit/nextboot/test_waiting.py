@@ -13,9 +13,10 @@ from trialboot.core.loaders.grub import format_environment
 from trialboot.core.loaders.menu import INSTEAD_WORD, KNOWN_GOOD
 from trialboot.core.trial.values import Choice
 from trialboot.core.words import Phase
+from trialboot.host import records
 from trialboot.nextboot.waiting import needs_fleet_permission
-from trialboot.writers import store
 from trialboot.writers.contracts import CONTRACTS
+from trialboot.writers.store import fleet_records
 
 
 @pytest.fixture
@@ -31,7 +32,7 @@ def trial(host):
     found = look(host, trial)
     candidate = Choice(entry=found.wanted.entry, boot_set=found.wanted.boot_set)
     waiting = Waiting(entry=candidate.entry, fingerprint=candidate.boot_set.fingerprint)
-    store.save(host.host, store.WAITING, waiting)
+    records.save(host.host, fleet_records.WAITING, waiting)
     return flat_replace(trial, phase=Phase.ARMED, candidate=candidate)
 
 
@@ -45,7 +46,7 @@ def test_waiting_candidate_is_reported_as_pending_one_shot(host, trial):
     outlook = look(host, trial)
     assert (outlook.once, outlook.once_pending) == (trial.candidate, True)
     assert outlook.running.entry == KNOWN_GOOD
-    store.remove(host.host, store.WAITING)
+    records.remove(host.host, fleet_records.WAITING)
     gone = look(host, trial)
     assert (gone.once, gone.once_pending) == (None, False)
 
@@ -120,6 +121,6 @@ def test_unchanged_host_reports_no_candidate_to_fleet(host):
     ],
 )
 def test_reboot_needs_permission_if_rollout_board_or_lock_is_used(host, seen, configuration, asks):
-    store.save(host.host, store.MEMBERSHIP, Membership(seen=seen))
+    records.save(host.host, fleet_records.MEMBERSHIP, Membership(seen=seen))
     host.write("/etc/trialboot/trialboot.toml", configuration)
     assert needs_fleet_permission(host.host) is asks

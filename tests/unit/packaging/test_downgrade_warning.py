@@ -11,7 +11,7 @@ from tests.unit.packaging.scripts import DASH, ROOT, run, write_program
 from tests.unit.report.states import AT, GOOD, condemned
 from trialboot.core.trial.state import Decision, Trial
 from trialboot.core.trial.values import Probation
-from trialboot.writers import store
+from trialboot.writers.store import trial_records
 
 GUARDED = flat_trial(
     known_good=GOOD.boot_set,
@@ -35,7 +35,7 @@ FAILED = Trial(condemned=condemned())
 def test_deb_and_rpm_warn_alike(
     tmp_path: Path, trial: Trial, version: str, warnings: list[str]
 ) -> None:
-    store.save_decision(folder_host(tmp_path), Decision(trial=trial))
+    trial_records.save_decision(folder_host(tmp_path), Decision(trial=trial))
     deb = run(DASH, ROOT / "debian/trialboot.prerm", "upgrade", version, DPKG_ROOT=str(tmp_path))
     spec = (ROOT / "packaging/rpm/trialboot.spec").read_text(encoding="utf-8")
     preun = spec.partition("\n%preun\n")[2].partition('[ "$1" -eq 0 ] || exit 0')[0]

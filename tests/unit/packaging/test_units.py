@@ -16,10 +16,10 @@ from tests.unit.core.trial import samples as trials
 from tests.unit.report.states import AT, outlook
 from trialboot.core.facts import Unknown
 from trialboot.core.trial.state import Decision, Trial
+from trialboot.host import records
 from trialboot.report import state as report
 from trialboot.report.state_file import write_state_and_login_message
 from trialboot.workers.late_start import LONGEST_START
-from trialboot.writers import store
 
 SYSTEMD = Path(__file__).parents[3] / "systemd"
 SERVICES = sorted(path.name for path in SYSTEMD.glob("*.service"))
@@ -185,7 +185,7 @@ def test_shutdown_units_start_python_only_if_trial_state_requires_it(
     tmp_path: Path, place: str, trial: Trial | None, starts: list[str]
 ) -> None:
     if trial:
-        store.save(folder_host(tmp_path), f"{place}/decision.json", Decision(trial=trial))
+        records.save(folder_host(tmp_path), f"{place}/decision.json", Decision(trial=trial))
     assert [name for name in ("ask", "take") if _starts_python(tmp_path, name)] == starts
 
 

@@ -75,9 +75,9 @@ from trialboot.features.load_test.rules.result import LoadTest, Manifest
 from trialboot.features.notify.rules.notification import Delivery, Known, NotifiedEvent
 from trialboot.features.notify.rules.notification import notification_to_json as document_of
 from trialboot.features.rehearsal.rules.result import Rehearsal
+from trialboot.host import records
 from trialboot.report.metrics import render_metrics_page as render
-from trialboot.writers import store
-from trialboot.writers.store import Delivered
+from trialboot.writers.store.node_records import Delivered
 from trialboot.writers.worker_trouble import Trouble
 
 SOURCE: Final = Path(__file__).parents[3]
@@ -257,7 +257,7 @@ def _commands_json() -> Iterator[str]:
 
 
 def _remembers(root: Path) -> Path:
-    store.save(folder_host(root), HISTORY, samples.HISTORY)
+    records.save(folder_host(root), HISTORY, samples.HISTORY)
     return root
 
 
@@ -350,9 +350,9 @@ class _Records(logging.Handler):
 
 
 def _journal() -> list[str]:
-    log, records = logging.getLogger("trialboot"), _Records()
+    log, handler = logging.getLogger("trialboot"), _Records()
     level = log.level
-    log.addHandler(records)
+    log.addHandler(handler)
     log.setLevel(logging.INFO)
     try:
         journal.log_phase(Trial(), Trial())
@@ -360,9 +360,9 @@ def _journal() -> list[str]:
         journal.log_transaction(Transaction(key="k", manager="apt", boot="b", opened_at=1.0), "")
         journal.log_trouble("t")
     finally:
-        log.removeHandler(records)
+        log.removeHandler(handler)
         log.setLevel(level)
-    return records.rows
+    return handler.rows
 
 
 def _board() -> Iterator[str]:

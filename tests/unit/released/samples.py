@@ -39,7 +39,7 @@ from trialboot.features.notify.rules.notification import Notification, NotifiedE
 from trialboot.features.rehearsal.rules.result import LostProgram, Rehearsal
 from trialboot.report.loss_state import losses_to_json
 from trialboot.report.metrics import CHECKS
-from trialboot.writers.store import Delivered
+from trialboot.writers.store.node_records import Delivered
 
 HISTORY: Final[History] = incident().history
 

@@ -40,8 +40,9 @@ from trialboot.features.history.rules.boots import PastBoot
 from trialboot.features.load_test.rules.result import LoadTest, Manifest
 from trialboot.features.notify.rules.notification import Delivery, Known
 from trialboot.features.rehearsal.rules.result import Rehearsal
+from trialboot.host import records
 from trialboot.verify.work_store import KnownWork
-from trialboot.writers import store
+from trialboot.writers.store import node_records, trial_records
 from trialboot.writers.worker_trouble import Trouble
 
 RECORDS: Final = FOLDER / "0.1.0"
@@ -54,7 +55,7 @@ KINDS: Final[dict[str, Any]] = {
     "contracts": tuple[Contract, ...],
     "counters": tuple[tuple[str, int], ...],
     "decision": Decision,
-    "delivered": store.Delivered,
+    "delivered": node_records.Delivered,
     "drill": Order,
     "ends": Ends,
     "foretold": Foretold,
@@ -125,7 +126,7 @@ def assert_kept(stored: Any, read: Any) -> None:
 
 @pytest.mark.parametrize("path", FILES, ids=name_of)
 def test_a_released_record_opens_whole(path: Path) -> None:
-    record = store.load(folder_host(path.parent), f"/{path.name}", _kind_of(path))
+    record = records.load(folder_host(path.parent), f"/{path.name}", _kind_of(path))
     assert_kept(json.loads(path.read_text())["value"], plain(record))
 
 
@@ -138,7 +139,7 @@ def test_each_kind_of_record_is_there() -> None:
 
 
 def test_the_released_decision_says_what_it_said_then() -> None:
-    decision = store.load(folder_host(RECORDS), "/decision.json", Decision)
+    decision = records.load(folder_host(RECORDS), "/decision.json", Decision)
     assert isinstance(decision, Decision)
     trial = decision.trial
     assert (trial.phase, trial.pinned, decision.todo) == (Phase.RECOVERED, True, ())
@@ -151,11 +152,11 @@ def test_the_released_decision_says_what_it_said_then() -> None:
 def test_the_decision_says_in_which_phase_the_node_was(path: Path) -> None:
     part = path.parents[3]
     phase = PHASES.get(part.name, Phase.STEADY)
-    trial = store.read_trial(folder_host(part))
+    trial = trial_records.read_trial(folder_host(part))
     assert (trial.phase, trial.pinned, trial.report_only) == (phase, True, "")
 
 
 def test_a_decision_that_was_cut_short_still_has_its_actions() -> None:
-    decision = store.read_decision(folder_host(FOLDER / "0.3.0/first-verdict"))
+    decision = trial_records.read_decision(folder_host(FOLDER / "0.3.0/first-verdict"))
     assert isinstance(decision, Decision)
     assert [type(action) for action in decision.todo] == [Keep, PinKnownGood, UpdateNode]

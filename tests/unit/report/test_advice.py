@@ -10,7 +10,7 @@ from trialboot.core.words import Phase
 from trialboot.report.layout import Style, render_blocks
 from trialboot.report.rows import describe_cordon
 from trialboot.report.situation import most_urgent_situation
-from trialboot.writers.store import Delivered
+from trialboot.writers.store.node_records import Delivered
 
 
 @pytest.mark.parametrize(

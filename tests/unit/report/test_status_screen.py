@@ -27,7 +27,7 @@ from trialboot.core.words import Answer, Outcome, Phase
 from trialboot.report.layout import Style, render_blocks
 from trialboot.report.progress import VerifyProgress
 from trialboot.report.status_screen import build_status_screen
-from trialboot.writers.store import Delivered
+from trialboot.writers.store.node_records import Delivered
 
 OURS = Delivered(desired=WISH, cordoned=True, foreign=False)
 ON_TRIAL = state(trial(Phase.TRIAL, running=NEW, candidate=NEW), delivered=OURS)

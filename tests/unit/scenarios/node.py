@@ -26,8 +26,9 @@ from trialboot.core.trial.outlook import Outlook
 from trialboot.core.trial.policy import Policy
 from trialboot.core.trial.state import Decision, Trial
 from trialboot.core.trial.values import Choice
+from trialboot.host import records
 from trialboot.workers import snapshot
-from trialboot.writers import store
+from trialboot.writers.store import boot_records, trial_records
 from trialboot.writers.vault import boot_sets
 from trialboot.writers.vault.boot_sets import BootSetSources
 
@@ -314,7 +315,7 @@ class Node(Debian):
     def look(self) -> Outlook:
         """Let the snapshot worker look, as it does at the start of each boot."""
         snapshot.work(self.host)
-        outlook = store.load(self.host, store.OUTLOOK, Outlook)
+        outlook = records.load(self.host, boot_records.OUTLOOK, Outlook)
         assert isinstance(outlook, Outlook)
         return outlook
 
@@ -338,7 +339,7 @@ class Node(Debian):
         return trial
 
     def remember(self, trial: Trial) -> None:
-        store.save_decision(self.host, Decision(trial=trial))
+        trial_records.save_decision(self.host, Decision(trial=trial))
 
     def decide(self, trial: Trial) -> Trial:
         """Let the daemon take what the worker sees now, and decide."""

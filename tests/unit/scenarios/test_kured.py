@@ -22,8 +22,9 @@ from trialboot.core.trial.events import Booted
 from trialboot.core.trial.machine.step import step
 from trialboot.core.trial.policy import Policy
 from trialboot.core.words import Phase
+from trialboot.host import records
 from trialboot.report import state_file
-from trialboot.writers import store
+from trialboot.writers.store import fleet_records, trial_records
 
 ROOT = Path(__file__).parents[3]
 PERIODS = 3
@@ -94,7 +95,7 @@ def boot_the_candidate(node):
         running=node.look().running,
         once_pending=False,
     )
-    node.remember(step(store.read_trial(node.host), booted, Policy(armed=True)).trial)
+    node.remember(step(trial_records.read_trial(node.host), booted, Policy(armed=True)).trial)
 
 
 needs_kmod = pytest.mark.skipif(
@@ -106,7 +107,7 @@ needs_kmod = pytest.mark.skipif(
 def test_kured_reboots_armed_node_once_and_waits_during_trial(sentinel, tmp_path):
     node = armed_for_a_trial(tmp_path)
     assert play(sentinel, node, boot_the_candidate) == [0]
-    assert store.read_trial(node.host).phase is Phase.TRIAL
+    assert trial_records.read_trial(node.host).phase is Phase.TRIAL
     # Its start would uncordon the node, and let the next one reboot.
     assert not starts(tmp_path / PROGRAMS)
 
@@ -122,8 +123,8 @@ def test_kured_does_not_reboot_rolled_back_node(sentinel, tmp_path):
 def test_node_waiting_for_fleet_is_not_rebooted_and_does_not_block_kured(sentinel, tmp_path):
     """Else kured's lock would stay with a node whose turn comes only after others."""
     node = armed_for_a_trial(tmp_path)
-    trial = store.read_trial(node.host)
+    trial = trial_records.read_trial(node.host)
     node.remember(replace(trial, boot=node.host.boot_id(), running=node.look().running))
-    store.save(node.host, store.MEMBERSHIP, Membership(seen=True))
+    records.save(node.host, fleet_records.MEMBERSHIP, Membership(seen=True))
     assert play(sentinel, node, lambda _: None) == []
     assert starts(tmp_path / PROGRAMS)

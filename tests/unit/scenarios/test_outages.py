@@ -19,7 +19,7 @@ from trialboot.core.trial.events import Booted
 from trialboot.core.trial.machine.step import step
 from trialboot.core.trial.queries.may_reboot import reboot_obstacles
 from trialboot.core.words import Phase
-from trialboot.writers import store
+from trialboot.writers.store import boot_records
 
 
 @pytest.mark.parametrize(
@@ -45,7 +45,7 @@ def test_cut_menu_forbids_the_reboot(tmp_path: Path) -> None:
     for text in (menu, f"true; fi\n{menu[menu.rindex('insmod gzio') :]}"):
         node.write("/boot/grub/grub.cfg", text)
         after = node.decide(trial)
-        outlook = store.OUTLOOK.load(node.host)
+        outlook = boot_records.OUTLOOK.load(node.host)
         found.append(
             reboot_obstacles(after, outlook, package_run="", unfinished=False, stale=False)
         )

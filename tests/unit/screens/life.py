@@ -61,13 +61,21 @@ from trialboot.features.history.history_file import (
     read_failed_differences,
     read_last_sound_boot_time_if_needed,
 )
+from trialboot.host import records
 from trialboot.host.door import Host
 from trialboot.nextboot.boot_ends import UPTIMES, record_how_earlier_boots_ended
 from trialboot.report import state_file
 from trialboot.report.state import StateSources, build_state_json
 from trialboot.verify.readings import PendingVerdict
 from trialboot.workers import pin, snapshot, take_turn, verify
-from trialboot.writers import store
+from trialboot.writers.store import (
+    boot_records,
+    fleet_records,
+    node_records,
+    package_records,
+    status_records,
+    trial_records,
+)
 
 BEGIN: Final = datetime(2026, 12, 20, 22, 0, tzinfo=timezone.utc)
 _ENTRY: Final = re.compile(
@@ -229,7 +237,7 @@ class Life(Node):
     def go_down(self) -> None:
         """Do what a reboot does before the machine stops: with permission, it takes what waits."""
         if asked := self.asked():
-            store.save(self.host, store.PERMISSION, asked)
+            records.save(self.host, fleet_records.PERMISSION, asked)
             take_turn.work(self.host)
 
     def crash(self, *lines: str) -> None:
@@ -251,7 +259,7 @@ class Life(Node):
 
     def join(self) -> None:
         """Find the rollout board, on which nobody has said anything yet."""
-        store.save(self.host, store.MEMBERSHIP, Membership(seen=True))
+        records.save(self.host, fleet_records.MEMBERSHIP, Membership(seen=True))
         self.board = Board(rules=Rules(), entries=(), version="1")
 
     def hears(
@@ -294,7 +302,7 @@ class Life(Node):
 
     def start_daemon(self) -> None:
         """Start the daemon anew: it reads its record, and looks at the host."""
-        self.decision, self.outlook = store.load_or_recover_decision(self.host), None
+        self.decision, self.outlook = trial_records.load_or_recover_decision(self.host), None
         self._look()
 
     def write_packages(self) -> None:
@@ -314,7 +322,7 @@ class Life(Node):
             f"Requested-By: {user}\nEnd-Date: {now:%Y-%m-%d  %H:%M:%S}\n",
         )
         for number, event in enumerate(("begin", "end")):
-            note = f"{store.SPOOL}/{number}.ev"
+            note = f"{package_records.SPOOL}/{number}.ev"
             text = (
                 f"event={event}\nboot={self.boot}\nup={number + 1}\npid=9\nchain=8:apt-get\nend\n"
             )
@@ -354,11 +362,11 @@ class Life(Node):
 
     def _look(self) -> None:
         snapshot.work(self.host)
-        seen = store.load(self.host, store.OUTLOOK, Outlook)
+        seen = records.load(self.host, boot_records.OUTLOOK, Outlook)
         assert isinstance(seen, Outlook)
         self.outlook = seen
         at = seen.taken_at
-        ends = store.load_boot_ends(self.host)
+        ends = boot_records.load_boot_ends(self.host)
         self.happens(replace(make_booted_event(seen), ends=ends.ends if ends else ()))
         if seen.damage:
             self.trouble = (f"known-good: it is not whole: {'; '.join(seen.damage)}",)
@@ -382,7 +390,7 @@ class Life(Node):
         self.clock += 80
         self.verifying = False
         if self.decision.trial.judged is None:
-            store.save(self.host, store.BOOT_DURATION, 104.0)
+            records.save(self.host, status_records.BOOT_DURATION, 104.0)
         self.happens(Judgement(boot=self.boot, at=self.host.timestamp(), verdict=verdict))
         if not self.going_down:
             self._look()
@@ -415,7 +423,7 @@ class Life(Node):
         )
 
     def _observe(self, event: Event) -> None:
-        trial, before = self.decision.trial, store.load_observed(self.host)
+        trial, before = self.decision.trial, status_records.load_observed(self.host)
         observed = before
         if isinstance(event, Judgement):
             observed = observe_verdict(before, trial, event, self.policy)
@@ -423,7 +431,7 @@ class Life(Node):
             observed = observe_boot(before, trial, event, self.outlook.wanted, self.policy)
             observed = replace(observed, entry=self.outlook.good_entry)
         if observed != before:
-            store.OBSERVED.save(self.host, observed)
+            status_records.OBSERVED.save(self.host, observed)
 
     def publish(self) -> None:
         """Write the state file, the login message and the notice of a package run."""
@@ -438,7 +446,7 @@ class Life(Node):
         delivered, asked = None, self.asked()
         no_permission = why_no_permission(trial, asked, seen=self.board is not None)
         if self.desired:
-            delivered = store.Delivered(
+            delivered = node_records.Delivered(
                 desired=self.desired, cordoned=self.desired.cordoned, foreign=False
             )
         if self.outlook:
@@ -468,13 +476,13 @@ class Life(Node):
                     armed=self.mode == "armed",
                 ),
                 verifying=self.verifying,
-                ends=store.load_boot_ends(self.host),
+                ends=boot_records.load_boot_ends(self.host),
                 probation_seconds=self.probation_seconds,
                 transactions=self.journal,
                 failed_differences=read_failed_differences(self.host, trial),
                 last_sound_start=read_last_sound_boot_time_if_needed(self.host, trial),
                 behind=self.behind,
-                observed=store.load_observed(self.host),
+                observed=status_records.load_observed(self.host),
                 second_trial_at=due,
                 asked=asked,
                 is_member=self.board is not None,
@@ -494,7 +502,7 @@ class Life(Node):
         return BootId((self.root / "proc/sys/kernel/random/boot_id").read_text().strip())
 
     def persist_decision(self, decision: Decision) -> None:
-        store.save_decision(self.host, decision)
+        trial_records.save_decision(self.host, decision)
         self.decision = decision
 
     def persist_decision_for_this_boot(self, decision: Decision) -> None:

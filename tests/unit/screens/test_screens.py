@@ -48,9 +48,10 @@ from trialboot.core.trial.events import Held, Recalled, Retried
 from trialboot.core.trial.values import MAX_TIMELINE
 from trialboot.core.verify.verdict import Verdict
 from trialboot.core.words import SAME_FAULT, Outcome, Phase, Said
+from trialboot.host import records
 from trialboot.report import why_screen  # noqa: F401  nobody may not load it
-from trialboot.writers import store
 from trialboot.writers.contracts import CONTRACTS
+from trialboot.writers.store import fleet_records
 
 HERE: Final = Path(__file__).parent
 WIDTH: Final = 80
@@ -629,7 +630,7 @@ def reader_is_not_root_and_the_daemon_is_down(node: Life) -> str:
 @variant
 def on_a_calm_evening(node: Life) -> str:
     """What does not depend on the phase."""
-    store.save(node.host, CONTRACTS, (contract(),))
+    records.save(node.host, CONTRACTS, (contract(),))
     said = "\n".join(run(node, command) for command in ("contract", "config --check"))
     with redirect_stdout(Terminal()) as screen:
         print_screen(render_verdict_screen(worse()))
@@ -810,7 +811,7 @@ CLAIMS: Final[Mapping[str, Callable[[Life, Load, re.Match[str]], bool]]] = {
 
 def test_trialboot_next_shows_same_fleet_answer_with_or_without_the_now_flag(root: Path) -> None:
     node = armed_while_another_node_tries_it(root)
-    store.save(node.host, store.ASKED, node.asked())
+    records.save(node.host, fleet_records.ASKED, node.asked())
     now, daemon = (run(node, command).splitlines()[1:] for command in ("next --now", "next"))
     assert now == daemon
 
@@ -884,7 +885,7 @@ def test_why_screen_still_shows_failure_cause_after_many_later_events(root: Path
 
 def test_verify_as_non_root_returns_unsure_and_suggests_sudo(root: Path) -> None:
     node = steady_with_a_known_good(root)
-    store.save(node.host, CONTRACTS, (contract(),))
+    records.save(node.host, CONTRACTS, (contract(),))
     with as_nobody():
         said = run(node, "verify")
     assert said.startswith("$ trialboot verify\nUNSURE\n")

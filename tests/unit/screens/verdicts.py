@@ -23,8 +23,8 @@ from trialboot.features.load_test.rules.result import (
     Tried,
 )
 from trialboot.features.load_test.verdict import verify_with_load_test
+from trialboot.host import records
 from trialboot.host.door import Host
-from trialboot.writers import store
 from trialboot.writers.contracts import CONTRACTS
 
 BOOT: Final = BootId("0b5ff85b-2a12-4b58-8a6e-5f2f8a5d1c11")
@@ -73,7 +73,7 @@ BARE: Final = replace(HEALTHY, attachments=(), rules=(), sysctls=(), links=(ETH0
 def with_cilium(host: Host) -> None:
     """Leave what a sound boot with Cilium has taught, and its objects, which were all taken."""
     learned = replace(contract(HEALTHY), cni=CniPromise(agents=(CILIUM.name,)))
-    store.save(host, CONTRACTS, (learned,))
+    records.save(host, CONTRACTS, (learned,))
     _keep_objects(host, tried=len(OBJECTS))
 
 
@@ -93,13 +93,13 @@ def _keep_objects(host: Host, tried: int) -> None:
     manifest = Manifest(
         boot=BootId("before"), release="6.1", version="", seen="these", objects=kept
     )
-    store.save(host, load_test.MANIFEST, manifest)
+    records.save(host, load_test.MANIFEST, manifest)
     found = (
         Tried(name=name, digest=name, result=result)
         for name, result in zip(names, results, strict=True)
     )
     test = LoadTest(boot=BOOT, release="6.12", objects=tuple(found))
-    store.save(host, load_test.RESULT, test)
+    records.save(host, load_test.RESULT, test)
 
 
 SOUND: Final = verdict_of(HEALTHY, furnish=with_cilium)

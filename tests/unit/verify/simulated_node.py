@@ -33,7 +33,7 @@ from trialboot.features.bundle.bundle_file import Bundle, read_bundle
 from trialboot.features.bundle.kept_verdicts import FOLDER, list_kept_verdicts
 from trialboot.verify import proof
 from trialboot.workers import verify
-from trialboot.writers import store
+from trialboot.writers.store import node_records, status_records, trial_records, verdict_records
 
 PROXY, APP = pod("proxy", in_host_network=True), pod("app", "")
 K3S = replace(
@@ -126,9 +126,9 @@ class SimulatedNode:
             wish = DesiredState(
                 cordoned=False, reason=reason, message="", condition="", boot="", at="", notices=()
             )
-            delivered = store.Delivered(desired=wish, cordoned=False, foreign=False)
-            store.save_delivered_state(self.host, delivered)
-            store.API_SERVER.save(self.host, api)
+            delivered = node_records.Delivered(desired=wish, cordoned=False, foreign=False)
+            node_records.save_delivered_state(self.host, delivered)
+            node_records.API_SERVER.save(self.host, api)
 
     def verify(self, shows: Moment | Callable[[float], Moment] = WELL) -> Verdict:
         """Run the verify worker once, and pass its verdict to the state machine."""
@@ -147,11 +147,11 @@ class SimulatedNode:
 
         write(self.host.root, "/proc/uptime", f"{self.clock.seconds:.2f} 1.00\n")
         write(self.host.root, "/proc/sys/kernel/random/boot_id", self.trial.boot)
-        store.save_decision(self.host, Decision(trial=self.trial))
-        store.OBSERVED.save(self.host, self.observed)
+        trial_records.save_decision(self.host, Decision(trial=self.trial))
+        status_records.OBSERVED.save(self.host, self.observed)
         with _without_real_links(), mock.patch("os.fsync"):
             verify.work(self.host, look)
-        judgement = store.JUDGEMENT.load(self.host)
+        judgement = verdict_records.JUDGEMENT.load(self.host)
         assert isinstance(judgement, Judgement)
         self.observed = observe_verdict(self.observed, self.trial, judgement, self.policy)
         self.trial = step(self.trial, judgement, self.policy).trial

@@ -14,7 +14,7 @@ from tests.unit.core.verify.nodes import FLANNEL
 from tests.unit.core.verify.stories import promise
 from tests.unit.workers.debian_host import BOOT, debian
 from trialboot.config import Config, NodeConfig, ProveConfig
-from trialboot.core import facts
+from trialboot.core import facts, places
 from trialboot.core.trial.execution.reboot_cordon import AHEAD
 from trialboot.core.trial.node import DesiredState
 from trialboot.core.trial.state import Decision, Trial
@@ -23,11 +23,12 @@ from trialboot.core.verify.sample.facts import Observation
 from trialboot.core.verify.verdict import Verdict
 from trialboot.core.words import Control, Outcome, Phase
 from trialboot.features.load_test.verdict import verify_with_load_test
+from trialboot.host import records
 from trialboot.host.door import Host
 from trialboot.nextboot.contract import why_trial_must_wait_for_contract
 from trialboot.verify import cluster_poll, cluster_request, contract_store, work_store
-from trialboot.writers import store
 from trialboot.writers.contracts import CONTRACTS
+from trialboot.writers.store import node_records, trial_records
 
 NODE = replace(FLANNEL, gateways=())
 SEEN = Observation(network=replace(NODE.network, routes=()), cni=NODE.cni, modules=())
@@ -54,7 +55,7 @@ def server(keys: pki.PKI) -> Iterator[ApiServer]:
 def host(tmp_path: Path, keys: pki.PKI, server: ApiServer) -> Host:
     made = debian(tmp_path).host
     kubelet.install(tmp_path, keys, server.url)
-    store.save(made, CONTRACTS, (promise(replace(NODE, routes=())),))
+    records.save(made, CONTRACTS, (promise(replace(NODE, routes=())),))
     return made
 
 
@@ -65,14 +66,16 @@ def verify(host: Host, config: Config = CONFIG) -> Verdict:
 
 
 def reboot_into(host: Host, server: ApiServer, trial: Trial, last_delivery: str) -> None:
-    store.save_decision(host, Decision(trial=trial))
+    trial_records.save_decision(host, Decision(trial=trial))
     desired = DesiredState(
         cordoned=True, reason=last_delivery, message="", condition="", boot="before", at=""
     )
-    store.save_delivered_state(
-        host, store.Delivered(desired=desired, cordoned=True, foreign=False)
+    node_records.save_delivered_state(
+        host, node_records.Delivered(desired=desired, cordoned=True, foreign=False)
     )
-    store.save(host, store.API_SERVER, facts.ApiServer(address=server.url, answered=False))
+    records.save(
+        host, node_records.API_SERVER, facts.ApiServer(address=server.url, answered=False)
+    )
 
 
 def test_sound_verdict_adds_node_readiness_to_contract_that_lacks_it(host: Host) -> None:
@@ -179,7 +182,7 @@ def test_refusal_holds_no_trial_that_needs_no_pods(host: Host, server: ApiServer
 @pytest.mark.parametrize("on_trial", [True, False])
 def test_only_a_trial_leaves_workloads_to_the_soak(host: Host, on_trial: bool) -> None:
     names = ("daemonset ns/logs",)
-    store.save(host, f"{store.STATE}/work.json", work_store.KnownWork(left_to_soak=names))
+    records.save(host, f"{places.STATE}/work.json", work_store.KnownWork(left_to_soak=names))
     poller = cluster_poll.ClusterPoller(host, is_enabled=True, on_trial=on_trial)
     view = poller.poll_if_due(is_cluster_node=True, last=())
     assert view.left_to_soak == (names if on_trial else ())

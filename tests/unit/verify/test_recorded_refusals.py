@@ -17,9 +17,9 @@ from trialboot.core.verify.sample.facts import Observation, empty_if_unknown
 from trialboot.core.verify.verdict import Verdict
 from trialboot.core.words import Outcome
 from trialboot.features.load_test.verdict import verify_with_load_test
+from trialboot.host import records
 from trialboot.host.door import Host
 from trialboot.readers.cni.agents import read_agents
-from trialboot.writers import store
 from trialboot.writers.contracts import CONTRACTS
 
 LOG = json.loads((FOLDER / "cilium-1.17-refused-log.json").read_text(encoding="utf-8"))
@@ -54,7 +54,7 @@ class Replay:
         """Return the verdict on a network that is `starting` until the first refusal."""
         # Only a silent gateway would be asked, through this machine's own links.
         assert all(gateway.answers for gateway in empty_if_unknown(healthy.network.gateways))
-        store.save(self._host, CONTRACTS, (promise(healthy),))
+        records.save(self._host, CONTRACTS, (promise(healthy),))
 
         def look(host: Host) -> Observation:
             node = starting if self.uptime < FIRST_REFUSAL else refused

@@ -16,10 +16,10 @@ from trialboot.core.verify.network.pings import Group, Ping
 from trialboot.core.verify.sample.cluster_view import Backend, ClusterView, NodePod, Service
 from trialboot.core.verify.verdict import Check, CheckAnswer, Verdict
 from trialboot.core.words import Outcome
+from trialboot.host import records
 from trialboot.host.door import Host
 from trialboot.verify import proof as proving
 from trialboot.verify.slow_checks import SlowChecks
-from trialboot.writers import store
 
 ASKED = Config(prove=ProveConfig(enabled=True))
 POD = Ping(group=Group.PODS, family="IPv4", names=("coredns",), answered=True)
@@ -49,7 +49,7 @@ def host_that_proves(root: Path, *proofs: Proof) -> Host:
 
     def call(_name: str, _path: str, _interface: str, member: str, *words: Any) -> Any:
         if member == "StartUnit":
-            store.save(host, proving.RECORD, next(results))
+            records.save(host, proving.RECORD, next(results))
         return {"Job": (0, "/"), "Result": "success"}.get(words[-1], "/unit")
 
     return replace(host, call=call)
@@ -176,10 +176,10 @@ def test_proof_is_rerun_when_dns_pods_become_ready(tmp_path: Path) -> None:
     for _ in range(2):
         _, check = slow_checks.run_if_due((), NO_DNS_POD)
         assert (check.answer, check.untried) == (CheckAnswer.PASS, (untried,))
-    assert store.load(host, proving.ORDER, PingOrder) == PingOrder(api=API_SERVICE)
+    assert records.load(host, proving.ORDER, PingOrder) == PingOrder(api=API_SERVICE)
     _, check = slow_checks.run_if_due((), CLUSTER)
     assert (check.answer, check.broken) == (CheckAnswer.FAIL, (DNS_SUBJECT,))
-    assert store.load(host, proving.ORDER, PingOrder) == PingOrder(
+    assert records.load(host, proving.ORDER, PingOrder) == PingOrder(
         api=API_SERVICE, dns=DNS_SERVICE
     )
 
@@ -220,4 +220,4 @@ def test_earlier_proof_failure_is_dropped_if_now_ignored_or_obsolete(
     _, check = SlowChecks(host, Config(), before).run_if_due((), NO_DNS_POD)
     assert (check.answer, check.untried) == (CheckAnswer.PASS, ())
     asked = PingOrder(api=API_SERVICE, ignore=("reach: cluster DNS*",))
-    assert store.load(host, proving.ORDER, PingOrder) == asked
+    assert records.load(host, proving.ORDER, PingOrder) == asked

@@ -9,17 +9,17 @@ import pytest
 
 from trialboot.core.errors import ConfigError, HostError
 from trialboot.core.facts import Unknown
+from trialboot.host import records
 from trialboot.host.door import Host
 from trialboot.host.records import Record
 from trialboot.verify.sub_workers import run_sub_worker
-from trialboot.writers import store
 from trialboot.writers.worker_trouble import Trouble, worker_trouble_record
 
 RECORD = Record("/run/trialboot/numbers.json", tuple[int, ...])
 
 
 def leave(host: Host) -> None:
-    store.save(host, RECORD, (1, 2))
+    records.save(host, RECORD, (1, 2))
 
 
 def leave_nothing(_host: Host) -> None:
@@ -71,7 +71,7 @@ def test_stale_record_from_earlier_run_is_ignored(tmp_path: Path) -> None:
 
 def leave_trouble(host: Host) -> None:
     trouble = Trouble(kind="HostError", why="pods: no rights")
-    store.save(host, worker_trouble_record("numbers"), trouble)
+    records.save(host, worker_trouble_record("numbers"), trouble)
 
 
 def test_error_stored_by_sub_worker_is_returned_as_reason(tmp_path: Path) -> None:

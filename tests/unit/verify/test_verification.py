@@ -25,7 +25,7 @@ from trialboot.core.verify.sample.facts import Agent, Cni, Network, Observation,
 from trialboot.core.verify.unlearned import Unlearned
 from trialboot.core.verify.verdict import Check, CheckAnswer, Verdict
 from trialboot.core.words import Outcome, Phase
-from trialboot.host import record_repair
+from trialboot.host import record_repair, records
 from trialboot.host.door import Host
 from trialboot.verify import contract_store as learning
 from trialboot.verify import verification
@@ -36,7 +36,7 @@ from trialboot.verify.readings import (
     verdict_time_limits_from_config,
 )
 from trialboot.verify.slow_checks import SlowChecks
-from trialboot.writers import store
+from trialboot.writers.store import node_records, trial_records, verdict_records
 
 AT: Final = "2026-01-01T00:00:00Z"
 CONTRACTS: Final = "var/lib/trialboot/contracts.json"
@@ -289,8 +289,8 @@ def test_enough_samples_are_remembered_to_span_the_settling_time(
 def test_no_contract_is_learned_while_node_is_not_ready(
     host: Host, *, ready: bool | None, learns: bool
 ) -> None:
-    told = store.Delivered(desired=WISH, cordoned=False, foreign=False, ready=ready)
-    store.save_delivered_state(host, told)
+    told = node_records.Delivered(desired=WISH, cordoned=False, foreign=False, ready=ready)
+    node_records.save_delivered_state(host, told)
     learned = learning.learn_and_store_contract(host, judgement(), SEEN)
     assert isinstance(learned, Contract) is learns
     if not learns:
@@ -311,7 +311,7 @@ def test_no_contract_is_learned_if_node_readiness_record_is_corrupt(
 def test_trial_includes_cluster_check_if_record_of_last_api_update_is_corrupt(
     tmp_path: Path, host: Host
 ) -> None:
-    store.save_decision(host, Decision(trial=flat_trial(phase=Phase.TRIAL)))
+    trial_records.save_decision(host, Decision(trial=flat_trial(phase=Phase.TRIAL)))
     assert not verification.read_verification_baseline(host, Config()).asks_cluster
     (tmp_path / "var/lib/trialboot/delivered.json").write_text("{")
     assert verification.read_verification_baseline(host, Config()).asks_cluster
@@ -333,16 +333,16 @@ def test_reason_for_missing_contract_is_stored_until_contract_is_learned(host: H
     seen = observation(cni=Cni(configuration=None, agents=(agent,)))
     why = "cilium-agent has run for less than 5 minutes"
     learning.store_why_no_contract_was_learned(host, Unknown(why), seen)
-    kept = store.load(host, store.UNLEARNED, Unlearned)
+    kept = records.load(host, verdict_records.UNLEARNED, Unlearned)
     assert isinstance(kept, Unlearned)
     assert (kept.why, kept.seconds) == (why, 240.0)
     learning.store_why_no_contract_was_learned(host, contract(), seen)
-    assert store.load(host, store.UNLEARNED, Unlearned) is None
+    assert records.load(host, verdict_records.UNLEARNED, Unlearned) is None
 
 
 def test_missing_contract_reason_is_not_stored_without_pod_network(host: Host) -> None:
     learning.store_why_no_contract_was_learned(host, Unknown("modules: EPERM"), SEEN)
-    assert store.load(host, store.UNLEARNED, Unlearned) is None
+    assert records.load(host, verdict_records.UNLEARNED, Unlearned) is None
 
 
 @pytest.mark.parametrize(("phase", "judged"), [(Phase.TRIAL, False), (Phase.CONDEMNED, True)])

@@ -22,8 +22,8 @@ from trialboot.features.fleet.rules.soak import SoakObservation
 from trialboot.features.fleet.soak import judge_soak
 from trialboot.host.door import Host
 from trialboot.verify.work_store import KnownWork, load_known_work, remember_work
-from trialboot.writers import store
 from trialboot.writers.contracts import CONTRACTS
+from trialboot.writers.store import trial_records
 
 
 @pytest.fixture
@@ -33,7 +33,7 @@ def host(tmp_path: Path) -> Host:
 
 def verify(host: Host, kernel: str, seen: ClusterView, **changes: object) -> None:
     trial = flat_trial(boot="b", running=choice(kernel), known_good=choice("old").boot_set)
-    store.save_decision(host, Decision(trial=flat_replace(trial, **changes)))
+    trial_records.save_decision(host, Decision(trial=flat_replace(trial, **changes)))
     verdict = Verdict(outcome=Outcome.SOUND, reasons=())
     remember_work(host, Judgement(boot="b", at=at(50), verdict=verdict), seen)
 

@@ -16,7 +16,7 @@ from trialboot.host.door import Host
 from trialboot.loaders.grub import Grub
 from trialboot.nextboot import drill as order
 from trialboot.workers import pin
-from trialboot.writers import store
+from trialboot.writers.store import trial_records
 
 AT = "2026-01-01T00:00:00Z"
 GROUPS = ("init.scope", "kubepods.slice", "system.slice", "user.slice")
@@ -56,11 +56,11 @@ def make(root: Path, failure: Failure) -> Drilled:
         drill=Drill(failure=failure, at=AT, boot=BootId("before"), entry=once),
     )
     todo = (Keep(good, once), PinKnownGood(good), BootOnce(once))
-    store.save_decision(node.host, Decision(trial=trial, todo=todo))
+    trial_records.save_decision(node.host, Decision(trial=trial, todo=todo))
     pin.work(node.host)
     assert Grub(node.host).state().once == OLD
     Grub(node.host).clear_one_shot()  # as GRUB does
-    store.save_decision(node.host, Decision(trial=trial))
+    trial_records.save_decision(node.host, Decision(trial=trial))
     order.save_drill_order(node.host, trial)
     for path, text in {
         "/etc/trialboot/trialboot.toml": 'mode = "armed"\n',

@@ -15,11 +15,12 @@ from trialboot.core.trial.actions import Action, BootOnce, Keep, PinKnownGood
 from trialboot.core.trial.state import Decision, Trial
 from trialboot.core.trial.values import Choice
 from trialboot.core.words import Answer, Phase
+from trialboot.host import records
 from trialboot.host.door import Host
 from trialboot.loaders.grub import Grub
 from trialboot.nextboot.detail import HashingContext, read_boot_set
 from trialboot.workers import pin
-from trialboot.writers import store
+from trialboot.writers.store import fleet_records, trial_records
 
 REBOOT = "  412 reboot.target start waiting\n"
 RELEASES = ("6.1.0-56-amd64", "6.12.117-amd64")
@@ -64,7 +65,7 @@ class ArmedNode:
 
     def arm(self, *, seen: bool) -> Trial:
         """Arm the newer kernel as daemon and pin worker do, on a node with a fleet or without."""
-        store.save(self.host, store.MEMBERSHIP, Membership(seen=seen))
+        records.save(self.host, fleet_records.MEMBERSHIP, Membership(seen=seen))
         good, candidate = self.boot_set(OLD), self.candidate
         todo: tuple[Action, ...] = (
             Keep(good, EntryId(OLD)),
@@ -80,20 +81,20 @@ class ArmedNode:
             boot=self.host.boot_id(),
             running=Choice(entry=KNOWN_GOOD, boot_set=good),
         )
-        store.save_decision(self.host, Decision(trial=trial, todo=todo))
+        trial_records.save_decision(self.host, Decision(trial=trial, todo=todo))
         pin.work(self.host)
-        store.save_decision(self.host, Decision(trial=trial))
+        trial_records.save_decision(self.host, Decision(trial=trial))
         return trial
 
     def waiting(self) -> object:
-        return store.load(self.host, store.WAITING, Waiting)
+        return records.load(self.host, fleet_records.WAITING, Waiting)
 
     def is_told(self, permission: Permission) -> None:
         """Leave an answer for this reboot."""
         fingerprint = self.candidate.boot_set.fingerprint
-        store.save(
+        records.save(
             self.host,
-            store.PERMISSION,
+            fleet_records.PERMISSION,
             Asked(at="t", permission=permission, fingerprint=fingerprint),
         )
 

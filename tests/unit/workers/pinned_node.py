@@ -15,9 +15,10 @@ from trialboot.core.trial import actions as act
 from trialboot.core.trial.state import Decision
 from trialboot.core.trial.values import Choice
 from trialboot.core.words import Phase
+from trialboot.host import records
 from trialboot.nextboot.detail import HashingContext, read_boot_set
 from trialboot.workers import pin, take_turn, uninstall
-from trialboot.writers import store
+from trialboot.writers.store import fleet_records, trial_records
 
 NEW = "the candidate"
 
@@ -72,7 +73,7 @@ class Node:
         tried = None if phase is Phase.STEADY else self.new
         trial = flat_trial(phase=phase, known_good=good, pinned=True, candidate=tried, boot="b")
         trial = replace(trial, running=Choice(entry=KNOWN_GOOD, boot_set=good))
-        store.save_decision(self.host, Decision(trial=trial, todo=tuple(todo)))
+        trial_records.save_decision(self.host, Decision(trial=trial, todo=tuple(todo)))
         if job == "lose a file":
             kept = self.root / "usr/lib/trialboot/kept" / good.fingerprint
             (kept / "firmware/nic/fw.bin").unlink()
@@ -81,8 +82,8 @@ class Node:
         if job in {"go", "wait"}:
             permission = GO if job == "go" else WAIT
             asked = Asked(at="t", permission=permission, fingerprint=new.fingerprint)
-            store.save(self.host, store.MEMBERSHIP, Membership(seen=True))
-            store.save(self.host, store.PERMISSION, asked)
+            records.save(self.host, fleet_records.MEMBERSHIP, Membership(seen=True))
+            records.save(self.host, fleet_records.PERMISSION, asked)
         return {"remove": uninstall, "go": take_turn, "wait": take_turn}.get(job, pin)
 
     def do(self, job):

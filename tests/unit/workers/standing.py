@@ -17,7 +17,7 @@ from trialboot.host.hashes import file_sha256, hash_tree
 from trialboot.loaders.grub import Grub
 from trialboot.loaders.menu_files import menu_path_to_host_path, read_menu
 from trialboot.workers import pin
-from trialboot.writers import store
+from trialboot.writers.store import trial_records
 
 
 def menu_of(host: Host) -> Menu:
@@ -56,9 +56,9 @@ def stand(root: Path) -> Node:
         candidate=Choice(entry=EntryId(SIMPLE), boot_set=new),
     )
     arm = (Keep(good, EntryId(OLD)), PinKnownGood(good), BootOnce(EntryId(SIMPLE)))
-    store.save_decision(node.host, Decision(trial=trial, todo=arm))
+    trial_records.save_decision(node.host, Decision(trial=trial, todo=arm))
     pin.work(node.host)
     Grub(node.host).clear_one_shot()
-    store.save_decision(node.host, Decision(trial=trial))
+    trial_records.save_decision(node.host, Decision(trial=trial))
     node.write("/etc/trialboot/trialboot.toml", 'mode = "armed"\n')
     return node

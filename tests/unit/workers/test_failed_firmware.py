@@ -14,6 +14,7 @@ from tests.unit.loaders.host_folder import Mkconfig, refuse_links
 from tests.unit.scenarios.node import GPU, ICE, LOADED, MICROCODE, NEW, OLD, Node, furnish
 from tests.unit.scenarios.whole_nodes import REQUIREMENTS
 from tests.unit.workers.fleet_host import GO
+from trialboot.core import places
 from trialboot.core.errors import VaultError
 from trialboot.core.formats.newc import build_archive
 from trialboot.core.gate.board import Asked, Membership
@@ -28,8 +29,8 @@ from trialboot.loaders.grub import Grub
 from trialboot.readers import initrd, platform
 from trialboot.report.next_screen import failed_firmware_rows
 from trialboot.workers import keeping, pin, take_turn
-from trialboot.writers import store
 from trialboot.writers.fleet_firmware import save_fleet_firmware_failures
+from trialboot.writers.store import fleet_records, trial_records
 from trialboot.writers.vault import layout, parts
 
 pytestmark = REQUIREMENTS
@@ -55,7 +56,7 @@ class Server(Node):
 
     @property
     def trial(self):
-        return store.read_trial(self.host)
+        return trial_records.read_trial(self.host)
 
     @property
     def next_entry(self):
@@ -63,7 +64,7 @@ class Server(Node):
 
     def tell(self, event):
         decision = step(self.trial, event, Policy(armed=True, probation_seconds=86400))
-        store.save_decision(self.host, decision)
+        trial_records.save_decision(self.host, decision)
         pin.work(self.host)
         self.remember(decision.trial)
 
@@ -137,7 +138,7 @@ def test_later_kernel_is_kept_without_the_bad_file_until_a_package_mends_it(burn
         burnt.host.path(burnt.kept_initrds()[1]).read_bytes()
     )
     assert burnt.host.read_text(f"/lib/firmware/{ICE}") == "bad"
-    assert not burnt.host.exists(f"{store.STATE}/unpacked")
+    assert not burnt.host.exists(f"{places.STATE}/unpacked")
     for _ in range(2):  # the trial, and a boot on probation
         burnt.restart(NEW)
         after = burnt.settle()
@@ -204,7 +205,7 @@ def test_link_gets_its_old_target_back(tmp_path, monkeypatch, can_link):
 
 
 def test_failure_on_another_node_counts_and_the_candidate_waits_for_permission(server):
-    store.MEMBERSHIP.save(server.host, Membership(seen=True))
+    fleet_records.MEMBERSHIP.save(server.host, Membership(seen=True))
     server.install_firmware({ICE: "bad"})
     failure = FirmwareFailure(parts=server.look().parts, is_proven=True, release="", node="b")
     save_fleet_firmware_failures(server.host, (failure,))
@@ -216,7 +217,7 @@ def test_failure_on_another_node_counts_and_the_candidate_waits_for_permission(s
     Grub(server.host).remove_candidate()
     server.settle()
     asked = Asked(at=AT, permission=GO, fingerprint=seen.wanted.boot_set.fingerprint)
-    store.PERMISSION.save(server.host, asked)
+    fleet_records.PERMISSION.save(server.host, asked)
     take_turn.work(server.host)
     assert server.next_entry.id == CANDIDATE
 

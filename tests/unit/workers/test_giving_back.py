@@ -20,7 +20,7 @@ from trialboot.loaders.grub import Grub
 from trialboot.loaders.grub_bls import GrubBls
 from trialboot.loaders.menu_files import read_menu
 from trialboot.workers import pin, uninstall
-from trialboot.writers import store
+from trialboot.writers.store import trial_records
 
 CFG = "boot/grub/grub.cfg"
 CUSTOM = "/boot/grub/custom.cfg"
@@ -52,7 +52,7 @@ def held_node(root: Path, path: str, text: str) -> Node:
     node.write(path, text)
     assert isinstance(read_menu(node.host), Unknown)
     trial = flat_trial(known_good=node.boot_set(), pinned=True)
-    store.save_decision(node.host, Decision(trial=trial, todo=(ForgetOnce(), Unpin())))
+    trial_records.save_decision(node.host, Decision(trial=trial, todo=(ForgetOnce(), Unpin())))
     return node
 
 
@@ -79,7 +79,7 @@ def test_uninstall_preserves_one_shot_not_set_by_trialboot(
     tmp_path: Path, path: str, text: str
 ) -> None:
     node = held_node(tmp_path, path, text)
-    store.save_decision(
+    trial_records.save_decision(
         node.host, Decision(trial=flat_trial(known_good=node.boot_set(), pinned=True))
     )
     block = tmp_path / "boot/grub/grubenv"

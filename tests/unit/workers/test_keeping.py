@@ -7,6 +7,7 @@ import pytest
 
 from tests.unit.boot_hosts import controlled_systemd_boot, image_parts
 from tests.unit.loaders.host_folder import OLD
+from trialboot.core import places
 from trialboot.core.boot_set import BootSet
 from trialboot.core.errors import VaultError
 from trialboot.core.facts import EntryId
@@ -16,7 +17,6 @@ from trialboot.host.hashes import file_sha256, hash_tree
 from trialboot.loaders.grub import Grub
 from trialboot.loaders.systemd_boot import SystemdBoot
 from trialboot.workers.keeping import repair_kept_boot_set, store_menu_entry_files_in_vault
-from trialboot.writers import store
 from trialboot.writers.vault import boot_sets, parts
 
 
@@ -36,7 +36,7 @@ def test_uki_is_stored_in_vault_despite_leftover_unpacked_files(tmp_path):
     made = controlled_systemd_boot(tmp_path)
     image = image_parts(linux=b"kernel", initrd=b"initrd", cmdline=b"ro\0", osrel=b"ID=debian\n")
     made.write("/boot/efi/EFI/Linux/a.efi", image)
-    made.write(f"{store.STATE}/unpacked/half", "left over")
+    made.write(f"{places.STATE}/unpacked/half", "left over")
     boot_set = BootSet(
         release="7.0",
         kernel=hashlib.sha256(b"kernel").hexdigest(),

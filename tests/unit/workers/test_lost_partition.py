@@ -18,6 +18,7 @@ from trialboot.core.loaders.efi import encode_boot_number
 from trialboot.core.trial.outlook import Outlook
 from trialboot.core.trial.state import Decision
 from trialboot.core.words import Phase
+from trialboot.host import records
 from trialboot.loaders.one_shots.efi_variable import set_systemd_boot_variable
 from trialboot.nextboot.boot_marks import MARKS, read_predicted_boot_entry
 from trialboot.nextboot.way_back import (
@@ -25,7 +26,7 @@ from trialboot.nextboot.way_back import (
     list_boot_partition_mount_points,
 )
 from trialboot.workers import snapshot, standstill, take_turn
-from trialboot.writers import store
+from trialboot.writers.store import boot_records, trial_records
 from trialboot.writers.vault import parts
 
 MOUNTS = "/proc/self/mountinfo"
@@ -78,14 +79,14 @@ def restart(node, boot):
 
 def test_running_candidate_is_identified_without_boot_partition(node):
     snapshot.work(node.host)
-    outlook = store.load(node.host, store.OUTLOOK, Outlook)
+    outlook = records.load(node.host, boot_records.OUTLOOK, Outlook)
     assert outlook.running == node.new
     assert outlook.damage == (), "what cannot be seen may be whole"
     write(node.root, "proc/cmdline", "BOOT_IMAGE=/vmlinuz ro nomodeset\n")
     (node.root / "var/lib/trialboot/ran.json").unlink()
     (node.root / "run/trialboot/ran.json").unlink()
     snapshot.work(node.host)
-    assert isinstance(store.load(node.host, store.OUTLOOK, Outlook).running, Unknown)
+    assert isinstance(records.load(node.host, boot_records.OUTLOOK, Outlook).running, Unknown)
 
 
 def test_rollback_without_boot_partition_trusts_default_seen_at_last_shutdown(node, capsys):
@@ -96,8 +97,8 @@ def test_rollback_without_boot_partition_trusts_default_seen_at_last_shutdown(no
 
 def test_stalled_candidate_without_boot_partition_is_rebooted_only_once(node, capsys):
     systemd = Systemd(node.host.run)
-    trial = store.read_trial(node.host)
-    store.save_decision(node.host, Decision(trial=flat_replace(trial, phase=Phase.ARMED)))
+    trial = trial_records.read_trial(node.host)
+    trial_records.save_decision(node.host, Decision(trial=flat_replace(trial, phase=Phase.ARMED)))
     standstill.work(replace(node.host, run=systemd))
     assert systemd.done == [REBOOT]
     restart(node, "d")

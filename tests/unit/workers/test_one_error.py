@@ -11,7 +11,7 @@ from tests.unit.loaders.host_folder import failing_once
 from tests.unit.workers.pinned_node import NEW, Node
 from trialboot.core.errors import TrialbootError
 from trialboot.core.loaders.menu import KNOWN_GOOD
-from trialboot.writers import store
+from trialboot.writers.store import fleet_records
 from trialboot.writers.vault import boot_sets
 
 KEPT = [
@@ -79,7 +79,7 @@ def faults(node, job, what, start, end):
     (failed, said), boots = what, node.boots()
     if boots not in {start, end, KNOWN_GOOD}:
         yield f"boots {boots}"
-    if boots != end and not said and not node.host.exists(store.WAITING):
+    if boots != end and not said and not node.host.exists(fleet_records.WAITING):
         yield f"boots {boots}, and says nothing"
     # Where the kernel does not show a device, that counts as one that has left.
     is_told = "/sys/devices/" in failed or re.search(TOLD, said)

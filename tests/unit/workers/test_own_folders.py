@@ -18,7 +18,7 @@ from trialboot.core.trial.actions import BootOnce, ForgetOnce, Keep, PinKnownGoo
 from trialboot.core.trial.state import Decision, Trial
 from trialboot.host.door import Host
 from trialboot.workers import pin
-from trialboot.writers import store
+from trialboot.writers.store import trial_records
 
 
 def with_block(node: Node) -> Host:
@@ -76,13 +76,13 @@ def arm(host: Host) -> None:
     older, own = older_and_own(host)
     good = older.boot_set
     todo = (Keep(good, older.entry), PinKnownGood(good), BootOnce(own))
-    store.save_decision(host, Decision(trial=flat_trial(known_good=good), todo=todo))
+    trial_records.save_decision(host, Decision(trial=flat_trial(known_good=good), todo=todo))
     pin.work(host)
 
 
 def disarm(host: Host) -> None:
     """Give the loader back; the record names no boot set any more, so none stays kept."""
-    store.save_decision(host, Decision(trial=Trial(), todo=(ForgetOnce(), Unpin())))
+    trial_records.save_decision(host, Decision(trial=Trial(), todo=(ForgetOnce(), Unpin())))
     pin.work(host)
 
 

@@ -58,6 +58,7 @@ from trialboot.core.trial.node import DesiredState
 from trialboot.core.trial.state import Decision, Trial
 from trialboot.core.trial.values import Choice, Condemned, Drill, Failure
 from trialboot.core.words import Level, Phase
+from trialboot.host import records
 from trialboot.host.hashes import MODULE_ENDINGS, file_sha256, hash_tree
 from trialboot.loaders.grub import Grub
 from trialboot.loaders.interface import Loader
@@ -65,7 +66,8 @@ from trialboot.loaders.menu_files import menu_path_to_host_path
 from trialboot.loaders.one_shots.environment_block import EnvironmentBlock
 from trialboot.loaders.systemd_boot import SystemdBoot
 from trialboot.workers import pin, uninstall
-from trialboot.writers import hash_cache, store
+from trialboot.writers import hash_cache
+from trialboot.writers.store import boot_records, trial_records
 from trialboot.writers.vault import boot_sets, layout, own_files, parts
 
 
@@ -589,7 +591,7 @@ def test_unwritable_apt_config_does_not_block_pin_or_unpin(
 
 def decide(node: Node, *todo: Action) -> None:
     trial = flat_trial(known_good=node.boot_set())
-    store.save_decision(node.host, Decision(trial=trial, todo=todo))
+    trial_records.save_decision(node.host, Decision(trial=trial, todo=todo))
 
 
 def work(node: Node, *todo: Action) -> None:
@@ -617,7 +619,7 @@ def test_arguments_inherited_from_known_good_are_removed_from_candidate_entry(
     clean = entry.read_text()
     entry.write_text(clean.replace(" ro ", " ro trialboot.boot=c386 "))
     trial = flat_trial(phase=Phase.ARMED)
-    store.save_decision(host.host, Decision(trial=trial, todo=(BootOnce(EntryId(name)),)))
+    trial_records.save_decision(host.host, Decision(trial=trial, todo=(BootOnce(EntryId(name)),)))
     pin.work(host.host)
     assert entry.read_text() == clean
     assert f"{name}: removed arguments inherited from the known-good" in capsys.readouterr().err
@@ -645,7 +647,7 @@ def test_initrd_of_known_good_is_the_one_copied_if_there_is_room_for_only_one(
 
     monkeypatch.setattr(os, "statvfs", room_for_one)
     trial = flat_trial(known_good=second, previous=first)
-    store.save_decision(node.host, Decision(trial=trial, todo=(ForgetOnce(),)))
+    trial_records.save_decision(node.host, Decision(trial=trial, todo=(ForgetOnce(),)))
     pin.work(node.host)
     assert own_files.find_hard_linked_initrds(node.host, second.fingerprint) == ()
     assert len(own_files.find_hard_linked_initrds(node.host, first.fingerprint)) == 1
@@ -678,7 +680,7 @@ def lose_kernel(node: Node, good: BootSet) -> None:
 def repair(node: Node, trial: Trial) -> str:
     """Run the worker on a decision to repair; give its trouble."""
     assert trial.known_good is not None
-    store.save_decision(node.host, Decision(trial=trial, todo=(Repair(trial.known_good),)))
+    trial_records.save_decision(node.host, Decision(trial=trial, todo=(Repair(trial.known_good),)))
     with pytest.raises(VaultError) as trouble:
         pin.work(node.host)
     return str(trouble.value)
@@ -725,7 +727,7 @@ def test_bls_and_systemd_boot_restore_host_default_if_known_good_is_lost(
     host = make(tmp_path).host
     older, own = older_and_own(host)
     good, todo = older.boot_set, (Keep(older.boot_set, older.entry), PinKnownGood(older.boot_set))
-    store.save_decision(host, Decision(trial=flat_trial(known_good=good), todo=todo))
+    trial_records.save_decision(host, Decision(trial=flat_trial(known_good=good), todo=todo))
     # Not the kernel: an entry that lacks it is not even in the menu of systemd-boot.
     (entry,) = (each for each in menu_of(host).entries if each.id == older.entry)
     initrd = menu_path_to_host_path(host, entry.initrds[0])
@@ -733,7 +735,9 @@ def test_bls_and_systemd_boot_restore_host_default_if_known_good_is_lost(
     pin.work(host)
     host.path(initrd).unlink()
     host.path(parts.boot_files(host, good.fingerprint).initrds[0]).unlink()
-    store.save_decision(host, Decision(trial=flat_trial(known_good=good), todo=(Repair(good),)))
+    trial_records.save_decision(
+        host, Decision(trial=flat_trial(known_good=good), todo=(Repair(good),))
+    )
     with pytest.raises(VaultError, match=f"the host's own again, with «{own}»"):
         pin.work(host)
     found = resolve_next_boot_entry(menu_of(host))
@@ -811,11 +815,11 @@ def test_foreign_one_shot_set_after_snapshot_is_not_overwritten(
 ) -> None:
     """A one-shot that the snapshot has seen was decided on."""
     once = Choice(entry=EntryId(OLD), boot_set=node.boot_set()) if seen else None
-    store.save(node.host, store.OUTLOOK, replace(OUTLOOK, once=once))
+    records.save(node.host, boot_records.OUTLOOK, replace(OUTLOOK, once=once))
     wanted = Choice(entry=EntryId(SIMPLE), boot_set=node.boot_set(NEW))
     trial = flat_trial(phase=Phase.ARMED, known_good=pinned(node), candidate=wanted)
     EnvironmentBlock(node.host).set(EntryId(OLD))
-    store.save_decision(node.host, Decision(trial=trial, todo=(BootOnce(wanted.entry),)))
+    trial_records.save_decision(node.host, Decision(trial=trial, todo=(BootOnce(wanted.entry),)))
     for _ in range(2):
         pin.work(node.host)
         assert reached(node) == (SIMPLE if seen else OLD)
@@ -863,7 +867,7 @@ def test_record_of_waiting_candidate_is_deleted_when_trial_is_cancelled_or_ends(
     secure = (
         [SecureRollback(trial.known_good)] if phase is Phase.CONDEMNED and trial.known_good else []
     )
-    store.save_decision(node.host, Decision(trial=trial, todo=(*todo, *secure)))
+    trial_records.save_decision(node.host, Decision(trial=trial, todo=(*todo, *secure)))
     pin.work(node.host)
     assert node.waiting() is None
 
@@ -874,7 +878,9 @@ def test_undeletable_record_of_waiting_candidate_does_not_block_rollback(
     node = armed_node(tmp_path)
     trial = flat_replace(node.arm(seen=True), phase=Phase.CONDEMNED)
     assert trial.known_good is not None
-    store.save_decision(node.host, Decision(trial=trial, todo=(SecureRollback(trial.known_good),)))
+    trial_records.save_decision(
+        node.host, Decision(trial=trial, todo=(SecureRollback(trial.known_good),))
+    )
     with refused_below(tmp_path / "var", 30):
         pin.work(node.host)
     assert "waiting.json cannot be deleted: Read-only file system" in capsys.readouterr().err
@@ -885,7 +891,7 @@ def test_undeletable_record_of_waiting_candidate_does_not_block_rollback(
 def test_unlistable_vault_does_not_block_clearing_one_shot(node: Node, folder: str) -> None:
     trial = flat_trial(known_good=pinned(node), pinned=True)
     Grub(node.host).boot_once(EntryId(SIMPLE))
-    store.save_decision(node.host, Decision(trial=trial, todo=(ForgetOnce(),)))
+    trial_records.save_decision(node.host, Decision(trial=trial, todo=(ForgetOnce(),)))
     with failing_once(node.root, set(), at=folder) as failure:
         pin.work(node.host)
     assert failure.what == f"os.scandir {folder}"
@@ -921,7 +927,7 @@ def test_worker_deletes_unreferenced_boot_sets_from_vault(node: Node) -> None:
         previous=old.boot_set,
         candidate=Choice(entry=EntryId(SIMPLE), boot_set=candidate),
     )
-    store.save_decision(node.host, Decision(trial=trial, todo=(ForgetOnce(),)))
+    trial_records.save_decision(node.host, Decision(trial=trial, todo=(ForgetOnce(),)))
     pin.work(node.host)
     needed = {boot_set.fingerprint for boot_set in (good, old.boot_set, candidate)}
     assert set(boot_sets.list_kept_fingerprints(node.host)) == needed
@@ -930,9 +936,9 @@ def test_worker_deletes_unreferenced_boot_sets_from_vault(node: Node) -> None:
 def test_worker_does_not_modify_decision_record(node: Node) -> None:
     wanted = keep(node)
     decide(node, wanted)
-    before = store.load_or_recover_decision(node.host)
+    before = trial_records.load_or_recover_decision(node.host)
     pin.work(node.host)
-    assert store.load_or_recover_decision(node.host) == before
+    assert trial_records.load_or_recover_decision(node.host) == before
 
 
 @pytest.mark.parametrize(
@@ -1022,11 +1028,11 @@ def test_reinstall_pins_the_earlier_known_good_again(node: Node) -> None:
     node.write(f"/{TREE}/modules.dep", "")
     trial = flat_trial(phase=Phase.RECOVERED, known_good=wanted.boot_set, pinned=True)
     rest = UpdateNode(WISH)
-    store.save_decision(node.host, Decision(trial=trial, todo=(rest,)))
+    trial_records.save_decision(node.host, Decision(trial=trial, todo=(rest,)))
     for _ in range(2):
         uninstall.work(node.host)
         assert reached(node) == SIMPLE
-    assert store.read_decision(node.host) == Decision(
+    assert trial_records.read_decision(node.host) == Decision(
         trial=trial, todo=(Repair(wanted.boot_set), rest)
     )
     pin.work(node.host)  # as the daemon starts it before its first snapshot
@@ -1035,9 +1041,9 @@ def test_reinstall_pins_the_earlier_known_good_again(node: Node) -> None:
 
 def test_uninstall_leaves_decision_record_unchanged_if_nothing_is_pinned(node: Node) -> None:
     record = Decision(trial=flat_trial(known_good=keep(node).boot_set))
-    store.save_decision(node.host, record)
+    trial_records.save_decision(node.host, record)
     uninstall.work(node.host)
-    assert store.read_decision(node.host) == record
+    assert trial_records.read_decision(node.host) == record
 
 
 def test_uninstall_preserves_one_shot_not_set_by_trialboot(node: Node) -> None:

@@ -13,6 +13,7 @@ from tests.unit.loaders.host_folder import OLD, SIMPLE, reached, refused_below
 from tests.unit.workers.fleet_host import armed_node
 from tests.unit.workers.lost_partition import lose_boot_partition
 from tests.unit.workers.standing import older_and_own
+from trialboot.core import places
 from trialboot.core.errors import HostError, LoaderError, NotGivenBackError, VaultError
 from trialboot.core.facts import EntryId
 from trialboot.core.loaders.menu import KNOWN_GOOD
@@ -29,12 +30,12 @@ from trialboot.core.trial.state import Decision, Trial
 from trialboot.loaders.grub import Grub
 from trialboot.nextboot.boot_marks import MARKS, list_marked_boot_ids
 from trialboot.workers import pin
-from trialboot.writers import store
+from trialboot.writers.store import boot_records, trial_records
 from trialboot.writers.vault import parts
 
 
 def run(host, trial, *todo):
-    store.save_decision(host, Decision(trial=trial, todo=todo))
+    trial_records.save_decision(host, Decision(trial=trial, todo=todo))
     pin.work(host)
 
 
@@ -112,7 +113,7 @@ def test_setting_one_shot_deletes_marks_of_earlier_boots(armed, foreign):
     node, trial = armed
     write(node.node.root, f"{MARKS}/earlier.mark", "end\n")
     if foreign:
-        store.OUTLOOK.save(node.host, replace(OUTLOOK, once=None))
+        boot_records.OUTLOOK.save(node.host, replace(OUTLOOK, once=None))
         Grub(node.host).boot_once(EntryId(OLD))
     run(node.host, trial, BootOnce(EntryId(SIMPLE)))
     assert (list_marked_boot_ids(node.host), node.boots()) == (set(), OLD if foreign else SIMPLE)
@@ -142,7 +143,7 @@ def test_temp_files_of_interrupted_run_are_deleted(armed):
 
 def test_unchanged_hash_cache_is_not_written_again(armed):
     node, trial = armed
-    cache = node.host.path(f"{store.STATE}/content-cache.json")
+    cache = node.host.path(f"{places.STATE}/content-cache.json")
     cache.unlink()
     run(node.host, trial, ForgetOnce())
     assert not cache.exists()

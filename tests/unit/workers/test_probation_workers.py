@@ -14,7 +14,7 @@ from trialboot.core.trial.state import Decision
 from trialboot.core.trial.values import Probation
 from trialboot.loaders.menu_files import read_menu
 from trialboot.workers import take_turn, uninstall
-from trialboot.writers import store
+from trialboot.writers.store import trial_records
 
 
 @pytest.fixture
@@ -29,7 +29,7 @@ def node(tmp_path: Path) -> Any:
         pinned=True,
         probation=Probation(blessed=new, since=NEVER, guard=new.entry),
     )
-    store.save_decision(made.host, Decision(trial=trial))
+    trial_records.save_decision(made.host, Decision(trial=trial))
     return made
 
 

@@ -5,11 +5,12 @@ import pytest
 from tests.fakes.folder import folder_host, write
 from tests.unit.core.trial.flat import flat_trial
 from tests.unit.loaders.host_folder import pinned
+from trialboot.core import places
 from trialboot.core.errors import LoaderError
 from trialboot.core.trial.state import Decision
 from trialboot.loaders.menu_files import read_menu
 from trialboot.workers.release_host import restore_host_configuration
-from trialboot.writers import store
+from trialboot.writers.store import trial_records
 
 EXTLINUX = "default linux\nlabel linux\n  kernel /vmlinuz\n  append root=/dev/sda2\n"
 
@@ -22,7 +23,9 @@ def test_uninstall_on_never_pinned_host_succeeds_without_boot_loader(tmp_path):
 @pytest.mark.parametrize("evidence", ["the record", "our menu script"])
 def test_uninstall_on_pinned_host_fails_if_boot_loader_is_missing(node, evidence):
     if evidence == "the record":
-        store.save_decision(node.host, Decision(trial=flat_trial(known_good=node.boot_set())))
+        trial_records.save_decision(
+            node.host, Decision(trial=flat_trial(known_good=node.boot_set()))
+        )
     else:
         pinned(node)
     (node.root / "boot/grub/grub.cfg").unlink()
@@ -34,7 +37,7 @@ def test_uninstall_leaves_unsupported_extlinux_menu_unchanged(tmp_path):
     """Even a record that cannot be read is no evidence that this loader was written."""
     host = folder_host(tmp_path)
     menu = write(tmp_path, "/boot/extlinux/extlinux.conf", EXTLINUX)
-    write(tmp_path, f"{store.STATE}/decision.json", "{")
+    write(tmp_path, f"{places.STATE}/decision.json", "{")
     assert read_menu(host).untried
     restore_host_configuration(host)
     assert menu.read_text() == EXTLINUX

@@ -21,7 +21,7 @@ from trialboot.core.words import Phase
 from trialboot.host.door import Host
 from trialboot.loaders.one_shots.kexec import KNOWN_BY, KexecCarrier
 from trialboot.workers import stage_kexec
-from trialboot.writers import store
+from trialboot.writers.store import trial_records
 
 REBOOT = "  412 reboot.target start waiting\n"
 KERNEL = "6.12.117-amd64"
@@ -84,7 +84,7 @@ def down(tmp_path: Path) -> Down:
     good, new = node.boot_set(), node.boot_set(KERNEL)
     candidate = Choice(entry=EntryId(SIMPLE), boot_set=new)
     trial = flat_trial(phase=Phase.ARMED, known_good=good, pinned=True, candidate=candidate)
-    store.save_decision(node.host, Decision(trial=trial))
+    trial_records.save_decision(node.host, Decision(trial=trial))
     grub.boot_once(EntryId(SIMPLE))
     node.write("/proc/version", "Linux version 6.1.0-56-amd64 (x) (gcc) #1 SMP\n")
     node.write("/proc/stat", "btime 1\n")

@@ -8,6 +8,7 @@ from tests.unit.core.trial.flat import flat_replace
 from tests.unit.loaders.host_folder import OLD, SIMPLE, PowerCutError, power_for, refused_below
 from tests.unit.workers.fleet_host import GO, WAIT, armed_node
 from tests.unit.workers.standing import stand
+from trialboot.core import places
 from trialboot.core.errors import HostError, LoaderError
 from trialboot.core.facts import BootId, EntryId
 from trialboot.core.gate.board import Candidate, Claim, Membership, Waiting
@@ -18,6 +19,7 @@ from trialboot.core.trial.queries.marks import Foretold
 from trialboot.core.trial.state import Decision
 from trialboot.core.trial.values import Hold
 from trialboot.core.words import Phase
+from trialboot.host import records
 from trialboot.loaders.grub import Grub
 from trialboot.loaders.one_shots.environment_block import EnvironmentBlock
 from trialboot.nextboot.boot_marks import (
@@ -28,7 +30,7 @@ from trialboot.nextboot.boot_marks import (
 )
 from trialboot.nextboot.waiting import is_candidate_waiting
 from trialboot.workers import take_turn
-from trialboot.writers import store
+from trialboot.writers.store import fleet_records, trial_records
 
 IDLE = "trialboot: this reboot boots the known-good 6.1.0-56-amd64, and 6.12.117-amd64 waits: "
 
@@ -46,7 +48,7 @@ def test_one_shot_is_set_and_candidate_stops_waiting_if_permission_is_granted(no
     assert (node.boots(), node.waiting()) == (SIMPLE, None)
     said = capsys.readouterr().out
     assert said == "trialboot: this reboot tries 6.12.117-amd64: this node tries it first\n"
-    assert not node.host.exists(store.PERMISSION), "it is for one reboot"
+    assert not node.host.exists(fleet_records.PERMISSION), "it is for one reboot"
 
 
 def test_denied_permission_boots_known_good_and_prints_reason(node, capsys):
@@ -68,7 +70,7 @@ def test_one_shot_set_before_joining_fleet_is_cleared_if_permission_is_denied(tm
     trial = node.arm(seen=False)
     take_turn.work(node.host)
     assert (node.boots(), capsys.readouterr().out) == (SIMPLE, ""), "no fleet, no change"
-    store.save(node.host, store.MEMBERSHIP, Membership(seen=True))
+    records.save(node.host, fleet_records.MEMBERSHIP, Membership(seen=True))
     node.is_told(WAIT)
     take_turn.work(node.host)
     assert node.boots() == KNOWN_GOOD
@@ -79,7 +81,7 @@ def test_one_shot_set_before_joining_fleet_is_cleared_if_permission_is_denied(tm
 def test_reboot_right_after_hold_boots_the_known_good(tmp_path, capsys):
     node = armed_node(tmp_path)
     trial = replace(node.arm(seen=False), hold=Hold(at=NEVER, why="freeze"))
-    store.save_decision(node.host, Decision(trial=trial))
+    trial_records.save_decision(node.host, Decision(trial=trial))
     take_turn.work(node.host)
     assert node.boots() == KNOWN_GOOD
     assert "6.12.117-amd64 waits: the operator holds it" in capsys.readouterr().out
@@ -89,8 +91,8 @@ def test_reboot_right_after_hold_boots_the_known_good(tmp_path, capsys):
 def test_candidate_waits_even_if_that_cannot_be_recorded(tmp_path):
     node = armed_node(tmp_path)
     trial = node.arm(seen=False)
-    store.save(node.host, store.MEMBERSHIP, Membership(seen=True))
-    node.host.path(f"{store.STATE}/.waiting.json.draft").mkdir()
+    records.save(node.host, fleet_records.MEMBERSHIP, Membership(seen=True))
+    node.host.path(f"{places.STATE}/.waiting.json.draft").mkdir()
     take_turn.work(node.host)
     assert (node.boots(), node.waiting()) == (KNOWN_GOOD, None)
     assert is_candidate_waiting(node.host, trial)
@@ -131,8 +133,8 @@ def test_candidate_with_missing_file_is_not_booted(node, capsys, file, words):
 
 def test_candidate_is_not_booted_while_loader_actions_are_pending(node, capsys):
     node.is_told(GO)
-    decision = store.load_or_recover_decision(node.host)
-    store.save_decision(node.host, replace(decision, todo=(BootOnce(EntryId(SIMPLE)),)))
+    decision = trial_records.load_or_recover_decision(node.host)
+    trial_records.save_decision(node.host, replace(decision, todo=(BootOnce(EntryId(SIMPLE)),)))
     take_turn.work(node.host)
     assert node.boots() == KNOWN_GOOD
     assert "the boot loader is not set as decided yet" in capsys.readouterr().out
@@ -140,9 +142,9 @@ def test_candidate_is_not_booted_while_loader_actions_are_pending(node, capsys):
 
 def test_nothing_is_changed_or_printed_without_armed_candidate(node, capsys):
     node.is_told(GO)
-    decision = store.load_or_recover_decision(node.host)
+    decision = trial_records.load_or_recover_decision(node.host)
     trial = flat_replace(decision.trial, phase=Phase.TRIAL)
-    store.save_decision(node.host, Decision(trial=trial))
+    trial_records.save_decision(node.host, Decision(trial=trial))
     take_turn.work(node.host)
     assert (node.boots(), capsys.readouterr().out) == (KNOWN_GOOD, "")
 
@@ -150,7 +152,7 @@ def test_nothing_is_changed_or_printed_without_armed_candidate(node, capsys):
 @pytest.mark.parametrize("spoil", ["", "half a record"])
 def test_corrupt_decision_record_leaves_boot_loader_unchanged(node, capsys, spoil):
     node.is_told(GO)
-    record = node.host.path(f"{store.STATE}/decision.json")
+    record = node.host.path(f"{places.STATE}/decision.json")
     record.write_text(spoil)
     take_turn.work(node.host)
     assert (node.boots(), capsys.readouterr().out) == (KNOWN_GOOD, "")
@@ -178,7 +180,7 @@ def test_known_good_boots_if_boot_partition_is_full_or_read_only(node, code):
 def test_known_good_boots_if_record_of_waiting_candidate_cannot_be_deleted(node):
     """Else it would be tried again after it has failed."""
     node.is_told(GO)
-    waiting = node.host.path(store.WAITING)
+    waiting = node.host.path(fleet_records.WAITING)
     waiting.unlink()
     waiting.mkdir()
     with pytest.raises(HostError, match=r"waits: .*waiting\.json cannot be deleted"):
@@ -194,12 +196,14 @@ def test_power_cut_during_shutdown_never_loses_the_candidate(tmp_path, seen, per
     fingerprint = node.candidate.boot_set.fingerprint
     claim = None
     if permission is GO:  # both are stored before the answer
-        store.save(
-            node.host, store.WAITING, Waiting(entry=EntryId(SIMPLE), fingerprint=fingerprint)
+        records.save(
+            node.host,
+            fleet_records.WAITING,
+            Waiting(entry=EntryId(SIMPLE), fingerprint=fingerprint),
         )
         candidate = Candidate(parts=("kernel",), like="")
         claim = Claim(fingerprint=fingerprint, candidate=candidate, at="t")
-    store.save(node.host, store.MEMBERSHIP, Membership(seen=True, claim=claim))
+    records.save(node.host, fleet_records.MEMBERSHIP, Membership(seen=True, claim=claim))
     node.is_told(permission)
     for cut in range(40):
         if not _is_cut(node, cut):
@@ -270,7 +274,9 @@ def test_quick_reboot_after_fallback_keeps_evidence_that_candidate_was_started(t
     Grub(node.host).clear_one_shot()  # as GRUB does when it starts the candidate
     node.node.write("/proc/sys/kernel/random/boot_id", "c\n")  # back on the known-good
     if learns:  # but not what it is
-        store.save_decision(node.host, Decision(trial=replace(trial, boot="c", running=None)))
+        trial_records.save_decision(
+            node.host, Decision(trial=replace(trial, boot="c", running=None))
+        )
     take_turn.work(node.host)
     assert read_predicted_boot_entry(node.host, BootId("next")).entry == SIMPLE
 
@@ -282,7 +288,7 @@ def test_booting_another_entry_than_predicted_is_counted_as_a_miss(tmp_path):
     before = Foretold(boot=BootId("before"), entry=KNOWN_GOOD, once=False)
     save_predicted_boot_entry(node.host, before)
     steady = flat_replace(trial, phase=Phase.STEADY, candidate=None, running=node.candidate)
-    store.save_decision(node.host, Decision(trial=steady))
+    trial_records.save_decision(node.host, Decision(trial=steady))
     take_turn.work(node.host)
     expected = Foretold(boot=node.host.boot_id(), entry=KNOWN_GOOD, once=False, missed=1)
     assert read_predicted_boot_entry(node.host, BootId("next")) == expected
@@ -303,7 +309,7 @@ def test_shutdown_resets_changed_default_to_known_good(tmp_path, capsys):
 def test_unpinned_host_stores_no_boot_prediction(tmp_path):
     node = armed_node(tmp_path)
     trial = node.arm(seen=False)
-    store.save_decision(node.host, Decision(trial=flat_replace(trial, pinned=False)))
+    trial_records.save_decision(node.host, Decision(trial=flat_replace(trial, pinned=False)))
     take_turn.work(node.host)
     assert not node.host.exists(FORETOLD)
 
@@ -333,7 +339,7 @@ def default(misled):
 
 def test_changed_default_is_reset_to_known_good_and_reported_once(misled, capsys):
     for _ in range(2):
-        keep(misled, store.read_trial(misled.host))
+        keep(misled, trial_records.read_trial(misled.host))
         assert default(misled) == KNOWN_GOOD
     said = capsys.readouterr().out
     assert said == "trialboot: the boot loader had another default: it is the known-good again\n"
@@ -341,13 +347,13 @@ def test_changed_default_is_reset_to_known_good_and_reported_once(misled, capsys
 
 def test_restoring_default_entry_preserves_the_one_shot(misled):
     Grub(misled.host).boot_once(EntryId(SIMPLE))
-    keep(misled, store.read_trial(misled.host))
+    keep(misled, trial_records.read_trial(misled.host))
     menu = Grub(misled.host).state()
     assert (menu.saved, menu.once) == (KNOWN_GOOD, SIMPLE)
 
 
 def test_default_is_not_rewritten_if_unpinned_or_in_observe_mode(misled):
-    trial = store.read_trial(misled.host)
+    trial = trial_records.read_trial(misled.host)
     keep(misled, flat_replace(trial, pinned=False))
     keep(misled, flat_replace(trial, known_good=None))
     misled.write("/etc/trialboot/trialboot.toml", 'mode = "observe"\n')
@@ -358,12 +364,12 @@ def test_default_is_not_rewritten_if_unpinned_or_in_observe_mode(misled):
 @pytest.mark.parametrize("text", ["", 'mode = "obsrve"\n'], ids=["no mode", "misspelt"])
 def test_default_is_not_rewritten_while_the_mode_is_unknown(misled, capsys, text):
     misled.write("/etc/trialboot/trialboot.toml", text)
-    keep(misled, store.read_trial(misled.host))
+    keep(misled, trial_records.read_trial(misled.host))
     assert (default(misled), capsys.readouterr().out) == (SIMPLE, "")
 
 
 def test_failure_to_restore_default_is_reported(misled, capsys):
-    trial = store.read_trial(misled.host)
+    trial = trial_records.read_trial(misled.host)
     (misled.root / f"boot/trialboot/{trial.known_good.fingerprint}/vmlinuz").unlink()
     keep(misled, trial)
     assert "may not be the known-good: " in capsys.readouterr().out
@@ -379,7 +385,7 @@ class Fading(Grub):
 
 
 def test_unreadable_menu_after_restoring_default_is_logged_without_raising(misled, capsys):
-    loader, trial = Fading(misled.host), store.read_trial(misled.host)
+    loader, trial = Fading(misled.host), trial_records.read_trial(misled.host)
     menu = loader.state()
     assert take_turn.ensure_known_good_is_default(misled.host, loader, menu, trial) == menu
     assert "may not be the known-good: " in capsys.readouterr().out

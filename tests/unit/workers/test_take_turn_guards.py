@@ -20,7 +20,7 @@ from trialboot.loaders.grub import Grub
 from trialboot.loaders.one_shots.environment_block import EnvironmentBlock
 from trialboot.nextboot.boot_marks import FORETOLD, MARKS, read_predicted_boot_entry
 from trialboot.workers import take_turn
-from trialboot.writers import store
+from trialboot.writers.store import fleet_records, trial_records
 
 
 @pytest.fixture
@@ -37,7 +37,7 @@ def test_default_is_not_reset_while_unpin_is_pending(node):
     Grub(node.host).clear_one_shot()
     Grub(node.host).make_default(EntryId(SIMPLE))
     steady = flat_trial(known_good=trial.known_good, pinned=True)
-    store.save_decision(node.host, Decision(trial=steady, todo=(Unpin(),)))
+    trial_records.save_decision(node.host, Decision(trial=steady, todo=(Unpin(),)))
     take_turn.work(node.host)
     assert node.boots() == SIMPLE
 
@@ -66,7 +66,7 @@ def test_shutdown_predicts_default_entry_if_probation_entry_has_changed(node, ca
     trial = flat_trial(
         known_good=new.boot_set, previous=armed.known_good, pinned=True, probation=probation
     )
-    store.save_decision(node.host, Decision(trial=trial))
+    trial_records.save_decision(node.host, Decision(trial=trial))
     node.node.write("/boot/initrd.img-6.12.117-amd64", "another one")
     take_turn.work(node.host)
     assert predicted(node) == KNOWN_GOOD
@@ -92,7 +92,7 @@ def test_offline_update_does_not_mark_possibly_running_candidate_as_waiting(node
     """The candidate may be running, and must not wait again."""
     trial = node.arm(seen=False)
     Grub(node.host).clear_one_shot()
-    store.save_decision(node.host, Decision(trial=replace(trial, boot=BootId("before"))))
+    trial_records.save_decision(node.host, Decision(trial=replace(trial, boot=BootId("before"))))
     (node.node.root / "system-update").symlink_to("/var/lib/system-update")
     take_turn.work(node.host)
     assert node.waiting() is None
@@ -100,7 +100,7 @@ def test_offline_update_does_not_mark_possibly_running_candidate_as_waiting(node
 
 def test_failure_to_clear_one_shot_raises_error(node):
     node.arm(seen=False)
-    store.MEMBERSHIP.save(node.host, Membership(seen=True))
+    fleet_records.MEMBERSHIP.save(node.host, Membership(seen=True))
     with (
         refused_below(node.node.root / "boot", 30),
         pytest.raises(HostError, match="may boot without permission"),
@@ -119,7 +119,7 @@ def test_granted_permission_deletes_marks_of_earlier_boots(node):
 def test_known_good_boots_if_permission_record_is_corrupt(node, capsys):
     node.arm(seen=True)
     node.is_told(GO)
-    node.host.path(store.PERMISSION).write_text("{")
+    node.host.path(fleet_records.PERMISSION).write_text("{")
     take_turn.work(node.host)
     assert node.boots() == KNOWN_GOOD
     assert "nobody has given permission" in capsys.readouterr().out

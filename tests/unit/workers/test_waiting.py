@@ -5,7 +5,7 @@ import pytest
 from tests.fakes.folder import folder_host, write
 from trialboot.core.gate.board import Membership
 from trialboot.nextboot.waiting import needs_fleet_permission
-from trialboot.writers import store
+from trialboot.writers.store import fleet_records
 
 
 @pytest.mark.parametrize(
@@ -24,5 +24,5 @@ def test_permission_is_needed_if_fleet_lock_or_rollout_board_is_in_use(
 ):
     host = folder_host(tmp_path)
     write(tmp_path, "/etc/trialboot/trialboot.toml", config)
-    store.MEMBERSHIP.save(host, Membership(seen=seen))
+    fleet_records.MEMBERSHIP.save(host, Membership(seen=seen))
     assert needs_fleet_permission(host) is asks

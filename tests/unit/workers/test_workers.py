@@ -23,9 +23,11 @@ from trialboot.core.verify.verdict import Verdict
 from trialboot.core.words import Outcome, Phase
 from trialboot.features.load_test.load_test import MANIFEST, RESULT
 from trialboot.features.load_test.rules.result import LoadTest, Manifest
+from trialboot.host import records
 from trialboot.report import state_file
 from trialboot.workers import boot_check, keep_objects, load_test, node, render, snapshot
-from trialboot.writers import hash_cache, store
+from trialboot.writers import hash_cache
+from trialboot.writers.store import boot_records, node_records, verdict_records
 
 AT = "2026-01-01T00:00:00Z"
 
@@ -36,11 +38,11 @@ AT = "2026-01-01T00:00:00Z"
 def test_snapshot_worker_stores_outlook_and_full_snapshot(tmp_path: Path) -> None:
     host = debian(tmp_path).host
     snapshot.work(host)
-    outlook = store.load(host, store.OUTLOOK, Outlook)
+    outlook = records.load(host, boot_records.OUTLOOK, Outlook)
     assert isinstance(outlook, Outlook)
     assert outlook.boot == BOOT
     assert (tmp_path / "run/trialboot/outlook.json").stat().st_mode & 0o777 == 0o600
-    taken = store.load(host, snapshot.SNAPSHOT, Snapshot)
+    taken = records.load(host, snapshot.SNAPSHOT, Snapshot)
     assert isinstance(taken, Snapshot)
     assert not isinstance(taken.kernel, Unknown)
     assert taken.kernel.release == OLD
@@ -53,7 +55,7 @@ def test_outlook_is_stored_even_if_state_directory_is_unwritable(
     for name in ("ran", "packages-seen", "snapshot", "content-cache"):
         (tmp_path / f"var/lib/trialboot/.{name}.json.draft").mkdir(parents=True)
     snapshot.work(host)
-    outlook = store.load(host, store.OUTLOOK, Outlook)
+    outlook = records.load(host, boot_records.OUTLOOK, Outlook)
     assert isinstance(outlook, Outlook)
     assert not isinstance(outlook.running, Unknown)
     assert isinstance(outlook.packages, Unknown)
@@ -66,7 +68,7 @@ def test_snapshot_worker_leaves_corrupt_decision_record_untouched(tmp_path: Path
     place = host.write("/var/lib/trialboot/decision.json", "{")
     snapshot.work(host.host)
     assert place.read_text() == "{"
-    assert isinstance(store.load(host.host, store.OUTLOOK, Outlook), Outlook)
+    assert isinstance(records.load(host.host, boot_records.OUTLOOK, Outlook), Outlook)
 
 
 def test_snapshot_worker_does_not_modify_boot_files(tmp_path: Path) -> None:
@@ -104,7 +106,7 @@ def test_snapshot_worker_saves_hash_cache_on_sigterm(tmp_path: Path) -> None:
         os.close(writer)  # a signal that comes just before a read does not interrupt it
         assert worker.wait(timeout=60) == 1
     assert hash_cache.load(machine.host)
-    assert store.load(machine.host, store.OUTLOOK, Outlook) is None
+    assert records.load(machine.host, boot_records.OUTLOOK, Outlook) is None
 
 
 # --- render -------------------------------------------------------------------------------------
@@ -135,12 +137,12 @@ def test_node_worker_without_desired_state_does_nothing(tmp_path: Path) -> None:
 
 def test_node_worker_moves_corrupt_desired_state_aside(tmp_path: Path) -> None:
     host = debian(tmp_path)
-    host.write(store.DESIRED, "{")
+    host.write(node_records.DESIRED, "{")
     with pytest.raises(StoreError, match=r"set aside as .*; the next verdict makes a new one"):
         node.work(host.host)
     left = [path.name for path in (tmp_path / "var/lib/trialboot").iterdir()]
     assert left == ["wish.json.unreadable-20260102T123015Z"]
-    assert store.load_desired_state(host.host) is None
+    assert node_records.load_desired_state(host.host) is None
 
 
 # --- the gate of boot-complete.target -----------------------------------------------------------
@@ -148,7 +150,9 @@ def test_node_worker_moves_corrupt_desired_state_aside(tmp_path: Path) -> None:
 
 def judge(host: Debian, outcome: Outcome, boot: str = BOOT) -> None:
     verdict = Verdict(outcome=outcome, reasons=("eBPF a is missing", "b"))
-    store.save(host.host, store.JUDGEMENT, Judgement(boot=BootId(boot), at=AT, verdict=verdict))
+    records.save(
+        host.host, verdict_records.JUDGEMENT, Judgement(boot=BootId(boot), at=AT, verdict=verdict)
+    )
 
 
 def armed(root: Path) -> Debian:
@@ -198,7 +202,7 @@ def test_boot_check_fails_with_reason_on_worse_or_unsure_verdict(
 
 
 def spoil(host: Debian) -> None:
-    host.write(store.JUDGEMENT, "{")
+    host.write(verdict_records.JUDGEMENT, "{")
 
 
 @pytest.mark.parametrize(
@@ -230,7 +234,7 @@ def test_sound_boot_writes_bpf_object_manifest_even_if_empty(tmp_path: Path) -> 
     judge(made, Outcome.SOUND)
     host = made.host
     keep_objects.work(host)
-    found = store.load(host, MANIFEST, Manifest)
+    found = records.load(host, MANIFEST, Manifest)
     assert isinstance(found, Manifest)
     assert (found.release, found.objects) == (OLD, ())
     assert (tmp_path / "var/lib/trialboot/objects.json").stat().st_mode & 0o777 == 0o600
@@ -243,7 +247,7 @@ def test_no_bpf_objects_are_kept_on_worse_or_unsure_verdict(
     host = debian(tmp_path)
     judge(host, outcome)
     keep_objects.work(host.host)
-    assert store.load(host.host, MANIFEST, Manifest) is None
+    assert records.load(host.host, MANIFEST, Manifest) is None
 
 
 def test_no_bpf_objects_are_kept_without_verdict_on_current_boot(tmp_path: Path) -> None:
@@ -251,13 +255,13 @@ def test_no_bpf_objects_are_kept_without_verdict_on_current_boot(tmp_path: Path)
     keep_objects.work(host.host)
     judge(host, Outcome.SOUND, "another boot")
     keep_objects.work(host.host)
-    assert store.load(host.host, MANIFEST, Manifest) is None
+    assert records.load(host.host, MANIFEST, Manifest) is None
 
 
 def test_load_test_worker_writes_world_readable_result(tmp_path: Path) -> None:
     host = debian(tmp_path).host
     load_test.work(host)
-    found = store.load(host, RESULT, LoadTest)
+    found = records.load(host, RESULT, LoadTest)
     assert isinstance(found, LoadTest)
     assert (found.boot, found.release) == (BOOT, OLD)
     assert found.not_needed == "no compiled programs of a CNI are kept"

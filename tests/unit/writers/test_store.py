@@ -17,6 +17,7 @@ from tests.fakes.folder import folder_host
 from tests.unit.core.trial.flat import flat_trial
 from tests.unit.core.verify.samples import boot_set
 from tests.unit.loaders.host_folder import refused_below
+from trialboot.core import places
 from trialboot.core.boot_set import Fingerprint
 from trialboot.core.errors import StoreError
 from trialboot.core.facts import BootId, EntryId, Unknown
@@ -30,9 +31,17 @@ from trialboot.core.trial.state import Decision, Trial
 from trialboot.core.verify.losses import LastLosses
 from trialboot.core.verify.verdict import Verdict
 from trialboot.core.words import Outcome, Phase
+from trialboot.host import records
 from trialboot.host.door import Host
-from trialboot.writers import store
-from trialboot.writers.store import Delivered
+from trialboot.writers.store import (
+    boot_records,
+    fleet_records,
+    loss_records,
+    node_records,
+    status_records,
+    trial_records,
+)
+from trialboot.writers.store.node_records import Delivered
 
 AT: Final = "2026-01-01T00:00:00Z"
 DECISION: Final = "var/lib/trialboot/decision.json"
@@ -70,19 +79,19 @@ FULL: Final = Decision(
 
 
 def test_decision_desired_state_and_delivered_state_survive_save_and_load(host: Host) -> None:
-    store.save_decision(host, FULL)
-    store.save_desired_state(host, wish_of("a", "b"))
-    store.save_delivered_state(host, delivered(wish_of("a", "b"), "a", "b"))
-    assert store.load_or_recover_decision(host) == FULL
-    assert store.load_desired_state(host) == wish_of("a", "b")
-    assert store.load_delivered_state(host) == delivered(wish_of("a", "b"), "a", "b")
+    trial_records.save_decision(host, FULL)
+    node_records.save_desired_state(host, wish_of("a", "b"))
+    node_records.save_delivered_state(host, delivered(wish_of("a", "b"), "a", "b"))
+    assert trial_records.load_or_recover_decision(host) == FULL
+    assert node_records.load_desired_state(host) == wish_of("a", "b")
+    assert node_records.load_delivered_state(host) == delivered(wish_of("a", "b"), "a", "b")
 
 
 def test_empty_store_loads_defaults_without_writing(host: Host) -> None:
-    assert store.load_or_recover_decision(host) == Decision(trial=Trial())
-    assert store.load_desired_state(host) is None
-    assert store.load_delivered_state(host) is None
-    assert store.is_desired_state_delivered(host)
+    assert trial_records.load_or_recover_decision(host) == Decision(trial=Trial())
+    assert node_records.load_desired_state(host) is None
+    assert node_records.load_delivered_state(host) is None
+    assert node_records.is_desired_state_delivered(host)
     assert list(host.root.iterdir()) == []
 
 
@@ -93,26 +102,28 @@ def test_volatile_decision_overrides_stored_decision_until_next_save(
         Decision(trial=flat_trial(phase=phase))
         for phase in (Phase.ARMED, Phase.TRIAL, Phase.STEADY)
     )
-    store.save_decision(host, first)
-    store.save_decision_until_reboot(host, held)
-    assert store.load_or_recover_decision(host) == store.read_decision(host) == held
-    store.save_decision(host, last)
-    assert store.load_or_recover_decision(host) == last
-    store.save_decision_until_reboot(host, held)
+    trial_records.save_decision(host, first)
+    trial_records.save_decision_until_reboot(host, held)
+    assert (
+        trial_records.load_or_recover_decision(host) == trial_records.read_decision(host) == held
+    )
+    trial_records.save_decision(host, last)
+    assert trial_records.load_or_recover_decision(host) == last
+    trial_records.save_decision_until_reboot(host, held)
     (host.root / "run/trialboot/decision.json").write_text("half")
-    assert store.load_or_recover_decision(host) == last, "what is on disk still counts"
+    assert trial_records.load_or_recover_decision(host) == last, "what is on disk still counts"
 
 
 def test_record_has_format_version_and_mode_0600(host: Host) -> None:
-    store.save_decision(host, FULL)
+    trial_records.save_decision(host, FULL)
     file = host.root / DECISION
     assert json.loads(file.read_text())["format"] == 1
     assert file.stat().st_mode & 0o777 == 0o600
 
 
 def test_replacing_record_leaves_no_temp_file(host: Host) -> None:
-    store.save_decision(host, Decision(trial=Trial()))
-    store.save_decision(host, FULL)
+    trial_records.save_decision(host, Decision(trial=Trial()))
+    trial_records.save_decision(host, FULL)
     folder = (host.root / DECISION).parent
     files = sorted(str(path.relative_to(folder)) for path in folder.rglob("*") if path.is_file())
     assert files == ["copies/decision.json", "decision.json"]
@@ -147,7 +158,7 @@ UNREADABLE: Final = {
 
 def test_sample_record_loads_if_it_is_not_corrupted(host: Host) -> None:
     place(host.root, WHOLE)
-    assert store.load_or_recover_decision(host) == Decision(trial=Trial())
+    assert trial_records.load_or_recover_decision(host) == Decision(trial=Trial())
 
 
 def place(root: Path, content: bytes) -> Path:
@@ -162,10 +173,10 @@ def test_unreadable_decision_is_moved_aside_and_report_only_mode_is_enabled(
     host: Host, content: bytes
 ) -> None:
     file = place(host.root, content)
-    found = store.load_or_recover_decision(host)
+    found = trial_records.load_or_recover_decision(host)
     aside = file.with_name("decision.json.unreadable-20260101T120000Z")
     assert aside.read_bytes() == content
-    assert store.read_decision(host) == found, "no fresh start after a restart"
+    assert trial_records.read_decision(host) == found, "no fresh start after a restart"
     why = found.trial.report_only
     assert f"/{DECISION}" in why
     assert f"it was set aside as /var/lib/trialboot/{aside.name}" in why
@@ -176,7 +187,7 @@ def test_worse_verdict_causes_no_action_after_unreadable_decision(
     host: Host,
 ) -> None:
     place(host.root, b"garbage")
-    trial = store.load_or_recover_decision(host).trial
+    trial = trial_records.load_or_recover_decision(host).trial
     verdict = Verdict(outcome=Outcome.WORSE, reasons=("gone",))
     event = Judgement(at=AT, boot=trial.boot, verdict=verdict)
     assert step(trial, event, Policy(armed=True)).todo == ()
@@ -191,7 +202,7 @@ def test_unreadable_decision_is_moved_aside_even_on_full_disk(
         raise OSError(28, "No space left on device")
 
     monkeypatch.setattr("trialboot.host.records.write_durably", full)
-    assert "set aside" in store.load_or_recover_decision(host).trial.report_only
+    assert "set aside" in trial_records.load_or_recover_decision(host).trial.report_only
 
 
 def test_failure_to_move_decision_aside_is_reported_without_raising(
@@ -199,38 +210,40 @@ def test_failure_to_move_decision_aside_is_reported_without_raising(
 ) -> None:
     file = place(host.root, b"garbage")
     (file.parent / "decision.json.unreadable-20260101T120000Z/in-its-way").mkdir(parents=True)
-    assert "cannot be set aside: " in store.load_or_recover_decision(host).trial.report_only
+    assert (
+        "cannot be set aside: " in trial_records.load_or_recover_decision(host).trial.report_only
+    )
     assert file.read_bytes() == b"garbage"
 
 
 def test_reading_the_trial_does_not_move_unreadable_decision_aside(host: Host) -> None:
-    assert store.read_trial(host) == Trial()
+    assert trial_records.read_trial(host) == Trial()
     file = place(host.root, b"garbage")
-    assert DECISION in store.read_trial(host).report_only
+    assert DECISION in trial_records.read_trial(host).report_only
     assert file.read_bytes() == b"garbage"
     file.write_bytes(WHOLE)
-    assert store.read_trial(host) == Trial()
+    assert trial_records.read_trial(host) == Trial()
 
 
 def test_reason_for_report_only_mode_survives_next_save(host: Host) -> None:
     place(host.root, b"garbage")
-    found = store.load_or_recover_decision(host)
-    store.save_decision(host, found)
-    assert store.load_or_recover_decision(host) == found
+    found = trial_records.load_or_recover_decision(host)
+    trial_records.save_decision(host, found)
+    assert trial_records.load_or_recover_decision(host) == found
 
 
 def test_failure_to_move_record_aside_raises_error_with_file_name(host: Host) -> None:
     with pytest.raises(StoreError, match=r"/var/lib/trialboot/wish\.json cannot be set aside: No"):
-        store.set_aside(host, store.DESIRED)
+        records.set_aside(host, node_records.DESIRED)
 
 
 def test_desired_state_is_unknown_only_if_file_and_copy_are_unreadable(host: Host) -> None:
-    store.save_desired_state(host, wish_of("a"))
-    file = host.root / store.DESIRED.lstrip("/")
+    node_records.save_desired_state(host, wish_of("a"))
+    file = host.root / node_records.DESIRED.lstrip("/")
     file.write_text("{", encoding="utf-8")
-    assert store.load_desired_state(host) == wish_of("a"), "its copy can be read"
+    assert node_records.load_desired_state(host) == wish_of("a"), "its copy can be read"
     (file.parent / "copies/wish.json").write_text("{", encoding="utf-8")
-    found = store.load_desired_state(host)
+    found = node_records.load_desired_state(host)
     assert isinstance(found, Unknown)
     assert found.why.startswith("/var/lib/trialboot/wish.json: ")
     assert file.read_text(encoding="utf-8") == "{"
@@ -238,7 +251,7 @@ def test_desired_state_is_unknown_only_if_file_and_copy_are_unreadable(host: Hos
 
 def test_directory_in_place_of_record_gives_unknown(host: Host) -> None:
     (host.root / "var/lib/trialboot/wish.json").mkdir(parents=True)
-    assert isinstance(store.load_desired_state(host), Unknown)
+    assert isinstance(node_records.load_desired_state(host), Unknown)
 
 
 # --- a decision that was lost, or that an older release could not read --------------------------
@@ -247,19 +260,19 @@ def test_directory_in_place_of_record_gives_unknown(host: Host) -> None:
 @pytest.mark.parametrize("damage", [None, "", "{", WHOLE[:40].decode()])
 def test_damaged_decision_is_restored_from_copy(host: Host, damage: str | None) -> None:
     file = host.root / DECISION
-    store.save_decision(host, FULL)
+    trial_records.save_decision(host, FULL)
     file.unlink() if damage is None else file.write_text(damage)
-    assert store.read_trial(host) != FULL.trial, "workers do nothing until it is whole"
-    assert store.load_or_recover_decision(host) == FULL
-    assert store.read_trial(host) == FULL.trial
+    assert trial_records.read_trial(host) != FULL.trial, "workers do nothing until it is whole"
+    assert trial_records.load_or_recover_decision(host) == FULL
+    assert trial_records.read_trial(host) == FULL.trial
 
 
 def test_decision_is_loaded_from_copy_when_it_cannot_be_restored(host: Host) -> None:
     file = host.root / DECISION
-    store.save_decision(host, FULL)
+    trial_records.save_decision(host, FULL)
     file.unlink()
     file.with_name(".decision.json.draft").mkdir()
-    assert store.load_or_recover_decision(host) == FULL
+    assert trial_records.load_or_recover_decision(host) == FULL
     assert not file.exists()
 
 
@@ -272,34 +285,34 @@ def downgrade(host: Host, present: Trial | None = None) -> None:
     kernel.mkdir(parents=True)
     (kernel / "random").mkdir()
     (kernel / "random/boot_id").write_text("boot-2\n")
-    store.save(host, OLDER, FULL)
-    why = f"{store.STATE}/decision.json: unknown key: mood; it was set aside as {OLDER}"
+    records.save(host, OLDER, FULL)
+    why = f"{places.STATE}/decision.json: unknown key: mood; it was set aside as {OLDER}"
     # It has seen a boot since, and written no copy.
     stands_in = Trial(report_only=why, boot=BootId("boot-2"))
-    store.save(host, f"/{DECISION}", Decision(trial=present or stands_in))
+    records.save(host, f"/{DECISION}", Decision(trial=present or stands_in))
     shutil.rmtree(host.root / "var/lib/trialboot/copies")
 
 
 def test_decision_moved_aside_after_downgrade_is_restored_after_upgrade(host: Host) -> None:
     downgrade(host)
-    found = store.load_or_recover_decision(host).trial
+    found = trial_records.load_or_recover_decision(host).trial
     assert (found.phase, found.known_good, found.pinned) == (Phase.STEADY, boot_set("old"), True)
     assert found.report_only == ""
-    assert store.read_trial(host) == found, "the next start finds it too"
+    assert trial_records.read_trial(host) == found, "the next start finds it too"
     assert (host.root / OLDER.lstrip("/")).exists(), "nothing that was set aside is deleted"
 
 
 def test_pre_downgrade_decision_is_not_restored_if_a_newer_known_good_exists(host: Host) -> None:
     since = flat_trial(known_good=boot_set("new"), pinned=True)  # after «trialboot retry»
     downgrade(host, since)
-    assert store.load_or_recover_decision(host).trial == since
+    assert trial_records.load_or_recover_decision(host).trial == since
 
 
 def test_pre_downgrade_decision_is_restored_only_from_its_recorded_path(host: Host) -> None:
     downgrade(host)
     (host.root / OLDER.lstrip("/")).rename((host.root / OLDER.lstrip("/")).with_suffix(".mine"))
-    store.save(host, OLDER.replace("2025", "2019"), FULL)
-    assert store.load_or_recover_decision(host).trial.known_good is None
+    records.save(host, OLDER.replace("2025", "2019"), FULL)
+    assert trial_records.load_or_recover_decision(host).trial.known_good is None
 
 
 # --- a disk that refuses ------------------------------------------------------------------------
@@ -319,39 +332,39 @@ def files_no_larger_than(most: int) -> Iterator[None]:
 @pytest.mark.parametrize("room", [0, 1, 100])
 def test_full_disk_leaves_old_record_intact(host: Host, room: int) -> None:
     before = Decision(trial=Trial(boot=BootId("boot-0")))
-    store.save_decision(host, before)
+    trial_records.save_decision(host, before)
     with (
         pytest.raises(StoreError, match=r"decision\.json cannot be written: .*make room"),
         files_no_larger_than(room),
     ):
-        store.save_decision(host, FULL)
-    assert store.load_or_recover_decision(host) == before
+        trial_records.save_decision(host, FULL)
+    assert trial_records.load_or_recover_decision(host) == before
     assert not list((host.root / DECISION).parent.glob(".*.draft"))
 
 
 def test_error_from_failed_save_says_that_no_action_was_taken(host: Host) -> None:
     (host.root / "var").write_text("not a folder", encoding="utf-8")
     with pytest.raises(StoreError, match="nothing was decided or done: make room or repair"):
-        store.save_decision(host, FULL)
+        trial_records.save_decision(host, FULL)
 
 
 # --- the cluster --------------------------------------------------------------------------------
 
 
 def keys(host: Host) -> list[str]:
-    return [pending.key for pending in store.load_undelivered_notices(host)]
+    return [pending.key for pending in node_records.load_undelivered_notices(host)]
 
 
 def test_events_carry_over_to_next_desired_state_until_delivered(host: Host) -> None:
-    store.save_desired_state(host, wish_of("a"))
-    store.save_desired_state(host, wish_of(reason="Quiet"))
-    store.save_desired_state(host, wish_of("b"))
+    node_records.save_desired_state(host, wish_of("a"))
+    node_records.save_desired_state(host, wish_of(reason="Quiet"))
+    node_records.save_desired_state(host, wish_of("b"))
     assert keys(host) == ["a", "b"]
-    store.save_delivered_state(host, delivered(wish_of("a", "b"), "a"))
+    node_records.save_delivered_state(host, delivered(wish_of("a", "b"), "a"))
     assert keys(host) == ["b"]
-    store.save_desired_state(host, wish_of("c"))
+    node_records.save_desired_state(host, wish_of("c"))
     assert keys(host) == ["b", "c"]
-    found = store.load_desired_state(host)
+    found = node_records.load_desired_state(host)
     assert isinstance(found, DesiredState)
     assert [told.key for told in found.notices] == ["b", "c"]
 
@@ -359,43 +372,43 @@ def test_events_carry_over_to_next_desired_state_until_delivered(host: Host) -> 
 def test_duplicate_event_is_stored_once_with_newer_message(
     host: Host,
 ) -> None:
-    store.save_desired_state(host, wish_of("a", "b"))
+    node_records.save_desired_state(host, wish_of("a", "b"))
     newer = replace(wish_of(), notices=(notice("a", "told anew"),))
-    store.save_desired_state(host, newer)
-    assert [(n.key, n.message) for n in store.load_undelivered_notices(host)] == [
+    node_records.save_desired_state(host, newer)
+    assert [(n.key, n.message) for n in node_records.load_undelivered_notices(host)] == [
         ("a", "told anew"),
         ("b", "told"),
     ]
 
 
 def test_desired_state_counts_as_delivered_only_if_it_and_all_events_were_sent(host: Host) -> None:
-    store.save_desired_state(host, wish_of("a"))
-    assert not store.is_desired_state_delivered(host)
-    store.save_delivered_state(host, delivered(wish_of(reason="BootProven"), "a"))
-    assert not store.is_desired_state_delivered(host)
-    store.save_delivered_state(host, delivered(wish_of("a"), "a"))
-    assert store.is_desired_state_delivered(host)
+    node_records.save_desired_state(host, wish_of("a"))
+    assert not node_records.is_desired_state_delivered(host)
+    node_records.save_delivered_state(host, delivered(wish_of(reason="BootProven"), "a"))
+    assert not node_records.is_desired_state_delivered(host)
+    node_records.save_delivered_state(host, delivered(wish_of("a"), "a"))
+    assert node_records.is_desired_state_delivered(host)
 
 
 def test_events_can_be_marked_as_sent_before_desired_state_is_delivered(host: Host) -> None:
     old = wish_of(reason="BootProven")
-    store.save_delivered_state(host, delivered(old))
-    store.save_desired_state(host, wish_of("a", "b"))
-    store.save_delivered_notices(host, ("a",))
+    node_records.save_delivered_state(host, delivered(old))
+    node_records.save_desired_state(host, wish_of("a", "b"))
+    node_records.save_delivered_notices(host, ("a",))
     assert keys(host) == ["b"]
-    assert not store.is_desired_state_delivered(host)
-    found = store.load_delivered_state(host)
+    assert not node_records.is_desired_state_delivered(host)
+    found = node_records.load_delivered_state(host)
     assert isinstance(found, Delivered)
     assert found.desired == old
 
 
 def test_unreadable_delivery_record_causes_redelivery(host: Host) -> None:
-    store.save_desired_state(host, wish_of("a"))
-    store.save_delivered_state(host, delivered(wish_of("a"), "a"))
+    node_records.save_desired_state(host, wish_of("a"))
+    node_records.save_delivered_state(host, delivered(wish_of("a"), "a"))
     for name in ("delivered.json", "copies/delivered.json"):
         (host.root / "var/lib/trialboot" / name).write_text("?", encoding="utf-8")
     assert keys(host) == ["a"]
-    assert not store.is_desired_state_delivered(host)
+    assert not node_records.is_desired_state_delivered(host)
 
 
 some_keys = st.lists(st.sampled_from("abcdef"), max_size=4)
@@ -415,19 +428,19 @@ def test_no_sequence_of_store_operations_loses_or_duplicates_events(
     taken: set[str] = set()
     for what in steps:
         if what[0] == "wish":
-            store.save_desired_state(host, wish_of(*what[1]))
+            node_records.save_desired_state(host, wish_of(*what[1]))
             waiting |= set(what[1]) - taken
-        elif isinstance(found := store.load_desired_state(host), DesiredState):
+        elif isinstance(found := node_records.load_desired_state(host), DesiredState):
             taken |= {told.key for told in found.notices}
             waiting.clear()
-            store.save_delivered_state(host, delivered(found, *sorted(taken)))
+            node_records.save_delivered_state(host, delivered(found, *sorted(taken)))
         assert sorted(keys(host)) == sorted(waiting)
 
 
 def test_non_utf8_string_is_stored_losslessly(host: Host) -> None:
     odd = b"Debi\xe1n".decode("utf-8", "surrogateescape")
-    store.save(host, store.OUTLOOK, EntryId(odd))
-    raw = (host.root / store.OUTLOOK.lstrip("/")).read_text(encoding="utf-8")
+    records.save(host, boot_records.OUTLOOK, EntryId(odd))
+    raw = (host.root / boot_records.OUTLOOK.lstrip("/")).read_text(encoding="utf-8")
     assert json.loads(raw)["value"] == odd
 
 
@@ -442,46 +455,53 @@ WAITING = Waiting(entry=EntryId("new"), fingerprint=Fingerprint("f"))
 
 
 def test_fleet_membership_round_trips(host: Host) -> None:
-    assert store.load_fleet_membership(host) == Membership()
+    assert fleet_records.load_fleet_membership(host) == Membership()
     membership = Membership(seen=True, looked_at="t", claim=CLAIM)
-    store.save(host, store.MEMBERSHIP, membership)
-    assert store.load_fleet_membership(host) == membership
+    records.save(host, fleet_records.MEMBERSHIP, membership)
+    assert fleet_records.load_fleet_membership(host) == membership
 
 
 def test_unreadable_membership_is_read_from_copy_or_node_is_assumed_a_fleet_member(
     host: Host,
 ) -> None:
-    store.save(host, store.MEMBERSHIP, Membership(claim=CLAIM))
-    place = host.path(store.MEMBERSHIP)
+    records.save(host, fleet_records.MEMBERSHIP, Membership(claim=CLAIM))
+    place = host.path(fleet_records.MEMBERSHIP)
     place.unlink()
-    assert store.load_fleet_membership(host) == Membership(claim=CLAIM), "its copy is there"
+    assert fleet_records.load_fleet_membership(host) == Membership(claim=CLAIM), (
+        "its copy is there"
+    )
     place.write_text("half")
-    assert store.load_fleet_membership(host) == Membership(claim=CLAIM), "its copy can be read"
-    host.path(f"{store.STATE}/copies/fleet.json").write_text("half")
-    assert store.load_fleet_membership(host) == Membership(seen=True)
+    assert fleet_records.load_fleet_membership(host) == Membership(claim=CLAIM), (
+        "its copy can be read"
+    )
+    host.path(f"{places.STATE}/copies/fleet.json").write_text("half")
+    assert fleet_records.load_fleet_membership(host) == Membership(seen=True)
 
 
 def test_remove_ignores_missing_record_and_raises_on_read_only_disk(host: Host) -> None:
     with refused_below(host.root, 30):
-        store.remove(host, store.WAITING)
-    store.save(host, store.WAITING, WAITING)
+        records.remove(host, fleet_records.WAITING)
+    records.save(host, fleet_records.WAITING, WAITING)
     with refused_below(host.root, 30), pytest.raises(StoreError, match="Read-only file system"):
-        store.remove(host, store.WAITING)
-    assert store.load(host, store.WAITING, Waiting) == WAITING
+        records.remove(host, fleet_records.WAITING)
+    assert records.load(host, fleet_records.WAITING, Waiting) == WAITING
     for _ in range(2):
-        store.remove(host, store.WAITING)
-        assert store.load(host, store.WAITING, Waiting) is None
+        records.remove(host, fleet_records.WAITING)
+        assert records.load(host, fleet_records.WAITING, Waiting) is None
 
 
 def test_damaged_records_of_losses_accept_and_show_nothing(tmp_path: Path) -> None:
     host = folder_host(tmp_path)
-    host.path(store.STATE).mkdir(parents=True)
-    for record in (store.ACCEPTED, store.LOSSES):
+    host.path(places.STATE).mkdir(parents=True)
+    for record in (loss_records.ACCEPTED, loss_records.LOSSES):
         host.path(record).write_text("{")
-    assert (store.load_acceptances(host), store.load_last_losses(host)) == ((), LastLosses())
+    assert (loss_records.load_acceptances(host), loss_records.load_last_losses(host)) == (
+        (),
+        LastLosses(),
+    )
 
 
 def test_damaged_record_of_waiting_update_reads_as_none(host: Host) -> None:
-    host.path(store.STATE).mkdir(parents=True, exist_ok=True)
-    host.path(store.BEHIND).write_text("{")
-    assert store.load_behind(host) is None
+    host.path(places.STATE).mkdir(parents=True, exist_ok=True)
+    host.path(status_records.BEHIND).write_text("{")
+    assert status_records.load_behind(host) is None

@@ -4,65 +4,83 @@ from tests.fakes.folder import write
 from tests.unit.core.trial.flat import flat_trial
 from tests.unit.core.verify.samples import boot_set
 from tests.unit.loaders.disk import Disk
+from trialboot.core import places
 from trialboot.core.trial.boot_end import Ends
 from trialboot.core.trial.queries.downtime import Absence
 from trialboot.core.trial.state import Decision, Trial
-from trialboot.writers import store
+from trialboot.host import records
+from trialboot.writers.store import (
+    boot_records,
+    node_records,
+    package_records,
+    status_records,
+    trial_records,
+    verdict_records,
+)
 from trialboot.writers.worker_trouble import clear_worker_trouble, worker_trouble_record
 
 
 def test_corrupt_record_of_how_boots_ended_loads_as_none(host):
-    store.ENDS.save(host, Ends(boot="a"))
-    assert store.load_boot_ends(host) == Ends(boot="a")
-    write(host.root, store.ENDS, "half")
-    assert store.load_boot_ends(host) is None
+    boot_records.ENDS.save(host, Ends(boot="a"))
+    assert boot_records.load_boot_ends(host) == Ends(boot="a")
+    write(host.root, boot_records.ENDS, "half")
+    assert boot_records.load_boot_ends(host) is None
 
 
 def test_downtime_is_returned_only_for_matching_boot_id(host):
-    assert store.load_downtime_seconds(host, "a") is None
-    store.ABSENCE.save(host, Absence(boot="a", since=host.timestamp(), seconds=90.0))
-    assert (store.load_downtime_seconds(host, "a"), store.load_downtime_seconds(host, "b")) == (
+    assert status_records.load_downtime_seconds(host, "a") is None
+    status_records.ABSENCE.save(host, Absence(boot="a", since=host.timestamp(), seconds=90.0))
+    assert (
+        status_records.load_downtime_seconds(host, "a"),
+        status_records.load_downtime_seconds(host, "b"),
+    ) == (
         90.0,
         None,
     )
 
 
 def test_missing_decision_gives_empty_trial_and_corrupt_one_gives_report_only_mode(host):
-    assert store.read_trial(host) == Trial()
-    write(host.root, f"{store.STATE}/decision.json", "half")
-    assert "decision.json" in store.read_trial(host).report_only
+    assert trial_records.read_trial(host) == Trial()
+    write(host.root, f"{places.STATE}/decision.json", "half")
+    assert "decision.json" in trial_records.read_trial(host).report_only
 
 
 def test_saving_package_list_as_baseline_is_durable_and_idempotent(host, monkeypatch):
     disk = Disk(monkeypatch)
-    store.PACKAGES_SEEN.save(host, ())
+    package_records.PACKAGES_SEEN.save(host, ())
     for _ in range(2):
-        store.promote_package_list_to_baseline(host)
-        assert (store.PACKAGES.load(host), store.PACKAGES_SEEN.load(host)) == ((), None)
-    assert disk.is_synced(host.path(store.STATE))
+        package_records.promote_package_list_to_baseline(host)
+        assert (package_records.PACKAGES.load(host), package_records.PACKAGES_SEEN.load(host)) == (
+            (),
+            None,
+        )
+    assert disk.is_synced(host.path(places.STATE))
 
 
 def test_deleting_trouble_and_judgement_records_is_idempotent(host):
-    files = [write(host.root, path) for path in (worker_trouble_record("pin"), store.JUDGEMENT)]
+    files = [
+        write(host.root, path)
+        for path in (worker_trouble_record("pin"), verdict_records.JUDGEMENT)
+    ]
     for _ in range(2):
         clear_worker_trouble(host, "pin")
-        store.delete_stored_verdict(host)
+        verdict_records.delete_stored_verdict(host)
     assert not any(file.exists() for file in files)
 
 
 def test_events_are_not_marked_as_sent_if_no_desired_state_was_ever_delivered(host):
-    store.save_delivered_notices(host, ("a",))
-    assert store.load_delivered_state(host) is None
+    node_records.save_delivered_notices(host, ("a",))
+    assert node_records.load_delivered_state(host) is None
 
 
 def test_report_only_decision_loads_unchanged_if_no_file_was_moved_aside(host):
     decision = Decision(trial=Trial(report_only="the disk was full"))
-    store.save_decision(host, decision)
-    assert store.load_or_recover_decision(host) == decision
+    trial_records.save_decision(host, decision)
+    assert trial_records.load_or_recover_decision(host) == decision
 
 
 def test_current_known_good_is_not_replaced_by_one_from_a_set_aside_decision(host):
-    store.save(host, "/older", Decision(trial=flat_trial(known_good=boot_set("old"))))
+    records.save(host, "/older", Decision(trial=flat_trial(known_good=boot_set("old"))))
     trial = flat_trial(known_good=boot_set("new"), report_only="it was set aside as /older")
-    store.save_decision(host, Decision(trial=trial))
-    assert store.load_or_recover_decision(host).trial == trial
+    trial_records.save_decision(host, Decision(trial=trial))
+    assert trial_records.load_or_recover_decision(host).trial == trial

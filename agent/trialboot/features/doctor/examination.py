@@ -6,6 +6,7 @@ from typing import Final, TypeVar
 
 from trialboot.cluster.api import Api
 from trialboot.config import Config, is_armed, read_config
+from trialboot.core import places
 from trialboot.core.errors import ClusterError, LoaderError, RefusedError, TrialbootError
 from trialboot.core.facts import Unknown
 from trialboot.core.gate.board import Membership
@@ -49,8 +50,9 @@ from trialboot.loaders.menu_files import (
 )
 from trialboot.nextboot.contract import why_trial_must_wait_for_contract
 from trialboot.readers.crashes import read_crash_capture_support
-from trialboot.writers import apt_protection, dropins, store
+from trialboot.writers import apt_protection, dropins
 from trialboot.writers.dropins import DoctorSetting
+from trialboot.writers.store import fleet_records, status_records, trial_records
 
 _T = TypeVar("_T")
 _UNITS: Final = ("/usr/lib/systemd/system", "/lib/systemd/system", "/etc/systemd/system")
@@ -64,7 +66,7 @@ def read_host_facts(host: Host) -> DoctorFacts:
     menu = read_menu(host)
     loader = loader_for_menu(host, menu)
     config = _read_or_unknown(lambda: read_config(host))
-    decision = store.read_decision(host)  # an unreadable record is left in place
+    decision = trial_records.read_decision(host)  # an unreadable record is left in place
     known = decision.trial if isinstance(decision, Decision) else Trial()
     outlook = _read_or_unknown(lambda: take_snapshot_and_read_outlook(host, known))
     wanted = _find_wanted_entry_if_bootable(host, menu)
@@ -105,7 +107,7 @@ def read_host_facts(host: Host) -> DoctorFacts:
         grub=safeguards.read_grub_files(host) if controlled == GRUB else None,
         lockups=safeguards.read_lockup_sysctls(host),
         boot=_read_free_space_in_boot(host, wanted),
-        root=safeguards.read_free_space(host, store.STATE),
+        root=safeguards.read_free_space(host, places.STATE),
         rescue=safeguards.find_missing_rescue_unit_symlinks(host),
         gate=safeguards.is_boot_check_service_enabled(host),
         autoremove=safeguards.read_release_kept_from_autoremove(
@@ -121,10 +123,10 @@ def read_host_facts(host: Host) -> DoctorFacts:
         metrics=safeguards.read_metrics_socket_status(host),
         networkd=safeguards.read_networkd_cleanup(host),
         verdict=known.judged if is_this_boot else None,
-        observed=store.load_observed(host).boots,
+        observed=status_records.load_observed(host).boots,
         daemon=_why_unknown(_read_or_unknown(lambda: host.call(*MANAGER, "Status"))),
         state_age=_read_or_unknown(
-            lambda: max(0.0, now - host.path(store.STATE_FILE).stat().st_mtime)
+            lambda: max(0.0, now - host.path(places.STATE_FILE).stat().st_mtime)
         ),
         board=_read_board_status(host, api) if api and not settings.fleet.lock else None,
         rehearses=(
@@ -259,7 +261,7 @@ def _read_board_status(host: Host, api: Api) -> BoardStatus | Unknown:
                 return BoardStatus(seen=False)
             policies = _read_or_unknown(lambda: supports_admission_policies(api))
     except TrialbootError as error:
-        membership = store.MEMBERSHIP.load(host)
+        membership = fleet_records.MEMBERSHIP.load(host)
         if isinstance(membership, Membership) and membership.seen:
             return BoardStatus(seen=True, trouble=str(error))
         # Without the manifest, nodes also lack the right to read the board.

@@ -2,6 +2,7 @@
 
 from typing import Final
 
+from trialboot.core import places
 from trialboot.core.candidate import Candidate
 from trialboot.core.errors import HostError
 from trialboot.core.facts import Unknown
@@ -16,11 +17,11 @@ from trialboot.features.fleet.rules.poll_times import LocalFleetState, jitter_fr
 from trialboot.features.fleet.rules.reservation import Reservation, reservation_for_this_boot
 from trialboot.host.door import Host
 from trialboot.host.records import Record
-from trialboot.writers import store
+from trialboot.writers.store import boot_records, fleet_records
 
-LOOKED: Final = Record(f"{store.STATE}/looked.json", Looked)
+LOOKED: Final = Record(f"{places.STATE}/looked.json", Looked)
 """The result of the last poll of the board."""
-RESERVATION: Final = Record(f"{store.STATE}/reservation.json", Reservation)
+RESERVATION: Final = Record(f"{places.STATE}/reservation.json", Reservation)
 """This node's turn, taken before a shutdown."""
 
 
@@ -31,7 +32,7 @@ def read_local_fleet_state(host: Host, trial: Trial, outlook: Outlook | None) ->
         trial=trial,
         wanted=wanted_boot_set_as_fleet_candidate(outlook) if outlook else None,
         refused=build_rehearsal_refusal_report(trial, outlook),
-        membership=store.load_fleet_membership(host),
+        membership=fleet_records.load_fleet_membership(host),
         asked=read_last_fleet_answer(host),
         last=last if isinstance(last, Looked) else None,
         share=jitter_fraction(_read_machine_or_boot_id(host)),
@@ -60,13 +61,13 @@ def was_control_plane(host: Host) -> bool:
 
 def read_last_fleet_answer(host: Host) -> Asked | None:
     """Return the fleet's last answer in this boot; None if there is none."""
-    asked = store.ASKED.load(host)
+    asked = fleet_records.ASKED.load(host)
     return asked if isinstance(asked, Asked) else None
 
 
 def read_change_for_armed_candidate(host: Host, armed: Choice) -> Candidate | Unknown:
     """Return what the armed candidate changes, if the last outlook was about the same one."""
-    outlook = store.OUTLOOK.load(host)
+    outlook = boot_records.OUTLOOK.load(host)
     if not isinstance(outlook, Outlook):
         return outlook or Unknown("what it changes was not read in this boot")
     wanted = outlook.wanted
@@ -81,7 +82,7 @@ def read_why_candidate_lacks_permission(host: Host, trial: Trial) -> str:
     A FleetLock server gives its answer only to the reboot itself.
     """
     return why_no_permission(
-        trial, read_last_fleet_answer(host), seen=store.load_fleet_membership(host).seen
+        trial, read_last_fleet_answer(host), seen=fleet_records.load_fleet_membership(host).seen
     )
 
 

@@ -5,6 +5,7 @@ from collections.abc import Callable
 from dataclasses import dataclass, replace
 from typing import Final, TypeAlias
 
+from trialboot.core import places
 from trialboot.core.errors import HostError
 from trialboot.core.facts import Unknown
 from trialboot.core.loaders.menu import Menu
@@ -30,12 +31,12 @@ from trialboot.features.rehearsal.rules.initrd_check import (
     parse_initrd_test_result,
 )
 from trialboot.features.rehearsal.rules.root_disk import RootDisk
+from trialboot.host import records
 from trialboot.host.door import Host
 from trialboot.host.files import reraise_oserror_as
 from trialboot.host.trees import copy_byte_range
 from trialboot.nextboot.detail import entry_file_paths
 from trialboot.nextboot.read_errors import try_read
-from trialboot.writers import store
 
 Run: TypeAlias = Callable[[Guest], None]
 """Runs a guest until it exits, with its output in `FOLDER`. Raises `HostError`."""
@@ -43,7 +44,7 @@ Run: TypeAlias = Callable[[Guest], None]
 _IMAGE: Final = f"{FOLDER}/guest.cpio"
 _INITRD: Final = f"{FOLDER}/initrd"
 _KVM: Final = "/dev/kvm"
-_NO_KVM: Final = f"{store.RUN}/no-kvm"
+_NO_KVM: Final = f"{places.RUN}/no-kvm"
 """Exists if, in this boot, a KVM guest has failed even to start its kernel."""
 _TRIES: Final = 3
 _OBJECT_SECONDS: Final = 120.0
@@ -191,7 +192,7 @@ class GuestRunner:
 def _collect_bpf_objects_for_guest(host: Host, manifest: Manifest) -> dict[str, bytes]:
     """Return the kept objects, and their manifest as if another kernel had loaded them."""
     files: dict[str, bytes] = {
-        object_store.MANIFEST: store.as_record(replace(manifest, release="", version=""))
+        object_store.MANIFEST: records.serialize_record(replace(manifest, release="", version=""))
     }
     for kept in manifest.objects:
         content = object_store.read_stored_object(host, kept.digest)

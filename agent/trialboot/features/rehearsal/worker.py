@@ -15,7 +15,7 @@ from trialboot.features.rehearsal.rules.result import (
 from trialboot.features.rehearsal.run import rehearse
 from trialboot.host.door import Host
 from trialboot.host.output import print_line
-from trialboot.writers import store
+from trialboot.writers.store import boot_records, trial_records
 
 
 def rehearse_and_store_result(host: Host) -> None:
@@ -34,7 +34,7 @@ def rehearse_and_store_result(host: Host) -> None:
 
 def _load_or_compute_outlook(host: Host) -> Outlook:
     """Return this boot's stored outlook; without one, read it now. Raises `HostError`."""
-    outlook = store.OUTLOOK.load(host)
+    outlook = boot_records.OUTLOOK.load(host)
     if isinstance(outlook, Outlook) and outlook.boot == host.boot_id():
         return outlook
-    return take_snapshot_and_read_outlook(host, store.read_trial(host))
+    return take_snapshot_and_read_outlook(host, trial_records.read_trial(host))

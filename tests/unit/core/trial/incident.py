@@ -20,7 +20,7 @@ from trialboot.core.trial.values import Choice
 from trialboot.core.verify.verdict import Check, CheckAnswer, Verdict
 from trialboot.core.words import Outcome
 from trialboot.features.history.rules.boots import History, RunningBoot, update_history
-from trialboot.writers import store
+from trialboot.host import records
 
 GOOD_BOOT, BAD_BOOT, BACK_BOOT = map(
     BootId,
@@ -44,7 +44,7 @@ _EVIDENCE: Final = ("the kernel refused it", "module ")
 
 def recorded(name: str, kind: Any) -> Any:
     """Give a record that 0.1.0 has left."""
-    found = store.load(folder_host(FOLDER / "0.1.0"), f"/{name}.json", kind)
+    found = records.load(folder_host(FOLDER / "0.1.0"), f"/{name}.json", kind)
     assert isinstance(found, kind)
     return found
 

@@ -17,6 +17,7 @@ from tests.unit.cli.shell import Shell
 from tests.unit.core.trial.flat import flat_trial
 from tests.unit.screens.verdicts import with_an_old_library, with_cilium
 from tests.unit.workers.debian_host import OLD, Debian, debian
+from trialboot.core import places
 from trialboot.core.errors import HostError
 from trialboot.core.facts import Unknown
 from trialboot.core.gate.board import Membership
@@ -32,8 +33,9 @@ from trialboot.features.doctor.rules.facts import (
     KnownGoodFacts,
 )
 from trialboot.features.fleet.rules.settings import SHIPPED
+from trialboot.host import records
 from trialboot.workers import snapshot
-from trialboot.writers import store
+from trialboot.writers.store import boot_records, fleet_records, trial_records
 from trialboot.writers.vault import boot_sets
 from trialboot.writers.vault.boot_sets import BootSetSources
 
@@ -44,7 +46,7 @@ def look(host: Debian) -> DoctorFacts:
 
 def keep_what_runs(host: Debian, *, pinned: bool) -> None:
     snapshot.work(host.host)
-    found: Any = store.load(host.host, store.OUTLOOK, Outlook)
+    found: Any = records.load(host.host, boot_records.OUTLOOK, Outlook)
     good = found.running.boot_set
     boot_sets.store_boot_set_in_vault(
         host.host,
@@ -56,7 +58,7 @@ def keep_what_runs(host: Debian, *, pinned: bool) -> None:
         ),
     )
     trial = flat_trial(known_good=good, pinned=pinned)
-    store.save_decision(host.host, Decision(trial=trial))
+    trial_records.save_decision(host.host, Decision(trial=trial))
 
 
 def test_debian_host_is_examined_without_writing_state(tmp_path: Path) -> None:
@@ -133,7 +135,7 @@ def test_missing_boot_menu_makes_dependent_facts_unknown(tmp_path: Path) -> None
 def test_state_file_age_and_unreachable_daemon_are_reported(tmp_path: Path) -> None:
     host = debian(tmp_path)
     assert isinstance(look(host).state_age, Unknown)
-    state = host.write(store.STATE_FILE, "{}")
+    state = host.write(places.STATE_FILE, "{}")
     then = host.host.now().timestamp() - 90
     os.utime(state, (then, then))
     assert look(host).state_age == 90.0
@@ -209,13 +211,13 @@ def test_board_is_detected_as_soon_as_configmap_exists(node: Debian, server: Api
     server.add_board(SHIPPED)
     assert look(node).board == BoardStatus(seen=True, has_policies=True)
     assert server.writes == []
-    assert not node.host.exists(store.STATE)
+    assert not node.host.exists(places.STATE)
 
 
 def test_deleted_board_is_reported_missing_despite_stored_membership(
     node: Debian, server: ApiServer
 ) -> None:
-    store.save(node.host, store.MEMBERSHIP, Membership(seen=True))
+    records.save(node.host, fleet_records.MEMBERSHIP, Membership(seen=True))
     server.add_board(SHIPPED)
     server.cluster.board = None
     assert look(node).board == BoardStatus(seen=False)
@@ -235,21 +237,21 @@ def test_unreachable_api_server_is_not_reported_as_missing_board(
 ) -> None:
     server.refuse_connections()
     assert isinstance(look(node).board, Unknown)
-    store.save(node.host, store.MEMBERSHIP, Membership(seen=True))
+    records.save(node.host, fleet_records.MEMBERSHIP, Membership(seen=True))
     board = look(node).board
     assert isinstance(board, BoardStatus)
     assert "did not answer" in board.trouble
 
 
 def test_lost_read_access_to_known_board_is_reported(node: Debian) -> None:
-    store.save(node.host, store.MEMBERSHIP, Membership(seen=True))
+    records.save(node.host, fleet_records.MEMBERSHIP, Membership(seen=True))
     board = look(node).board
     assert isinstance(board, BoardStatus)
     assert "nodes have no right to read" in board.trouble
 
 
 def test_corrupt_membership_record_makes_board_status_unknown(node: Debian) -> None:
-    for path in (store.MEMBERSHIP, f"{store.STATE}/copies/fleet.json"):
+    for path in (fleet_records.MEMBERSHIP, f"{places.STATE}/copies/fleet.json"):
         node.write(path, "garbage")
     assert isinstance(look(node).board, Unknown)
 

@@ -21,8 +21,8 @@ from tests.unit.loaders.machines import of_fedora
 from trialboot.core.errors import HostError
 from trialboot.core.trial.state import Decision
 from trialboot.loaders.safety_facts import WATCHDOG_IN_INITRD
-from trialboot.writers import store
 from trialboot.writers.dropins import DROP_INS, DoctorSetting
+from trialboot.writers.store import trial_records
 
 PANIC: Final = DROP_INS[DoctorSetting.PANIC].path
 WATCHDOG: Final = DROP_INS[DoctorSetting.WATCHDOG].path
@@ -153,7 +153,7 @@ class Fedora(Shell):
         machine = of_fedora(controlled_fedora(root, "xfs", saved_entry=f"{MACHINE}-{FEDORA_OLD}"))
         machine.pin()
         trial = flat_trial(known_good=machine.boot_set, pinned=True)
-        store.save_decision(self.host, Decision(trial=trial))
+        trial_records.save_decision(self.host, Decision(trial=trial))
         self.write("/usr/lib/sysimage/rpm/rpmdb.sqlite", "")
         self.write("/usr/sbin/grubby", "")
         self.write("/etc/kernel/cmdline", "root=/dev/mapper/fedora-root ro rhgb quiet \n")

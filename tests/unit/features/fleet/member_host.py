@@ -12,8 +12,9 @@ from tests.unit.core.trial.outlooks import OUTLOOK
 from tests.unit.features.fleet.rules.samples import NEW
 from trialboot.core.trial.state import Decision, Trial
 from trialboot.core.trial.values import TimelineEntry
+from trialboot.host import records
 from trialboot.host.door import Host
-from trialboot.writers import store
+from trialboot.writers.store import boot_records, trial_records
 
 MINE = "node.node-a"
 ARMED = TimelineEntry(at="2026-01-01T00:00:00Z", boot=trials.HERE, text="armed")
@@ -29,7 +30,7 @@ def armed_host(tmp_path: Path, keys: PKI, server: ApiServer) -> Host:
     write(host.root, "/proc/uptime", "5000.00 9.00\n")
     write(host.root, "/etc/machine-id", f"{'5' * 32}\n")
     remembers(host, WAITING)
-    store.save(host, store.OUTLOOK, replace(OUTLOOK, parts=NEW.parts, like=NEW.like))
+    records.save(host, boot_records.OUTLOOK, replace(OUTLOOK, parts=NEW.parts, like=NEW.like))
     return host
 
 
@@ -38,4 +39,4 @@ def configure(host: Host, text: str = "") -> None:
 
 
 def remembers(host: Host, trial: Trial) -> None:
-    store.save_decision(host, Decision(trial=trial))
+    trial_records.save_decision(host, Decision(trial=trial))

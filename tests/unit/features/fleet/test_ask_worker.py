@@ -13,6 +13,7 @@ from tests.unit.core.trial.outlooks import OUTLOOK
 from tests.unit.features.fleet.member_host import MINE, armed_host, configure
 from tests.unit.features.fleet.member_host import WAITING as ARMED
 from tests.unit.features.fleet.rules.samples import NEW, says
+from trialboot.core import places
 from trialboot.core.errors import HostError
 from trialboot.core.facts import Unknown
 from trialboot.core.gate.board import Asked, Membership, Waiting
@@ -22,9 +23,10 @@ from trialboot.core.trial.state import Decision
 from trialboot.core.trial.values import Hold
 from trialboot.core.words import Answer, Phase, Said
 from trialboot.features.fleet.rules.messages import parse_board, serialize_entry
+from trialboot.host import records
 from trialboot.nextboot.waiting import is_candidate_waiting
 from trialboot.workers import ask_fleet as ask_worker
-from trialboot.writers import store
+from trialboot.writers.store import boot_records, fleet_records, status_records, trial_records
 
 pytestmark = pytest.mark.usefixtures("compared")
 
@@ -49,7 +51,7 @@ class Down:
         return self.answer()
 
     def answer(self):
-        found = store.load(self.host, store.PERMISSION, Asked)
+        found = records.load(self.host, fleet_records.PERMISSION, Asked)
         assert not isinstance(found, Unknown)
         return found
 
@@ -59,7 +61,7 @@ def down(tmp_path, keys, server):
     """An armed node that has seen the board, and goes down for a reboot."""
     host = armed_host(tmp_path, keys, server)
     configure(host)
-    store.save(host, store.MEMBERSHIP, Membership(seen=True))
+    records.save(host, fleet_records.MEMBERSHIP, Membership(seen=True))
     return Down(host)
 
 
@@ -82,10 +84,10 @@ def test_first_node_announces_its_trial_then_gets_permission_and_is_cordoned(dow
     assert asked.fingerprint == ARMED.candidate.boot_set.fingerprint
     assert (said(server).said, said(server).candidate) == (Said.TRYING, NEW)
     assert sent(server) == ["GET", "PATCH"]
-    claim = store.load_fleet_membership(down.host).claim
+    claim = fleet_records.load_fleet_membership(down.host).claim
     assert (claim.fingerprint, claim.candidate) == (asked.fingerprint, NEW)
-    assert isinstance(store.load(down.host, store.WAITING, Waiting), Waiting)
-    assert store.load(down.host, store.ASKED, Asked) == asked
+    assert isinstance(records.load(down.host, fleet_records.WAITING, Waiting), Waiting)
+    assert records.load(down.host, fleet_records.ASKED, Asked) == asked
     assert is_cordoned(server)
 
 
@@ -105,7 +107,7 @@ def test_second_node_waits_and_writes_no_board_entry(down, server):
     assert "worker-1" in asked.permission.why
     assert [entry.node for entry in asked.entries] == ["worker-1"]
     assert sent(server) == ["GET"]
-    assert store.load_fleet_membership(down.host).claim is None
+    assert fleet_records.load_fleet_membership(down.host).claim is None
     assert is_candidate_waiting(down.host, ARMED)
     assert not is_cordoned(server), "it boots the known-good"
 
@@ -114,7 +116,7 @@ def test_second_node_waits_and_writes_no_board_entry(down, server):
 def alone(down):
     """The same node, whose operator has said go-alone."""
     fingerprint = ARMED.candidate.boot_set.fingerprint
-    store.save_decision(down.host, Decision(trial=flat_replace(ARMED, alone=fingerprint)))
+    trial_records.save_decision(down.host, Decision(trial=flat_replace(ARMED, alone=fingerprint)))
     return down
 
 
@@ -127,19 +129,19 @@ def test_go_alone_exemption_overrides_denial_and_trial_is_still_announced(alone,
     assert "by the operator's decision, although" in asked.permission.why
     assert "worker-1" in asked.permission.why
     assert said(server).said is Said.TRYING
-    assert store.load_fleet_membership(alone.host).claim.candidate == NEW
+    assert fleet_records.load_fleet_membership(alone.host).claim.candidate == NEW
 
 
 def test_go_alone_exemption_grants_permission_even_if_api_server_is_down(alone, server):
     server.refuse_connections()
     asked = alone.asks()
     assert asked.permission.answer is Answer.GO
-    assert store.load_fleet_membership(alone.host).claim.candidate == NEW
+    assert fleet_records.load_fleet_membership(alone.host).claim.candidate == NEW
 
 
 def test_go_alone_exemption_grants_no_permission_if_outlook_is_missing(alone):
     """Without what it changes nothing can be claimed, and a failure would not count."""
-    alone.host.path(store.OUTLOOK).unlink()
+    alone.host.path(boot_records.OUTLOOK).unlink()
     assert alone.asks().permission.answer is Answer.WAIT
 
 
@@ -161,21 +163,21 @@ def test_api_server_error_denies_permission(down, server, status):
     else:
         server.refuse_connections()
     assert down.asks().permission.answer is Answer.AWAY
-    assert store.load_fleet_membership(down.host) == Membership(seen=True)
+    assert fleet_records.load_fleet_membership(down.host) == Membership(seen=True)
 
 
 def test_deleted_board_ends_fleet_membership(down, server):
     server.remove_board()
     assert down.asks().permission.answer is Answer.OFF
-    assert not store.load_fleet_membership(down.host).seen
+    assert not fleet_records.load_fleet_membership(down.host).seen
     assert is_candidate_waiting(down.host, ARMED)
 
 
 def test_node_with_waiting_candidate_sends_no_request_after_board_is_deleted(down, server):
     candidate = ARMED.candidate
-    store.save(down.host, store.MEMBERSHIP, Membership())
+    records.save(down.host, fleet_records.MEMBERSHIP, Membership())
     waiting = Waiting(entry=candidate.entry, fingerprint=candidate.boot_set.fingerprint)
-    store.save(down.host, store.WAITING, waiting)
+    records.save(down.host, fleet_records.WAITING, waiting)
     assert down.asks().permission.answer is Answer.OFF
     assert sent(server) == []
 
@@ -183,7 +185,7 @@ def test_node_with_waiting_candidate_sends_no_request_after_board_is_deleted(dow
 @pytest.fixture
 def single(down):
     """The same node in a cluster without a board: the boot loader has the one-shot already."""
-    store.save(down.host, store.MEMBERSHIP, Membership())
+    records.save(down.host, fleet_records.MEMBERSHIP, Membership())
     return down
 
 
@@ -191,9 +193,11 @@ def test_node_without_board_is_cordoned_without_requesting_permission(single, se
     server.date = "Tue, 22 Dec 2026 12:00:00 GMT"
     assert single.asks() is None
     assert capsys.readouterr().err == ""
-    assert store.load(single.host, store.ABSENCE, Absence).since == "2026-12-22T12:00:00Z"
+    assert (
+        records.load(single.host, status_records.ABSENCE, Absence).since == "2026-12-22T12:00:00Z"
+    )
     assert sent(server) == []
-    assert store.load(single.host, store.WAITING, Waiting) is None
+    assert records.load(single.host, fleet_records.WAITING, Waiting) is None
     assert is_cordoned(server)
     condition = condition_of(server)
     assert (condition["status"], condition["reason"]) == ("Unknown", "TrialAhead")
@@ -213,11 +217,11 @@ NO_TRIAL: dict[str, object] = {
 @pytest.mark.parametrize("seen", [True, False], ids=["with a board", "without"])
 @pytest.mark.parametrize("why", NO_TRIAL.values(), ids=NO_TRIAL)
 def test_reboot_without_trial_sends_no_board_request_and_does_not_cordon(down, server, why, seen):
-    store.save(down.host, store.MEMBERSHIP, Membership(seen=seen))
+    records.save(down.host, fleet_records.MEMBERSHIP, Membership(seen=seen))
     if isinstance(why, str):
         write(down.host.root, "/etc/trialboot/trialboot.toml", why)
     else:
-        store.save_decision(down.host, Decision(trial=why))
+        trial_records.save_decision(down.host, Decision(trial=why))
     assert (down.asks(), sent(server)) == (None, [])
     assert not is_cordoned(server)
 
@@ -258,11 +262,11 @@ def test_no_permission_is_requested_if_systemctl_list_jobs_fails(down, server):
 @pytest.mark.parametrize("change", ["gone", "unread", "another"])
 def test_candidate_missing_from_outlook_waits_without_board_request(down, server, change):
     if change == "gone":
-        down.host.path(store.OUTLOOK).unlink()
+        down.host.path(boot_records.OUTLOOK).unlink()
     else:
         wanted = trials.OTHER if change == "another" else OUTLOOK.wanted
         parts = NEW.parts if change == "another" else ()
-        store.save(down.host, store.OUTLOOK, replace(OUTLOOK, wanted=wanted, parts=parts))
+        records.save(down.host, boot_records.OUTLOOK, replace(OUTLOOK, wanted=wanted, parts=parts))
     asked = down.asks()
     assert asked.permission.answer is Answer.WAIT
     assert "what it changes was not read" in asked.permission.why
@@ -271,7 +275,7 @@ def test_candidate_missing_from_outlook_waits_without_board_request(down, server
 
 def test_node_waits_if_granted_permission_cannot_be_stored(down):
     """Else a candidate that fails would count as one that was never tried."""
-    down.host.path(f"{store.STATE}/.fleet.json.draft").mkdir()
+    down.host.path(f"{places.STATE}/.fleet.json.draft").mkdir()
     asked = down.asks()
     assert asked.permission.answer is Answer.WAIT
     assert "fleet.json cannot be written" in asked.permission.why
@@ -280,7 +284,7 @@ def test_node_waits_if_granted_permission_cannot_be_stored(down):
 
 def test_permission_is_not_requested_again_after_turn_was_used(down, server):
     assert down.asks()
-    store.remove(down.host, store.WAITING)  # as `take_turn` does
+    records.remove(down.host, fleet_records.WAITING)  # as `take_turn` does
     server.log.clear()
     assert (down.asks(), sent(server)) == (None, [])
 
@@ -290,7 +294,7 @@ def test_retry_gives_permission_at_next_reboot_even_before_board_is_polled(down,
     server.add_board({MINE: serialize_entry(says("node-a", Said.WORSE))})
     assert down.asks().permission.answer is Answer.FAILED
     forgiven = replace(ARMED, forgiven_at="2026-01-01T01:00:00Z")
-    store.save_decision(down.host, Decision(trial=forgiven))
+    trial_records.save_decision(down.host, Decision(trial=forgiven))
     assert down.asks().permission.answer is Answer.GO
 
 
@@ -302,10 +306,10 @@ def test_configured_fleetlock_server_is_used_instead_of_board(down, server):
         assert "/etc/machine-id" in down.asks().permission.why
         machine.write_text(f"{'5' * 32}\n")
         assert down.asks().permission.answer is Answer.GO
-        store.save(down.host, store.MEMBERSHIP, Membership())
+        records.save(down.host, fleet_records.MEMBERSHIP, Membership())
         lock.holders["default"] = {"somebody"}
         assert not down.asks().permission.is_granted
         alone = flat_replace(ARMED, alone=ARMED.candidate.boot_set.fingerprint)
-        store.save_decision(down.host, Decision(trial=alone))
+        trial_records.save_decision(down.host, Decision(trial=alone))
         assert down.asks().permission.is_granted
     assert sent(server) == []

@@ -8,7 +8,8 @@ from tests.unit.features.fleet.rules.samples import NEW as KERNEL
 from tests.unit.report.states import NEW, state, trial
 from trialboot.core.gate.board import Asked, Permission
 from trialboot.core.words import Answer, Phase
-from trialboot.writers import store
+from trialboot.host import records
+from trialboot.writers.store import fleet_records
 
 NOW = "2026-01-01T12:00:00Z"
 FIRST = "worker-1 tries it first"
@@ -42,7 +43,7 @@ def test_fleet_command_rereads_board_even_if_last_answer_is_fresh(shell: Shell) 
 def test_fleet_command_detects_newly_created_board(shell: Shell) -> None:
     steady, asked = trial(Phase.STEADY), replace(ASKED, at=NOW, fingerprint=None)
     shell.knows(state(steady))
-    store.save(shell.host, store.ASKED, asked)  # the daemon has not published it yet
+    records.save(shell.host, fleet_records.ASKED, asked)  # the daemon has not published it yet
     shell.becomes = [state(steady), state(steady, asked=asked, is_member=True)]
     assert shell.run("fleet", "--json") == 0
     assert json.loads(shell.out)["fleet"]["at"] == NOW
@@ -51,7 +52,7 @@ def test_fleet_command_detects_newly_created_board(shell: Shell) -> None:
 def test_fleet_command_returns_immediately_if_there_is_no_board(shell: Shell) -> None:
     shell.knows(state(trial(Phase.STEADY)))
     off = Asked(at=NOW, permission=Permission(answer=Answer.OFF, why="no board"))
-    store.save(shell.host, store.ASKED, off)
+    records.save(shell.host, fleet_records.ASKED, off)
     assert shell.run("fleet") == 0
     assert (shell.asked, shell.clock.seconds) == (["LookAtBoard"], 0)
 

@@ -13,10 +13,11 @@ from trialboot.core.errors import ClusterAwayError
 from trialboot.core.trial.machine.node_updates import make_node_update_action
 from trialboot.core.trial.state import Decision, Trial
 from trialboot.features.fleet.rules.summary import RETRY, SUMMARY, parse_summary
+from trialboot.host import records
 from trialboot.host.door import Host
 from trialboot.workers import node, uninstall
-from trialboot.writers import store
-from trialboot.writers.store import RETRY_REQUEST
+from trialboot.writers.store import node_records, trial_records
+from trialboot.writers.store.request_records import RETRY_REQUEST
 
 pytestmark = pytest.mark.usefixtures("compared")
 
@@ -31,8 +32,10 @@ def host(host: Host, server: ApiServer) -> Host:
 
 def deliver(host: Host, trial: Trial, reason: str = "BootProven") -> None:
     write(host.root, "/proc/sys/kernel/random/boot_id", f"{trial.boot}\n")
-    store.save_decision(host, Decision(trial=trial))
-    store.save_desired_state(host, make_node_update_action(trial, AT, reason, "words").desired)
+    trial_records.save_decision(host, Decision(trial=trial))
+    node_records.save_desired_state(
+        host, make_node_update_action(trial, AT, reason, "words").desired
+    )
     node.work(host)
 
 
@@ -135,7 +138,7 @@ def test_retry_annotation_takes_effect_only_while_its_token_matches_the_failure(
     server.change("node-a", {"metadata": {"annotations": {RETRY: token}}}, "kubectl-patch")
     node.work(host)
     assert host.exists(RETRY_REQUEST)
-    store.remove(host, RETRY_REQUEST)
+    records.remove(host, RETRY_REQUEST)
     deliver(host, replace(RECOVERED, forgiven_at=AT))  # it has failed once more
     assert not host.exists(RETRY_REQUEST)
     assert RETRY not in metadata(server)["annotations"]

@@ -23,6 +23,7 @@ from tests.unit.features.fleet.member_host import (
 )
 from tests.unit.features.fleet.rules.own_entries import BLESSED
 from tests.unit.features.fleet.rules.samples import NEW, says
+from trialboot.core import places
 from trialboot.core.errors import ClusterAwayError, HostError, RefusedError
 from trialboot.core.gate.board import Asked, Claim, Membership
 from trialboot.core.trial.state import Trial
@@ -30,10 +31,12 @@ from trialboot.core.words import Answer, Said
 from trialboot.features.fleet.rules.messages import parse_board, serialize_entry
 from trialboot.features.fleet.rules.poll import Looked
 from trialboot.features.fleet.stored_state import LOOKED, read_why_candidate_lacks_permission
+from trialboot.host import records
 from trialboot.host.door import Host
 from trialboot.workers import ask_fleet as ask_worker
 from trialboot.workers import fleet as poll_worker
-from trialboot.writers import reboot_flag, store
+from trialboot.writers import reboot_flag
+from trialboot.writers.store import boot_records, fleet_records
 
 pytestmark = pytest.mark.usefixtures("compared")
 
@@ -47,13 +50,15 @@ def had_leave(host: Host) -> None:
     claim = Claim(
         fingerprint=trials.NEW.boot_set.fingerprint, candidate=NEW, at="2026-01-01T00:10:00Z"
     )
-    store.save(
-        host, store.MEMBERSHIP, replace(store.load_fleet_membership(host), seen=True, claim=claim)
+    records.save(
+        host,
+        fleet_records.MEMBERSHIP,
+        replace(fleet_records.load_fleet_membership(host), seen=True, claim=claim),
     )
 
 
 def asked(host: Host) -> Asked:
-    found = store.load(host, store.ASKED, Asked)
+    found = records.load(host, fleet_records.ASKED, Asked)
     assert isinstance(found, Asked)
     return found
 
@@ -87,7 +92,7 @@ def test_node_needs_no_permission_if_board_rbac_was_never_applied(
     assert sent(server) == ["GET"]
     assert asked(host).permission.answer is Answer.OFF
     assert asked(host).fingerprint == trials.NEW.boot_set.fingerprint
-    membership = store.load_fleet_membership(host)
+    membership = fleet_records.load_fleet_membership(host)
     assert (membership.seen, membership.looked_at) == (False, asked(host).at)
     assert read_why_candidate_lacks_permission(host, WAITING) == ""
 
@@ -98,7 +103,7 @@ def test_missing_kubelet_credential_is_an_error_only_for_fleet_member(
     host.path("/etc/kubernetes/kubelet.conf").unlink()
     poll_worker.work(host)
     assert sent(server) == []
-    assert not store.load_fleet_membership(host).seen
+    assert not fleet_records.load_fleet_membership(host).seen
     had_leave(host)
     with pytest.raises(Exception, match="no kubelet credential found"):
         poll_worker.work(host)
@@ -111,7 +116,7 @@ def test_idle_poll_sends_one_get_and_checks_server_version_only_first_time(
     remembers(host, trials.STEADY)
     poll_worker.work(host)
     assert [request.path for request in server.log][1:] == ["/api/v1/nodes/node-a", "/version"]
-    assert store.load_fleet_membership(host).has_policies is True
+    assert fleet_records.load_fleet_membership(host).has_policies is True
     server.log.clear()
     poll_worker.work(host)
     assert sent(server) == ["GET"]
@@ -120,10 +125,10 @@ def test_idle_poll_sends_one_get_and_checks_server_version_only_first_time(
 
 def test_deleted_board_ends_fleet_membership(host: Host, server: ApiServer) -> None:
     poll_worker.work(host)
-    assert store.load_fleet_membership(host).seen
+    assert fleet_records.load_fleet_membership(host).seen
     server.remove_board()
     poll_worker.work(host)
-    assert not store.load_fleet_membership(host).seen
+    assert not fleet_records.load_fleet_membership(host).seen
     assert asked(host).permission.answer is Answer.OFF
 
 
@@ -136,12 +141,12 @@ def test_unreachable_api_server_denies_permission_once_board_was_seen(
     assert read_why_candidate_lacks_permission(host, WAITING) == ""
     server.accept_connections()
     poll_worker.work(host)
-    looked_at = store.load_fleet_membership(host).looked_at
+    looked_at = fleet_records.load_fleet_membership(host).looked_at
     server.refuse_connections()
     with pytest.raises(ClusterAwayError):
         poll_worker.work(host)
     assert "did not answer" in read_why_candidate_lacks_permission(host, WAITING)
-    assert store.load_fleet_membership(host).looked_at == looked_at
+    assert fleet_records.load_fleet_membership(host).looked_at == looked_at
 
 
 def test_lost_read_access_denies_permission_and_raises_error(
@@ -151,7 +156,7 @@ def test_lost_read_access_denies_permission_and_raises_error(
     server.cluster.has_role = False
     with pytest.raises(RefusedError, match="no right to read"):
         poll_worker.work(host)
-    assert store.load_fleet_membership(host).seen
+    assert fleet_records.load_fleet_membership(host).seen
     assert "no right to read" in read_why_candidate_lacks_permission(host, WAITING)
 
 
@@ -163,14 +168,14 @@ def test_disabling_node_integration_ends_membership_without_requests(
     configure(host, "node.enabled = false")
     poll_worker.work(host)
     assert sent(server) == []
-    assert not store.load_fleet_membership(host).seen
+    assert not fleet_records.load_fleet_membership(host).seen
 
 
 def test_corrupt_membership_record_is_moved_aside(host: Host) -> None:
-    write(host.root, store.MEMBERSHIP, "half")
+    write(host.root, fleet_records.MEMBERSHIP, "half")
     poll_worker.work(host)
-    assert store.load_fleet_membership(host).looked_at == asked(host).at
-    assert len(list(host.path(store.STATE).glob("fleet.json.unreadable-*"))) == 1
+    assert fleet_records.load_fleet_membership(host).looked_at == asked(host).at
+    assert len(list(host.path(places.STATE).glob("fleet.json.unreadable-*"))) == 1
 
 
 def test_forbidden_version_request_does_not_fail_the_poll(host: Host, server: ApiServer) -> None:
@@ -179,9 +184,9 @@ def test_forbidden_version_request_does_not_fail_the_poll(host: Host, server: Ap
     remembers(host, BLESSED)
     server.fail_next(403, path="/version")
     poll_worker.work(host)
-    membership = store.load_fleet_membership(host)
+    membership = fleet_records.load_fleet_membership(host)
     assert (membership.looked_at, membership.has_policies) == (asked(host).at, None)
-    assert isinstance(store.load(host, LOOKED, Looked), Looked)
+    assert isinstance(records.load(host, LOOKED, Looked), Looked)
 
 
 # --- the answer, and the entry ------------------------------------------------------------------
@@ -200,7 +205,9 @@ def test_waiting_node_learns_whom_it_waits_for_and_stores_only_related_board_ent
 
 
 def test_boot_set_changed_since_arming_gets_no_permission(host: Host) -> None:
-    store.save(host, store.OUTLOOK, replace(OUTLOOK, wanted=trials.OTHER, parts=NEW.parts))
+    records.save(
+        host, boot_records.OUTLOOK, replace(OUTLOOK, wanted=trials.OTHER, parts=NEW.parts)
+    )
     poll_worker.work(host)
     assert "was not read since it was armed" in read_why_candidate_lacks_permission(host, WAITING)
 
@@ -238,14 +245,14 @@ def test_membership_ends_if_board_is_deleted_during_write_retry(
     remembers(host, BLESSED)
     server.fail_next(409, method="PATCH")
     poll_worker.work(replace(host, sleep=lambda _seconds: server.remove_board()))
-    assert not store.load_fleet_membership(host).seen
+    assert not fleet_records.load_fleet_membership(host).seen
 
 
 # --- calling for the reboot ---------------------------------------------------------------------
 
 
 def looked(host: Host) -> Looked:
-    found = store.load(host, LOOKED, Looked)
+    found = records.load(host, LOOKED, Looked)
     assert isinstance(found, Looked)
     return found
 
@@ -298,7 +305,7 @@ def test_first_node_writes_board_entry_three_times_per_trial(
     host: Host, server: ApiServer
 ) -> None:
     configure(host, "")
-    store.save(host, store.MEMBERSHIP, Membership(seen=True, has_policies=True))
+    records.save(host, fleet_records.MEMBERSHIP, Membership(seen=True, has_policies=True))
     remembers(host, replace(WAITING, story=(replace(ARMED, at=host.timestamp()),)))
     poll_worker.work(host)
     ask_worker.work(goes_down(host))
@@ -319,7 +326,7 @@ def test_fleetlock_slot_is_released_after_sound_boot_without_using_board(
         configure(host, f'[fleet]\nlock = "{lock.url}"')
         lock.holders["default"].add("somebody")
         poll_worker.work(host)  # this boot has no verdict
-        assert store.load(host, LOOKED, Looked) is None
+        assert records.load(host, LOOKED, Looked) is None
         ask_worker.work(goes_down(host))
         lock.holders["default"].clear()
         ask_worker.work(goes_down(host))

@@ -25,7 +25,9 @@ from trialboot.daemon.fleet import LONGEST_RUN, FleetPollScheduler
 from trialboot.features.fleet.rules.poll import Looked
 from trialboot.features.fleet.rules.poll_times import RARELY, SOON
 from trialboot.features.fleet.stored_state import LOOKED
-from trialboot.writers import reboot_flag, store
+from trialboot.host import records
+from trialboot.writers import reboot_flag
+from trialboot.writers.store import fleet_records
 
 HOUR, DAY = 3600, 86400
 FAILED = Permission(answer=Answer.FAILED, why="it failed on worker-1")
@@ -58,7 +60,7 @@ class FleetDesk(Desk):
         )
 
     def remembers(self, membership: Membership) -> None:
-        store.save(self.host, store.MEMBERSHIP, membership)
+        records.save(self.host, fleet_records.MEMBERSHIP, membership)
 
     def start(self) -> bool:
         self.starts.append(self.clock.seconds)
@@ -67,13 +69,13 @@ class FleetDesk(Desk):
     def work(self) -> None:
         now, trial = self.host.timestamp(), self.decision.trial
         waits = trial.candidate.boot_set.fingerprint if trial.candidate else None
-        store.save(
+        records.save(
             self.host,
-            store.ASKED,
+            fleet_records.ASKED,
             Asked(at=now, permission=self.permission, fingerprint=waits, **self.more),
         )
-        store.save(self.host, LOOKED, Looked(boot=trials.HERE, calls=self.calls))
-        before = store.load_fleet_membership(self.host)
+        records.save(self.host, LOOKED, Looked(boot=trials.HERE, calls=self.calls))
+        before = fleet_records.load_fleet_membership(self.host)
         self.remembers(replace(before, seen=self.seen, looked_at=now))
 
     def later(self, seconds: float) -> list[float]:
@@ -145,7 +147,7 @@ def test_armed_node_without_board_polls_only_daily(desk: FleetDesk) -> None:
 
 def test_trial_result_triggers_immediate_poll(desk: FleetDesk) -> None:
     desk.later(DAY)
-    desk.remembers(replace(store.load_fleet_membership(desk.host), claim=CLAIM))
+    desk.remembers(replace(fleet_records.load_fleet_membership(desk.host), claim=CLAIM))
     desk.decision = Decision(trial=BLESSED)
     assert desk.later(20) == [10]
 
@@ -271,7 +273,7 @@ def test_node_sets_reboot_required_flag_only_while_it_has_its_turn(desk: FleetDe
 
 
 def test_reboot_request_from_another_boot_sets_no_flag(desk: FleetDesk) -> None:
-    store.save(desk.host, LOOKED, Looked(boot=trials.LATER, calls=True))
+    records.save(desk.host, LOOKED, Looked(boot=trials.LATER, calls=True))
     desk.remembers(Membership(seen=True, looked_at=at(719)))
     desk.arms()
     desk.fleet.reschedule_if_changed()

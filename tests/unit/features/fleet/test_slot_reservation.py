@@ -18,11 +18,12 @@ from trialboot.core.trial.state import Decision
 from trialboot.core.trial.values import TimelineEntry
 from trialboot.core.words import IN_VAIN, Answer
 from trialboot.features.fleet.stored_state import read_last_fleet_answer
+from trialboot.host import records
 from trialboot.host.door import Host
 from trialboot.workers import ask_fleet as ask_worker
 from trialboot.workers import fleet as poll_worker
-from trialboot.writers import store
-from trialboot.writers.store import REBOOT_INTENT
+from trialboot.writers.store import boot_records, fleet_records, trial_records
+from trialboot.writers.store.request_records import REBOOT_INTENT
 
 NO_ANSWER = b"HTTP/1.0 502 Bad Gateway\r\n\r\n"
 
@@ -36,7 +37,9 @@ class Node:
         write(root, "/etc/trialboot/trialboot.toml", config)
         write(root, "/etc/machine-id", f"{'5' * 32}\n")
         write(root, "/proc/uptime", "5000.00 9.00\n")
-        store.save(self.host, store.OUTLOOK, replace(OUTLOOK, parts=NEW.parts, like=NEW.like))
+        records.save(
+            self.host, boot_records.OUTLOOK, replace(OUTLOOK, parts=NEW.parts, like=NEW.like)
+        )
         self.boot("first")
 
     @property
@@ -52,7 +55,7 @@ class Node:
         write(self.root, "/proc/sys/kernel/random/boot_id", f"{name}\n")
         story = (TimelineEntry(at=at(0), boot=WAITING.boot, text="armed"),)
         trial = replace(WAITING, boot=BootId(name), story=story, judged=BLESSED.judged)
-        store.save_decision(self.host, Decision(trial=trial))
+        trial_records.save_decision(self.host, Decision(trial=trial))
 
     def poll(self) -> Asked:
         poll_worker.work(self.host)
@@ -61,12 +64,12 @@ class Node:
         return asked
 
     def may_reboot(self) -> Asked:
-        store.save(self.host, REBOOT_INTENT, self.host.timestamp())
+        records.save(self.host, REBOOT_INTENT, self.host.timestamp())
         return self.poll()
 
     def shut_down(self) -> Answer:
         ask_worker.work(self.host)
-        asked = store.load(self.host, store.PERMISSION, Asked)
+        asked = records.load(self.host, fleet_records.PERMISSION, Asked)
         assert isinstance(asked, Asked)
         return asked.permission.answer
 

@@ -25,12 +25,13 @@ from trialboot.core.words import Answer, Said
 from trialboot.features.fleet.rules.messages import parse_board, serialize_entry
 from trialboot.features.fleet.rules.quorum import new_quorum_turn
 from trialboot.features.fleet.stored_state import read_last_fleet_answer, read_reservation
+from trialboot.host import records
 from trialboot.host.door import Host
 from trialboot.workers import ask_fleet as ask_worker
 from trialboot.workers import fleet as poll_worker
-from trialboot.writers import store
 from trialboot.writers.contracts import CONTRACTS
-from trialboot.writers.store import REBOOT_INTENT
+from trialboot.writers.store import boot_records, fleet_records, trial_records
+from trialboot.writers.store.request_records import REBOOT_INTENT
 
 GPU = "nvidia.com/gpu"
 NO_NETWORK: dict[str, Any] = dict.fromkeys(
@@ -49,7 +50,9 @@ class Node:
         write(root, "/proc/sys/kernel/random/boot_id", f"{BLESSED.boot}\n")
         write(root, "/proc/uptime", "5000.00 9.00\n")
         write(root, "/etc/trialboot/trialboot.toml", 'mode = "armed"\n')
-        store.save(self.at(0), store.OUTLOOK, replace(OUTLOOK, parts=NEW.parts, like=NEW.like))
+        records.save(
+            self.at(0), boot_records.OUTLOOK, replace(OUTLOOK, parts=NEW.parts, like=NEW.like)
+        )
 
     def at(self, minute: int) -> Host:
         now = NOON + timedelta(minutes=minute)
@@ -58,8 +61,8 @@ class Node:
         return folder_host(self.root, now=lambda: now, run=lambda *_, **__: jobs)
 
     def has(self, trial: Trial, membership: Membership) -> None:
-        store.save_decision(self.at(0), Decision(trial=trial))
-        store.save(self.at(0), store.MEMBERSHIP, membership)
+        trial_records.save_decision(self.at(0), Decision(trial=trial))
+        records.save(self.at(0), fleet_records.MEMBERSHIP, membership)
 
     def poll(self, minute: int) -> Entry | None:
         poll_worker.work(self.at(minute))
@@ -68,7 +71,7 @@ class Node:
     def shut_down_without_api_server(self, minute: int) -> Answer:
         self.server.refuse_connections()
         ask_worker.work(self.at(minute))
-        asked = store.load(self.at(minute), store.PERMISSION, Asked)
+        asked = records.load(self.at(minute), fleet_records.PERMISSION, Asked)
         assert isinstance(asked, Asked)
         return asked.permission.answer
 
@@ -103,9 +106,9 @@ def test_soak_begins_when_the_cordon_is_lifted(soaking: Node) -> None:
 def test_lost_gpu_blocks_soak_even_after_contract_is_relearned(soaking: Node) -> None:
     contract = Contract(format=1, learned_at=CLAIM.at, boot="", kernel="", **NO_NETWORK)
     with_gpu = replace(contract, resources=(Resource(name=GPU, amount=1),))
-    store.save(soaking.at(0), CONTRACTS, (with_gpu,))
+    records.save(soaking.at(0), CONTRACTS, (with_gpu,))
     soaking.poll(0)
-    store.save(soaking.at(0), CONTRACTS, (contract,))
+    records.save(soaking.at(0), CONTRACTS, (contract,))
     assert why_unconfirmed(soaking.poll(30)) == f"0 of {GPU} are allocatable, 1 before"
     write(soaking.root, "/etc/trialboot/contract.toml", f'ignore = ["resource: {GPU}"]\n')
     assert why_unconfirmed(soaking.poll(31)) is None
@@ -133,7 +136,7 @@ def test_parsed_pod_has_application_name_start_time_and_volume_flag() -> None:
 
 def reserve(node: Node, minute: int) -> Entry | None:
     """Poll as `may-reboot` asks for it."""
-    store.save(node.at(minute), REBOOT_INTENT, node.at(minute).timestamp())
+    records.save(node.at(minute), REBOOT_INTENT, node.at(minute).timestamp())
     return node.poll(minute)
 
 

@@ -13,8 +13,8 @@ from trialboot.cli.history import render_history_screen
 from trialboot.core.facts import BootId
 from trialboot.features.history.history_file import HISTORY
 from trialboot.features.history.rules.boots import End, History, PastBoot
+from trialboot.host import records
 from trialboot.report.layout import Style, render_blocks
-from trialboot.writers import store
 
 NOW: Final = datetime(2026, 12, 22, 8, tzinfo=timezone.utc)
 
@@ -85,7 +85,7 @@ def test_boot_ids_are_abbreviated_to_unique_prefixes() -> None:
 
 
 def test_history_json_has_boots_verdicts_and_boot_times(shell: Shell) -> None:
-    store.save(shell.host, HISTORY, incident().history)
+    records.save(shell.host, HISTORY, incident().history)
     assert shell.run("history", "--json") == 0
     found = json.loads(shell.out)
     assert found["format"] == 1
@@ -108,7 +108,7 @@ def test_history_json_has_boots_verdicts_and_boot_times(shell: Shell) -> None:
 
 
 def test_history_is_not_truncated_without_a_terminal(shell: Shell) -> None:
-    store.save(shell.host, HISTORY, incident().history)
+    records.save(shell.host, HISTORY, incident().history)
     assert shell.run("history") == 0
     (trial,) = (line for line in shell.out.splitlines() if " failed " in line)
     assert " 7.2.13+deb14-cloud-amd64 " in trial, "without a terminal, nothing is cut"

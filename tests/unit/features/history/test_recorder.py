@@ -9,14 +9,16 @@ import pytest
 from tests.fakes.folder import folder_host, write
 from tests.unit.core.trial.incident import BACK_BOOT, GOOD_BOOT, OUTLOOK, TRIAL, incident
 from tests.unit.core.trial.samples import ARMED, BLESSING, ON_TRIAL, UNKEPT
+from trialboot.core import places
 from trialboot.core.trial.machine.step import step
 from trialboot.core.trial.queries.downtime import Absence
 from trialboot.core.trial.state import Decision
 from trialboot.daemon.history import HistoryRecorder
 from trialboot.features.history.history_file import HISTORY, read_history
 from trialboot.features.history.rules.boots import End
+from trialboot.host import records
 from trialboot.host.door import Host
-from trialboot.writers import store
+from trialboot.writers.store import status_records
 
 
 @pytest.fixture
@@ -28,12 +30,12 @@ def host(tmp_path: Path) -> Host:
 
 def test_history_survives_save_and_load(host: Host) -> None:
     history = incident().history
-    store.save(host, HISTORY, history)
+    records.save(host, HISTORY, history)
     assert read_history(host) == history
 
 
 def test_trial_outcome_and_boot_duration_are_recorded(host: Host) -> None:
-    store.save(host, store.BOOT_DURATION, 73.5)
+    records.save(host, status_records.BOOT_DURATION, 73.5)
     HistoryRecorder(host, BACK_BOOT).record(TRIAL, OUTLOOK)
     history = read_history(host)
     assert isinstance(history, tuple)
@@ -48,7 +50,7 @@ def test_time_out_of_service_is_added_to_current_boot(host: Host) -> None:
     historian.record(TRIAL, OUTLOOK)
     for boot in (GOOD_BOOT, BACK_BOOT):
         absence = Absence(boot=boot, since="2026-01-01T11:50:00Z", seconds=462.0)
-        store.save(host, store.ABSENCE, absence)
+        records.save(host, status_records.ABSENCE, absence)
         historian.record(TRIAL, OUTLOOK)
         history = read_history(host)
         assert isinstance(history, tuple)
@@ -111,7 +113,7 @@ def test_failed_history_write_is_logged_once_and_retried(
 ) -> None:
     caplog.set_level(logging.INFO, "trialboot")
     historian = HistoryRecorder(host, BACK_BOOT)
-    folder = write(host.path("/"), store.STATE, "no folder")
+    folder = write(host.path("/"), places.STATE, "no folder")
     historian.record(TRIAL, OUTLOOK)
     historian.record(TRIAL, OUTLOOK)
     assert [record.message[:35] for record in caplog.records] == [

@@ -5,13 +5,13 @@ import pytest
 from tests.unit.cli.shell import Shell
 from tests.unit.core.trial.incident import BACK_BOOT, GOOD_BOOT, incident
 from trialboot.features.history.history_file import HISTORY
-from trialboot.writers import store
+from trialboot.host import records
 
 
 @pytest.fixture
 def node(shell: Shell) -> Shell:
     shell.write("/proc/sys/kernel/hostname", "node-7\n")
-    store.save(shell.host, HISTORY, incident().history)
+    records.save(shell.host, HISTORY, incident().history)
     return shell
 
 
@@ -50,6 +50,6 @@ def test_report_output_option_writes_page_to_file(node: Shell) -> None:
 def test_bad_boot_id_or_output_path_exits_74_with_reason(
     node: Shell, histories: int, option: str, value: str, why: str
 ) -> None:
-    store.save(node.host, HISTORY, incident().history * histories)
+    records.save(node.host, HISTORY, incident().history * histories)
     assert node.run("report", option, value) == 74
     assert node.err.startswith(f"trialboot: {why}")

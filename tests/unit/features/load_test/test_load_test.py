@@ -23,8 +23,8 @@ from trialboot.features.load_test.rules.result import (
     Manifest,
     RefusedProgram,
 )
+from trialboot.host import records
 from trialboot.host.door import Host
-from trialboot.writers import store
 
 NEEDED = "MemTotal: 9 kB\nMemAvailable:    4000000 kB\n"
 TAIL = AcceptedProgram(name="tail", tag="aa", verified_instructions=7)
@@ -66,13 +66,13 @@ def node(root: Path, release: str = "6.12", memory: str = NEEDED, seconds: float
 
 
 def kept(host: Host) -> Manifest:
-    found = store.load(host, load_test.MANIFEST, Manifest)
+    found = records.load(host, load_test.MANIFEST, Manifest)
     assert isinstance(found, Manifest)
     return found
 
 
 def judged(host: Host, found: LoadTest) -> CheckAnswer:
-    store.save(host, load_test.RESULT, found)
+    records.save(host, load_test.RESULT, found)
     return load_test.judge_stored_load_test(host).answer
 
 

@@ -22,7 +22,7 @@ from trialboot.daemon.notifications import (
     NotificationScheduler,
 )
 from trialboot.features.notify.queue import BESIDE, FOLDER
-from trialboot.writers import store
+from trialboot.writers.store import status_records
 
 STEADY = flat_trial(known_good=GOOD.boot_set, pinned=True)
 TRIAL = flat_replace(STEADY, phase=Phase.TRIAL, candidate=NEW)
@@ -160,7 +160,7 @@ def test_already_reported_damage_is_not_reported_again_after_restart(desk: Notic
 
 def test_observed_result_is_queued_once_also_over_a_restart(desk: NoticeDesk) -> None:
     for result, queued in ((Would.PENDING, []), (Would.KEEP, ["would-keep"])):
-        store.OBSERVED.save(desk.host, Observed(boots=(observed(result),)))
+        status_records.OBSERVED.save(desk.host, Observed(boots=(observed(result),)))
         desk.learns(desk.trial)
         desk.begins()
         desk.learns(desk.trial)

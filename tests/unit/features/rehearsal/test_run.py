@@ -41,7 +41,8 @@ from trialboot.features.rehearsal.rules.guest import FOLDER, Guest, NetworkNeeds
 from trialboot.features.rehearsal.rules.result import LostProgram, Rehearsal
 from trialboot.features.rehearsal.rules.root_disk import RootDisk
 from trialboot.features.rehearsal.run import plan_guest_root_disk, rehearse
-from trialboot.writers import store
+from trialboot.host import records
+from trialboot.writers.store import fleet_records
 
 OLD, NEW = "6.12-old", "7.2-new"
 MENU = "".join(
@@ -113,7 +114,7 @@ def host(tmp_path: Path) -> BootHost:
     made.write("/proc/meminfo", "MemAvailable: 9000000 kB\n")
     kept = KeptObject(name="sock.o", digest="d", size=1, shipped=False, control=Accepted())
     manifest = Manifest(boot=BOOT, release=OLD, version="", seen="cni-1", objects=(kept,))
-    store.save(made.host, object_store.MANIFEST, manifest)
+    records.save(made.host, object_store.MANIFEST, manifest)
     object.__setattr__(made, "host", replace(made.host, run=_run))
     return made
 
@@ -292,11 +293,11 @@ def test_rehearsal_is_due_only_if_enabled_and_qemu_is_installed(host: BootHost) 
 
 def test_stored_result_is_valid_until_cni_programs_change(host: BootHost) -> None:
     host.write("/usr/bin/qemu-system-x86_64")
-    store.save(host.host, RECORD, SHOWN)
+    records.save(host.host, RECORD, SHOWN)
     found = add_rehearsal_result_to_changes(host.host, WANTED, (ROW,), None)
     assert (found.is_due, found.taken_with) == (False, "cni-1")
     assert found.sentence == f"Rehearsed: {NEW} accepted 1 eBPF object."
-    store.save(host.host, RECORD, replace(SHOWN, programs="cni-0"))
+    records.save(host.host, RECORD, replace(SHOWN, programs="cni-0"))
     assert add_rehearsal_result_to_changes(host.host, WANTED, (ROW,), None).is_due
     assert (
         add_rehearsal_result_to_changes(host.host, Fingerprint("other"), (ROW,), None).sentence
@@ -308,11 +309,13 @@ def test_refusal_of_locally_compiled_program_is_downgraded_if_other_node_passed(
     host: BootHost,
 ) -> None:
     refused = LostProgram(name="sock.o", program="cil_sock", why="EINVAL: no", shipped=False)
-    store.save(host.host, RECORD, replace(SHOWN, refused=(refused,)))
+    records.save(host.host, RECORD, replace(SHOWN, refused=(refused,)))
     (row, _) = add_rehearsal_result_to_changes(host.host, WANTED, (ROW,), CANDIDATE).rows
     assert row.risk is Risk.DANGER
     entry = make_entry(node="node-b", said=Said.SOUND, at="", candidate=CANDIDATE)
     permission = Permission(answer=Answer.GO, why="")
-    store.save(host.host, store.ASKED, Asked(at="", permission=permission, entries=(entry,)))
+    records.save(
+        host.host, fleet_records.ASKED, Asked(at="", permission=permission, entries=(entry,))
+    )
     rows = add_rehearsal_result_to_changes(host.host, WANTED, (ROW,), CANDIDATE).rows
     assert {each.risk for each in rows} == {Risk.CAUTION}

@@ -1,0 +1,29 @@
+"""Stores the fleet's answers, and what this node remembers of its fleet."""
+
+from typing import Final
+
+from trialboot.core.facts import Unknown
+from trialboot.core.gate.board import Asked, Membership, Waiting
+from trialboot.core.places import RUN, STATE
+from trialboot.host.door import Host
+from trialboot.host.records import Record
+
+MEMBERSHIP: Final = Record(f"{STATE}/fleet.json", Membership)
+"""What this node remembers of its fleet."""
+WAITING: Final = Record(f"{STATE}/waiting.json", Waiting)
+"""The one-shot that waits for a reboot with permission. No file: none waits."""
+ASKED: Final = Record(f"{RUN}/fleet.json", Asked, mode=0o644)
+"""The fleet's last answer, for people and metrics."""
+PERMISSION: Final = Record(f"{RUN}/leave", Asked)
+"""The fleet's answer to the reboot that is under way."""
+
+
+def load_fleet_membership(host: Host) -> Membership:
+    """Return what this node remembers of its fleet.
+
+    If the file cannot be read, the board counts as seen, so a missing answer is a refusal.
+    """
+    membership = MEMBERSHIP.load(host)
+    if isinstance(membership, Unknown):
+        return Membership(seen=True)
+    return membership or Membership()

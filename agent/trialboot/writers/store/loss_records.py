@@ -1,0 +1,24 @@
+"""Stores what a node has lost, and which losses the operator has accepted."""
+
+from typing import Final
+
+from trialboot.core.places import STATE
+from trialboot.core.verify.losses import Acceptance, LastLosses
+from trialboot.host.door import Host
+from trialboot.host.records import Record
+
+ACCEPTED: Final = Record(f"{STATE}/accepted.json", tuple[Acceptance, ...])
+"""The losses that the operator has accepted, and that no contract has learned yet."""
+LOSSES: Final = Record(f"{STATE}/losses.json", LastLosses)
+
+
+def load_acceptances(host: Host) -> tuple[Acceptance, ...]:
+    """Return the accepted losses. A damaged record excuses nothing."""
+    accepted = ACCEPTED.load(host)
+    return accepted if isinstance(accepted, tuple) else ()
+
+
+def load_last_losses(host: Host) -> LastLosses:
+    """Return what the last verdict and the last failed trial found broken, as far as known."""
+    last = LOSSES.load(host)
+    return last if isinstance(last, LastLosses) else LastLosses()

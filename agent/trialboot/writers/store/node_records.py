@@ -1,0 +1,81 @@
+"""Stores the Node's desired state, and how much of it the API server has accepted."""
+
+from dataclasses import dataclass, replace
+from typing import ClassVar, Final
+
+from trialboot.core.facts import ApiServer, Unknown
+from trialboot.core.places import RUN, STATE
+from trialboot.core.trial.node import DesiredState, Notice
+from trialboot.host.door import Host
+from trialboot.host.records import Record
+
+API_SERVER: Final = Record(f"{RUN}/api-server.json", ApiServer)
+"""Whether the API server has answered in this boot."""
+NO_CLUSTER: Final = Record(f"{RUN}/no-cluster.json", str)
+"""When the node worker last found no trace of Kubernetes on this host: a `Timestamp`."""
+DESIRED: Final = Record(f"{STATE}/wish.json", DesiredState)
+NOTICES_REMEMBERED: Final = 64
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class Delivered:
+    """What the API server has accepted, as far as we know."""
+
+    STORED_KEYS: ClassVar[dict[str, str]] = {"desired": "wish"}
+
+    desired: DesiredState
+    cordoned: bool
+    foreign: bool
+    whose: str = ""
+    """Whose cordon it is if not ours, and what ends it."""
+    ready: bool | None = None
+    """Whether the Node was ready at that moment; None without a Ready condition."""
+    notices: tuple[str, ...] = ()
+
+
+DELIVERED: Final = Record(f"{STATE}/delivered.json", Delivered)
+
+
+def save_desired_state(host: Host, desired: DesiredState) -> None:
+    """Store the Node's desired state, with the Events that were not delivered before."""
+    notices = {
+        notice.key: notice for notice in (*load_undelivered_notices(host), *desired.notices)
+    }
+    DESIRED.save(host, replace(desired, notices=tuple(notices.values())))
+
+
+def load_desired_state(host: Host) -> DesiredState | Unknown | None:
+    """Return the stored desired state."""
+    return DESIRED.load(host)
+
+
+def load_undelivered_notices(host: Host) -> tuple[Notice, ...]:
+    """Return the desired Events that are not known to be delivered."""
+    desired, delivered = load_desired_state(host), load_delivered_state(host)
+    if not isinstance(desired, DesiredState):
+        return ()
+    keys = delivered.notices if isinstance(delivered, Delivered) else ()
+    return tuple(notice for notice in desired.notices if notice.key not in keys)
+
+
+def save_delivered_state(host: Host, delivered: Delivered) -> None:
+    """Store what the API server has accepted."""
+    DELIVERED.save(host, delivered)
+
+
+def save_delivered_notices(host: Host, notices: tuple[str, ...]) -> None:
+    """Store which Events were accepted, although the rest of the desired state was not."""
+    before = load_delivered_state(host)
+    if isinstance(before, Delivered):
+        save_delivered_state(host, replace(before, notices=notices))
+
+
+def load_delivered_state(host: Host) -> Delivered | Unknown | None:
+    """Return what the API server has accepted."""
+    return DELIVERED.load(host)
+
+
+def is_desired_state_delivered(host: Host) -> bool:
+    """Return whether the API server has accepted the whole desired state, as far as we know."""
+    desired, delivered = load_desired_state(host), load_delivered_state(host)
+    return desired is None or (isinstance(delivered, Delivered) and delivered.desired == desired)

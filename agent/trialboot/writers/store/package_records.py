@@ -1,0 +1,27 @@
+"""Stores the package lists and the journal of transactions."""
+
+from contextlib import suppress
+from typing import Final
+
+from trialboot.core.errors import StoreError
+from trialboot.core.facts import Package
+from trialboot.core.packages.transaction import Transaction
+from trialboot.core.places import STATE
+from trialboot.host.door import Host
+from trialboot.host.files import reraise_oserror_as, sync_folder
+from trialboot.host.records import Record
+
+SPOOL: Final = f"{STATE}/spool"
+JOURNAL: Final = Record(f"{STATE}/transactions.json", tuple[Transaction, ...])
+PACKAGES: Final = Record(f"{STATE}/packages.json", tuple[Package, ...])
+"""The package list whose changes are all in the journal of transactions."""
+PACKAGES_SEEN: Final = Record(f"{STATE}/packages-seen.json", tuple[Package, ...], is_large=True)
+"""The package list of the last snapshot."""
+
+
+def promote_package_list_to_baseline(host: Host) -> None:
+    """Make the package list of the last snapshot the one that later lists are compared with."""
+    seen = host.path(PACKAGES_SEEN)
+    with reraise_oserror_as(StoreError, PACKAGES), suppress(FileNotFoundError):
+        seen.replace(host.path(PACKAGES))
+        sync_folder(seen.parent)

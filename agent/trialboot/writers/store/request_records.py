@@ -1,0 +1,13 @@
+"""Declares the records by which one process tells another that something was requested."""
+
+from typing import Final
+
+from trialboot.core.places import RUN
+from trialboot.host.records import Record
+
+ORDERED: Final = Record(f"{RUN}/ordered.json", float)
+"""When the shutdown that is under way was ordered, in seconds of uptime."""
+REBOOT_INTENT: Final = Record(f"{RUN}/reboot-intent.json", str)
+"""When `may-reboot` last asked the worker to reserve this node's turn: a `Timestamp`."""
+RETRY_REQUEST: Final = Record(f"{RUN}/retry-request.json", str)
+"""When the node worker found the request of `kubectl trialboot retry`: a `Timestamp`."""

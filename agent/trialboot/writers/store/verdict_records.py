@@ -1,0 +1,21 @@
+"""Stores the results of the last verification."""
+
+from typing import Final
+
+from trialboot.core.errors import StoreError
+from trialboot.core.places import RUN, STATE
+from trialboot.core.trial.events import Judgement
+from trialboot.core.verify.unlearned import Unlearned
+from trialboot.host.door import Host
+from trialboot.host.files import reraise_oserror_as
+from trialboot.host.records import Record
+
+JUDGEMENT: Final = Record(f"{RUN}/judgement.json", Judgement, mode=0o644)
+UNLEARNED: Final = Record(f"{STATE}/unlearned.json", Unlearned)
+"""Why the last verification learned no contract. No file: it learned one."""
+
+
+@reraise_oserror_as(StoreError)
+def delete_stored_verdict(host: Host) -> None:
+    """Delete the stored judgement."""
+    host.path(JUDGEMENT).unlink(missing_ok=True)
