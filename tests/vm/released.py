@@ -245,6 +245,11 @@ _RELEASES: Final = (
         commit="ef50121f7932b8048a043c189e8dcb1166987a4b",
         life=(_use_more, _bless, _hear, _condemn),
     ),
+    Release(
+        version="0.6.0",
+        commit="8e04f22df93fe16d5f77c618815ec692650284ac",
+        life=(_use_more, _bless, _hear, _condemn),
+    ),
 )
 RELEASES: Final = MappingProxyType({release.version: release for release in _RELEASES})
 
