@@ -4,7 +4,7 @@ import json
 import shlex
 from collections.abc import Callable, Sequence
 from difflib import get_close_matches
-from typing import Any, Final
+from typing import Final
 
 from trialboot.cli.daemon import call_daemon, require_root
 from trialboot.cli.terminal import print_message_to_stderr
@@ -28,12 +28,12 @@ from trialboot.host import systemd
 from trialboot.host.door import Host
 from trialboot.report.blame import verdict_reasons_and_evidence
 from trialboot.report.rows import AT_REST
+from trialboot.report.state_types import State
 from trialboot.verify.amendments import PATH, read_amendments_file
 from trialboot.verify.contract_store import load_newest_contract
 from trialboot.verify.loss_store import read_baseline_lines
 from trialboot.writers.store import loss_records, verdict_records
 
-State = dict[str, Any]
 _NOT_SOUND: Final = 1
 _ARMING_SECONDS: Final = 120.0
 """How long to wait for the trial to be prepared, and for the fleet's answer."""
@@ -159,16 +159,19 @@ def _retry_update(host: Host, release: str) -> None:
     state = _wait_until(
         host,
         _ARMING_SECONDS,
-        lambda state: not state["condemned"] and (state["may_reboot"]["answer"] or state["hold"]),
+        lambda state: (
+            not state["condemned"] and bool(state["may_reboot"]["answer"] or state["hold"])
+        ),
     )
-    if state["next"] and state["next"]["trial"]:
+    if state["next"] and state["next"]["trial"] and state["candidate"]:
         print_message_to_stderr(f"the next reboot tries {state['candidate']['release']}")
     else:
         print_message_to_stderr("«trialboot next» shows what the next boot does")
 
 
 def _is_in_order(state: State) -> bool:
-    return state["phase"] in AT_REST and (state["verdict"] or {}).get("outcome") == Outcome.SOUND
+    verdict = state["verdict"]
+    return state["phase"] in AT_REST and bool(verdict and verdict["outcome"] == Outcome.SOUND)
 
 
 def _wait_until(host: Host, seconds: float, holds: Callable[[State], bool]) -> State:

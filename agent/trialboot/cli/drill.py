@@ -1,7 +1,6 @@
 """Implements `trialboot drill`: this host fails on purpose, and has to come back by itself."""
 
-from collections.abc import Mapping
-from typing import Any, Final
+from typing import Final
 
 from trialboot.cli.daemon import call_daemon, raise_if_daemon_refuses, require_root
 from trialboot.cli.terminal import print_message_to_stderr, require_confirmation
@@ -16,6 +15,7 @@ from trialboot.host.door import Host
 from trialboot.loaders import safety_facts
 from trialboot.loaders.menu_files import read_menu
 from trialboot.report import state_file
+from trialboot.report.state_types import State, present
 from trialboot.writers import power
 
 PATIENCE: Final = 900.0
@@ -41,7 +41,7 @@ def drill_command(host: Host, *, failure: str, yes: bool, call_off: bool) -> int
         raise HostError(f"no drill was started: {against}")
     raise_if_daemon_refuses(host, "drill", failure)
     _announce_drill(host, kind, state)
-    if (state.get("fleet") or {}).get("control_plane"):  # not in older states
+    if (fleet := state.get("fleet")) and fleet.get("control_plane"):  # not in older states
         print_message_to_stderr(
             "WARNING: a drill takes no turn. If another control plane node is down, etcd can lose "
             "its quorum: ask «trialboot may-reboot» first."
@@ -74,7 +74,7 @@ def _cancel_drill(host: Host) -> int:
     return 0
 
 
-def _why_drill_impossible(host: Host, failure: Failure, state: Mapping[str, Any]) -> str:
+def _why_drill_impossible(host: Host, failure: Failure, state: State) -> str:
     """Return why a drill is not possible now; the daemon may have further reasons."""
     if state["mode"] != "armed":
         return "this host is not armed: nothing would bring it back (trialboot arm)"
@@ -82,7 +82,7 @@ def _why_drill_impossible(host: Host, failure: Failure, state: Mapping[str, Any]
         return unsteady
     if reasons := state["may_reboot"]["reasons"]:
         return str(reasons[0])
-    protection = state["next"]["protection"]
+    protection = present(state["next"])["protection"]
     if protection["level"] in {Level.NONE, "unknown"}:
         return f"protection is {protection['level']}: {'; '.join(protection['reasons'])}"
     menu = read_menu(host)
@@ -94,9 +94,9 @@ def _why_drill_impossible(host: Host, failure: Failure, state: Mapping[str, Any]
     return "; ".join(drill_recovery_obstacles(failure, reset))
 
 
-def _announce_drill(host: Host, failure: Failure, state: Mapping[str, Any]) -> None:
+def _announce_drill(host: Host, failure: Failure, state: State) -> None:
     """Print what will happen, and for how long the node is away."""
-    good = state["known_good"]["release"]
+    good = present(state["known_good"])["release"]
     seconds = 2 * (state["boot_duration_seconds"] or _DEFAULT_BOOT_SECONDS)
     if failure is Failure.NETWORK:
         seconds += read_config(host).verify.deadline_seconds

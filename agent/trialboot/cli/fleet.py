@@ -30,9 +30,12 @@ def fleet_command(host: Host, *, as_json: bool) -> int:
     state = state_file.read_state(host)
     answer = state.get("fleet")  # an older version's state file has none
     if as_json:
-        keys = ("phase", "known_good", "candidate")
-        held_back = (state["next"] or {}).get("held_back", "")
-        summary = {key: state[key] for key in keys}
+        held_back = state["next"].get("held_back", "") if state["next"] else ""
+        summary = {
+            "phase": state["phase"],
+            "known_good": state["known_good"],
+            "candidate": state["candidate"],
+        }
         print_json({**summary, "held_back": held_back, "fleet": answer})
         return 0
     age = state_file.format_age(host, answer["at"]) if answer and answer["at"] else ""

@@ -25,6 +25,7 @@ from trialboot.report.layout import Block, ColoredText, Headline, Table, Tone
 from trialboot.report.observed import PENDING, observed_reasons
 from trialboot.report.rows import WOULD, Row, format_mm_ss
 from trialboot.report.state import observed_boot_to_json
+from trialboot.report.state_types import ObservedBootJson
 from trialboot.writers.store import boot_records, status_records
 
 DIGITS: Final = 4
@@ -101,7 +102,7 @@ def _boot_to_json(past: PastBoot) -> dict[str, Any]:
 def render_history_screen(
     boots: History,
     now: datetime,
-    observed: Sequence[Mapping[str, Any]] = (),
+    observed: Sequence[ObservedBootJson] = (),
     ends: Sequence[BootEnd] = (),
 ) -> list[Block]:
     """Return the boots, the newest first, their duration by kernel, and those that crashed."""
@@ -132,7 +133,7 @@ def render_history_screen(
 
 
 def _boot_rows(
-    past: PastBoot, observed: Mapping[str, Any] | None, now: datetime, digits: int
+    past: PastBoot, observed: ObservedBootJson | None, now: datetime, digits: int
 ) -> Iterator[Row]:
     """Yield the row of a boot, and below it what went wrong and for how long the node was away."""
     kind = " (trial)" if past.trial and past.end is not End.ON_TRIAL else ""

@@ -1,12 +1,10 @@
 """Implements `trialboot kured`: the commands for kured's sentinel, reboot and init container."""
 
-from collections.abc import Mapping
 from functools import partial
-from typing import Any, Final
+from typing import Final
 
 from trialboot.cli.daemon import call_daemon
 from trialboot.cli.may_reboot import (
-    State,
     print_answer,
     query_daemon_status,
     settle_turn,
@@ -23,6 +21,7 @@ from trialboot.core.errors import HostError, TrialbootError
 from trialboot.core.words import Answer, Outcome, Phase
 from trialboot.host.door import Host
 from trialboot.report.next_boot import is_reboot_safe_but_not_a_trial
+from trialboot.report.state_types import State
 from trialboot.writers.reboot_flag import is_reboot_requested_beyond_kernel
 
 PAUSE: Final = 3.0
@@ -54,7 +53,8 @@ def kured_command(
     def ask() -> State:
         state = read_state_after_board_poll(host, read)
         # If kured's reboot command reserves nothing, reboots could miss the change without end.
-        is_needed = not no_reserve and bool((state.get("fleet") or {}).get("was_missed"))
+        fleet = state.get("fleet")
+        is_needed = not no_reserve and bool(fleet and fleet.get("was_missed"))
         return settle_turn(host, state, read, reserve=step == "reserve" or is_needed)
 
     state = wait_for_yes(host, RESERVE_WAIT if step == "reserve" else 0, ask)
@@ -73,14 +73,14 @@ def answer_for_kured(state: State, *, is_requested: bool) -> State:
     Such a request waits with a change that will get its turn, but not with one that has failed.
     """
     if state["may_reboot"]["answer"]:
-        is_of_use = is_requested or (state["next"] or {}).get("boots_another")
+        is_of_use = is_requested or (state["next"] and state["next"].get("boots_another"))
         return (
             state
             if is_of_use
             else with_reasons(state, "a reboot is not known to change what runs")
         )
-    fleet = state.get("fleet") or {}
-    will_come = state["phase"] == Phase.ARMED and fleet.get("answer") != Answer.FAILED
+    fleet = state.get("fleet")
+    will_come = state["phase"] == Phase.ARMED and not (fleet and fleet["answer"] == Answer.FAILED)
     if will_come or state["hold"] or not (is_requested and is_reboot_safe_but_not_a_trial(state)):
         return state
     if fleet and not fleet.get("control_plane"):  # there is no trial to reserve
@@ -122,8 +122,8 @@ def _why_kured_must_not_start(host: Host, state: State) -> str:
     return "whether this boot is a trial is not known yet"
 
 
-def _may_uncordon_after_trial(state: Mapping[str, Any]) -> bool:
-    is_sound = (state["verdict"] or {}).get("outcome") == Outcome.SOUND
+def _may_uncordon_after_trial(state: State) -> bool:
+    is_sound = state["verdict"] is not None and state["verdict"]["outcome"] == Outcome.SOUND
     return is_sound and not state["cluster"]["cordon_wished"]
 
 

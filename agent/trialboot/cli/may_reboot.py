@@ -5,10 +5,10 @@ This does not use the state file, because a dead daemon's file could answer yes 
 
 import json
 import os
-from collections.abc import Callable, Mapping
+from collections.abc import Callable
 from contextlib import suppress
 from functools import partial
-from typing import Any, Final
+from typing import Final
 
 from trialboot.cli.daemon import call_daemon
 from trialboot.cli.refresh import FRESH, read_state_after_board_poll
@@ -22,9 +22,8 @@ from trialboot.host.door import Host
 from trialboot.host.records import Record
 from trialboot.report import screens
 from trialboot.report.next_boot import is_reboot_safe_but_not_a_trial
+from trialboot.report.state_types import State
 from trialboot.writers.store.request_records import REBOOT_INTENT
-
-State = dict[str, Any]
 
 PAUSE: Final = 10.0
 """Seconds between two queries while waiting. Only a control plane node polls so often."""
@@ -45,8 +44,8 @@ def may_reboot_command(host: Host, *, as_json: bool, wait: float, no_reserve: bo
     print_answer(state, as_json=as_json)
     if state["may_reboot"]["answer"]:
         return 0
-    fleet = state.get("fleet") or {}
-    turns = {fleet.get("return_waits"), fleet.get("quorum_waits")}
+    fleet = state.get("fleet")
+    turns = {fleet.get("return_waits"), fleet.get("quorum_waits")} if fleet else set()
     is_idle = is_reboot_safe_but_not_a_trial(state) or {*state["may_reboot"]["reasons"]} <= turns
     return IDLE if is_idle else NO
 
@@ -65,14 +64,15 @@ def with_reasons(state: State, *reasons: str) -> State:
 def _ask(host: Host, *, reserve: bool) -> State:
     read = partial(query_daemon_status, host)
     state = read_state_after_board_poll(host, read)
-    if not (reserve and state.get("fleet")) or (state["next"] or {}).get("boots_another"):
+    boots_another = state["next"] and state["next"].get("boots_another")
+    if not (reserve and state.get("fleet")) or boots_another:
         return settle_turn(host, state, read, reserve=reserve)
     # Idle nodes whose sentinel is this command would hold the control plane's turn for ever.
     stored = _QUESTIONS.load(host)
     before = stored if isinstance(stored, Questions) else Questions()
     state = settle_turn(host, state, read, reserve=not is_polled(before, host.timestamp()))
     after = note_question(before, host.timestamp(), is_yes=state["may_reboot"]["answer"])
-    if (state.get("fleet") or {}).get("control_plane"):
+    if (fleet := state.get("fleet")) and fleet.get("control_plane"):
         with suppress(StoreError):
             _QUESTIONS.save(host, after)
     return state
@@ -95,20 +95,22 @@ def settle_turn(host: Host, state: State, read: Callable[[], State], *, reserve:
     if reserve and host.exists(REBOOT_INTENT):  # a later poll must not reserve for nobody
         with suppress(StoreError):
             REBOOT_INTENT.remove(host)
-    why = (state.get("fleet") or {}).get("quorum_waits")
+    why = (fleet := state.get("fleet")) and fleet.get("quorum_waits")
     return with_reasons(state, why) if why and state["may_reboot"]["answer"] else state
 
 
-def _needs_poll(state: Mapping[str, Any], now: Timestamp, *, reserve: bool) -> bool:
+def _needs_poll(state: State, now: Timestamp, *, reserve: bool) -> bool:
     """Return whether an answer lacks a look at the control plane, or a reservation.
 
     `now` is the time of the question, so that a slow poll still counts.
     """
-    fleet = state.get("fleet") or {}
+    fleet = state.get("fleet")
+    if not fleet:
+        return False
     is_stale = bool(fleet.get("control_plane")) and not (
-        -FRESH < seconds_between(fleet["at"], now) < PAUSE
+        fleet["at"] and -FRESH < seconds_between(fleet["at"], now) < PAUSE
     )
-    if not (fleet and state["may_reboot"]["answer"]):
+    if not state["may_reboot"]["answer"]:
         return reserve and is_stale and bool(fleet["quorum_waits"])  # it may be drained already
     if not fleet["at"]:  # the node's role is not known; with a candidate the daemon has polled
         return bool(state["phase"] != Phase.ARMED)
@@ -136,7 +138,7 @@ def _request_poll(host: Host, *, reserve: bool) -> bool:
 def query_daemon_status(host: Host) -> State:
     """Return the daemon's state. Raises `HostError`."""
     try:
-        state: dict[str, Any] = json.loads(call_daemon(host, "Status"))
+        state: State = json.loads(call_daemon(host, "Status"))
     except HostError as error:
         raise HostError(f"whether a reboot is safe is not known: {error}") from error
     return state

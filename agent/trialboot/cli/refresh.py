@@ -1,8 +1,8 @@
 """Reads the state, and first asks the daemon to refresh the parts that are too old."""
 
-from collections.abc import Callable, Mapping
+from collections.abc import Callable
 from functools import partial
-from typing import Any, Final
+from typing import Final
 
 from trialboot.cli.daemon import call_daemon
 from trialboot.cli.terminal import print_message_to_stderr
@@ -13,6 +13,7 @@ from trialboot.host.door import Host
 from trialboot.report import state_file
 from trialboot.report.daemon_down import is_daemon_down
 from trialboot.report.next_boot import is_trial_being_prepared
+from trialboot.report.state_types import State
 
 FRESH: Final = 60.0
 """Seconds for which a poll of the cluster is not repeated."""
@@ -23,19 +24,19 @@ SNAPSHOT_PATIENCE: Final = 60.0
 PAUSE: Final = 0.1
 
 
-def read_state_after_cluster_poll(host: Host) -> dict[str, Any]:
+def read_state_after_cluster_poll(host: Host) -> State:
     """Return the state after a poll of the Node object and the board, if that is possible."""
     read = partial(state_file.read_state, host)
     _read_state_after_poll(host, "LookAtNode", read, _last_node_poll_time)
     return read_state_after_board_poll(host, read)
 
 
-def read_latest_state(host: Host) -> dict[str, Any]:
+def read_latest_state(host: Host) -> State:
     """Return the state with the latest change, so that `next` is right just after `apt-get`."""
     return read_state_after_board_poll(host, partial(_read_state_after_snapshot, host))
 
 
-def read_state_after_board_poll(host: Host, read: Callable[[], dict[str, Any]]) -> dict[str, Any]:
+def read_state_after_board_poll(host: Host, read: Callable[[], State]) -> State:
     """Return the state with the fleet's current answer for a waiting candidate."""
     return _read_state_after_poll(host, "LookAtBoard", read, _last_board_poll_time_if_waiting)
 
@@ -43,9 +44,9 @@ def read_state_after_board_poll(host: Host, read: Callable[[], dict[str, Any]]) 
 def _read_state_after_poll(
     host: Host,
     method: str,
-    read: Callable[[], dict[str, Any]],
-    seen_at: Callable[[Mapping[str, Any]], Timestamp | None],
-) -> dict[str, Any]:
+    read: Callable[[], State],
+    seen_at: Callable[[State], Timestamp | None],
+) -> State:
     """Call a daemon method that starts a poll; return the state after it, or the old state.
 
     `seen_at` returns when the daemon last polled; empty if no poll is needed.
@@ -65,21 +66,21 @@ def _read_state_after_poll(
     return state
 
 
-def _last_board_poll_time_if_waiting(state: Mapping[str, Any]) -> Timestamp | None:
+def _last_board_poll_time_if_waiting(state: State) -> Timestamp | None:
     """Return when the fleet was asked about the waiting candidate; None if there is none."""
     fleet = state.get("fleet")
     waits = fleet and (state["phase"] == Phase.ARMED or fleet.get("return_waits"))
     return fleet["at"] if fleet and waits else None
 
 
-def _last_node_poll_time(state: Mapping[str, Any]) -> Timestamp | None:
+def _last_node_poll_time(state: State) -> Timestamp | None:
     cluster = state["cluster"]
     # Missing in older states and without a cluster. While a delivery is pending, the daemon
     # retries by itself.
     return None if cluster["waiting"] else cluster.get("seen_at")
 
 
-def _read_state_after_snapshot(host: Host) -> dict[str, Any]:
+def _read_state_after_snapshot(host: Host) -> State:
     """Return the state once a snapshot includes the latest change, or after a minute.
 
     It does not wait for a package run to end, because one of the run's hooks may be the caller.

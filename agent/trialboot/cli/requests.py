@@ -5,9 +5,7 @@ daemon would refuse is refused before that.
 """
 
 import json
-from collections.abc import Mapping
 from datetime import datetime, timedelta, timezone
-from typing import Any
 
 from trialboot.cli.daemon import call_daemon, raise_if_daemon_refuses
 from trialboot.cli.terminal import print_message_to_stderr, require_confirmation
@@ -17,11 +15,12 @@ from trialboot.core.words import Phase
 from trialboot.host.door import Host
 from trialboot.report import state_file
 from trialboot.report.blame import failure_reasons, is_change_to_blame
+from trialboot.report.state_types import BootSetJson, State
 
 
 def retry_command(host: Host) -> int:
     """Ask the daemon to allow another trial of failed boot sets."""
-    state = json.loads(call_daemon(host, "Status"))
+    state: State = json.loads(call_daemon(host, "Status"))
     call_daemon(host, "Retry")
     if state["condemned"]:
         for failed in state["condemned"]:
@@ -91,7 +90,7 @@ def go_alone_command(host: Host, *, reason: str, yes: bool) -> int:
     if state["phase"] != Phase.ARMED:
         raise HostError("no change waits for a reboot here: there is nothing to try")
     new = _kernel_release(state["candidate"])
-    held_back = (state["next"] or {}).get("held_back")
+    held_back = state["next"] and state["next"].get("held_back")
     although = f", although {held_back}" if held_back else ""
     announcement = f"The next reboot will try {new} on this host{although}."
     _confirm_and_send_request(host, "go-alone", reason, announcement=announcement, yes=yes)
@@ -104,7 +103,7 @@ def roll_back_command(host: Host, *, reason: str, yes: bool) -> int:
     state = state_file.read_state(host)
     running = _kernel_release(state["running"])
     # An older version's state file has no `previous`. The daemon knows whether there is one.
-    before = state.get("known_good" if state["phase"] == Phase.TRIAL else "previous")
+    before = state["known_good"] if state["phase"] == Phase.TRIAL else state.get("previous")
     target = _kernel_release(before) if before else "the boot set before it"
     announcement = f"{running} will count as failed, and this host reboots into {target} now."
     _confirm_and_send_request(host, "roll-back", reason, announcement=announcement, yes=yes)
@@ -137,5 +136,5 @@ def _confirm_and_send_request(
     call_daemon(host, command.title().replace("-", ""), *arguments)  # «go-alone» becomes GoAlone
 
 
-def _kernel_release(boot_set: Mapping[str, Any] | None) -> str:
+def _kernel_release(boot_set: BootSetJson | None) -> str:
     return str(boot_set["release"]) if boot_set else "what runs"

@@ -3,7 +3,7 @@
 import os
 import socket
 from collections.abc import Mapping
-from typing import Any, Final
+from typing import Final
 
 from trialboot.cli.daemon import require_root
 from trialboot.cli.terminal import (
@@ -45,6 +45,7 @@ from trialboot.report.metrics_server import serve_metrics_forever
 from trialboot.report.next_screen import build_next_boot_screen
 from trialboot.report.rows import format_mm_ss
 from trialboot.report.state_file import to_json_without_type_tags
+from trialboot.report.state_types import State
 from trialboot.verify import contract_store, proof
 from trialboot.verify.amendments import read_amendments_file
 from trialboot.verify.readings import (
@@ -169,7 +170,7 @@ def run_command(host: Host, *, port: int, once: bool) -> int:
     return 0
 
 
-def compute_state_without_daemon(host: Host) -> dict[str, Any]:
+def compute_state_without_daemon(host: Host) -> State:
     """Return the state as it is now, read in this process. Nothing is stored."""
     trial = trial_records.read_trial(host)
     outlook = take_snapshot_and_read_outlook(host, trial)
@@ -181,7 +182,7 @@ def compute_state_without_daemon(host: Host) -> dict[str, Any]:
 
 def _build_state_from_outlook(
     host: Host, mode: str, trial: Trial, outlook: Outlook | None, no_permission: str = ""
-) -> dict[str, Any]:
+) -> State:
     """Return the state with this outlook, as if no package manager ran."""
     return report.build_state_json(
         report.StateSources(

@@ -1,8 +1,7 @@
 """Implements status, next and why, which show what the daemon has written into the state file."""
 
 import os
-from collections.abc import Mapping
-from typing import Any, Final
+from typing import Final
 
 from trialboot.cli import refresh
 from trialboot.cli.terminal import (
@@ -21,6 +20,7 @@ from trialboot.report.next_screen import build_next_boot_screen
 from trialboot.report.progress import read_verification_progress
 from trialboot.report.rows import boot_set_if_last_trial_failed
 from trialboot.report.situation import NEEDS_YOU, WAITING, WATCH, Situation, most_urgent_situation
+from trialboot.report.state_types import NextBootJson, State
 from trialboot.report.status_screen import build_status_screen
 from trialboot.report.summary import NOT_KNOWN, format_one_line_status, monitoring_exit_code
 from trialboot.report.why_screen import build_why_screen
@@ -68,7 +68,7 @@ def status_command(
     return NOT_KNOWN if age else monitoring_exit_code(state)
 
 
-def _render_status_screen(host: Host, state: Mapping[str, Any], *, verbose: bool) -> list[Block]:
+def _render_status_screen(host: Host, state: State, *, verbose: bool) -> list[Block]:
     stale = _explain_why_state_is_stale(host, state)
     state = {**state, "verifying": False} if stale else state  # a dead daemon finds no verdict
     return build_status_screen(
@@ -149,7 +149,7 @@ def _report_unknown_state(error: HostError, code: int, *, as_json: bool) -> int:
     return code
 
 
-def _explain_why_state_is_stale(host: Host, state: Mapping[str, Any]) -> Situation | None:
+def _explain_why_state_is_stale(host: Host, state: State) -> Situation | None:
     """Return why the state is out of date; None if the daemon keeps it current."""
     age = state_file.stale_state_warning_lines(host, state)
     if not age:
@@ -169,7 +169,7 @@ def _starting_situation(host: Host) -> Situation:
     return Situation(WAITING, daemon_down.why_daemon_is_delayed(host) or "trialbootd is starting")
 
 
-def _exit_code_for_next_boot(outlook: Mapping[str, Any] | None) -> int:
+def _exit_code_for_next_boot(outlook: NextBootJson | None) -> int:
     """Return whether the next boot changes what runs: 0 no, 1 yes (as git-diff(1)), 2 unknown."""
     if not outlook or outlook.get("outdated") or outlook["loads"] is None:
         return _UNKNOWN_CHANGE

@@ -1,8 +1,8 @@
 """What the daemon publishes: its troubles, its counters, and the state file."""
 
-from collections.abc import Callable, Mapping
+from collections.abc import Callable
 from contextlib import suppress
-from typing import Any, Final
+from typing import Final
 
 from trialboot.core import places
 from trialboot.core.errors import RefusedError, StoreError
@@ -15,6 +15,7 @@ from trialboot.host.door import Host
 from trialboot.host.systemd import why_unit_failed
 from trialboot.report import state as report
 from trialboot.report import state_file
+from trialboot.report.state_types import State
 from trialboot.writers.store import status_records
 from trialboot.writers.worker_trouble import Trouble, worker_trouble_record
 
@@ -22,7 +23,7 @@ RENDER_AFTER: Final = 10.0
 """Seconds from a change of the state to a new metrics page, so that a burst yields one page."""
 
 
-def _hash_for_metrics(state: Mapping[str, Any]) -> int:
+def _hash_for_metrics(state: State) -> int:
     """Return a hash of the state without the times of looks, which no metric shows."""
     timeless = {
         **state,

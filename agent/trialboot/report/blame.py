@@ -1,30 +1,28 @@
 """Reads from the state why a boot failed, and whether that counts against its change."""
 
-from collections.abc import Mapping
-from typing import Any
-
 from trialboot.core.cause import sort_cause_first
 from trialboot.core.words import SHARED, Control, Outcome
+from trialboot.report.state_types import FailureJson, ObservedBootJson, State, VerdictJson
 
 
-def shared_fault_status_of_last_failure(state: Mapping[str, Any]) -> str | None:
+def shared_fault_status_of_last_failure(state: State) -> str | None:
     """Return what the known-good showed about the last failed trial; None if nothing."""
     return state["condemned"][-1].get("control") if state["condemned"] else None
 
 
-def is_change_to_blame(failed: Mapping[str, Any]) -> bool:
+def is_change_to_blame(failed: FailureJson) -> bool:
     """Return whether a failed trial counts against its boot set; older states say nothing else."""
     return not failed.get("in_doubt") and failed.get("control") not in {*SHARED, Control.DOUBTED}
 
 
-def failure_reasons(failed: Mapping[str, Any]) -> list[str]:
+def failure_reasons(failed: FailureJson | ObservedBootJson) -> list[str]:
     """Return why a boot set failed: the cause first, then the other findings."""
     release, why = f"{failed['release']} ", failed["why"]
     own = f"it {why.removeprefix(release)}" if why.startswith(release) else why
     return sort_cause_first(failed.get("reasons", ())) or [own]
 
 
-def verdict_reasons_and_evidence(verdict: Mapping[str, Any] | None) -> list[str]:
+def verdict_reasons_and_evidence(verdict: VerdictJson | None) -> list[str]:
     """Return what speaks against a boot, the cause first; empty if it is sound or not judged."""
     if not verdict or verdict["outcome"] == Outcome.SOUND:
         return []

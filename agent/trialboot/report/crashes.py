@@ -1,15 +1,15 @@
 """Reports the probation of the known-good and how boots ended, for the state file."""
 
 from datetime import datetime, timedelta
-from typing import Any
 
 from trialboot.core.timestamp import NEVER, Timestamp, to_timestamp
 from trialboot.core.trial.boot_end import BootEnd, Ends
 from trialboot.core.trial.machine.probation import why_crashes_block_fleet
 from trialboot.core.trial.state import Trial, one_shot_for_probation
+from trialboot.report.state_types import BootEndJson, CrashesJson, ProbationJson
 
 
-def probation_to_json(trial: Trial, seconds: float) -> dict[str, Any] | None:
+def probation_to_json(trial: Trial, seconds: float) -> ProbationJson | None:
     """Return the probation of the known-good; None without one."""
     probation = trial.probation
     if probation is None:
@@ -33,7 +33,7 @@ def _add_seconds(at: Timestamp, seconds: float) -> Timestamp:
         return NEVER
 
 
-def crashes_to_json(ends: Ends | None) -> dict[str, Any]:
+def crashes_to_json(ends: Ends | None) -> CrashesJson:
     """Return the number of proven crashes by kernel release, and the last crash."""
     known = ends.ends if ends else ()
     last = next((end for end in reversed(known) if end.is_crash), None)
@@ -42,7 +42,7 @@ def crashes_to_json(ends: Ends | None) -> dict[str, Any]:
     return {"by_release": counts, "last": boot_end_to_json(last) if last else None}
 
 
-def boot_end_to_json(end: BootEnd) -> dict[str, Any]:
+def boot_end_to_json(end: BootEnd) -> BootEndJson:
     """Return the end of a boot as plain JSON values."""
     return {
         "boot": end.boot,

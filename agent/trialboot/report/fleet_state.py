@@ -1,12 +1,13 @@
 """Turns the fleet's last answer into plain JSON values, for the state file."""
 
 from collections import Counter
-from typing import Any, Final
+from typing import Final
 
 from trialboot.core.gate.board import Asked, Permission, is_soak_confirmation_overdue
 from trialboot.core.gate.entries import Entry, Soaking
-from trialboot.core.timestamp import NEVER, add_seconds
+from trialboot.core.timestamp import NEVER, Timestamp, add_seconds
 from trialboot.core.words import Answer, Said
+from trialboot.report.state_types import BoardEntryJson, FleetJson
 
 MAX_ENTRIES: Final = 20
 """How many board entries the state file lists, the worst first. A fleet may have thousands."""
@@ -14,7 +15,7 @@ _WORST_FIRST: Final = (Said.WORSE, Said.REFUSED, Said.TRYING, Said.NEXT, Said.SO
 _NOT_ASKED: Final = Asked(at=NEVER, permission=Permission(answer=Answer.OFF, why=""))
 
 
-def fleet_answer_to_json(asked: Asked | None, *, is_member: bool = False) -> dict[str, Any] | None:
+def fleet_answer_to_json(asked: Asked | None, *, is_member: bool = False) -> FleetJson | None:
     """Return the fleet's last answer and its subject; None on a node without a board.
 
     A member that got no answer in this boot has neither an answer nor its time.
@@ -49,7 +50,7 @@ def _board_entry_sort_key(entry: Entry) -> tuple[int, bool, str]:
     return _WORST_FIRST.index(entry.said), not isinstance(entry, Soaking), entry.node
 
 
-def _board_entry_to_json(report: Entry, asked: Asked) -> dict[str, Any]:
+def _board_entry_to_json(report: Entry, asked: Asked) -> BoardEntryJson:
     entry = report.to_stored_form()
     return {
         "node": entry.node,
@@ -66,7 +67,7 @@ def _board_entry_to_json(report: Entry, asked: Asked) -> dict[str, Any]:
     }
 
 
-def _start_of_wait_for_other_nodes(asked: Asked) -> str | None:
+def _start_of_wait_for_other_nodes(asked: Asked) -> Timestamp | None:
     """Return since when a result for our waiting candidate has been awaited; None if none is.
 
     That is the start of the oldest running trial, or the end of a soak that is not confirmed.

@@ -1,8 +1,5 @@
 """Warns before the boot loader is given back to a host whose own default is known to be bad."""
 
-from collections.abc import Mapping
-from typing import Any
-
 from trialboot.core.errors import HostError
 from trialboot.core.words import Answer
 from trialboot.host.door import Host
@@ -10,6 +7,7 @@ from trialboot.report.blame import failure_reasons
 from trialboot.report.next_boot import failure_of_own_default
 from trialboot.report.state import StateSources, build_state_json
 from trialboot.report.state_file import read_state
+from trialboot.report.state_types import State
 from trialboot.writers.store import trial_records
 
 
@@ -34,10 +32,12 @@ def read_warning_before_leaving(host: Host) -> list[str]:
     ]
 
 
-def _why_own_default_is_bad(state: Mapping[str, Any]) -> str:
-    outlook, refused, fleet = state["next"] or {}, state["refused"], state.get("fleet") or {}
+def _why_own_default_is_bad(state: State) -> str:
+    outlook, refused, fleet = state["next"], state["refused"], state.get("fleet")
     failed, verb = failure_of_own_default(state), "will"
-    if state["condemned"] and (not outlook.get("wanted") or outlook.get("outdated")):
+    if state["condemned"] and (
+        not outlook or not outlook.get("wanted") or outlook.get("outdated")
+    ):
         failed, verb = failed or state["condemned"][-1], "may"
     if failed:
         what = "was recalled" if failed.get("recalled") else "has failed here"
@@ -48,7 +48,7 @@ def _why_own_default_is_bad(state: Mapping[str, Any]) -> str:
     if refused and refused["objections"]:
         cause = refused["objections"][0]
         return f"the next boot will load {refused['release']}, which failed a pre-check: {cause}"
-    if state["candidate"] and fleet.get("answer") == Answer.FAILED:
+    if state["candidate"] and fleet and fleet["answer"] == Answer.FAILED:
         release = state["candidate"]["release"]
         return f"the next boot will load {release}, which the fleet has stopped: {fleet['why']}"
     return ""

@@ -1,16 +1,16 @@
 """Builds the command with which a reader accepts what a boot has lost."""
 
 import shlex
-from collections.abc import Mapping
-from typing import Any, Final
+from typing import Final
 
 from trialboot.core.words import Phase
 from trialboot.report.layout import Command
+from trialboot.report.state_types import State
 
 REBOOT_IN_TURN: Final = "trialboot may-reboot && systemctl reboot"
 
 
-def build_accept_command(state: Mapping[str, Any]) -> Command | None:
+def build_accept_command(state: State) -> Command | None:
     """Return the command, ready to paste; None if nothing is lost that may be intended."""
     losses = state.get("losses")  # not in older states
     if not losses or not losses["offered"]:

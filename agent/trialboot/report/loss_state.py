@@ -1,7 +1,6 @@
 """Builds the key `losses` of the state: what was accepted, and what could be."""
 
 from collections.abc import Sequence
-from typing import Any
 
 from trialboot.core.trial.state import Trial
 from trialboot.core.verify.losses import (
@@ -12,11 +11,12 @@ from trialboot.core.verify.losses import (
     uncovered_subjects,
 )
 from trialboot.core.words import Outcome, Phase
+from trialboot.report.state_types import LossesJson
 
 
 def losses_to_json(
     trial: Trial, last: LastLosses, acceptances: Sequence[Acceptance]
-) -> dict[str, Any] | None:
+) -> LossesJson | None:
     """Return the accepted losses, and those that the screens offer; None without either."""
     accepted, lost = [one.subject for one in acceptances], _open_losses(trial, last)
     offered = uncovered_subjects(lost.subjects, accepted) if lost and lost.may_be_intended else []

@@ -14,16 +14,15 @@ from prometheus_client.core import CounterMetricFamily, GaugeMetricFamily
 
 from trialboot.core import words
 from trialboot.core.language import Word
-from trialboot.core.packages.transaction import State
+from trialboot.core.packages import transaction
 from trialboot.core.plain_text import escape_to_single_line
 from trialboot.core.timestamp import Timestamp, seconds_between
 from trialboot.core.verify.check_name import CheckName
 from trialboot.core.verify.verdict import CheckAnswer
 from trialboot.core.words import Level, Outcome, Phase, Risk
 from trialboot.report.blame import is_change_to_blame
+from trialboot.report.state_types import State
 
-_State: TypeAlias = Mapping[str, Any]
-"""The state file. Right after an upgrade the previous release wrote it, without newer keys."""
 _Samples: TypeAlias = Mapping[tuple[str, ...], float]
 """A number for each combination of a metric's labels."""
 
@@ -38,13 +37,19 @@ _EPOCH: Final = Timestamp("1970-01-01T00:00:00Z")
 _ENDS: Final = ("blessed", "condemned", "recovered", "stranded")
 
 
+class _TimedState(State):
+    """The state, with the Unix time at which the page is written."""
+
+    now: float
+
+
 class Metric(NamedTuple):
     """A gauge, or a counter if its name ends with `_total`."""
 
     name: str
     says: str
     """Its help text, and its line in the manual."""
-    read: Callable[[_State], _Samples | float | None]
+    read: Callable[[_TimedState], _Samples | float | None]
     """Reads the value from the state. An unknown value has no sample, and is never 0."""
     labels: tuple[str, ...] = ()
 
@@ -55,7 +60,7 @@ class _StaticCollector(NamedTuple):
     collect: Callable[[], Iterable[Any]]
 
 
-def render_metrics_page(state: _State, now: float) -> bytes:
+def render_metrics_page(state: State, now: float) -> bytes:
     """Return the page in the text format of Prometheus; `now` is Unix time in seconds."""
     families = [_build_metric_family(metric, {**state, "now": now}) for metric in METRICS]
     registry = CollectorRegistry()
@@ -64,7 +69,7 @@ def render_metrics_page(state: _State, now: float) -> bytes:
     return page
 
 
-def _build_metric_family(metric: Metric, state: _State) -> Any:
+def _build_metric_family(metric: Metric, state: _TimedState) -> Any:
     kind = CounterMetricFamily if metric.name.endswith("_total") else GaugeMetricFamily
     family = kind(metric.name, metric.says, labels=[*metric.labels])
     found = metric.read(state)
@@ -77,25 +82,19 @@ def _build_metric_family(metric: Metric, state: _State) -> Any:
 # --- values -------------------------------------------------------------------------------------
 
 
-def _get_nested(state: _State, *keys: str) -> Any:
-    """Return the value at a path of keys; None if one of them is missing or null."""
-    value: Any = state
-    for key in keys:
-        value = (value or {}).get(key)
-    return value
-
-
 def _one_hot_samples(values: type[Word], current: str | None) -> _Samples:
     """Return a sample for each possible value: 1 for the current one, 0 for the others."""
     return {(str(value),): value == current for value in values}
 
 
-def _info_metric_samples(state: _State) -> _Samples:
-    releases = (_get_nested(state, name, "release") or "" for name in ("running", "known_good"))
+def _info_metric_samples(state: State) -> _Samples:
+    releases = (
+        each["release"] if each else "" for each in (state["running"], state["known_good"])
+    )
     return {(state["version"], state["mode"], *releases): 1}
 
 
-def _boot_set_samples(state: _State) -> _Samples:
+def _boot_set_samples(state: State) -> _Samples:
     newest = state["condemned"][::-1]
     failed = dict.fromkeys(item["release"] for item in newest if is_change_to_blame(item))
     others = [item for item in newest if not is_change_to_blame(item)]
@@ -111,70 +110,75 @@ def _boot_set_samples(state: _State) -> _Samples:
     return {(name, release): 1 for name, found in releases.items() for release in found}
 
 
-def _samples_for_check_success(state: _State) -> _Samples:
-    answers = _get_nested(state, "verdict", "checks") or {}
+def _samples_for_check_success(state: State) -> _Samples:
+    answers = state["verdict"]["checks"] if state["verdict"] else {}
     return {(c,): _ANSWERS[answers[c]] for c in CHECKS if answers.get(c) in _ANSWERS}
 
 
-def _samples_for_undecided_checks(state: _State) -> _Samples:
-    verdict = state["verdict"] or {}
-    if "undecided" not in verdict:  # 0.2.0 has no such key
+def _samples_for_undecided_checks(state: State) -> _Samples:
+    verdict = state["verdict"]
+    if not verdict or "undecided" not in verdict:  # 0.2.0 has no such key
         return {}
     busy = [c for c in CHECKS if c in verdict["checks"] and c not in verdict["idle"]]
     return {(check,): check in verdict["undecided"] for check in busy}
 
 
-def _bpf_instruction_count_samples(state: _State) -> _Samples:
-    largest = _get_nested(state, "verdict", "headroom") or ()
+def _bpf_instruction_count_samples(state: State) -> _Samples:
+    largest = state["verdict"].get("headroom", []) if state["verdict"] else []
     return {(size["program"],): size["verified_instructions"] for size in largest}
 
 
-def _crash_count_samples(state: _State) -> _Samples:
-    running = _get_nested(state, "running", "release")
-    counts = _get_nested(state, "crashes", "by_release")
-    if counts is None:
+def _crash_count_samples(state: State) -> _Samples:
+    if not state.get("crashes"):
         return {}
-    counts = {running: 0, **counts} if running else counts
+    running, counts = state["running"], state["crashes"]["by_release"]
+    counts = {running["release"]: 0, **counts} if running else counts
     return {(release,): count for release, count in counts.items()}
 
 
-def _count_next_boot_changes(state: _State) -> int | None:
-    rows = _get_nested(state, "next", "changes")
+def _count_next_boot_changes(state: State) -> int | None:
+    rows = state["next"] and state["next"]["changes"]
     return None if rows is None else len(rows)
 
 
-def _changes_by_risk_samples(state: _State) -> _Samples:
-    rows = _get_nested(state, "next", "changes")
-    risks = () if rows is None else Risk
-    return {(str(risk),): sum(row["risk"] == risk for row in rows) for risk in risks}
+def _changes_by_risk_samples(state: State) -> _Samples:
+    rows = state["next"] and state["next"]["changes"]
+    if rows is None:
+        return {}
+    return {(str(risk),): sum(row["risk"] == risk for row in rows) for risk in Risk}
 
 
-def _fleet_answer_samples(state: _State) -> _Samples:
+def _fleet_answer_samples(state: State) -> _Samples:
     # A node without a rollout board has null; the state of an older version lacks the key.
-    has_none = "fleet" in state and state["fleet"] is None
+    fleet = state.get("fleet")
+    has_none = fleet is None and "fleet" in state
     return _one_hot_samples(
-        words.Answer, words.Answer.OFF if has_none else _get_nested(state, "fleet", "answer")
+        words.Answer, words.Answer.OFF if has_none else fleet and fleet["answer"]
     )
 
 
-def _seconds_waiting_for_other_nodes(state: _State) -> float | None:
-    since = _get_nested(state, "fleet", "trying_since")  # that node may have ended its trial since
-    return max(0.0, seconds_between(since, state["fleet"]["at"])) if since else None
+def _seconds_waiting_for_other_nodes(state: State) -> float | None:
+    fleet = state.get("fleet")
+    if not (fleet and fleet["at"] and (since := fleet.get("trying_since"))):
+        return None
+    return max(
+        0.0, seconds_between(since, fleet["at"])
+    )  # that node may have ended its trial since
 
 
-def _pending_since(state: _State) -> float | None:
-    since = _get_nested(state, "behind", "since")
+def _pending_since(state: State) -> float | None:
+    since = (behind := state.get("behind")) and behind["since"]
     return seconds_between(_EPOCH, since) if since else None
 
 
-def _pending_return_samples(state: _State) -> _Samples:
-    is_pending, last = bool(state.get("wants_reboot")), (state["condemned"] or [{}])[-1]
-    is_recall = bool(last.get("recalled"))
+def _pending_return_samples(state: State) -> _Samples:
+    is_pending = bool(state.get("wants_reboot"))
+    is_recall = any(last.get("recalled") for last in state["condemned"][-1:])
     return {("recalled",): is_pending and is_recall, ("unwell",): is_pending and not is_recall}
 
 
-def _observed_boot_samples(state: _State) -> _Samples:
-    counts = _get_nested(state, "observed", "counts") or {}
+def _observed_boot_samples(state: State) -> _Samples:
+    counts = state["observed"]["counts"] if state.get("observed") else {}
     return {(result,): count for result, count in counts.items()}
 
 
@@ -203,7 +207,7 @@ METRICS: Final = (
     Metric(
         "trialboot_verdict",
         "1 for the verdict on this boot",
-        lambda state: _one_hot_samples(Outcome, _get_nested(state, "verdict", "outcome")),
+        lambda state: _one_hot_samples(Outcome, state["verdict"] and state["verdict"]["outcome"]),
         ("outcome",),
     ),
     Metric(
@@ -219,7 +223,9 @@ METRICS: Final = (
     Metric(
         "trialboot_protection",
         "1 for what this host can survive",
-        lambda state: _one_hot_samples(Level, _get_nested(state, "next", "protection", "level")),
+        lambda state: _one_hot_samples(
+            Level, state["next"] and state["next"]["protection"]["level"]
+        ),
         ("level",),
     ),
     Metric(
@@ -276,7 +282,7 @@ METRICS: Final = (
     Metric(
         "trialboot_update_pending_info",
         "1 for why that update waits",
-        lambda state: {(state["behind"]["reason"],): 1} if state.get("behind") else None,
+        lambda state: {(behind["reason"],): 1} if (behind := state.get("behind")) else None,
         ("reason",),
     ),
     Metric(
@@ -323,7 +329,10 @@ METRICS: Final = (
         "trialboot_last_package_transaction",
         "1 for the last package run's state: `open`, `closed`, `failed`, `interrupted`, "
         "`superseded`",
-        lambda state: _one_hot_samples(State, (state["transactions"] or [{}])[-1].get("state")),
+        lambda state: _one_hot_samples(
+            transaction.State,
+            state["transactions"][-1]["state"] if state["transactions"] else None,
+        ),
         ("state",),
     ),
     Metric(
@@ -366,7 +375,7 @@ METRICS: Final = (
     Metric(
         "trialboot_probation_crashes",
         "Crashes of the known-good during its probation",
-        lambda state: _get_nested(state, "probation", "crashes"),
+        lambda state: (probation := state.get("probation")) and probation["crashes"],
     ),
     Metric(
         "trialboot_rollback_reboots_total",

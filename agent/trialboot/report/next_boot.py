@@ -1,7 +1,7 @@
 """Describes what the next boot loads: the known-good and why, the change, or a foreign choice."""
 
 from collections.abc import Mapping
-from typing import Any, Final
+from typing import Final
 
 from trialboot.core.words import (
     KNOWN_GOOD,
@@ -12,6 +12,14 @@ from trialboot.core.words import (
     Risk,
     short_fingerprint,
 )
+from trialboot.report.state_types import (
+    BootSetJson,
+    ChangeJson,
+    FailureJson,
+    ObservedBootJson,
+    State,
+    present,
+)
 
 _FIRST: Final[Mapping[str, str]] = {
     "one-shot": "The next boot loads {} once: somebody has set a one-shot.",
@@ -21,30 +29,30 @@ _FIRST: Final[Mapping[str, str]] = {
 """The sentence for each kind of override that boots before the known-good."""
 
 
-def format_boot_set(choice: Mapping[str, Any] | None) -> str:
+def format_boot_set(choice: BootSetJson | None) -> str:
     """Return the release of a boot set, and the first digits of its fingerprint."""
     if not choice:
         return "not known"
     return f"{choice['release']} ({short_fingerprint(choice['fingerprint'])})"
 
 
-def is_same_boot_set(one: Mapping[str, Any] | None, other: Mapping[str, Any] | None) -> bool:
+def is_same_boot_set(one: BootSetJson | None, other: BootSetJson | None) -> bool:
     """Return whether two boot sets of the state are known, and the same."""
     if not one or not other:
         return False
     return bool(one["fingerprint"] == other["fingerprint"])
 
 
-def describe_next_boot(state: Mapping[str, Any]) -> str:
+def describe_next_boot(state: State) -> str:
     """Return what the next boot loads or changes, in one sentence."""
     good = _describe_known_good_as_next_boot(state)
     first = find_override_of_default_entry(state)
     if good and first:
         return _FIRST[first["subject"]].format(first["after"])
-    return good or str(state["next"]["sentence"])
+    return good or present(state["next"])["sentence"]
 
 
-def needs_reboot_to_identify_boot_set(state: Mapping[str, Any]) -> bool:
+def needs_reboot_to_identify_boot_set(state: State) -> bool:
     """Return whether it is not known what runs, and the next boot will show it."""
     outlook = state["next"]
     if state["running"] or not outlook:
@@ -52,14 +60,14 @@ def needs_reboot_to_identify_boot_set(state: Mapping[str, Any]) -> bool:
     return bool(outlook["wanted"]) and outlook["changes"] is None
 
 
-def is_change_held_back(state: Mapping[str, Any]) -> bool:
+def is_change_held_back(state: State) -> bool:
     """Return whether this host wants another boot set than the known-good, which boots."""
     return bool(why_known_good_boots_next(state)) or (
-        is_pinned_but_record_lost(state) and bool(state["next"]["changes"])
+        is_pinned_but_record_lost(state) and bool(present(state["next"])["changes"])
     )
 
 
-def is_waiting_for_fleet(state: Mapping[str, Any]) -> bool:
+def is_waiting_for_fleet(state: State) -> bool:
     """Return whether an armed candidate waits until the fleet lets this node try it."""
     return (
         state["phase"] == Phase.ARMED
@@ -68,13 +76,13 @@ def is_waiting_for_fleet(state: Mapping[str, Any]) -> bool:
     )
 
 
-def is_reboot_safe_but_not_a_trial(state: Mapping[str, Any]) -> bool:
+def is_reboot_safe_but_not_a_trial(state: State) -> bool:
     """Return whether the only reason against a reboot is that it would not try the change."""
-    held_back = (state["next"] or {}).get("held_back")
+    held_back = state["next"] and state["next"].get("held_back")
     return bool(held_back) and state["may_reboot"]["reasons"] == [held_back]
 
 
-def is_delayed_by_foreign_one_shot(state: Mapping[str, Any]) -> bool:
+def is_delayed_by_foreign_one_shot(state: State) -> bool:
     """Return whether the change is tried as soon as a foreign one-shot has booted."""
     outlook, refused = state["next"], state["refused"]
     if not outlook or not refused or not outlook["once"]:
@@ -82,7 +90,7 @@ def is_delayed_by_foreign_one_shot(state: Mapping[str, Any]) -> bool:
     return any(f"«{outlook['loads']}»" in why for why in refused["obstacles"])
 
 
-def describe_wait_for_contract(state: Mapping[str, Any]) -> str:
+def describe_wait_for_contract(state: State) -> str:
     """Return what the change waits for if that is only this node's contract; otherwise empty."""
     refused = state["refused"]
     if not refused or refused["objections"] or len(refused["obstacles"]) != 1:
@@ -92,88 +100,89 @@ def describe_wait_for_contract(state: Mapping[str, Any]) -> str:
     return f"waits for a baseline (contract){details}" if is_waiting else ""
 
 
-def _describe_known_good_as_next_boot(state: Mapping[str, Any]) -> str:
+def _describe_known_good_as_next_boot(state: State) -> str:
     """Return why the known-good boots next; empty if it does not, or that needs no mention."""
-    good, running = state["known_good"], state["running"]
-    why, damage = why_known_good_boots_next(state), state["next"]["damage"]
+    good, running, outlook = state["known_good"], state["running"], present(state["next"])
+    why, damage = why_known_good_boots_next(state), outlook["damage"]
     if is_pinned_but_record_lost(state):
         return "The next boot stays on the kept boot set: it is still the boot loader's default."
-    if state["next"]["loads"] is None:
+    if outlook["loads"] is None:
         return ""  # the boot loader's menu is not understood, or another menu is in effect
     is_default = state["pinned"] and state["phase"] != Phase.ARMED
-    if is_default and damage and state["next"]["loads"] == KNOWN_GOOD:
+    if is_default and damage and outlook["loads"] == KNOWN_GOOD:
         return f"The next boot is to load the known-good {format_boot_set(good)}, but {damage[0]}."
     leaves = bool(good and running) and not is_same_boot_set(good, running)
-    is_wanted = is_default and not state["next"]["changes"]
+    is_wanted = is_default and not outlook["changes"]
     if not why and not (leaves and is_wanted):
         return ""
     verb = "goes back to" if leaves else "stays on"
     if is_waiting_for_fleet(state):
-        new = state["candidate"]["release"]
-        name = "the changed boot set" if new == good["release"] else new
+        new = present(state["candidate"])["release"]
+        name = "the changed boot set" if good and new == good["release"] else new
         why = why.rstrip(".")  # it is about the candidate
         return (
             f"The next boot {verb} the known-good {format_boot_set(good)}, and {name} "
             f"waits: {why}."
         )
     if waits := describe_wait_for_contract(state):
-        why = f"{state['refused']['release']} {waits}"
+        why = f"{present(state['refused'])['release']} {waits}"
     return (
         f"The next boot {verb} the known-good {format_boot_set(good)}{f': {why}' if why else ''}."
     )
 
 
-def is_pinned_but_record_lost(state: Mapping[str, Any]) -> bool:
+def is_pinned_but_record_lost(state: State) -> bool:
     """Return whether a kept boot set is still the default, though the record of it was lost."""
-    return bool(state["report_only"]) and state["next"]["loads"] == KNOWN_GOOD
+    return bool(state["report_only"]) and present(state["next"])["loads"] == KNOWN_GOOD
 
 
-def why_known_good_boots_next(state: Mapping[str, Any]) -> str:
+def why_known_good_boots_next(state: State) -> str:
     """Return why the known-good boots next instead of the wanted boot set; or empty."""
     # Older state files have neither key. A recall asks for a reboot, so nothing is `held_back`.
-    is_recalled = state["phase"] != Phase.ARMED and state["next"]["changes"]
-    return str(state["next"].get("held_back") or (is_recalled and state.get("wants_reboot")) or "")
+    outlook = present(state["next"])
+    is_recalled = state["phase"] != Phase.ARMED and outlook["changes"]
+    return outlook.get("held_back") or (state.get("wants_reboot", "") if is_recalled else "")
 
 
-def find_override_of_default_entry(state: Mapping[str, Any]) -> Mapping[str, str] | None:
+def find_override_of_default_entry(state: State) -> ChangeJson | None:
     """Return the change that boots before the loader's default; None if there is none."""
-    for row in state["next"]["changes"] or ():
+    for row in present(state["next"])["changes"] or ():
         if row["area"] == Area.LOADER and row["risk"] == Risk.DANGER and row["subject"] in _FIRST:
-            return dict(row)
+            return row
     return None
 
 
-def failure_of_own_default(state: Mapping[str, Any]) -> Mapping[str, Any] | None:
+def failure_of_own_default(state: State) -> FailureJson | ObservedBootJson | None:
     """Return the failure of what this host boots without trialboot; None if none is known.
 
     A kernel that has failed still counts after its initrd was rebuilt, until it runs well.
     """
-    wanted = (state["next"] or {}).get("wanted")
+    wanted = state["next"] and state["next"].get("wanted")
     if not wanted:
         return None
     is_sound = state["verdict"] and state["verdict"]["outcome"] == Outcome.SOUND
     working = (state["known_good"], state["running"] if is_sound else None)
     is_new_kernel = all(each["release"] != wanted["release"] for each in working if each)
+    known: list[FailureJson | ObservedBootJson] = [*_observed_failure(state), *state["condemned"]]
     failures = (
         failed
-        for failed in reversed([*_observed_failure(state), *state["condemned"]])
+        for failed in reversed(known)
         if is_same_boot_set(failed, wanted)
         or (is_new_kernel and failed["release"] == wanted["release"])
     )
     return next(failures, None)
 
 
-def _observed_failure(state: Mapping[str, Any]) -> list[Mapping[str, Any]]:
+def _observed_failure(state: State) -> list[ObservedBootJson]:
     """Return the last changed boot of observe mode, if it was bad and has not worked since."""
-    observed = state.get("observed") or {}  # not in older states
-    last = observed.get("last")
+    last = state["observed"]["last"] if state.get("observed") else None  # not in older states
     if not last or last["result"] != "rolled-back":
         return []
-    working = (observed["good"], state["known_good"])
+    working = (state["observed"]["good"], state["known_good"])
     return [] if any(is_same_boot_set(last, each) for each in working) else [last]
 
 
-def failure_that_boots_next(state: Mapping[str, Any]) -> Mapping[str, Any] | None:
+def failure_that_boots_next(state: State) -> FailureJson | ObservedBootJson | None:
     """Return the failed boot set that a reboot would start, because nothing holds it back."""
     failed = (
         None if state["pinned"] or state["mode"] != "observe" else failure_of_own_default(state)
@@ -181,8 +190,8 @@ def failure_that_boots_next(state: Mapping[str, Any]) -> Mapping[str, Any] | Non
     return None if is_same_boot_set(failed, state["running"]) else failed
 
 
-def is_trial_being_prepared(state: Mapping[str, Any]) -> bool:
+def is_trial_being_prepared(state: State) -> bool:
     """Return whether nothing speaks against a change, and the daemon has yet to arm it."""
     # A probation's one-shot is deleted in a decision of its own, before the change is armed.
-    is_due = (state["next"] or {}).get("held_back") == "it is not armed yet"
+    is_due = state["next"] is not None and state["next"].get("held_back") == "it is not armed yet"
     return is_due and bool(state.get("probation")) and not state["trouble"]

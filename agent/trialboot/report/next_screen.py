@@ -3,7 +3,7 @@
 import re
 from collections import Counter
 from collections.abc import Iterator, Mapping, Sequence
-from typing import Any, Final, NamedTuple
+from typing import Final, NamedTuple
 
 from trialboot.core.words import KNOWN_GOOD, Area, Phase, Risk
 from trialboot.report.layout import (
@@ -39,6 +39,7 @@ from trialboot.report.rows import (
 )
 from trialboot.report.screens import Screen
 from trialboot.report.situation import NEEDS_YOU, most_urgent_situation
+from trialboot.report.state_types import ChangeJson, NextBootJson, State, present
 
 _MAX_ROWS: Final = 5
 """How many changes of one area, or reasons of one kind, are listed without --verbose."""
@@ -77,7 +78,7 @@ class NextBootSummary(NamedTuple):
     is_held_back: bool = False
 
 
-def summarize_next_boot(state: Mapping[str, Any]) -> NextBootSummary:
+def summarize_next_boot(state: State) -> NextBootSummary:
     """Return what the next boot loads, and why that is not the wanted boot set."""
     outlook = state["next"]
     if not outlook:
@@ -102,9 +103,9 @@ def _summarize_unknown_next_boot(why: str) -> NextBootSummary:
     return NextBootSummary(Tone.WARNING, "UNKNOWN", "not known", why)
 
 
-def _summarize_if_known_good_boots_next(state: Mapping[str, Any]) -> NextBootSummary | None:
+def _summarize_if_known_good_boots_next(state: State) -> NextBootSummary | None:
     """Return the known-good if it boots in place of what is wanted or running, or is damaged."""
-    outlook, good = state["next"], state["known_good"]
+    outlook, good = present(state["next"]), state["known_good"]
     if not good or not state["pinned"]:
         return None
     boots, is_default = f"{good['release']}, the known-good", state["phase"] != Phase.ARMED
@@ -124,8 +125,8 @@ def _summarize_if_known_good_boots_next(state: Mapping[str, Any]) -> NextBootSum
     )
 
 
-def _summarize_wanted_boot_set(state: Mapping[str, Any]) -> NextBootSummary:
-    outlook = state["next"]
+def _summarize_wanted_boot_set(state: State) -> NextBootSummary:
+    outlook = present(state["next"])
     new = boot_set_display_name(state, outlook["wanted"])
     if not outlook["changes"]:
         seen = ", as far as can be seen" if outlook["not_seen"] else ""
@@ -149,7 +150,7 @@ def _summarize_wanted_boot_set(state: Mapping[str, Any]) -> NextBootSummary:
     )
 
 
-def build_next_boot_screen(state: Mapping[str, Any], *, verbose: bool = False) -> Screen:
+def build_next_boot_screen(state: State, *, verbose: bool = False) -> Screen:
     """Return what boots next, how it differs, and what keeps it from being tried."""
     following, outlook = summarize_next_boot(state), state["next"]
     headline = Headline(following.tone, following.word, f"the next boot is {following.boots}")
@@ -193,9 +194,9 @@ def _pad_label(label: Cell, width: int) -> Cell:
 
 
 def _reason_and_problem_rows(
-    state: Mapping[str, Any], following: NextBootSummary, *, verbose: bool
+    state: State, following: NextBootSummary, *, verbose: bool
 ) -> Iterator[Row]:
-    outlook = state["next"]
+    outlook = present(state["next"])
     if outlook.get("outdated"):  # not in older states
         yield warning_text("outdated"), outlook["outdated"]
     if following.why:
@@ -210,19 +211,19 @@ def _reason_and_problem_rows(
     )
 
 
-def failed_firmware_rows(state: Mapping[str, Any]) -> Iterator[Row]:
+def failed_firmware_rows(state: State) -> Iterator[Row]:
     """Yield what becomes of installed firmware that has failed."""
-    outlook = state["next"] or {}
-    if sentence := outlook.get("failed_firmware"):  # not in older states
+    if sentence := state["next"] and state["next"].get("failed_firmware"):  # not in older states
         yield warning_text("firmware"), sentence
         yield "", "a package with another version of it ends that"
 
 
-def _upcoming_trial_rows(state: Mapping[str, Any]) -> Iterator[Row]:
-    if state["next"].get("rehearsed"):  # not in older states
-        yield "rehearsal", state["next"]["rehearsed"].removeprefix("Rehearsed: ")
+def _upcoming_trial_rows(state: State) -> Iterator[Row]:
+    outlook = present(state["next"])
+    if outlook.get("rehearsed"):  # not in older states
+        yield "rehearsal", outlook["rehearsed"].removeprefix("Rehearsed: ")
     if state["phase"] == Phase.ARMED and not is_waiting_for_fleet(state):
-        if state["next"]["loads"] is not None:
+        if outlook["loads"] is not None:
             yield (
                 "way back",
                 f"{boot_set_display_name(state, state['known_good'])} stays the default",
@@ -233,14 +234,14 @@ def _upcoming_trial_rows(state: Mapping[str, Any]) -> Iterator[Row]:
         yield "way back", warning_text("none", " in observe mode")
 
 
-def _is_unprotected_due_to_observe_mode(state: Mapping[str, Any]) -> bool:
+def _is_unprotected_due_to_observe_mode(state: State) -> bool:
     """Return whether only observe mode keeps a changed boot set from having a way back."""
-    areas = {row["area"] for row in state["next"]["changes"] or ()}
+    areas = {row["area"] for row in present(state["next"])["changes"] or ()}
     return state["mode"] == "observe" and not state["pinned"] and bool(areas - _OUTSIDE)
 
 
 def _rows_for_unknowns_and_reboot_hints(
-    outlook: Mapping[str, Any], told: str, *, verbose: bool
+    outlook: NextBootJson, told: str, *, verbose: bool
 ) -> Iterator[Row]:
     unknown = [why for why in (*outlook["unknown"], *outlook["not_seen"]) if why not in told]
     yield from labeled_rows(
@@ -251,9 +252,9 @@ def _rows_for_unknowns_and_reboot_hints(
     )
 
 
-def _advice_blocks(state: Mapping[str, Any]) -> Iterator[Block]:
+def _advice_blocks(state: State) -> Iterator[Block]:
     """Yield the advice of `status`, if it is about the next boot."""
-    outlook = state["next"]
+    outlook = present(state["next"])
     if command := outlook.get("firmware_command"):  # not in older states
         yield Command(command, "To put the known-good's firmware back, run:")
     situation = most_urgent_situation(state)
@@ -267,18 +268,16 @@ def _advice_blocks(state: Mapping[str, Any]) -> Iterator[Block]:
 # --- the diff -----------------------------------------------------------------------------------
 
 
-def _pending_changes(state: Mapping[str, Any]) -> list[Mapping[str, str]]:
+def _pending_changes(state: State) -> list[ChangeJson]:
     """Return the changes that are still to come, except the one in the headline."""
-    outlook, shown = state["next"], find_override_of_default_entry(state)
+    outlook, shown = present(state["next"]), find_override_of_default_entry(state)
     rows = [row for row in outlook["changes"] or () if row != shown]
     if is_same_boot_set(outlook["wanted"], state["running"]) and is_change_held_back(state):
         return [row for row in rows if row["area"] == Area.LOADER]  # the others run already
     return rows
 
 
-def _change_rows(
-    changes: Sequence[Mapping[str, str]], told: str, *, verbose: bool
-) -> Iterator[Row]:
+def _change_rows(changes: Sequence[ChangeJson], told: str, *, verbose: bool) -> Iterator[Row]:
     """Yield the changes by area, the most dangerous first. Harmless ones are only counted."""
     for area in dict.fromkeys((Area.KERNEL, *(row["area"] for row in changes))):
         rows = [row for row in changes if row["area"] == area]
@@ -296,11 +295,11 @@ def _change_rows(
         )
 
 
-def _is_minor_change(change: Mapping[str, str]) -> bool:
+def _is_minor_change(change: ChangeJson) -> bool:
     return change["risk"] == Risk.NOTICE or bool(_module_renamed_or_rebuilt_label(change))
 
 
-def _module_renamed_or_rebuilt_label(change: Mapping[str, str]) -> str:
+def _module_renamed_or_rebuilt_label(change: ChangeJson) -> str:
     """Return what has happened to a module that is still there; empty for any other change."""
     if change["area"] != Area.MODULES:
         return ""
@@ -309,7 +308,7 @@ def _module_renamed_or_rebuilt_label(change: Mapping[str, str]) -> str:
     return "rebuilt" if change["after"] == "rebuilt" else ""
 
 
-def _summarize_minor_changes(area: str, changes: Sequence[Mapping[str, str]]) -> list[Cell]:
+def _summarize_minor_changes(area: str, changes: Sequence[ChangeJson]) -> list[Cell]:
     other = "not used by this host" if area == Area.FIRMWARE else "minor"
     counts: Counter[str] = Counter()
     for change in changes:
@@ -319,7 +318,7 @@ def _summarize_minor_changes(area: str, changes: Sequence[Mapping[str, str]]) ->
     return [dimmed_text(f"{text} (--verbose)")] if changes else []
 
 
-def _cells_for_change(change: Mapping[str, str], told: str) -> list[Cell]:
+def _cells_for_change(change: ChangeJson, told: str) -> list[Cell]:
     """Return a change with its reason, unless the rows above already give the reason."""
     if change["area"] == Area.COMMAND_LINE:
         return [*_diff_kernel_arguments(change["before"], change["after"])]
@@ -331,7 +330,7 @@ def _cells_for_change(change: Mapping[str, str], told: str) -> list[Cell]:
     return [error_text("DANGER", f" {text}") if change["risk"] == Risk.DANGER else text]
 
 
-def _prefix_naming_what_changed(change: Mapping[str, str]) -> str:
+def _prefix_naming_what_changed(change: ChangeJson) -> str:
     subject = change["subject"]
     if subject == "release" or change["area"] == Area.INITRD:
         return ""

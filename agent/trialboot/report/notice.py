@@ -1,7 +1,7 @@
 """Builds the short notice that is shown at login and after a package run."""
 
-from collections.abc import Iterator, Mapping
-from typing import Any, Final
+from collections.abc import Iterator
+from typing import Final
 
 from trialboot.core.cause import summarize_cause
 from trialboot.core.words import Phase, phase_display_name
@@ -19,6 +19,7 @@ from trialboot.report.next_boot import (
     is_waiting_for_fleet,
 )
 from trialboot.report.observed import bad_change_that_runs, describe_observed_boot
+from trialboot.report.state_types import State, present
 from trialboot.report.summary import is_verdict_worse
 from trialboot.report.wrapping import WIDTH, wrap_text
 
@@ -29,7 +30,7 @@ _THIS_BOOT: Final = "running command line"
 _UNPINNED: Final = "A pre-check failed, and nothing holds it back here"
 
 
-def trial_protection_gaps(state: Mapping[str, Any]) -> list[str]:
+def trial_protection_gaps(state: State) -> list[str]:
     """Return what the next boot would not recover from, if it is a trial."""
     if state["phase"] != Phase.ARMED or not state["next"] or is_waiting_for_fleet(state):
         return []
@@ -37,16 +38,16 @@ def trial_protection_gaps(state: Mapping[str, Any]) -> list[str]:
     return [why for why in state["next"]["protection"]["reasons"] if _THIS_BOOT not in why]
 
 
-def protection_warning_lines(state: Mapping[str, Any]) -> list[str]:
+def protection_warning_lines(state: State) -> list[str]:
     """Return, before a trial, which failure this host would not undo by itself."""
     if not (reasons := trial_protection_gaps(state)):
         return []
     first, *others = reasons
     more = f" (and {len(others)} more: trialboot doctor)" if others else ""
-    return [f"Protection is {state['next']['protection']['level']}: {first}{more}."]
+    return [f"Protection is {present(state['next'])['protection']['level']}: {first}{more}."]
 
 
-def _known_good_damage_lines(state: Mapping[str, Any]) -> list[str]:
+def _known_good_damage_lines(state: State) -> list[str]:
     """Return the known-good's damage, unless the sentence about the next boot mentions it."""
     outlook = state["next"]
     if not outlook:
@@ -55,13 +56,13 @@ def _known_good_damage_lines(state: Mapping[str, Any]) -> list[str]:
     return [f"The known-good is not whole: {w}." for w in outlook["damage"] if w not in shown]
 
 
-def _previous_failure_lines(state: Mapping[str, Any]) -> list[str]:
+def _previous_failure_lines(state: State) -> list[str]:
     """Return a line if the candidate has failed here before; older state files lack the key."""
     why = state.get("failed_before")
     return [f"It has failed here before: {why}."] if why else []
 
 
-def build_login_notice_lines(state: Mapping[str, Any]) -> list[str]:
+def build_login_notice_lines(state: State) -> list[str]:
     """Return a few lines for the login screen and the end of a package run; often none.
 
     They are wrapped here, because nothing wraps them later. Each text is cut after two lines.
@@ -80,7 +81,7 @@ def build_login_notice_lines(state: Mapping[str, Any]) -> list[str]:
     return [f"{_PREFIX}{line}" for line in (*lines[:MAX_NOTICE], end)]
 
 
-def _notices_by_urgency(state: Mapping[str, Any]) -> Iterator[str]:
+def _notices_by_urgency(state: State) -> Iterator[str]:
     """Yield what everybody at this host should know, the worst first."""
     outlook, refused = state["next"], state["refused"]
     is_calm = state["phase"] in {Phase.STEADY, Phase.ARMED}
@@ -102,7 +103,7 @@ def _notices_by_urgency(state: Mapping[str, Any]) -> Iterator[str]:
     yield from protection_warning_lines(state)
 
 
-def _notices_when_steady_or_armed(state: Mapping[str, Any]) -> Iterator[str]:
+def _notices_when_steady_or_armed(state: State) -> Iterator[str]:
     if state["report_only"]:
         yield "the record could not be read: only reports are made"
     if is_verdict_worse(state):
@@ -114,7 +115,7 @@ def _notices_when_steady_or_armed(state: Mapping[str, Any]) -> Iterator[str]:
         yield f"No reboot: it would load {failed['release']}, which has failed here."
 
 
-def _notices_during_or_after_trial(state: Mapping[str, Any]) -> Iterator[str]:
+def _notices_during_or_after_trial(state: State) -> Iterator[str]:
     yield f"{phase_display_name(state['phase'])}: {state['meaning']}"
     if state["phase"] == Phase.TRIAL:
         yield (

@@ -1,7 +1,7 @@
 """Builds the part of the state that says what a failed boot set changed, and who brought it."""
 
 from dataclasses import replace
-from typing import Any, Final
+from typing import Final
 
 from trialboot.core.differences import (
     Differences,
@@ -15,6 +15,7 @@ from trialboot.core.packages.transaction import Journal
 from trialboot.core.trial.outlook import Outlook
 from trialboot.core.trial.state import Trial
 from trialboot.core.trial.values import Choice
+from trialboot.report.state_types import BlameJson, OriginJson
 
 _MAX_NAMES: Final = 40
 
@@ -46,7 +47,7 @@ def find_blamed_differences(
     return replace(found, changes=changes, until=failed.at, reasons=failed.reasons)
 
 
-def differences_to_json(differences: Differences | None, runs: Journal) -> dict[str, Any]:
+def differences_to_json(differences: Differences | None, runs: Journal) -> BlameJson:
     """Return the keys `differences` and `brought`."""
     if differences is None:
         return {"differences": None, "brought": None}
@@ -60,8 +61,15 @@ def differences_to_json(differences: Differences | None, runs: Journal) -> dict[
     }
 
 
-def _origin_to_json(found: BootSetOrigin) -> dict[str, Any]:
+def _origin_to_json(found: BootSetOrigin) -> OriginJson:
     run = found.run
-    fields = {"time": run.time, "manager": run.manager, "command": run.command, "user": run.user}
-    advice = {"advice": found.advice, "undo": found.undo, "hold": found.hold}
-    return {**fields, **advice, "earlier_runs": found.earlier_runs}
+    return {
+        "time": run.time,
+        "manager": run.manager,
+        "command": run.command,
+        "user": run.user,
+        "advice": found.advice,
+        "undo": found.undo,
+        "hold": found.hold,
+        "earlier_runs": found.earlier_runs,
+    }

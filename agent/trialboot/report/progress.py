@@ -2,7 +2,7 @@
 
 import json
 from collections.abc import Mapping
-from typing import Any, Final, NamedTuple
+from typing import Final, NamedTuple
 
 from trialboot.core.errors import HostError
 from trialboot.core.places import RUN
@@ -10,6 +10,7 @@ from trialboot.core.plain_text import to_printable_json
 from trialboot.core.timestamp import seconds_between
 from trialboot.host.door import Host
 from trialboot.host.files import write_durably
+from trialboot.report.state_types import State
 
 FILE: Final = f"{RUN}/verifying"
 _STARTING_SECONDS: Final = 120.0
@@ -45,7 +46,7 @@ def delete_verification_progress(host: Host) -> None:
     host.path(FILE).unlink(missing_ok=True)
 
 
-def read_verification_progress(host: Host, state: Mapping[str, Any]) -> VerifyProgress | None:
+def read_verification_progress(host: Host, state: State) -> VerifyProgress | None:
     """Return the progress, with the time as of now; None if no verification has reported any."""
     if not state.get("verifying"):  # not in older states
         return None

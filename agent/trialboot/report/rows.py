@@ -1,7 +1,7 @@
 """Builds the names, times and rows that several screens show in the same way."""
 
 from collections.abc import Iterable, Iterator, Mapping, Sequence
-from typing import Any, Final, TypeAlias
+from typing import Final, TypeAlias
 
 from trialboot.core.words import Phase
 from trialboot.report.layout import (
@@ -26,6 +26,13 @@ from trialboot.report.observed import (
     last_observed_boot,
     observed_name,
 )
+from trialboot.report.state_types import (
+    BootSetJson,
+    FailureJson,
+    ObservedBootJson,
+    State,
+    TimelineEntryJson,
+)
 from trialboot.report.summary import is_verdict_worse
 
 Row: TypeAlias = tuple[Cell, ...]
@@ -48,7 +55,7 @@ _TURNING_POINTS: Final = ("armed: ", "trial: ", "blessed: ", *_FAILED)
 """The prefixes of the moments that begin or end a trial."""
 
 
-def boot_set_display_name(state: Mapping[str, Any], boot_set: Mapping[str, Any] | None) -> str:
+def boot_set_display_name(state: State, boot_set: BootSetJson | None) -> str:
     """Return the release of a boot set, marked if the known-good is another one of that name."""
     if not boot_set:
         return "an unknown boot set"
@@ -93,17 +100,17 @@ def truncate_value_list(
     return [*(cell_with_max_lines(value, lines) for value in values[:most]), *more]
 
 
-def last_trial_start_or_end_event(state: Mapping[str, Any]) -> Mapping[str, str] | None:
+def last_trial_start_or_end_event(state: State) -> TimelineEntryJson | None:
     """Return the last moment that began or ended a trial; None if the story has none."""
     moments = reversed(state["story"])
     return next((each for each in moments if each["text"].startswith(_TURNING_POINTS)), None)
 
 
-def boot_set_if_last_trial_failed(state: Mapping[str, Any]) -> Mapping[str, Any] | None:
+def boot_set_if_last_trial_failed(state: State) -> FailureJson | None:
     """Return the failed boot set if the last trial is the one that failed, or it was recalled."""
     if not state["condemned"]:
         return None
-    failed: Mapping[str, Any] = state["condemned"][-1]
+    failed: FailureJson = state["condemned"][-1]
     turn = last_trial_start_or_end_event(state)
     if failed.get("recalled") or failed.get("in_soak"):  # not in older states
         is_last = any(moment["text"] == failed["why"] for moment in state["story"])
@@ -114,7 +121,7 @@ def boot_set_if_last_trial_failed(state: Mapping[str, Any]) -> Mapping[str, Any]
 
 
 def rows_on_why_change_is_not_tried(
-    state: Mapping[str, Any], *, verbose: bool, lines: int = 3
+    state: State, *, verbose: bool, lines: int = 3
 ) -> Iterator[Row]:
     """Yield why a change is not tried, unless it only waits."""
     refused = state["refused"]
@@ -130,7 +137,7 @@ def rows_on_why_change_is_not_tried(
         )
 
 
-def probation_rows(state: Mapping[str, Any]) -> Iterator[Row]:
+def probation_rows(state: State) -> Iterator[Row]:
     """Yield until when the known-good is on probation, and what has happened in it."""
     if not (probation := state.get("probation")):  # not in older states
         return
@@ -146,7 +153,7 @@ def probation_rows(state: Mapping[str, Any]) -> Iterator[Row]:
         yield "probation", f"{until}; no crash so far"
 
 
-def second_trial_rows(state: Mapping[str, Any], *, verbose: bool) -> Iterator[Row]:
+def second_trial_rows(state: State, *, verbose: bool) -> Iterator[Row]:
     """Yield why the candidate is tried again, if it is."""
     second, lines = state.get("second_trial"), 2 * (not verbose)  # not in older states
     if second and not second["at"]:
@@ -162,7 +169,7 @@ def describe_package_run(command: str, user: str, at: str) -> str:
     return f"{command}{f', by {user}' if user else ''}, {format_month_day_time(at)} UTC"
 
 
-def describe_cordon(state: Mapping[str, Any]) -> Cell:
+def describe_cordon(state: State) -> Cell:
     """Return who has cordoned the node, or that nobody has."""
     cluster = state["cluster"]
     if cluster["foreign_cordon"]:
@@ -174,14 +181,14 @@ def describe_cordon(state: Mapping[str, Any]) -> Cell:
     return warning_text("cordoned", " by trialboot") if cluster["cordoned"] else "not cordoned"
 
 
-def observed_rows(state: Mapping[str, Any]) -> Iterator[Row]:
+def observed_rows(state: State) -> Iterator[Row]:
     """Yield the result of the last changed boot."""
     if last := last_observed_boot(state):
         rest = f" {observed_name(last)}, {format_month_day_time(last['at'])} UTC"
         yield "dry run", WOULD[last["result"]]._replace(rest=rest)
 
 
-def way_back_rows(state: Mapping[str, Any], boot: Mapping[str, Any]) -> Iterator[Row]:
+def way_back_rows(state: State, boot: ObservedBootJson) -> Iterator[Row]:
     """Yield the last kernel that worked, and how to boot it by hand."""
     good, entry = boot["good"]["release"], state["observed"]["entry"]
     if good == boot["release"]:

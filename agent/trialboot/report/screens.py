@@ -1,13 +1,14 @@
 """Defines the frame that status, next and why share, and the lines of may-reboot."""
 
-from collections.abc import Mapping, Sequence
-from typing import Any, NamedTuple
+from collections.abc import Sequence
+from typing import NamedTuple
 
 from trialboot.core.words import Phase
 from trialboot.report.layout import Block, Headline
 from trialboot.report.next_boot import describe_next_boot, is_reboot_safe_but_not_a_trial
 from trialboot.report.notice import protection_warning_lines
 from trialboot.report.situation import NOTHING, Situation, most_urgent_situation
+from trialboot.report.state_types import State
 
 
 class Screen(NamedTuple):
@@ -35,7 +36,7 @@ class Screen(NamedTuple):
         ]
 
 
-def format_may_reboot_answer(state: Mapping[str, Any]) -> list[str]:
+def format_may_reboot_answer(state: State) -> list[str]:
     """Return whether this host may be rebooted, and if not, the reasons and what to do."""
     answer = state["may_reboot"]
     if answer["answer"]:

@@ -4,7 +4,7 @@ Both come from one `Situation`, so that the state word and the advice cannot dis
 """
 
 from collections.abc import Callable, Iterator, Mapping
-from typing import Any, Final, NamedTuple
+from typing import Final, NamedTuple
 
 from trialboot.core.protection import FIRST_REBOOT
 from trialboot.core.words import IN_VAIN, NOT_LOOKED_AT, Answer, Control, Outcome, Phase, Said
@@ -28,6 +28,7 @@ from trialboot.report.rows import (
     format_mm_ss,
     format_month_day_time,
 )
+from trialboot.report.state_types import FleetJson, ObservedBootJson, State, present
 from trialboot.report.summary import has_excess_crashes_on_probation, is_verdict_worse
 
 OK, READY, OBSERVING = "OK", "READY", "OBSERVING"
@@ -85,9 +86,7 @@ class Situation(NamedTuple):
             yield Command(self.command, "More:" if self.command in _SHOWING else "Run:")
 
 
-def most_urgent_situation(
-    state: Mapping[str, Any], progress: VerifyProgress | None = None
-) -> Situation:
+def most_urgent_situation(state: State, progress: VerifyProgress | None = None) -> Situation:
     """Return the most urgent thing that is true of this node."""
     is_at_rest = state["phase"] in AT_REST
     found = (
@@ -109,9 +108,7 @@ def most_urgent_situation(
 # --- from the trial's boot to the end of a rollback ----------------------------------------------
 
 
-def _trial_or_rollback_situation(
-    state: Mapping[str, Any], progress: VerifyProgress | None
-) -> Situation:
+def _trial_or_rollback_situation(state: State, progress: VerifyProgress | None) -> Situation:
     if state["mode"] == "observe":
         return Situation(WAITING, "the boot loader is being given back to this host")
     if state["phase"] == Phase.TRIAL:
@@ -127,9 +124,7 @@ def _trial_or_rollback_situation(
     )
 
 
-def _running_trial_situation(
-    state: Mapping[str, Any], progress: VerifyProgress | None
-) -> Situation:
+def _running_trial_situation(state: State, progress: VerifyProgress | None) -> Situation:
     new = boot_set_display_name(state, state["candidate"])
     todo = f"{NOTHING}: a trial that fails rolls back by itself"
     if not progress:
@@ -143,7 +138,7 @@ def _running_trial_situation(
     return Situation(ON_TRIAL, f"{new} gets its verdict {when}", todo, WATCH)
 
 
-def _unsure_trial_situation(state: Mapping[str, Any]) -> Situation:
+def _unsure_trial_situation(state: State) -> Situation:
     return Situation(
         NEEDS_YOU,
         f"the trial of {boot_set_display_name(state, state['candidate'])} is undecided, and does "
@@ -154,7 +149,7 @@ def _unsure_trial_situation(state: Mapping[str, Any]) -> Situation:
     )
 
 
-def _failed_trial_situation(state: Mapping[str, Any]) -> Situation:
+def _failed_trial_situation(state: State) -> Situation:
     back, ended = (
         boot_set_display_name(state, state["known_good"]),
         _describe_as_failed_or_in_doubt(state),
@@ -175,7 +170,7 @@ def _failed_trial_situation(state: Mapping[str, Any]) -> Situation:
     )
 
 
-def _describe_as_failed_or_in_doubt(state: Mapping[str, Any]) -> str:
+def _describe_as_failed_or_in_doubt(state: State) -> str:
     """Return how the last trial ended, without blaming a change that may be innocent."""
     new = boot_set_display_name(
         state, state["condemned"][-1] if state["condemned"] else state["candidate"]
@@ -187,7 +182,7 @@ def _describe_as_failed_or_in_doubt(state: Mapping[str, Any]) -> str:
     )
 
 
-def _stranded_situation(state: Mapping[str, Any]) -> Situation:
+def _stranded_situation(state: State) -> Situation:
     if shared_fault_status_of_last_failure(state) == Control.NODE:
         return Situation(
             NEEDS_YOU,
@@ -210,7 +205,7 @@ def _stranded_situation(state: Mapping[str, Any]) -> Situation:
     return Situation(NEEDS_YOU, text, f"look at this node by hand, then «{_RETRY}»", WHY)
 
 
-def _other_packages_hint(state: Mapping[str, Any]) -> str:
+def _other_packages_hint(state: State) -> str:
     others = state.get("other_packages")  # not in older states
     return ", or in the other packages" if others and others["count"] != 0 else ""
 
@@ -218,7 +213,7 @@ def _other_packages_hint(state: Mapping[str, Any]) -> str:
 # --- at rest -------------------------------------------------------------------------------------
 
 
-def _situations_at_rest(state: Mapping[str, Any]) -> Iterator[Situation]:
+def _situations_at_rest(state: State) -> Iterator[Situation]:
     """Yield what is true of a node outside a trial, the most urgent first; never nothing."""
     yield from _broken_node_situations(state)
     if state["mode"] == "observe" and state["pinned"]:
@@ -236,11 +231,11 @@ def _situations_at_rest(state: Mapping[str, Any]) -> Iterator[Situation]:
     yield _BY_PHASE[Phase(state["phase"])](state)
 
 
-def _broken_node_situations(state: Mapping[str, Any]) -> Iterator[Situation]:
+def _broken_node_situations(state: State) -> Iterator[Situation]:
     if state["report_only"]:
         todo = "look at the record that was set aside, then start afresh"
         yield Situation(NEEDS_YOU, "trialboot only reports, and tries nothing", todo, _RETRY)
-    if (state["next"] or {}).get("damage"):
+    if state["next"] and state["next"]["damage"]:
         todo = "install the known-good's packages again, unless trialboot repairs it soon"
         yield Situation(NEEDS_YOU, "the known-good is damaged", todo)
     if bad := bad_change_that_runs(state):
@@ -249,19 +244,19 @@ def _broken_node_situations(state: Mapping[str, Any]) -> Iterator[Situation]:
         yield from _worse_verdict_situations(state)
 
 
-def _bad_observed_change_situation(state: Mapping[str, Any], bad: Mapping[str, Any]) -> Situation:
+def _bad_observed_change_situation(state: State, bad: ObservedBootJson) -> Situation:
     good = bad["good"]["release"]
     back = "undo the change" if good == bad["release"] else f"boot {good} by hand"
     todo = f"drain this node and {back}: observe mode rolls nothing back"
-    if state["verdict"]["elsewhere"]:
+    if present(state["verdict"])["elsewhere"]:
         todo = f"look for a cause outside this node. If there is none, drain it and {back}"
     return Situation(NEEDS_YOU, describe_observed_boot(bad), todo, WHY)
 
 
-def _worse_verdict_situations(state: Mapping[str, Any]) -> Iterator[Situation]:
+def _worse_verdict_situations(state: State) -> Iterator[Situation]:
     text = "this node is worse than on its last sound boot"
-    if state.get("drill") and state["drill"]["cut_off"]:
-        yield Situation(ROLLING_BACK, state["drill"]["text"], f"{NOTHING}: it reboots by itself")
+    if (drill := state.get("drill")) and drill["cut_off"]:
+        yield Situation(ROLLING_BACK, drill["text"], f"{NOTHING}: it reboots by itself")
     elif (
         state["phase"] == Phase.RECOVERED
         and shared_fault_status_of_last_failure(state) == Control.ELSEWHERE
@@ -269,7 +264,7 @@ def _worse_verdict_situations(state: Mapping[str, Any]) -> Iterator[Situation]:
         text = "the known-good has the same fault, which may lie outside this node"
         todo = _look_elsewhere_advice(state)
         yield Situation(NEEDS_YOU, text, todo, WHY)
-    elif state["verdict"].get("elsewhere"):  # not in older states
+    elif present(state["verdict"]).get("elsewhere"):  # not in older states
         text = "checks fail, but the cause may lie outside this node"
         yield Situation(NEEDS_YOU, text, _look_elsewhere_advice(state), _VERIFY)
     elif state["phase"] == Phase.ARMED:
@@ -279,9 +274,9 @@ def _worse_verdict_situations(state: Mapping[str, Any]) -> Iterator[Situation]:
         yield Situation(NEEDS_YOU, text, "repair it; there is no change to roll back", _VERIFY)
 
 
-def _look_elsewhere_advice(state: Mapping[str, Any]) -> str:
+def _look_elsewhere_advice(state: State) -> str:
     todo = f"look for the cause in the cluster{_other_packages_hint(state)}"
-    if state["verdict"]["checks"].get("proof") != "fail":
+    if present(state["verdict"])["checks"].get("proof") != "fail":
         return todo
     return (
         f"{todo}: are other nodes down? If a network policy or a firewall drops these packets on "
@@ -289,7 +284,7 @@ def _look_elsewhere_advice(state: Mapping[str, Any]) -> str:
     )
 
 
-def _probation_situations(state: Mapping[str, Any]) -> Iterator[Situation]:
+def _probation_situations(state: State) -> Iterator[Situation]:
     back = boot_set_display_name(state, state["known_good"])
     if state.get("wants_reboot") and state["phase"] != Phase.ARMED:  # not in older states
         todo = f"drain this node and reboot into {back}, unless a reboot daemon does that"
@@ -299,13 +294,13 @@ def _probation_situations(state: Mapping[str, Any]) -> Iterator[Situation]:
         yield Situation(ATTENTION, f"{back} has crashed on probation", todo, _ROLL_BACK)
 
 
-def _refused_change_situation(state: Mapping[str, Any]) -> Situation:
+def _refused_change_situation(state: State) -> Situation:
     new = boot_set_display_name(state, state["refused"])
     if is_delayed_by_foreign_one_shot(state):
         return Situation(WAITING, f"{new} is tried after somebody's one-shot", NOTHING, _NEXT)
     if describe_wait_for_contract(state):
         return Situation(WAITING, f"{new} is tried once a baseline is learned", NOTHING, WATCH)
-    if state["refused"]["obstacles"]:
+    if present(state["refused"])["obstacles"]:
         return Situation(
             ATTENTION,
             f"this host cannot try {new}",
@@ -323,7 +318,7 @@ def _refused_change_situation(state: Mapping[str, Any]) -> Situation:
     return Situation(ATTENTION, f"{text}, and is not tried", todo, _NEXT)
 
 
-def _steady_situation(state: Mapping[str, Any]) -> Situation:
+def _steady_situation(state: State) -> Situation:
     if hold := state.get("hold"):  # not in older states
         end = "the hold ends by itself" if hold["until"] else "«trialboot release» ends the hold"
         return Situation(HELD, "no change is tried", f"{NOTHING}: {end}")
@@ -337,7 +332,7 @@ def _steady_situation(state: Mapping[str, Any]) -> Situation:
     return _no_pending_change_situation(state)
 
 
-def _no_pending_change_situation(state: Mapping[str, Any]) -> Situation:
+def _no_pending_change_situation(state: State) -> Situation:
     running = boot_set_display_name(state, state["running"]) if state["running"] else "this boot"
     if not state["verdict"]:
         return Situation(WAITING, f"{running} is being checked", command=WATCH)
@@ -350,12 +345,12 @@ def _no_pending_change_situation(state: Mapping[str, Any]) -> Situation:
         )
     if is_trial_being_prepared(state):
         return Situation(WAITING, "a trial is being prepared", command=WATCH)
-    if (state["next"] or {}).get("outdated") == NOT_LOOKED_AT:
+    if state["next"] and state["next"].get("outdated") == NOT_LOOKED_AT:
         return Situation(WAITING, f"{running} is sound; the next boot is being read", "", WATCH)
     return Situation(OK, f"{running} is sound")
 
 
-def _recovered_situation(state: Mapping[str, Any]) -> Situation:
+def _recovered_situation(state: State) -> Situation:
     back, control = (
         boot_set_display_name(state, state["known_good"]),
         shared_fault_status_of_last_failure(state),
@@ -364,7 +359,7 @@ def _recovered_situation(state: Mapping[str, Any]) -> Situation:
     if hold := state.get("hold"):  # not in older states
         end = "it ends by itself" if hold["until"] else "«trialboot release» ends it"
         return Situation(RECOVERED, text, f"no update is tried during the hold; {end}", WHY)
-    if second := state.get("second_trial"):  # not in older states
+    if (second := state.get("second_trial")) and second["at"]:  # not in older states
         when = f"after {format_month_day_time(second['at'])} UTC"
         return Situation(RECOVERED, text, f"{NOTHING}: a reboot {when} tries it once more", WHY)
     if control in {Control.OVER, Control.NODE, Control.ELSEWHERE}:
@@ -375,25 +370,26 @@ def _recovered_situation(state: Mapping[str, Any]) -> Situation:
         when = "the fault is over, so" if control == Control.OVER else "once the cause is known,"
         fleet = "; other nodes wait for that" if state.get("fleet") else ""
         return Situation(ATTENTION, text, f"{when} try the change again{fleet}", _RETRY)
-    brought = state.get("brought") or {}  # older states lack it, or its advice
-    by_hand = (state.get("differences") or {}).get("undo")  # not in older states
-    todo, command = by_hand or brought.get("advice", "install a newer version of what failed"), WHY
-    if f"«{brought.get('undo')}»" in todo:
+    # Older states lack both, or the advice.
+    brought, differences = state.get("brought"), state.get("differences")
+    advice = (differences and differences["undo"]) or (brought and brought.get("advice"))
+    todo, command = advice or "install a newer version of what failed", WHY
+    if brought and f"«{brought.get('undo')}»" in todo:
         todo, command = todo.replace(f"«{brought['undo']}»", "this command"), brought["undo"]
     return Situation(RECOVERED, text, todo, command)
 
 
-def _armed_situation(state: Mapping[str, Any]) -> Situation:
-    new = boot_set_display_name(state, state["candidate"])
+def _armed_situation(state: State) -> Situation:
+    new, fleet = boot_set_display_name(state, state["candidate"]), state.get("fleet")
     if is_waiting_for_fleet(state):
-        answer = state["fleet"] or {}
-        is_current = answer.get("fingerprint") in {None, state["candidate"]["fingerprint"]}
-        return _waiting_for_fleet_situation(answer if is_current else {}, new)
+        armed = state["candidate"] and state["candidate"]["fingerprint"]
+        is_current = fleet and fleet["fingerprint"] in {None, armed}
+        return _waiting_for_fleet_situation(fleet if is_current else None, new)
     for why in state["may_reboot"]["reasons"]:
         return Situation(WAITING, f"{new} is to be tried", f"no reboot yet: {why}", WATCH)
-    fleet = state.get("fleet") or {}
-    must_reserve = fleet.get("must_reserve") and not fleet["reserved_at"]
-    must_reserve = must_reserve or fleet.get("control_plane")  # another server may be down
+    must_reserve = fleet and fleet.get("must_reserve") and not fleet["reserved_at"]
+    # Another server may be down.
+    must_reserve = must_reserve or (fleet and fleet.get("control_plane"))
     drain = "" if state["cluster"]["cordoned"] is None else "drain this node and "
     return Situation(
         READY,
@@ -403,11 +399,12 @@ def _armed_situation(state: Mapping[str, Any]) -> Situation:
     )
 
 
-def _waiting_for_fleet_situation(fleet: Mapping[str, Any], new: str) -> Situation:
-    entries, text = fleet.get("entries", ()), f"{new} waits, and the rollout has stopped"
+def _waiting_for_fleet_situation(fleet: FleetJson | None, new: str) -> Situation:
+    entries = fleet["entries"] if fleet else []
+    text = f"{new} waits, and the rollout has stopped"
     failures = [e for e in entries if e["says"] in {Said.WORSE, Said.REFUSED} or e.get("shared")]
-    match fleet.get("answer"):
-        case Answer.WAIT if todo := _stalled_rollout_advice(fleet):
+    match fleet and fleet["answer"]:
+        case Answer.WAIT if fleet and (todo := _stalled_rollout_advice(fleet)):
             return Situation(ATTENTION, text, todo, _FLEET)
         case Answer.FAILED if failures and all(e.get("shared") for e in failures):
             todo = f"repair {failures[0]['node']}, then run «{_RETRY}» there"
@@ -425,7 +422,7 @@ def _waiting_for_fleet_situation(fleet: Mapping[str, Any], new: str) -> Situatio
             return Situation(WAITING, f"{new} waits for {what}", todo, _FLEET)
 
 
-def _stalled_rollout_advice(fleet: Mapping[str, Any]) -> str:
+def _stalled_rollout_advice(fleet: FleetJson) -> str:
     """Return advice if waiting alone does not help; otherwise empty."""
     for entry in fleet["entries"]:
         if entry.get("silent"):  # not in older states
@@ -437,7 +434,7 @@ def _stalled_rollout_advice(fleet: Mapping[str, Any]) -> str:
     return ""
 
 
-_BY_PHASE: Final[Mapping[Phase, Callable[[Mapping[str, Any]], Situation]]] = {
+_BY_PHASE: Final[Mapping[Phase, Callable[[State], Situation]]] = {
     Phase.STEADY: _steady_situation,
     Phase.ARMED: _armed_situation,
     Phase.RECOVERED: _recovered_situation,

@@ -5,7 +5,7 @@ The JSON has a format number. Format 1 has all keys that `trialboot(1)` lists.
 
 from collections.abc import Mapping
 from dataclasses import dataclass, field, replace
-from typing import Any, Final
+from typing import Final
 
 from trialboot import __version__
 from trialboot.core.boot_set import BootSet
@@ -54,6 +54,24 @@ from trialboot.report.crashes import crashes_to_json, probation_to_json
 from trialboot.report.fleet_state import fleet_answer_to_json
 from trialboot.report.origin_state import differences_to_json, find_blamed_differences
 from trialboot.report.state_file import FORMAT, to_json_without_type_tags
+from trialboot.report.state_types import (
+    BootSetJson,
+    ChangeJson,
+    ChoiceJson,
+    DrillJson,
+    FailureJson,
+    KeptEntryJson,
+    LossesJson,
+    NextBootJson,
+    ObservedBootJson,
+    ObservedJson,
+    OtherPackagesJson,
+    ProtectionJson,
+    SecondTrialJson,
+    State,
+    TransactionJson,
+    VerdictJson,
+)
 from trialboot.writers.store.node_records import Delivered
 
 MAX_TRANSACTIONS: Final = 10
@@ -112,7 +130,7 @@ class StateSources:
     """When the last sound boot before the last failed trial began; empty if that is not known."""
     failed_differences: Differences | None = None
     """What the history says that the last failed boot set changed."""
-    losses: Mapping[str, Any] | None = None
+    losses: LossesJson | None = None
     """What the operator has accepted or could accept, by `loss_state`."""
     asked: Asked | None = None
     """The fleet's last answer in this boot; None if there is none."""
@@ -128,7 +146,7 @@ class StateSources:
     """When the last failed boot set is armed again; empty if its failure is final."""
 
 
-def build_state_json(view: StateSources) -> dict[str, Any]:
+def build_state_json(view: StateSources) -> State:
     """Return the whole state as plain JSON values."""
     trial = view.trial
     return {
@@ -213,7 +231,7 @@ def _describe_phase(view: StateSources) -> str:
     return _COMPARED.get((trial.phase, control), meaning)
 
 
-def _known_good_booted_flags_to_json(view: StateSources) -> dict[str, bool] | None:
+def _known_good_booted_flags_to_json(view: StateSources) -> KeptEntryJson | None:
     """Return whether our menu entry has booted what it holds now, and anything at all."""
     good = desired_loader(view.trial).default
     if good is None or view.being_kept or view.outlook is None:
@@ -222,7 +240,7 @@ def _known_good_booted_flags_to_json(view: StateSources) -> dict[str, bool] | No
     return {"booted": good.fingerprint in boots, "ever_booted": bool(boots)}
 
 
-def _drill_to_json(view: StateSources) -> dict[str, Any] | None:
+def _drill_to_json(view: StateSources) -> DrillJson | None:
     """Return the pending drill; it is ready once the boot loader is set for it."""
     drill = view.trial.drill
     if drill is None:
@@ -245,8 +263,8 @@ def _why_candidate_failed_before(trial: Trial) -> str:
     return next((failed.why for failed in blamed if failed.fingerprint == wanted), "")
 
 
-def _failed_boot_set_to_json(failed: Condemned) -> dict[str, Any]:
-    row = to_json_without_type_tags(replace(failed, comparison=None))
+def _failed_boot_set_to_json(failed: Condemned) -> FailureJson:
+    row: FailureJson = to_json_without_type_tags(replace(failed, comparison=None))
     return {
         **row,
         "control": str(failed.control) if failed.control else None,
@@ -256,7 +274,7 @@ def _failed_boot_set_to_json(failed: Condemned) -> dict[str, Any]:
     }
 
 
-def _other_package_changes_to_json(view: StateSources) -> dict[str, Any] | None:
+def _other_package_changes_to_json(view: StateSources) -> OtherPackagesJson | None:
     """Return what else changed since the last sound boot, if the known-good has failed too."""
     trial = view.trial
     if not trial.condemned:
@@ -273,7 +291,7 @@ def _other_package_changes_to_json(view: StateSources) -> dict[str, Any] | None:
     return {"count": len(rows), "changes": changes, "unknown": ""}
 
 
-def _second_trial_to_json(view: StateSources) -> dict[str, Any] | None:
+def _second_trial_to_json(view: StateSources) -> SecondTrialJson | None:
     """Return the second trial that is to come or runs; it has no `at` once it is armed."""
     trial, at = view.trial, None
     doubt = first_doubt(trial, trial.candidate.boot_set.fingerprint) if trial.candidate else None
@@ -292,7 +310,7 @@ def _second_trial_to_json(view: StateSources) -> dict[str, Any] | None:
     return {"release": doubt.release, "at": at, "why": cause}
 
 
-def _observed_to_json(view: StateSources) -> dict[str, Any]:
+def _observed_to_json(view: StateSources) -> ObservedJson:
     observed = view.observed or Observed()
     results = [boot.result for boot in observed.boots]
     last = observed.boots[-1] if observed.boots else None
@@ -304,7 +322,7 @@ def _observed_to_json(view: StateSources) -> dict[str, Any]:
     }
 
 
-def observed_boot_to_json(boot: ObservedBoot, runs: Journal) -> dict[str, Any]:
+def observed_boot_to_json(boot: ObservedBoot, runs: Journal) -> ObservedBootJson:
     """Return a changed boot of observe mode, with the package run that brought it."""
     release, changed = boot.choice.boot_set.release, differences_to_json(boot.differences, runs)
     return {
@@ -312,7 +330,7 @@ def observed_boot_to_json(boot: ObservedBoot, runs: Journal) -> dict[str, Any]:
         "at": boot.at,
         "release": release,
         "fingerprint": boot.choice.boot_set.fingerprint,
-        "good": _boot_set_to_json(boot.good),
+        "good": {"release": boot.good.release, "fingerprint": boot.good.fingerprint},
         "result": str(boot.result),
         "why": boot.why,
         "reasons": list(boot.reasons),
@@ -322,7 +340,7 @@ def observed_boot_to_json(boot: ObservedBoot, runs: Journal) -> dict[str, Any]:
     }
 
 
-def _package_transaction_to_json(item: Transaction) -> dict[str, Any]:
+def _package_transaction_to_json(item: Transaction) -> TransactionJson:
     return {
         "time": item.time,
         "manager": item.manager,
@@ -335,23 +353,24 @@ def _package_transaction_to_json(item: Transaction) -> dict[str, Any]:
     }
 
 
-def _boot_set_to_json(boot_set: BootSet | None) -> dict[str, str] | None:
+def _boot_set_to_json(boot_set: BootSet | None) -> BootSetJson | None:
     if boot_set is None:
         return None
     return {"release": boot_set.release, "fingerprint": boot_set.fingerprint}
 
 
-def _boot_choice_to_json(choice: Choice | None) -> dict[str, str] | None:
+def _boot_choice_to_json(choice: Choice | None) -> ChoiceJson | None:
     if choice is None:
         return None
     return {
-        **(_boot_set_to_json(choice.boot_set) or {}),
+        "release": choice.boot_set.release,
+        "fingerprint": choice.boot_set.fingerprint,
         "entry": choice.entry,
         "summary": choice.summary,
     }
 
 
-def _verdict_to_json(verdict: Verdict | None) -> dict[str, Any] | None:
+def _verdict_to_json(verdict: Verdict | None) -> VerdictJson | None:
     if verdict is None:
         return None
     return {
@@ -371,7 +390,7 @@ def _verdict_to_json(verdict: Verdict | None) -> dict[str, Any] | None:
     }
 
 
-def _next_boot_to_json(view: StateSources) -> dict[str, Any] | None:
+def _next_boot_to_json(view: StateSources) -> NextBootJson | None:
     trial, outlook, no_permission = view.trial, view.outlook, view.no_permission
     if outlook is None:
         return None
@@ -409,13 +428,19 @@ def _next_boot_to_json(view: StateSources) -> dict[str, Any] | None:
     }
 
 
-def _change_to_json(change: Change) -> dict[str, str]:
+def _change_to_json(change: Change) -> ChangeJson:
     """Return a change without its kind and module, which are only for internal decisions."""
-    keys = ("area", "subject", "before", "after", "risk", "why")
-    return {key: str(getattr(change, key)) for key in keys}
+    return {
+        "area": str(change.area),
+        "subject": change.subject,
+        "before": change.before,
+        "after": change.after,
+        "risk": str(change.risk),
+        "why": change.why,
+    }
 
 
-def _protection_to_json(protection: Protection | Unknown) -> dict[str, Any]:
+def _protection_to_json(protection: Protection | Unknown) -> ProtectionJson:
     if isinstance(protection, Unknown):
         return {"level": "unknown", "reasons": [protection.why], "notes": []}
     return {

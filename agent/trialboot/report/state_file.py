@@ -1,7 +1,7 @@
 """Writes and reads the state in /run/trialboot, for tools, login screen and package managers."""
 
 import json
-from collections.abc import Mapping, Sequence
+from collections.abc import Sequence
 from contextlib import suppress
 from typing import Any, Final
 
@@ -25,6 +25,7 @@ from trialboot.report.daemon_down import (
     is_shutting_down,
 )
 from trialboot.report.notice import build_login_notice_lines
+from trialboot.report.state_types import State, present
 from trialboot.report.summary import format_duration
 
 FORMAT: Final = 1
@@ -46,7 +47,7 @@ def to_json_without_type_tags(value: Any) -> Any:
     return strip_type_tags(to_json_value(value))
 
 
-def stale_state_warning_lines(host: Host, state: Mapping[str, Any]) -> list[str]:
+def stale_state_warning_lines(host: Host, state: State) -> list[str]:
     """Return why the state is stale: the daemon is not running, or has only just started."""
     if not is_daemon_down(host):
         before = (
@@ -63,7 +64,7 @@ def stale_state_warning_lines(host: Host, state: Mapping[str, Any]) -> list[str]
     ]
 
 
-def _is_state_from_another_boot(host: Host, state: Mapping[str, Any]) -> bool:
+def _is_state_from_another_boot(host: Host, state: State) -> bool:
     try:
         return state["boot"] not in {"", host.boot_id()}
     except HostError:  # no /proc
@@ -75,7 +76,7 @@ def format_age(host: Host, at: Timestamp) -> str:
     return format_duration(seconds_between(at, host.timestamp()))
 
 
-def write_state_and_login_message(host: Host, state: Mapping[str, Any]) -> None:
+def write_state_and_login_message(host: Host, state: State) -> None:
     """Write the state file and the login message. All users may read them: they have no secret."""
     target = host.path(STATE_FILE)
     target.parent.mkdir(parents=True, exist_ok=True)
@@ -87,10 +88,10 @@ def write_state_and_login_message(host: Host, state: Mapping[str, Any]) -> None:
             _write_lines(host, _MESSAGE_FOR_PAM, lines)
 
 
-def write_package_run_notice(host: Host, state: Mapping[str, Any]) -> None:
+def write_package_run_notice(host: Host, state: State) -> None:
     """Write the notice that is printed at the end of a package run."""
     lines = build_login_notice_lines(mask_json(state)) or [
-        f"trialboot: {state['next']['sentence']}"
+        f"trialboot: {present(state['next'])['sentence']}"
     ]
     _write_lines(host, NOTICE, lines)
 
@@ -101,7 +102,7 @@ def _write_lines(host: Host, path: str, lines: Sequence[str]) -> None:
     write_durably(target, text.encode(), mode=0o644)
 
 
-def read_state(host: Host) -> dict[str, Any]:
+def read_state(host: Host) -> State:
     """Return the state from its file. Raises `HostError` that says what to do."""
     try:
         state = json.loads(host.read_text(STATE_FILE))
@@ -120,4 +121,5 @@ def read_state(host: Host) -> dict[str, Any]:
         raise HostError(
             f"{STATE_FILE} is of another version: «systemctl restart trialbootd» renews it"
         )
-    return dict(mask_json(state))  # an older release may have written it
+    masked: State = mask_json(state)  # an older release may have written it
+    return masked

@@ -1,7 +1,7 @@
 """Builds the screen of `trialboot status`."""
 
 from collections.abc import Iterator, Mapping
-from typing import Any, Final
+from typing import Final
 
 from trialboot.core.timestamp import seconds_between
 from trialboot.core.words import Level, Outcome, Phase
@@ -41,6 +41,7 @@ from trialboot.report.rows import (
 )
 from trialboot.report.screens import Screen
 from trialboot.report.situation import most_urgent_situation
+from trialboot.report.state_types import BootSetJson, State, VerdictJson
 from trialboot.report.summary import format_duration
 
 _MAX_REASONS: Final = 3
@@ -61,7 +62,7 @@ _CHECK_LINES: Final = 13
 
 
 def build_status_screen(
-    state: Mapping[str, Any], progress: VerifyProgress | None = None, *, verbose: bool = False
+    state: State, progress: VerifyProgress | None = None, *, verbose: bool = False
 ) -> Screen:
     """Return how this node is, its facts as rows, the checks that are running, and what to do."""
     situation = most_urgent_situation(state, progress)
@@ -88,13 +89,13 @@ def build_status_screen(
     return Screen(situation.headline, body, [*situation.advice_blocks("trialboot status")])
 
 
-def _boot_set_rows(state: Mapping[str, Any], *, verbose: bool) -> Iterator[Row]:
+def _boot_set_rows(state: State, *, verbose: bool) -> Iterator[Row]:
     running, known_good = state["running"], state["known_good"]
     are_twins = (
         running and known_good and boot_set_display_name(state, running) != running["release"]
     )
 
-    def format_name(boot_set: Mapping[str, Any]) -> str:
+    def format_name(boot_set: BootSetJson) -> str:
         return format_boot_set(boot_set) if verbose or are_twins else boot_set["release"]
 
     yield "running", format_name(running) if running else warning_text("not known")
@@ -112,18 +113,18 @@ def _boot_set_rows(state: Mapping[str, Any], *, verbose: bool) -> Iterator[Row]:
         yield "previous", f"{format_name(before)}, kept for a rollback"
 
 
-def _format_pin_status_suffix(state: Mapping[str, Any], *, verbose: bool) -> str:
+def _format_pin_status_suffix(state: State, *, verbose: bool) -> str:
     if not state["pinned"]:
         return ", not the boot loader's default"
     # If the menu is not understood, it is not known whether the loader sees the known-good.
     if not verbose or (state["next"] and state["next"]["loads"] is None):
         return ""
-    if (state.get("probation") or {}).get("guarded"):
+    if (probation := state.get("probation")) and probation["guarded"]:
         return ", kept; the loader's default is the previous one"
     return ", kept, and the loader's default"
 
 
-def _describe_missing_known_good(state: Mapping[str, Any]) -> Cell:
+def _describe_missing_known_good(state: State) -> Cell:
     if state["report_only"]:
         return warning_text("not known")
     if state["mode"] == "observe":
@@ -134,7 +135,7 @@ def _describe_missing_known_good(state: Mapping[str, Any]) -> Cell:
 
 
 def _verdict_rows(
-    state: Mapping[str, Any], progress: VerifyProgress | None, *, verbose: bool
+    state: State, progress: VerifyProgress | None, *, verbose: bool
 ) -> Iterator[Row]:
     verdict = state["verdict"]
     if not verdict:
@@ -158,19 +159,19 @@ def _verdict_rows(
     yield from labeled_rows("", truncate_value_list(reasons, _MAX_REASONS, verbose=verbose))
 
 
-def format_passed_check_count(verdict: Mapping[str, Any]) -> str:
+def format_passed_check_count(verdict: VerdictJson) -> str:
     """Return how many checks of a verdict passed."""
     passed = [*verdict["checks"].values()].count("pass")
     return f"{passed} check{'s' * (passed != 1)} passed"
 
 
-def undecided_check_reasons(verdict: Mapping[str, Any]) -> list[str]:
+def undecided_check_reasons(verdict: VerdictJson) -> list[str]:
     """Return what a sound verdict could not try; older states do not say."""
     return [reason for reasons in verdict.get("undecided", {}).values() for reason in reasons]
 
 
 def _check_result_rows(
-    state: Mapping[str, Any], progress: VerifyProgress | None, *, verbose: bool
+    state: State, progress: VerifyProgress | None, *, verbose: bool
 ) -> Iterator[Row]:
     """Yield a row for each check, the worst first. Passing ones share a row if room is short."""
     verdict = state["verdict"]
@@ -198,7 +199,7 @@ def _check_result_rows(
         )
 
 
-def _failed_boot_set_rows(state: Mapping[str, Any], *, verbose: bool) -> Iterator[Row]:
+def _failed_boot_set_rows(state: State, *, verbose: bool) -> Iterator[Row]:
     """Yield the boot set of the last trial if it failed; with `verbose`, earlier ones too."""
     last, reasons = (
         boot_set_if_last_trial_failed(state),
@@ -217,7 +218,7 @@ def _failed_boot_set_rows(state: Mapping[str, Any], *, verbose: bool) -> Iterato
     yield from observed_rows(state)
 
 
-def _behind_rows(state: Mapping[str, Any], *, verbose: bool) -> Iterator[Row]:
+def _behind_rows(state: State, *, verbose: bool) -> Iterator[Row]:
     """Yield for how long this node has had an update that it does not run, and why."""
     if not (behind := state.get("behind")):  # not in older states
         return
@@ -228,7 +229,7 @@ def _behind_rows(state: Mapping[str, Any], *, verbose: bool) -> Iterator[Row]:
         yield "behind", cell_with_max_lines(cell, 2 * (not verbose))
 
 
-def _next_boot_and_obstacle_rows(state: Mapping[str, Any], *, verbose: bool) -> Iterator[Row]:
+def _next_boot_and_obstacle_rows(state: State, *, verbose: bool) -> Iterator[Row]:
     """Yield the next boot, and what keeps a change from being tried."""
     following = summarize_next_boot(state)
     # These reasons are in the headline, or have a row of their own.
@@ -237,7 +238,7 @@ def _next_boot_and_obstacle_rows(state: Mapping[str, Any], *, verbose: bool) -> 
     yield "next boot", following.boots
     if following.why and not is_plain:
         yield "", cell_with_max_lines(following.why, 3 * (not verbose))
-    if outdated := (state["next"] or {}).get("outdated"):  # not in older states
+    if outdated := state["next"] and state["next"].get("outdated"):  # not in older states
         yield "", warning_text("not up to date", f": {outdated}")
     yield from rows_on_why_change_is_not_tried(state, verbose=verbose)
     if hold := state.get("hold"):  # not in older states
@@ -250,12 +251,13 @@ def _next_boot_and_obstacle_rows(state: Mapping[str, Any], *, verbose: bool) -> 
         yield "last drill", word(drilled["at"][:10], f": {drilled['text']}")
 
 
-def _accepted_loss_rows(state: Mapping[str, Any], *, verbose: bool) -> Iterator[Row]:
-    accepted = (state.get("losses") or {}).get("accepted", ())  # not in older states
+def _accepted_loss_rows(state: State, *, verbose: bool) -> Iterator[Row]:
+    losses = state.get("losses")  # not in older states
+    accepted = losses["accepted"] if losses else []
     return labeled_rows("accepted", truncate_value_list(accepted, _MAX_REASONS, verbose=verbose))
 
 
-def _cluster_rows(state: Mapping[str, Any], *, verbose: bool) -> Iterator[Row]:
+def _cluster_rows(state: State, *, verbose: bool) -> Iterator[Row]:
     cluster = state["cluster"]
     if cluster["waiting"]:
         wish = "the state of this boot"
@@ -269,7 +271,7 @@ def _cluster_rows(state: Mapping[str, Any], *, verbose: bool) -> Iterator[Row]:
             yield "", f"seen {format_month_day_time(seen_at)} UTC"
 
 
-def _mode_and_protection_rows(state: Mapping[str, Any], *, verbose: bool) -> Iterator[Row]:
+def _mode_and_protection_rows(state: State, *, verbose: bool) -> Iterator[Row]:
     yield "mode", state["mode"]
     if not state["next"]:
         return
@@ -288,9 +290,9 @@ def _mode_and_protection_rows(state: Mapping[str, Any], *, verbose: bool) -> Ite
         yield "rollback", dimmed_text("not tested yet with this known-good")
 
 
-def trouble_rows(state: Mapping[str, Any], *, verbose: bool) -> Iterator[Row]:
+def trouble_rows(state: State, *, verbose: bool) -> Iterator[Row]:
     """Yield what is wrong with trialboot itself, the known-good or the packages."""
-    damage = (state["next"] or {}).get("damage", ())
+    damage = state["next"]["damage"] if state["next"] else []
     others = [text for text in state["trouble"] if not text.startswith("known-good: ")]
     rows = {
         "record": [state["report_only"]] if state["report_only"] else [],

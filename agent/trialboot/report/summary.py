@@ -1,42 +1,44 @@
 """Sums up a host's state for monitoring: an exit code, and one line."""
 
-from collections.abc import Iterator, Mapping
-from typing import Any, Final
+from collections.abc import Iterator
+from typing import Final
 
 from trialboot.core.words import Outcome, Phase, phase_display_name
 from trialboot.report.blame import is_change_to_blame
 from trialboot.report.next_boot import is_waiting_for_fleet
+from trialboot.report.state_types import State
 
 FINE, LOOK, BAD, NOT_KNOWN = range(4)
 """Exit codes of `status --exit-code`, as used by monitoring plugins."""
 _BAD_PHASES: Final = frozenset({Phase.CONDEMNED, Phase.STRANDED})
 
 
-def is_verdict_worse(state: Mapping[str, Any]) -> bool:
+def is_verdict_worse(state: State) -> bool:
     """Return whether the verdict on this boot is worse."""
-    return bool(state["verdict"]) and state["verdict"]["outcome"] == Outcome.WORSE
+    return state["verdict"] is not None and state["verdict"]["outcome"] == Outcome.WORSE
 
 
-def has_excess_crashes_on_probation(state: Mapping[str, Any]) -> bool:
+def has_excess_crashes_on_probation(state: State) -> bool:
     """Return whether the known-good crashes more than usual on probation."""
-    return bool((state.get("probation") or {}).get("holds_fleet"))  # not in older states
+    probation = state.get("probation")  # not in older states
+    return bool(probation and probation.get("holds_fleet"))
 
 
-def monitoring_exit_code(state: Mapping[str, Any]) -> int:
+def monitoring_exit_code(state: State) -> int:
     """Return `BAD` if the node or the rollback is broken, `LOOK` for lesser problems."""
-    outlook = state["next"] or {}
-    if state["phase"] in _BAD_PHASES or is_verdict_worse(state) or outlook.get("damage"):
+    damage = state["next"] and state["next"]["damage"]
+    if state["phase"] in _BAD_PHASES or is_verdict_worse(state) or damage:
         return BAD
     waits = (state["phase"] == Phase.RECOVERED, state["refused"], state["report_only"])
     needs_look = any((*waits, state["trouble"], state.get("half_installed")))
     needs_look = (
         needs_look or has_excess_crashes_on_probation(state) or bool(state.get("wants_reboot"))
     )
-    is_unsure = bool(state["verdict"]) and state["verdict"]["outcome"] == Outcome.UNSURE
+    is_unsure = state["verdict"] is not None and state["verdict"]["outcome"] == Outcome.UNSURE
     return LOOK if needs_look or is_unsure else FINE
 
 
-def format_one_line_status(state: Mapping[str, Any]) -> str:
+def format_one_line_status(state: State) -> str:
     """Return the phase, the running release, its verdict and other notable facts in one line."""
     running, verdict = state["running"], state["verdict"]
     release = running["release"] if running else "what runs is not known"
@@ -49,10 +51,10 @@ def format_one_line_status(state: Mapping[str, Any]) -> str:
     )
 
 
-def _short_status_remarks(state: Mapping[str, Any]) -> Iterator[str]:
+def _short_status_remarks(state: State) -> Iterator[str]:
     if state["mode"] == "observe":
         yield "only observed"
-    if state["phase"] == Phase.ARMED:
+    if state["phase"] == Phase.ARMED and state["candidate"]:
         what = "waits" if is_waiting_for_fleet(state) else "is tried at the next boot"
         yield f"{state['candidate']['release']} {what}"
     if state["condemned"]:

@@ -2,7 +2,7 @@
 
 import re
 from collections.abc import Iterator, Mapping
-from typing import Any, Final
+from typing import Final
 
 from trialboot.core.cause import KERNEL_REPORTS, KERNEL_WROTE
 from trialboot.core.timestamp import format_short_time
@@ -58,6 +58,15 @@ from trialboot.report.situation import (
     Situation,
     most_urgent_situation,
 )
+from trialboot.report.state_types import (
+    BlameJson,
+    FailureJson,
+    ObservedBootJson,
+    OtherPackagesJson,
+    PackageChangeJson,
+    State,
+    TimelineEntryJson,
+)
 from trialboot.report.status_screen import (
     format_passed_check_count,
     trouble_rows,
@@ -95,7 +104,7 @@ _COMPARED: Final[Mapping[str | None, str]] = {
 
 
 def build_why_screen(
-    state: Mapping[str, Any], progress: VerifyProgress | None = None, *, verbose: bool = False
+    state: State, progress: VerifyProgress | None = None, *, verbose: bool = False
 ) -> Screen:
     """Return the result of the last trial, its cause and what to do, and then its timeline."""
     situation, failed, turn = (
@@ -111,6 +120,7 @@ def build_why_screen(
         situation = _with_failure_as_headline(situation, state, failed)
         rows += _failed_trial_rows(state, failed, verbose=verbose)
         rows += _package_change_rows(state, situation, verbose=verbose)
+        rows += _other_package_rows(state, verbose=verbose)
     elif turn and turn["text"].startswith("blessed: ") and situation.word == OK:
         how = "was blessed by hand" if "by the operator" in turn["text"] else "passed its trial"
         name = boot_set_display_name(state, state["known_good"])
@@ -148,7 +158,7 @@ def build_why_screen(
 
 
 def _build_observed_boot_screen(
-    state: Mapping[str, Any], boot: Mapping[str, Any], situation: Situation, *, verbose: bool
+    state: State, boot: ObservedBootJson, situation: Situation, *, verbose: bool
 ) -> Screen:
     """Return what an armed node would have done with the last changed boot, and why."""
     is_broken = bad_change_that_runs(state)
@@ -171,7 +181,7 @@ def _build_observed_boot_screen(
 
 
 def _with_failure_as_headline(
-    situation: Situation, state: Mapping[str, Any], failed: Mapping[str, Any]
+    situation: Situation, state: State, failed: FailureJson
 ) -> Situation:
     """Return the situation with the failure as its subject."""
     word = RECOVERED if situation.word in {OK, OBSERVING, HELD} else situation.word
@@ -180,7 +190,7 @@ def _with_failure_as_headline(
     )
 
 
-def _describe_how_trial_ended(name: str, failed: Mapping[str, Any]) -> str:
+def _describe_how_trial_ended(name: str, failed: FailureJson) -> str:
     at = f"{format_month_day_time(failed['at'])} UTC"
     if failed.get("recalled"):  # not in older states
         return f"{name} was recalled at {at}"
@@ -191,9 +201,7 @@ def _describe_how_trial_ended(name: str, failed: Mapping[str, Any]) -> str:
     )
 
 
-def _failed_trial_rows(
-    state: Mapping[str, Any], failed: Mapping[str, Any], *, verbose: bool
-) -> Iterator[Row]:
+def _failed_trial_rows(state: State, failed: FailureJson, *, verbose: bool) -> Iterator[Row]:
     reasons = failure_reasons(failed)
     yield from _main_cause_and_other_reason_rows(reasons, verbose=verbose)
     yield "result", _describe_rollback_result(state)
@@ -214,11 +222,11 @@ def _main_cause_and_other_reason_rows(reasons: list[str], *, verbose: bool) -> I
     yield from labeled_rows("kernel log", truncate_value_list(quotes, 1, verbose=verbose))
 
 
-def _is_known_good_running(state: Mapping[str, Any]) -> bool:
+def _is_known_good_running(state: State) -> bool:
     return is_same_boot_set(state["known_good"], state["running"])
 
 
-def _describe_rollback_result(state: Mapping[str, Any]) -> Cell:
+def _describe_rollback_result(state: State) -> Cell:
     """Return what trialboot has done about a failure, and how far that has got."""
     name, verdict = boot_set_display_name(state, state["known_good"]), state["verdict"]
     if not state["known_good"]:
@@ -236,16 +244,16 @@ def _describe_rollback_result(state: Mapping[str, Any]) -> Cell:
 
 
 def _package_change_rows(
-    state: Mapping[str, Any], situation: Situation, *, verbose: bool
+    blame: BlameJson, situation: Situation, *, verbose: bool
 ) -> Iterator[Row]:
-    """Yield what differed, what brought it and what undoes it; or what the rollback left."""
+    """Yield what differed, what brought it and what undoes it."""
     todo = f"{situation.todo} {situation.command}"
-    differences = state.get("differences") or {"names": [], "undo": ""}  # not in older states
+    differences = blame.get("differences") or {"names": [], "undo": ""}  # not in older states
     names = differences["names"]
     if verbose or not all(name.startswith("kernel ") for name in names):  # the headline has that
         yield from labeled_rows("changed", truncate_value_list(names, 3, verbose=verbose))
     undo = [differences["undo"]] if differences["undo"] not in todo else []
-    if brought := state.get("brought"):  # not in older states
+    if brought := blame.get("brought"):  # not in older states
         command = brought["command"] or brought["manager"]
         run = describe_package_run(command, brought["user"], brought["time"])
         yield "came with", cell_with_max_lines(run, 2 * (not verbose))
@@ -256,13 +264,16 @@ def _package_change_rows(
         is_due = brought["undo"] in brought["advice"] and brought["undo"] not in todo
         undo += [f"«{brought['undo']}»"] if brought["undo"] and (verbose or is_due) else []
     yield from labeled_rows("undo", undo)
-    if verbose and brought and "advice" in brought and brought["hold"]:
+    if verbose and brought and brought.get("advice") and brought["hold"]:
         yield "hold", f"«{brought['hold']}»"
+
+
+def _other_package_rows(state: State, *, verbose: bool) -> Iterator[Row]:
     if others := state.get("other_packages"):  # not in older states
         yield "packages", _describe_other_packages(others, verbose=verbose)
 
 
-def _describe_other_packages(others: Mapping[str, Any], *, verbose: bool) -> str:
+def _describe_other_packages(others: OtherPackagesJson, *, verbose: bool) -> str:
     if others["count"] is None:
         return f"which others changed is not known: {others['unknown']}"
     if not others["count"]:
@@ -275,7 +286,7 @@ def _describe_other_packages(others: Mapping[str, Any], *, verbose: bool) -> str
     )
 
 
-def _format_package_change(change: Mapping[str, str]) -> str:
+def _format_package_change(change: PackageChangeJson) -> str:
     if not change["after"]:
         return f"{change['name']} (removed)"
     versions = " → ".join(filter(None, (change["before"], change["after"])))
@@ -283,10 +294,11 @@ def _format_package_change(change: Mapping[str, str]) -> str:
 
 
 def _passed_trial_rows(
-    state: Mapping[str, Any], blessed: Mapping[str, str], *, verbose: bool
+    state: State, blessed: TimelineEntryJson, *, verbose: bool
 ) -> Iterator[Row]:
     yield "result", "it is the known-good"
-    if blessed["boot"] == state["boot"]:  # a later boot's verdict is not about the trial
+    # A later boot's verdict is not about the trial.
+    if blessed["boot"] == state["boot"] and state["verdict"]:
         untried = truncate_value_list(
             undecided_check_reasons(state["verdict"]), 3, verbose=verbose
         )
@@ -296,9 +308,9 @@ def _passed_trial_rows(
         yield from labeled_rows("", untried)
 
 
-def _crash_rows(state: Mapping[str, Any], *, verbose: bool) -> Iterator[Row]:
+def _crash_rows(state: State, *, verbose: bool) -> Iterator[Row]:
     """Yield the last crash with its first lines, if it happened since the story began."""
-    last = (state.get("crashes") or {}).get("last")  # not in older states
+    last = state["crashes"]["last"] if state.get("crashes") else None  # not in older states
     if not last or (state["story"] and last["at"] < state["story"][0]["at"]):
         return
     how = "a panic" if last["how"] == "panic" else "a reset by the watchdog"
@@ -312,7 +324,7 @@ def _crash_rows(state: Mapping[str, Any], *, verbose: bool) -> Iterator[Row]:
     yield from labeled_rows("", truncate_value_list(last["lines"], 3, verbose=verbose, lines=1))
 
 
-def _downtime_and_cordon_rows(state: Mapping[str, Any]) -> Iterator[Row]:
+def _downtime_and_cordon_rows(state: State) -> Iterator[Row]:
     seconds = state.get("out_of_service_seconds")  # not in older states
     if seconds is not None:
         yield (
@@ -324,7 +336,7 @@ def _downtime_and_cordon_rows(state: Mapping[str, Any]) -> Iterator[Row]:
         yield "cluster", describe_cordon(state)
 
 
-def _timeline_table(state: Mapping[str, Any], lines: int) -> Block:
+def _timeline_table(state: State, lines: int) -> Block:
     """Return the last moments, each cut after `lines`; with 0, all moments, whole."""
     rows: list[Row] = []
     for moment in state["story"][-_MAX_MOMENTS if lines else 0 :]:

@@ -3,7 +3,7 @@
 import re
 from collections.abc import Iterable, Mapping
 from types import MappingProxyType
-from typing import Any, Final
+from typing import Final
 
 from trialboot.core.timestamp import format_short_time
 from trialboot.core.words import Said
@@ -16,6 +16,7 @@ from trialboot.report.layout import (
     success_text,
     warning_text,
 )
+from trialboot.report.state_types import BoardEntryJson, FleetJson
 
 MAX_REPORTS: Final = 10
 _WORDS: Final[Mapping[str, ColoredText]] = MappingProxyType(
@@ -56,7 +57,7 @@ def format_change(parts: Iterable[str]) -> str:
     return ", ".join(map(format_change_part, ordered))
 
 
-def render_reports_table(fleet: Mapping[str, Any]) -> list[Block]:
+def render_reports_table(fleet: FleetJson) -> list[Block]:
     """Return a table of the reports in the state's `fleet`, and a count of those not listed."""
     listed = fleet["entries"][:MAX_REPORTS]
     if not listed:
@@ -74,7 +75,7 @@ def render_board_error_rows(mistakes: Iterable[str]) -> list[tuple[Cell, Cell]]:
     return [(error_text("mistake"), f"on the board, {text}") for text in mistakes]
 
 
-def _render_report_row(entry: Mapping[str, Any], fleet: Mapping[str, Any]) -> tuple[Cell, ...]:
+def _render_report_row(entry: BoardEntryJson, fleet: FleetJson) -> tuple[Cell, ...]:
     word = next((word for key, word in _SPECIAL.items() if entry.get(key)), _WORDS[entry["says"]])
     return (
         entry["node"],
@@ -84,7 +85,7 @@ def _render_report_row(entry: Mapping[str, Any], fleet: Mapping[str, Any]) -> tu
     )
 
 
-def _format_report_remarks(entry: Mapping[str, Any], fleet: Mapping[str, Any]) -> str:
+def _format_report_remarks(entry: BoardEntryJson, fleet: FleetJson) -> str:
     """Return an entry's reason, and how its candidate or kind of node differs from ours."""
     shorter, longer = sorted((entry["like"], fleet["like"]), key=len)
     common = [part for part in fleet["changes"] if part in entry["changes"]]

@@ -1,8 +1,5 @@
 """Lays out `trialboot fleet`: whether it is this node's turn, and what other nodes report."""
 
-from collections.abc import Mapping
-from typing import Any
-
 from trialboot.core.words import Answer, Phase
 from trialboot.features.fleet.board_reports import (
     format_change,
@@ -11,9 +8,10 @@ from trialboot.features.fleet.board_reports import (
 )
 from trialboot.report.layout import Block, Command, Headline, Table, Tone
 from trialboot.report.next_boot import is_waiting_for_fleet, why_known_good_boots_next
+from trialboot.report.state_types import FleetJson, State, present
 
 
-def render_fleet_screen(state: Mapping[str, Any], age: str, lock: str = "") -> list[Block]:
+def render_fleet_screen(state: State, age: str, lock: str = "") -> list[Block]:
     """Return the screen. `age` is that of the answer in words, and `lock` a FleetLock server."""
     fleet = state.get("fleet")  # an older version's state file has none
     if not fleet:
@@ -45,7 +43,7 @@ def render_fleet_screen(state: Mapping[str, Any], age: str, lock: str = "") -> l
     ]
 
 
-def _render_no_board_headline(state: Mapping[str, Any], lock: str) -> Headline:
+def _render_no_board_headline(state: State, lock: str) -> Headline:
     if lock:
         return Headline(Tone.STRONG, "FLEETLOCK", f"each reboot that tries a change asks {lock}")
     if state["mode"] == "observe":
@@ -53,15 +51,15 @@ def _render_no_board_headline(state: Mapping[str, Any], lock: str) -> Headline:
     return Headline(Tone.STRONG, "NO BOARD", "this node tries its changes without the others")
 
 
-def _is_answer_current(state: Mapping[str, Any], fleet: Mapping[str, Any]) -> bool:
+def _is_answer_current(state: State, fleet: FleetJson) -> bool:
     """Return whether there is an answer, and it is not about a candidate armed earlier."""
     if not fleet["answer"]:
         return False
-    is_armed = state["phase"] == Phase.ARMED
-    return not is_armed or fleet["fingerprint"] == state["candidate"]["fingerprint"]
+    armed = state["candidate"] if state["phase"] == Phase.ARMED else None
+    return not armed or fleet["fingerprint"] == armed["fingerprint"]
 
 
-def _render_fleet_headline(state: Mapping[str, Any], fleet: Mapping[str, Any]) -> Headline:
+def _render_fleet_headline(state: State, fleet: FleetJson) -> Headline:
     answer, why = fleet["answer"], fleet["why"]
     for entry in fleet["entries"]:  # its reason has a row of its own
         why = why.replace(f": {entry['why']}", "") if entry["why"] else why
@@ -80,13 +78,14 @@ def _render_fleet_headline(state: Mapping[str, Any], fleet: Mapping[str, Any]) -
     return Headline(Tone.STRONG, "IDLE", "no change waits for its turn here")
 
 
-def _describe_next_boot(state: Mapping[str, Any]) -> str:
+def _describe_next_boot(state: State) -> str:
     if is_waiting_for_fleet(state):
-        return f"the known-good {state['known_good']['release']}, unless that answer changes"
-    return f"the trial of {state['candidate']['release']}"
+        good = present(state["known_good"])
+        return f"the known-good {good['release']}, unless that answer changes"
+    return f"the trial of {present(state['candidate'])['release']}"
 
 
-def _render_suggested_command(state: Mapping[str, Any], fleet: Mapping[str, Any]) -> Block:
+def _render_suggested_command(state: State, fleet: FleetJson) -> Block:
     if is_waiting_for_fleet(state):
         return Command("trialboot go-alone REASON", "To try it here anyway:")
     if fleet.get("must_reserve") and not fleet["reserved_at"]:

@@ -80,7 +80,8 @@ def _render_change_reports(
         entries=reports_for_change_parts(board, standing.parts),
         soak=board.rules.soak,
     )
-    return render_reports_table(fleet_answer_to_json(asked) or {}) if asked.entries else []
+    fleet = fleet_answer_to_json(asked)
+    return render_reports_table(fleet) if fleet and asked.entries else []
 
 
 def _render_events(events: Sequence[Mapping[str, Any]]) -> list[Block]:
