@@ -135,7 +135,9 @@ def truncate_reasons(words: Sequence[str], of: str) -> tuple[str, ...]:
 class Verdict:
     """The judgement of one boot."""
 
-    LEFT_OUT: ClassVar[frozenset[str]] = frozenset({"elsewhere", "in_doubt"})
+    LEFT_OUT: ClassVar[frozenset[str]] = frozenset(
+        {"elsewhere", "in_doubt", "kernel_errors", "rests_on_log", "shared_errors"}
+    )
 
     outcome: Outcome
     reasons: tuple[str, ...]
@@ -151,3 +153,9 @@ class Verdict:
     """It is worse, but all that is broken may have its cause outside this node."""
     in_doubt: bool = False
     """It is worse, but no failure is proof."""
+    kernel_errors: tuple[str, ...] = ()
+    """The kernel's lines that count against this boot. The first reasons quote them."""
+    rests_on_log: bool = False
+    """The failure is conclusive only because of `kernel_errors`."""
+    shared_errors: tuple[str, ...] = ()
+    """After a rollback: the `kernel_errors` of the failed trial that this boot logs too."""
