@@ -119,7 +119,7 @@ put 755 /usr/lib/kernel/install.d packaging/kernel-install/*.install
 
 %files
 %license LICENSE
-%doc README.md CHANGELOG.md docs/operations/*.md docs/terminology.md packaging/grafana/trialboot.json packaging/kubernetes/fleet.yaml packaging/prometheus/*.yml systemd/trialboot-operator-checks.service.d.example packaging/examples
+%doc README.md CHANGELOG.md docs/operations/* docs/terminology.md packaging/grafana/trialboot.json packaging/kubernetes/fleet.yaml packaging/prometheus/*.yml systemd/trialboot-operator-checks.service.d.example packaging/examples
 %{_bindir}/trialboot
 %{_sbindir}/trialbootd
 %{_unitdir}/*

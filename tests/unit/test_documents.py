@@ -35,6 +35,7 @@ else:
 ROOT: Final = Path(__file__).parents[2]
 MANUALS: Final = sorted((ROOT / "docs/man").glob("*.md"))
 PAGES: Final = sorted([*ROOT.glob("*.md"), *(ROOT / "docs").rglob("*.md")])
+DECISIONS: Final = sorted((ROOT / "docs/adr").glob("[0-9]*.md"))
 ROW: Final = re.compile(r"^\| (`[^|]*`|[0-9]+) \|", re.MULTILINE)
 PACKAGE: Final = ROOT / "agent/trialboot"
 SOURCE_FOLDERS: Final = ("agent", "debian", "docs", "packaging", "systemd", "tests")
@@ -128,16 +129,10 @@ def test_man_page_lists_every_command_and_option() -> None:
                 assert f"\\{option}**" in text, option
 
 
-def test_arming_checklist_matches_doctor_rows_and_protection_levels() -> None:
-    text = page("docs/operations/arming.md")
-    ticks = [
-        line
-        for line in section(text, "What doctor checks").splitlines()
-        if line.startswith("- **")
-    ]
-    heads = [line.partition(":")[0] for line in ticks]
-    assert {name for head in heads for name in re.findall(r"\*\*(.+?)\*\*", head)} == set(ROWS)
-    table = section(text, "Levels of protection")
+def test_manual_lists_doctor_rows_and_protection_levels() -> None:
+    rows = section(page("docs/operations/doctor.md"), "Rows")
+    assert set(re.findall(r"\*\*(.+?)\*\*", rows)) == set(ROWS)
+    table = section(page("docs/operations/arming.md"), "Levels of protection")
     levels = re.findall(r"(?m)^\| `([\w-]+)` \|", table)
     assert levels == [str(level) for level in Level]
 
@@ -175,16 +170,25 @@ def test_picture_of_a_trial_shows_each_phase() -> None:
     assert [phase for phase in Phase if str(phase) not in text] == []
 
 
-def links(document: Path) -> set[Path]:
-    found = LINK.findall(document.read_text(encoding="utf-8"))
-    return {(document.parent / target).resolve() for target, _ in found if target}
+def test_contents_list_every_page_once() -> None:
+    """The site's navigation is made from this list."""
+    contents = ROOT / "docs/operations/index.md"
+    targets = re.findall(r"(?m)^- \[.+?\]\((.+?)\)", contents.read_text(encoding="utf-8"))
+    listed = [(contents.parent / target).resolve() for target in targets]
+    assert sorted([*listed, contents, ROOT / "README.md", *DECISIONS]) == PAGES
 
 
-def test_every_page_is_within_two_links_of_the_readme() -> None:
-    readme = ROOT / "README.md"
-    near = {readme, *links(readme)}
-    near |= {far for one in near if one.suffix == ".md" for far in links(one)}
-    assert [one.name for one in PAGES if near.isdisjoint((one, one.parent))] == []
+@pytest.mark.parametrize(
+    ("name", "heading"),
+    [
+        ("by-hand", "`/boot` is full"),
+        ("one-shots", "Old bytes in a RAID member"),
+        ("one-shots", "What carries the one-shot"),
+        *((name, "") for name in ("arming", "cluster", "kured", "metrics", "observe")),
+    ],
+)
+def test_pages_that_released_screens_name_stay(name: str, heading: str) -> None:
+    assert f"# {heading}" in page(f"docs/operations/{name}.md")
 
 
 def test_readme_names_real_targets_and_this_version() -> None:
@@ -292,8 +296,7 @@ def test_architecture_lists_every_feature() -> None:
 
 
 def test_adrs_are_numbered_dated_and_have_standard_sections() -> None:
-    decisions = sorted((ROOT / "docs/adr").glob("*.md"))
-    for number, path in enumerate(decisions, 1):
+    for number, path in enumerate(DECISIONS, 1):
         text = path.read_text(encoding="utf-8")
         assert path.name.startswith(f"{number:04}-")
         assert text.startswith(f"# {number}. ")

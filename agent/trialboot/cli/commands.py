@@ -74,7 +74,7 @@ GROUPS: Final = {
         ),
         Subcommand(
             "cli.fleet.fleet_command",
-            "show what other nodes report about the pending change",
+            "show what other nodes report about the pending update",
             "trialboot fleet",
             JSON,
         ),
@@ -98,7 +98,7 @@ GROUPS: Final = {
             VERBOSE,
             make_flag(
                 "--exit-code",
-                "exit with 1 if no change would be tried here, 2 if that is not known",
+                "exit with 1 if no update would be tried here, 2 if that is not known",
             ),
             make_exclusive_group(
                 make_option(
@@ -114,7 +114,7 @@ GROUPS: Final = {
         ),
         Subcommand(
             "cli.arming.arm_command",
-            "let trialboot act: changed boots become trials",
+            "let trialboot act: each update boots once, as a trial",
             "trialboot doctor && trialboot arm",
             make_option(
                 "--accept-protection",
@@ -126,7 +126,7 @@ GROUPS: Final = {
         ),
         Subcommand(
             "cli.arming.disarm_command",
-            "give the boot loader back to the host; only read, judge and report",
+            "give the boot loader back to the host; only check and report from then on",
             "trialboot disarm",
             YES,
             names="disarm observe",
@@ -169,7 +169,7 @@ GROUPS: Final = {
     "Test": (
         Subcommand(
             "cli.may_reboot.may_reboot_command",
-            "answer whether a reboot is safe now; exits with 0 yes, 1 no, 3 the change waits",
+            "answer whether a reboot is safe now; exits with 0 yes, 1 no, 3 the update waits",
             "trialboot may-reboot --wait 1h && systemctl reboot",
             JSON,
             make_option(
@@ -192,7 +192,7 @@ GROUPS: Final = {
                 "the turn; wait: until no trial runs",
             ),
             make_flag(
-                "--uncordon", "with wait: remove kured's cordon as soon as the trial is proven"
+                "--uncordon", "with wait: remove kured's cordon as soon as the trial has passed"
             ),
             make_flag("--no-reserve", "with sentinel: never take a turn; the reboot command does"),
             make_flag(
@@ -201,7 +201,7 @@ GROUPS: Final = {
         ),
         Subcommand(
             "cli.standalone.verify_command",
-            "judge this boot now; exits with 0 sound, 1 worse, 2 unsure",
+            "check this boot now; exits with 0 sound, 1 worse, 2 unsure",
             "trialboot verify --verbose",
             JSON,
             VERBOSE,
@@ -267,7 +267,7 @@ GROUPS: Final = {
     "Decide": (
         Subcommand(
             "cli.requests.hold_command",
-            "try no change until released, or until a time",
+            "try no update until released, or until a time",
             "trialboot hold --until 2d database migration",
             REASON,
             YES,
@@ -278,9 +278,7 @@ GROUPS: Final = {
                 help="2d, 12h, or a time like 2026-12-24T06:00",
             ),
         ),
-        Subcommand(
-            "cli.requests.release_command", "try changes again", "trialboot release --yes", YES
-        ),
+        Subcommand("cli.requests.release_command", "end a hold", "trialboot release --yes", YES),
         Subcommand(
             "cli.accept.accept_command",
             "accept a loss that is intended; exits with 1 if this boot is still not sound",
@@ -302,7 +300,7 @@ GROUPS: Final = {
         ),
         Subcommand(
             "cli.requests.go_alone_command",
-            "try the change at the next reboot, whatever other nodes report",
+            "try the update at the next reboot, whatever other nodes report",
             "trialboot go-alone urgent security fix",
             REASON,
             YES,

@@ -52,7 +52,7 @@ PLACES: Final = (
     Placement("systemd", "*.timer", _UNITS),
     Placement("systemd", "*.example", _DOCUMENTS),
     Placement("systemd/tmpfiles.d", "*", "/etc/tmpfiles.d"),
-    Placement("docs/operations", "*.md", _DOCUMENTS),
+    Placement("docs/operations", "*", _DOCUMENTS),
     Placement("docs", "terminology.md", _DOCUMENTS),
     Placement("docs/man", "*.md", _DOCUMENTS),
     Placement("packaging/examples", "**/*", _DOCUMENTS),
