@@ -82,6 +82,8 @@ class NodeRolloutStatus:
     since: Timestamp = NEVER
     until: Timestamp = NEVER
     """The earliest end of a soak or of a wait; empty if that is not known."""
+    is_queued: bool = False
+    """As in `Permission`."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -319,7 +321,13 @@ def _status_of_waiting_node(
         for end in _times_when_permission_may_change(board, summary, now)
         if answer(end, confirmed=True).is_granted
     )
-    return replace(found, stage=RolloutStage.WAITING, why=permission.why, until=next(ends, NEVER))
+    return replace(
+        found,
+        stage=RolloutStage.WAITING,
+        why=permission.why,
+        until=next(ends, NEVER),
+        is_queued=permission.is_queued,
+    )
 
 
 def _predict_permission(

@@ -9,7 +9,6 @@ from trialboot.core.timestamp import Timestamp, add_seconds
 from trialboot.features.fleet.rules.budget import Exposure, budget_size, find_nodes_at_risk
 from trialboot.features.fleet.rules.evidence import DAY
 from trialboot.features.fleet.rules.overview import NodeRolloutStatus, RolloutStage
-from trialboot.features.fleet.rules.waits import FleetWait
 
 KEEP_UP_DAYS: Final = 8
 """Two weekly windows. A rollout that needs more is overtaken by a kernel every two weeks."""
@@ -31,8 +30,7 @@ def find_users_of_budget(
 def find_next_nodes(found: Sequence[NodeRolloutStatus]) -> list[NodeRolloutStatus]:
     """Return the nodes that may go now; if there are none, those that only lack a free turn."""
     cleared = [each for each in found if each.stage is RolloutStage.CLEARED]
-    waits = (FleetWait.BUDGET, FleetWait.TRYING, FleetWait.SOAK, FleetWait.RECHECK)
-    return cleared or [each for each in found if any(wait.matches(each.why) for wait in waits)]
+    return cleared or [each for each in found if each.is_queued]
 
 
 def count_nodes_left_behind(

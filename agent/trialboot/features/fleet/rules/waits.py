@@ -1,7 +1,7 @@
 """Lists each reason for which the board makes a node wait, with its sentence."""
 
 from enum import Enum
-from fnmatch import fnmatchcase
+from typing import Final
 
 from trialboot.core.gate.board import Permission
 from trialboot.core.words import Answer
@@ -37,10 +37,11 @@ class FleetWait(Enum):
         """Return the sentence."""
         return self.value.format(node=node, why=why).removesuffix(": ")
 
-    def matches(self, sentence: str) -> bool:
-        """Return whether a sentence gives this reason."""
-        return fnmatchcase(sentence, self.describe("*", "*"))
-
     def answer(self, node: str = "", why: str = "") -> Permission:
         """Return the answer `wait` for this reason."""
-        return Permission(answer=Answer.WAIT, why=self.describe(node, why))
+        return Permission(
+            answer=Answer.WAIT, why=self.describe(node, why), is_queued=self in _QUEUED
+        )
+
+
+_QUEUED: Final = frozenset({FleetWait.BUDGET, FleetWait.TRYING, FleetWait.SOAK, FleetWait.RECHECK})
