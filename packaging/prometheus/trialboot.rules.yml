@@ -6,11 +6,16 @@
 # such boot set, `or ... trialboot_info` lets the alert fire without that label.
 #
 # With the kured values of 0.3.0 and 0.4.0 nearly every alert pauses all reboots, but not
-# TrialbootFleetWaits. So an alert that would pause the reboot that ends it goes on under that name.
+# TrialbootFleetWaits. Only in such a cluster, an alert that would pause the reboot that ends it
+# gives way to TrialbootFleetWaits, and an alert that is mere advice does not fire.
 
 groups:
   - name: trialboot-trials
     rules:
+      # The hour bridges the reboot of a cluster's only node.
+      - record: cluster:trialboot_alerts_pause_kured
+        expr: group by (cluster) (max_over_time(trialboot_kured_paused_by_alerts[1h]) == 1)
+
       # A rollback that gets a second trial needs nobody.
       - alert: TrialbootRecovered
         expr: |
@@ -128,7 +133,9 @@ groups:
         expr: |
           (trialboot_verdict{outcome="unsure"} == 1)
           * on (cluster, job, instance) group_left (running) trialboot_info
-          unless on (cluster, job, instance) instance:trialboot_return_overdue
+          unless on (cluster, job, instance) (
+            instance:trialboot_return_overdue and on (cluster) cluster:trialboot_alerts_pause_kured
+          )
         for: 30m
         labels:
           severity: warning
@@ -146,7 +153,9 @@ groups:
             and on (cluster, job, instance) trialboot_phase{phase=~"steady|armed|recovered"} == 1
           )
           * on (cluster, job, instance) group_left (running) trialboot_info
-          unless on (cluster, job, instance) instance:trialboot_return_overdue
+          unless on (cluster, job, instance) (
+            instance:trialboot_return_overdue and on (cluster) cluster:trialboot_alerts_pause_kured
+          )
         for: 5m
         labels:
           severity: critical
@@ -187,12 +196,14 @@ groups:
           )
 
       # The reason is no label, because each change of it would end the alert and begin another.
+      # This alert and the next have no `for`, so that one can replace the other without a gap.
       - alert: TrialbootNodeBehind
         expr: |
-          (time() - trialboot_update_pending_since_timestamp_seconds > 13 * 86400)
+          (time() - trialboot_update_pending_since_timestamp_seconds > 13 * 86400 + 3600)
           * on (cluster, job, instance) group_left (running) trialboot_info
-          unless on (cluster) last_over_time(cluster:trialboot_reboot_due[6h])
-        for: 1h
+          unless on (cluster) (
+            last_over_time(cluster:trialboot_reboot_due[6h]) and cluster:trialboot_alerts_pause_kured
+          )
         labels:
           severity: warning
         annotations:
@@ -206,10 +217,9 @@ groups:
 
       - alert: TrialbootFleetWaits
         expr: |
-          (time() - trialboot_update_pending_since_timestamp_seconds > 13 * 86400)
+          (time() - trialboot_update_pending_since_timestamp_seconds > 13 * 86400 + 3600)
           * on (cluster, job, instance) group_left (running) trialboot_info
           and on (cluster) last_over_time(cluster:trialboot_reboot_due[6h])
-        for: 1h
         labels:
           severity: warning
           waits_for: update

@@ -38,6 +38,7 @@ from tests.unit.packaging.fleet import (
 from tests.vm.released import RELEASES
 from trialboot.core.packages.transaction import State
 from trialboot.core.trial.queries.behind import Wait
+from trialboot.core.verify.verdict import Verdict
 from trialboot.core.words import Answer, Control, Level, Phase
 
 RUNBOOK: Final = ROOT / "docs/operations/alerts.md"
@@ -260,7 +261,43 @@ def test_no_alert_fires_during_healthy_reboot_trial_or_restart(tmp_path: Path, n
 
 def test_node_that_nobody_reboots_is_reported_as_soon_as_any_other(tmp_path: Path) -> None:
     stories = {"worker-7": [(200, behind(Wait.REBOOT))]}
-    play(tmp_path, stories, quiet=180, then=["TrialbootFleetWaits worker-7"])
+    fired = ["TrialbootFleetWaits worker-7", "TrialbootNodeBehind worker-7"]
+    play(tmp_path, stories, quiet=180, then=fired)
+
+
+def check(folder: Path, rows: Sequence[object], minute: int, found: Mapping[str, str]) -> None:
+    """Assert that each query has one result with these labels in a minute, if any."""
+    queries = [
+        {
+            "expr": query,
+            "eval_time": f"{minute}m",
+            "exp_samples": [{"labels": labels, "value": 1}] if labels else [],
+        }
+        for query, labels in found.items()
+    ]
+    test = {"interval": "1m", "input_series": rows, "promql_expr_test": queries}
+    path = folder / "story.json"
+    path.write_text(json.dumps({"rule_files": [*map(str, (*RULES, GATE))], "tests": [test]}))
+    promtool("test", "rules", str(path))
+
+
+OLD_KURED: Final = {"series": 'trialboot_kured_paused_by_alerts{job="x"}', "values": "1x300"}
+
+
+@pytest.mark.parametrize(("alert", "judged"), [("NetworkWorse", WORSE), ("Unsure", UNSURE)])
+def test_alert_keeps_its_name_while_its_node_waits_for_a_rollback(
+    tmp_path: Path, alert: str, judged: Verdict
+) -> None:
+    elsewhere = {**OLD_KURED, "series": OLD_KURED["series"].replace("job", "cluster")}
+    rows = [*series("worker-7", [(80, returning(judged, recalled=True))], 1), elsewhere]
+    firing = 'group(ALERTS{{alertstate="firing",alertname="Trialboot{}"}})'
+    check(tmp_path, rows, 70, {firing.format(name): "{}" for name in (alert, "FleetWaits")})
+
+
+def test_late_node_stays_reported_when_its_alert_gives_way_to_an_old_kured(tmp_path: Path) -> None:
+    rows = [*series("worker-7", [(200, behind(Wait.FAILED)), (9, behind(Wait.REBOOT))], 1)]
+    firing = 'group by (alertname) (ALERTS{alertstate="firing"})'
+    check(tmp_path, [*rows, OLD_KURED], 200, {firing: '{alertname="TrialbootFleetWaits"}'})
 
 
 @pytest.fixture(scope="module")
@@ -296,16 +333,9 @@ def test_no_alert_pauses_a_needed_reboot_with_the_values_of_any_release(
     rows += series("worker-8", [(200, HEALTHY), (70, other)], 1)
     if name in {"worse, recalled", "bad soak"}:
         rows.append({"series": "longhorn_volume_robustness", "values": "2x270"})
-    told = [{"labels": f'{{severity="{severity}"}}', "value": 1}] if severity else []
     firing = 'count by (severity) (ALERTS{alertstate="firing"})'
-    queries = [
-        {"expr": pausing, "eval_time": "265m", "exp_samples": []},
-        {"expr": firing, "eval_time": "265m", "exp_samples": told},
-    ]
-    test = {"interval": "1m", "input_series": rows, "promql_expr_test": queries}
-    path = tmp_path / "story.json"
-    path.write_text(json.dumps({"rule_files": [*map(str, (*RULES, GATE))], "tests": [test]}))
-    promtool("test", "rules", str(path))
+    told = severity and f'{{severity="{severity}"}}'
+    check(tmp_path, [*rows, OLD_KURED], 265, {pausing: "", firing: told})
 
 
 def test_every_rule_has_a_test_a_severity_and_a_runbook_entry() -> None:

@@ -22,6 +22,7 @@ from trialboot.core.words import Answer, Outcome, Phase
 from trialboot.host.door import Host
 from trialboot.report.next_boot import is_reboot_safe_but_not_a_trial
 from trialboot.report.state_types import State
+from trialboot.writers.kured_note import note_caller
 from trialboot.writers.reboot_flag import is_reboot_requested_beyond_kernel
 
 PAUSE: Final = 3.0
@@ -48,6 +49,8 @@ def kured_command(
         if uncordon and was_trial and _may_uncordon_after_trial(state):
             _try_remove_kured_cordon(host)
         return 0
+    if step == "sentinel":  # only the values of 0.4.0 call it without an option
+        note_caller(host, assumed=not (no_reserve or reboot_required))
     read = partial(_read_answer_for_kured, host, reboot_required=reboot_required)
 
     def ask() -> State:

@@ -23,6 +23,7 @@ from trialboot.host.records import Record
 from trialboot.report import screens
 from trialboot.report.next_boot import is_reboot_safe_but_not_a_trial
 from trialboot.report.state_types import State
+from trialboot.writers.kured_note import note_caller
 from trialboot.writers.store.request_records import REBOOT_INTENT
 
 PAUSE: Final = 10.0
@@ -40,6 +41,7 @@ def may_reboot_command(host: Host, *, as_json: bool, wait: float, no_reserve: bo
 
     With `wait`, use the first yes within that many seconds, or otherwise the last answer.
     """
+    note_caller(host)
     state = wait_for_yes(host, wait, partial(_ask, host, reserve=not no_reserve))
     print_answer(state, as_json=as_json)
     if state["may_reboot"]["answer"]:

@@ -38,9 +38,10 @@ _ENDS: Final = ("blessed", "condemned", "recovered", "stranded")
 
 
 class _TimedState(State):
-    """The state, with the Unix time at which the page is written."""
+    """The state, with the Unix time at which the page is written and what kured has shown."""
 
     now: float
+    is_kured_paused: bool
 
 
 class Metric(NamedTuple):
@@ -60,9 +61,10 @@ class _StaticCollector(NamedTuple):
     collect: Callable[[], Iterable[Any]]
 
 
-def render_metrics_page(state: State, now: float) -> bytes:
+def render_metrics_page(state: State, now: float, *, is_kured_paused: bool = False) -> bytes:
     """Return the page in the text format of Prometheus; `now` is Unix time in seconds."""
-    families = [_build_metric_family(metric, {**state, "now": now}) for metric in METRICS]
+    timed: _TimedState = {**state, "now": now, "is_kured_paused": is_kured_paused}
+    families = [_build_metric_family(metric, timed) for metric in METRICS]
     registry = CollectorRegistry()
     registry.register(_StaticCollector(collect=lambda: families))
     page: bytes = generate_latest(registry)
@@ -312,6 +314,11 @@ METRICS: Final = (
         "trialboot_may_reboot",
         "1 if nothing speaks against a reboot now",
         lambda state: bool(state["may_reboot"]["answer"]),
+    ),
+    Metric(
+        "trialboot_kured_paused_by_alerts",
+        "1 if trialboot's own alerts would pause kured, as with the values of 0.4.0",
+        lambda state: state["is_kured_paused"],
     ),
     Metric(
         "trialboot_fleet",

@@ -9,13 +9,16 @@ from trialboot.host.files import reraise_oserror_as, write_durably
 from trialboot.report.metrics import render_metrics_page
 from trialboot.report.state_file import read_state
 from trialboot.workers import service
+from trialboot.writers.kured_note import is_kured_paused_by_alerts
 
 PAGE = f"{RUN}/metrics.prom"
 
 
 def work(host: Host) -> None:
     """Write the page so that the metrics responder, another user, can read it."""
-    page = render_metrics_page(read_state(host), host.now().timestamp())
+    page = render_metrics_page(
+        read_state(host), host.now().timestamp(), is_kured_paused=is_kured_paused_by_alerts(host)
+    )
     with reraise_oserror_as(HostError, PAGE):
         write_durably(host.path(PAGE), page, mode=0o644)
 
