@@ -289,6 +289,9 @@ def _probation_situations(state: State) -> Iterator[Situation]:
     if state.get("wants_reboot") and state["phase"] != Phase.ARMED:  # not in older states
         todo = f"drain this node and reboot into {back}, unless a reboot daemon does that"
         yield Situation(ATTENTION, state["wants_reboot"], todo, REBOOT_IN_TURN)
+    if (fleet := state.get("fleet")) and (why := fleet.get("soak_trouble")):
+        todo = "look at this node's pods, and at what the rollout does about it"
+        yield Situation(ATTENTION, f"{back} is failing its soak: {why}", todo, _FLEET)
     if has_excess_crashes_on_probation(state) and state["phase"] == Phase.STEADY:
         todo = f"roll back if the change caused it. If not, run «{_RETRY}»"
         yield Situation(ATTENTION, f"{back} has crashed on probation", todo, _ROLL_BACK)
@@ -429,7 +432,7 @@ def _stalled_rollout_advice(fleet: FleetJson) -> str:
             return f"look at {entry['node']}: it has been silent since its soak began"
         if entry.get("soaking") and entry["why"]:
             return f"see what the soak of {entry['node']} waits for"
-    if fleet["why"] == IN_VAIN:
+    if fleet.get("has_given_up", fleet["why"] == IN_VAIN):  # older states have only the text
         return "remove the cause, then «trialboot go-alone REASON» and reboot"
     return ""
 

@@ -351,6 +351,10 @@ class FleetJson(TypedDict):
     was_missed: bool
     control_plane: bool
     quorum_waits: str
+    has_given_up: bool
+    lacks_budget: bool
+    soak_trouble: str
+    spacing: float
 
 
 class _NewerParts(TypedDict, total=False):

@@ -217,7 +217,11 @@ def _update_entry_and_reservation(
     result = results[-1]
     _store_reservation(host, held, result.reservation)
     asked = replace(
-        result.asked, at=empty.asked.at, must_reserve=must_reserve, was_missed=was_missed
+        result.asked,
+        at=empty.asked.at,
+        must_reserve=must_reserve,
+        was_missed=was_missed,
+        has_given_up=bool(member.in_vain),
     )
     # This query is not urgent, and a waiting node sends enough requests already.
     policies = fleet_records.load_fleet_membership(host).has_policies
@@ -307,7 +311,10 @@ def _reserve_slot_if_requested(host: Host, config: Config) -> bool:
     _store_reservation(host, before, update_reservation(before, trial, reserved))
     asked = Asked(at=now, permission=permission, fingerprint=candidate.boot_set.fingerprint)
     _store_fleet_answer(
-        host, replace(asked, must_reserve=True, was_missed=True, reserved_at=reserved)
+        host,
+        replace(
+            asked, must_reserve=True, was_missed=True, reserved_at=reserved, has_given_up=bool(why)
+        ),
     )
     return bool(reserved)
 

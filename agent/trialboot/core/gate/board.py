@@ -6,7 +6,7 @@ that tries a candidate or has a result.
 
 from __future__ import annotations  # Python 3.10 resolves no name in quotes within tuple[...]
 
-from dataclasses import dataclass, replace
+from dataclasses import dataclass, field, replace
 from math import ceil
 from typing import ClassVar, Final
 
@@ -132,11 +132,14 @@ class Permission:
     """The answer, with its reason in one sentence."""
 
     STORED_AS: ClassVar[str] = "Leave"
+    LEFT_OUT: ClassVar[frozenset[str]] = frozenset({"is_queued"})
 
     answer: Answer
     why: str
     claims: bool = False
     """This node must write its own `trying` entry before it may proceed."""
+    is_queued: bool = field(default=False, compare=False)
+    """The node only waits for a free turn."""
 
     @property
     def is_granted(self) -> bool:
@@ -206,6 +209,10 @@ class Asked:
             "was_missed",
             "control_plane",
             "quorum_waits",
+            "has_given_up",
+            "lacks_budget",
+            "soak_trouble",
+            "spacing",
         }
     )
 
@@ -233,6 +240,14 @@ class Asked:
     """This is a control plane node, so each reboot needs the control plane's turn."""
     quorum_waits: str = ""
     """Why that turn is not free; or empty."""
+    has_given_up: bool = False
+    """Reboots keep missing the candidate, so this node asks for no more."""
+    lacks_budget: bool = False
+    """The board has no `budget`."""
+    soak_trouble: str = ""
+    """What does not work on this node since it passed its trial; or empty."""
+    spacing: float = 0.0
+    """Seconds until the next poll that nobody waits for. It is 0 in a small cluster."""
 
 
 def is_soak_confirmation_overdue(entry: Entry, soak: float, now: Timestamp) -> bool:

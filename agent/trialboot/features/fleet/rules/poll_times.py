@@ -49,6 +49,8 @@ class LocalFleetState:
     share: float
     """See `jitter_fraction`."""
     reservation: Reservation | None = None
+    has_failing_application: bool = False
+    """An application failed here at the last poll, and other nodes may yet say why."""
 
 
 def jitter_fraction(identity: str) -> float:
@@ -105,11 +107,21 @@ def _applicable_poll_intervals(known: LocalFleetState, now: Timestamp) -> Iterat
     good = trial.known_good.fingerprint if trial.known_good else None
     if claim and claim.fingerprint == good and seconds_between(claim.at, now) < RECALL_WATCH:
         yield RARELY
-    for report in last.entry.all_reports if last and last.entry else ():
-        if last and isinstance(report, Soaking):
+    if last:
+        yield from _poll_intervals_for_reports(known, last, now)
+
+
+def _poll_intervals_for_reports(
+    known: LocalFleetState, last: Looked, now: Timestamp
+) -> Iterator[float]:
+    trial, claim = known.trial, known.membership.claim
+    for report in last.entry.all_reports if last.entry else ():
+        if isinstance(report, Soaking):
             yield _soak_poll_interval(report, last, trial, known.membership.looked_at)
-        elif last and (_awaits_load(report, last, claim, now) or _may_go_back(report, trial)):
+        elif _awaits_load(report, last, claim, now) or _may_go_back(report, trial):
             yield _idle_poll_interval(report, last, now)
+        elif known.has_failing_application and _is_watching(report, last, claim, now):
+            yield SOON
 
 
 def do_others_wait(last: Looked | None) -> bool:
@@ -128,10 +140,13 @@ def _may_go_back(report: Entry, trial: Trial) -> bool:
 
 
 def _awaits_load(report: Entry, last: Looked, claim: Claim | None, now: Timestamp) -> bool:
+    return isinstance(report, Proven) and report.idle and _is_watching(report, last, claim, now)
+
+
+def _is_watching(report: Entry, last: Looked, claim: Claim | None, now: Timestamp) -> bool:
     is_current = claim is not None and claim.candidate == report.candidate
     return (
         isinstance(report, Proven)
-        and report.idle
         and is_current
         and is_watched(report, Rules(soak=last.soak), now)
     )

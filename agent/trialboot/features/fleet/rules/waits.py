@@ -26,6 +26,7 @@ class FleetWait(Enum):
     NOT_BACK = "{node} is silent: it is not back from its trial, and may hang"
     BUDGET = "the budget is in use by {node}: {why}"
     MAJORITY = "most of the control plane waits until it has run for «servers_wait» on {node}"
+    SERVER_BEHIND = "{node} has missed the last update of the control plane, and goes first"
     RECHECK = "{node} soaked without load, and has not reported since the next node's reboot"
     SECOND_TRIAL = "{node} is to try it a second time: {why}"
     PAUSE = "its trial on {node} ended in doubt less than an hour ago: {why}"

@@ -226,3 +226,16 @@ def test_refusal_of_a_rehearsal_and_a_recall_are_news() -> None:
         replace(IDLE, trial=RECALLED, asked=GO),
     ):
         assert seconds_until_next_poll(known, now=at(60)) == 0
+
+
+def test_node_with_a_failing_application_keeps_polling_after_its_soak() -> None:
+    entry = replace(SOUND, boot=boot_digest(BLESSED))
+    known = replace(
+        IDLE,
+        trial=BLESSED,
+        membership=replace(SEEN, claim=CLAIM),
+        last=Looked(boot=BLESSED.boot, entry=entry),
+    )
+    assert seconds_until_next_poll(known, now=at(60)) == RARELY
+    failing = replace(known, has_failing_application=True)
+    assert seconds_until_next_poll(failing, now=at(60)) == SOON
