@@ -16,6 +16,9 @@ state machine and workers on a board. The folder's own path was taken out of the
 
 Of 0.5.0, `hung`, `in-doubt` and `observed` are from its daemon and workers on the tour's node.
 `armed` and `rolled-back` are from its package on the real cluster.
+
+Of 0.6.0, `rolled-back` (bad firmware) and `armed` (the next kernel, without that firmware) are
+from the tour's node, with a given failure of another node. `accepted` is from its `accept`.
 """
 
 from pathlib import Path

@@ -98,3 +98,9 @@ def test_each_older_state_is_shown(capsys: pytest.CaptureFixture[str], path: Pat
     state = json.loads(host.read_text("/run/trialboot/state.json"))
     assert [cli.main([command], host) for command in ("status", "next", "why")] == [0, 0, 0]
     assert state["running"]["release"] in capsys.readouterr().out
+
+
+@each("path", "*/var/lib/trialboot/verdicts/*")
+def test_a_released_bundle_replays_alike(capsys, path):
+    cli.main(["replay", "--json", str(path)], folder_host(Path("/")))
+    assert json.loads(capsys.readouterr().out)["same"]

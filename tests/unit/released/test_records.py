@@ -16,12 +16,14 @@ from tests.vm.released import RELEASES
 from trialboot.core.facts import ApiServer, Package
 from trialboot.core.gate.board import Asked, Membership, Waiting
 from trialboot.core.nextboot.snapshot import BootedSet, StartedPrograms
+from trialboot.core.nextboot.used_modules import UsedModule
 from trialboot.core.packages.transaction import Transaction
 from trialboot.core.record import to_json_value as plain
 from trialboot.core.trial.actions import Keep, PinKnownGood, UpdateNode
 from trialboot.core.trial.boot_end import Ends
 from trialboot.core.trial.events import Judgement
 from trialboot.core.trial.execution.observed import Observed
+from trialboot.core.trial.failed_firmware import BroughtFirmware, FirmwareFailure
 from trialboot.core.trial.machine.drill import Order
 from trialboot.core.trial.node import DesiredState
 from trialboot.core.trial.outlook import Outlook
@@ -30,6 +32,7 @@ from trialboot.core.trial.queries.downtime import Absence
 from trialboot.core.trial.queries.marks import Foretold
 from trialboot.core.trial.state import Decision
 from trialboot.core.verify.learned.contract import Contract
+from trialboot.core.verify.losses import Acceptance, LastLosses
 from trialboot.core.verify.network.active_proof import Proof
 from trialboot.core.verify.sample.cluster_view import ClusterView
 from trialboot.core.words import Phase
@@ -41,6 +44,7 @@ from trialboot.features.load_test.rules.result import LoadTest, Manifest
 from trialboot.features.notify.rules.notification import Delivery, Known
 from trialboot.features.rehearsal.rules.result import Rehearsal
 from trialboot.host import records
+from trialboot.verify.kernel_evidence import UsualErrors
 from trialboot.verify.work_store import KnownWork
 from trialboot.writers.store import node_records, trial_records
 from trialboot.writers.worker_trouble import Trouble
@@ -48,9 +52,11 @@ from trialboot.writers.worker_trouble import Trouble
 RECORDS: Final = FOLDER / "0.1.0"
 KINDS: Final[dict[str, Any]] = {
     "absence": Absence,
+    "accepted": tuple[Acceptance, ...],
     "api-server": ApiServer,
     "behind": Behind,
     "boot-duration": float,
+    "brought-firmware": tuple[BroughtFirmware, ...],
     "cluster-services": ClusterView,
     "contracts": tuple[Contract, ...],
     "counters": tuple[tuple[str, int], ...],
@@ -58,12 +64,15 @@ KINDS: Final[dict[str, Any]] = {
     "delivered": node_records.Delivered,
     "drill": Order,
     "ends": Ends,
+    "fleet-firmware": tuple[FirmwareFailure, ...],
     "foretold": Foretold,
     "history": tuple[PastBoot, ...],
     "judgement": Judgement,
     "kept-boots": tuple[str, ...],
+    "kernel-errors": UsualErrors,
     "load-test": LoadTest,
     "looked": Looked,
+    "losses": LastLosses,
     "next-unknown": str,
     "notified": Known,
     "objects": Manifest,
@@ -79,6 +88,7 @@ KINDS: Final[dict[str, Any]] = {
     "soak": SoakBaseline,
     "started": StartedPrograms,
     "transactions": tuple[Transaction, ...],
+    "used-modules": tuple[UsedModule, ...],
     "waiting": Waiting,
     "wish": DesiredState,
     "work": KnownWork,
@@ -97,9 +107,9 @@ PHASES: Final = {
 FILES: Final = sorted(
     path
     for path in (*RECORDS.iterdir(), *FOLDER.glob("*/*/var/**/*"), *FOLDER.glob("*/*/run/**/*"))
-    if path.is_file() and path.name != "state.json"
+    if path.is_file() and path.name != "state.json" and path.parent.name != "verdicts"
 )
-"""`test_other_files.py` reads the state file, and what boot loaders need."""
+"""`test_other_files.py` reads the state file, the bundles, and what boot loaders need."""
 
 
 def _kind_of(path: Path) -> Any:
