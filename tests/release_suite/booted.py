@@ -132,7 +132,9 @@ FAULTS: Final = (
     Row("dead-volume", ("a dead volume at the rollback",), cells("trixie-rented", "dead-volume")),
     Row(
         "e100",
-        ("truncated firmware for `e100`, the only uplink; it kept the next kernel without it",),
+        (
+            "truncated firmware for `e100`, the only uplink, in the initrd; also with a kernel",
+        ),
         (story("real_driver_story", "bad_firmware_is_named_left_behind_and_replaced", ""),),
     ),
 )
@@ -159,11 +161,11 @@ UPGRADES: Final = (
     ),
     Row(
         "last-release",
-        ("trialboot 0.5.0 to this package, after a rollback",),
+        ("trialboot 0.6.0 to this package, after a rollback",),
         (
             story(
                 *("upgrade_story", "upgrade_from_older_release_keeps_state_vault_and_contract"),
-                "bookworm-0.5.0",
+                "bookworm-0.6.0",
             ),
         ),
     ),

@@ -3,26 +3,32 @@
 import os
 import subprocess
 import time
-from collections.abc import Sequence
+from collections.abc import Collection, Sequence
 from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 from typing import Final
 
 from tests.release_suite.jobs import Job
-from tests.release_suite.results import Attempt, Results
+from tests.release_suite.results import Results
 from tests.vm.node import REPOSITORY
 
 _OPTIONS: Final = ("-p", "tests.release_suite.resume", "-o", "tmp_path_retention_count=99")
 """pytest would otherwise delete the consoles and disks of a failed job three jobs later."""
 
 
+def due_jobs(jobs: Sequence[Job], chosen: Collection[str], results: Results) -> list[Job]:
+    """Return the jobs to run. A job that passed before a fix runs again only if it is chosen."""
+    passed = results.passed_jobs()
+    if chosen:
+        return [j for j in jobs if j.name in chosen and passed.get(j.name) != results.digest]
+    return [job for job in jobs if job.name not in passed]
+
+
 def run_jobs(jobs: Sequence[Job], package: Path, results: Results, cores: int) -> None:
     """Run the jobs in their order; those that need the whole machine come last."""
-    passed = results.passed_jobs()
-    left = [job for job in jobs if job.name not in passed]
     for alone, workers in ((False, cores), (True, 1)):
         with ThreadPoolExecutor(workers) as pool:
-            chosen = (job for job in left if job.alone is alone)
+            chosen = (job for job in jobs if job.alone is alone)
             list(pool.map(lambda job: _run_job(job, package, results), chosen))
 
 
@@ -46,6 +52,6 @@ def _run_job(job: Job, package: Path, results: Results) -> None:
             check=False,
         )
     outcome = "failed" if ended.returncode else "passed"
-    attempt = Attempt(round(time.monotonic() - began), outcome, job.name)
-    results.record_job(attempt)
-    print(f"{time.strftime('%X')} {job.name}: {outcome} in {attempt.seconds} s", flush=True)
+    seconds = round(time.monotonic() - began)
+    results.record_job(job.name, outcome, seconds)
+    print(f"{time.strftime('%X')} {job.name}: {outcome} in {seconds} s", flush=True)
