@@ -43,6 +43,9 @@ _ASK_SINCE_0_4: Final = (
     .replace("import ask", "import decide_permission as ask")
     .replace("import entry_text", "import serialize_entry as entry_text")
 )
+_ASK_SINCE_0_6: Final = _ASK_SINCE_0_4.replace(
+    "Candidate, Entry", "Candidate\nfrom trialboot.core.gate.entries import Failed"
+).replace('Entry(node="old", said=Said.WORSE,', 'Failed(node="old",')
 
 
 @pytest.fixture(scope="module", params=[version for version in RELEASES if version != "0.1.0"])
@@ -56,13 +59,15 @@ def older(request: pytest.FixtureRequest, tmp_path_factory: pytest.TempPathFacto
 
 
 def knows_doubts(older: Path) -> bool:
-    return (older / "trialboot/core/trial/doubt.py").exists()
+    return any(older.glob("trialboot/core/trial/**/doubt.py"))
 
 
 def asks(older: Path, *entries: Entry | None) -> Any:
     """Let a node of the release read these entries, ask, and write that it has failed."""
     data = {f"node.{entry.node}": entry_text(entry) for entry in entries if entry}
     script = _ASK_SINCE_0_4 if (older / "trialboot/features").exists() else _ASK
+    if (older / "trialboot/core/gate/entries.py").exists():
+        script = _ASK_SINCE_0_6
     done = subprocess.run(
         [sys.executable, "-c", script, json.dumps(data)],
         env={**os.environ, "PYTHONPATH": str(older)},
