@@ -18,6 +18,8 @@ ANY: Final = Candidate(parts=(), like="")
 QUORUM: Final = Candidate(parts=("reboot of a control plane node",), like="")
 RETURN: Final = "return to "
 """Reports on reboots that try nothing have the candidate `QUORUM`, or a part that begins so."""
+CONTROL: Final = Candidate(parts=("control group",), like="")
+"""The candidate of a `ControlReport`, which concerns no update of its author."""
 _Kind = TypeVar("_Kind", bound="Entry | StoredEntry")
 
 
@@ -29,6 +31,7 @@ class StoredEntry:
     LEFT_OUT: ClassVar[frozenset[str]] = frozenset(
         {"shared", "soaking", "boot", "volunteers", "control_plane", "doubts", "retries"}
         | {"local", "idle", "rechecked", "days", "doubted", "unwell", "relapsed", "depends_on"}
+        | {"since", "failing", "blamed", "worked", "broken"}
     )
 
     node: str
@@ -53,6 +56,11 @@ class StoredEntry:
     unwell: bool = False
     relapsed: bool = False
     depends_on: tuple[str, ...] = ()
+    since: Timestamp = NEVER
+    failing: tuple[str, ...] = ()
+    blamed: tuple[str, ...] = ()
+    worked: tuple[str, ...] = ()
+    broken: tuple[str, ...] = ()
     earlier: tuple[Entry, ...] = ()
 
 
@@ -137,6 +145,12 @@ class Passed(Entry):
     """The whole days for which the node has seen the change work."""
     doubted: Timestamp = NEVER
     """As in `Trying`."""
+    since: Timestamp = NEVER
+    """Since when the update has run without a reset; empty if that is `at`."""
+    failing: tuple[str, ...] = ()
+    """The digests of the applications that fail here. Nodes without the update report on them."""
+    blamed: tuple[str, ...] = ()
+    """Those of them that count against the update."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -166,7 +180,7 @@ class Proven(Passed):
     rechecked: bool = False
     """For `idle`: the next node's drain has brought none either."""
     unwell: bool = False
-    """Its last verdict is worse."""
+    """Its last verdict is worse, or `why` names applications that the update may have broken."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -202,6 +216,8 @@ class Failed(Rejected):
     """The node's known-good had the same fault."""
     unwell: bool = False
     """The node is not back from the change yet."""
+    blamed: tuple[str, ...] = ()
+    """As in `Passed`, if the soak has failed."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -233,6 +249,21 @@ class Returned(Entry):
     said = Said.SOUND
 
 
+@dataclass(frozen=True, slots=True, kw_only=True)
+class ControlReport(Entry):
+    """How applications that fail on other nodes have fared here, without those nodes' update.
+
+    Releases up to 0.6.0 read it as an offer to try an update that no node has, and so ignore it.
+    """
+
+    said = Said.NEXT
+    volunteers: ClassVar[bool] = True
+
+    worked: tuple[str, ...] = ()
+    broken: tuple[str, ...] = ()
+    """Each value is the digest of an application, followed by that of the update."""
+
+
 def _find_kind(stored: StoredEntry) -> type[Entry]:
     is_return = any(part.startswith(RETURN) for part in stored.candidate.parts)
     kinds: dict[Said, type[Entry]] = {
@@ -244,6 +275,8 @@ def _find_kind(stored: StoredEntry) -> type[Entry]:
     }
     if stored.soaking:
         return Stalled if stored.boot and stored.why else Soaking
+    if stored.candidate == CONTROL:
+        return ControlReport
     return QuorumTurn if stored.candidate == QUORUM else kinds[stored.said]
 
 

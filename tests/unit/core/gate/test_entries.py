@@ -6,7 +6,9 @@ import pytest
 
 from tests.unit.features.fleet.rules.samples import NEW, at
 from trialboot.core.gate.entries import (
+    CONTROL,
     QUORUM,
+    ControlReport,
     Entry,
     Failed,
     Proven,
@@ -29,6 +31,7 @@ REPORTS = (
     Stalled(**ABOUT, boot="b", why="w"),
     Failed(**ABOUT, doubts=1, earlier=(Returning(**BACK), Returned(**BACK))),
     QuorumTurn(**ABOUT | {"candidate": QUORUM}),
+    ControlReport(**ABOUT | {"candidate": CONTROL}, worked=("a",), broken=("b",)),
 )
 
 

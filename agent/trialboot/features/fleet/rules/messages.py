@@ -139,8 +139,20 @@ def _parse_report(key: str, found: Mapping[str, Any]) -> Entry | Unknown:
         doubted=parse_rfc3339_time(_string_or_empty(found, "doubted")),
         unwell=found.get("unwell") is True,
         relapsed=found.get("relapsed") is True,
+        depends_on=_parse_optional_list(found, "depends_on"),
+        since=parse_rfc3339_time(_string_or_empty(found, "since")),
+        failing=_parse_optional_list(found, "failing"),
+        blamed=_parse_optional_list(found, "blamed"),
+        worked=_parse_optional_list(found, "worked"),
+        broken=_parse_optional_list(found, "broken"),
     )
     return Entry.from_stored_form(stored)
+
+
+def _parse_optional_list(found: Mapping[str, Any], key: str) -> tuple[str, ...]:
+    """Return a sorted list of strings. An unreadable one is empty, as for an older release."""
+    values = _parse_change_parts(found, key) if key in found else ()
+    return () if isinstance(values, Unknown) else values
 
 
 def _parse_count(found: Mapping[str, Any], key: str) -> int:
@@ -206,6 +218,12 @@ def _entry_to_dict(report: Entry) -> dict[str, Any]:
         "doubted": entry.doubted,
         "unwell": entry.unwell,
         "relapsed": entry.relapsed,
+        "depends_on": list(entry.depends_on),
+        "since": entry.since,
+        "failing": list(entry.failing),
+        "blamed": list(entry.blamed),
+        "worked": list(entry.worked),
+        "broken": list(entry.broken),
         "earlier": [_entry_to_dict(each) for each in entry.earlier],
     }
     return {key: value for key, value in row.items() if value}
