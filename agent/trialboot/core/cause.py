@@ -1,4 +1,8 @@
-"""Ranks the findings of a bad boot, so that every output leads with the same cause."""
+"""Presents the stored findings of a bad boot, so that every output leads with the same cause.
+
+A verdict lists its cause first. Those of 0.6.0 and older do not, and are ranked here by the words
+of those releases.
+"""
 
 import re
 from collections.abc import Iterable
@@ -7,7 +11,7 @@ from typing import Final
 KERNEL_REPORTS: Final = "the kernel reports: "
 """Introduces a new error that names a lost device, a changed file or a module."""
 KERNEL_WROTE: Final = "the kernel wrote: "
-"""Introduces any other error."""
+"""Introduces any other error. Both labels are part of the records' format: never reword them."""
 _REFUSAL: Final = re.compile(r"^the kernel refused |^load test: .* refuse[sd]")
 """Matches the reasons that quote the kernel. They explain the others."""
 _STATISTICS: Final = re.compile(r" \| processed \d+ insns \(limit \d+\)(?: [a-z_]+ \d+)*")
@@ -23,6 +27,12 @@ def sort_cause_first(findings: Iterable[str]) -> list[str]:
     return [
         _STATISTICS.sub("", why).replace("refused it: ", "refused a program: ") for why in ranked
     ]
+
+
+def unwrap_kernel_line(finding: str) -> str:
+    """Return the kernel's line that a stored finding quotes; empty for any other finding."""
+    is_quote = finding.startswith((KERNEL_REPORTS, KERNEL_WROTE))
+    return finding.partition(": ")[2] if is_quote else ""
 
 
 def summarize_cause(findings: Iterable[str]) -> str:

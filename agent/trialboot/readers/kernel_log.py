@@ -5,8 +5,8 @@ from typing import Final
 
 from trialboot.core.errors import HostError
 from trialboot.core.facts import Unknown
-from trialboot.core.verify.kernel_errors import limit_errors
 from trialboot.core.verify.sample.cni import SPLAT
+from trialboot.core.verify.usual_errors import limit_errors
 from trialboot.host.door import Host
 from trialboot.host.reading import sanitize_line
 

@@ -3,16 +3,16 @@
 systemd does not know agents that a container runtime started.
 """
 
-import re
 from collections import Counter
 from collections.abc import Sequence
 from dataclasses import replace
-from typing import Any, Final
+from typing import Any
 
 from trialboot.core.errors import HostError
 from trialboot.core.facts import Unknown
 from trialboot.core.verify.network.running import LOOPING_SECONDS, RESTARTS_THAT_PROVE
 from trialboot.core.verify.sample.cni import KUBELET_UNITS
+from trialboot.core.verify.sample.exit_errors import find_exit_error
 from trialboot.core.verify.sample.facts import (
     Agent,
     Cni,
@@ -27,16 +27,6 @@ from trialboot.host.door import Host
 from trialboot.host.processes import find_live_processes_by_name, truncate_process_name
 from trialboot.host.reading import sanitize_line
 from trialboot.host.systemd import MANAGER, is_booted_with_systemd, read_unit_property
-
-_ERRORS: Final = (
-    re.compile(
-        r"level=fatal msg=(.+)|^F\d{4} .*?\] (.+)|^(panic: .+)|^Error: (.+)"
-        r'|("(?:command failed|Failed to (?:run kubelet|start ContainerManager))".*)'
-    ),
-    re.compile(r"level=error msg=(.+)|^E\d{4} .*?\] (.+)"),
-    re.compile(r"(\S.*)"),
-)
-"""How logrus, klog and Go write why a program ends; then their other errors; then any line."""
 
 
 def read_unit_states(host: Host, names: Sequence[str]) -> tuple[Unit, ...] | Unknown:
@@ -124,10 +114,8 @@ def _read_last_error(host: Host, unit: str) -> str:
 
 
 def parse_last_error(log: str) -> str:
-    """Return the newest of a log's most severe lines, without its time and level."""
-    lines = log.splitlines()[::-1]
-    found = (match for sign in _ERRORS for line in lines if (match := sign.search(line)))
-    return next((sanitize_line("".join(match.groups(""))) for match in found), "")
+    """Return why a service last exited. Its log may go on with the next start."""
+    return sanitize_line(find_exit_error(log.splitlines(), has_ended=False))
 
 
 def count_processes_by_name(host: Host, names: Sequence[str]) -> tuple[Process, ...] | Unknown:

@@ -4,7 +4,7 @@ import re
 from collections.abc import Iterator, Mapping
 from typing import Final
 
-from trialboot.core.cause import KERNEL_REPORTS, KERNEL_WROTE
+from trialboot.core.cause import unwrap_kernel_line
 from trialboot.core.timestamp import format_short_time
 from trialboot.core.words import SAME_FAULT, Control, Outcome, Phase
 from trialboot.report.blame import (
@@ -215,10 +215,9 @@ def _failed_trial_rows(state: State, failed: FailureJson, *, verbose: bool) -> I
 def _main_cause_and_other_reason_rows(reasons: list[str], *, verbose: bool) -> Iterator[Row]:
     """Yield the cause, which is never cut, and the first of the other findings."""
     yield from labeled_rows(ColoredText(Tone.STRONG, "cause"), reasons[:1])
-    errors = [why for why in reasons[1:] if why.startswith((KERNEL_REPORTS, KERNEL_WROTE))]
-    others = [why for why in reasons[1:] if why not in errors]
+    others = [why for why in reasons[1:] if not unwrap_kernel_line(why)]
     yield from labeled_rows("also", truncate_value_list(others, 1, verbose=verbose, lines=1))
-    quotes = [why.partition(": ")[2] for why in errors]
+    quotes = list(filter(None, map(unwrap_kernel_line, reasons[1:])))
     yield from labeled_rows("kernel log", truncate_value_list(quotes, 1, verbose=verbose))
 
 

@@ -1,25 +1,28 @@
-"""Remembers the kernel's errors of a good boot, and gathers those of a bad one."""
+"""Remembers the kernel's errors of a good boot, and gathers those of a trial or a bad boot."""
 
 from dataclasses import dataclass
 from typing import Final
 
 from trialboot.core import places
-from trialboot.core.differences import compare_boot_sets, names_change
+from trialboot.core.differences import compare_boot_sets, is_new_kernel, names_change
 from trialboot.core.errors import HostError
 from trialboot.core.facts import Unknown
 from trialboot.core.nextboot.change import Change
 from trialboot.core.timestamp import Timestamp, seconds_between
 from trialboot.core.trial.events import Judgement
 from trialboot.core.trial.outlook import Outlook
+from trialboot.core.trial.state import Trial
 from trialboot.core.trial.values import Choice
-from trialboot.core.verify.kernel_errors import KernelEvidence, limit_errors
+from trialboot.core.verify.kernel_errors import KernelEvidence
 from trialboot.core.verify.learned.contract import Contract
 from trialboot.core.verify.sample.facts import empty_if_unknown
+from trialboot.core.verify.usual_errors import limit_errors, select_new_errors
 from trialboot.core.words import Outcome
 from trialboot.host.bind_mounts import MODULES
 from trialboot.host.door import Host
 from trialboot.host.records import Record
 from trialboot.readers.kernel_log import read_kernel_errors
+from trialboot.verify.readings import Recording
 from trialboot.writers.store import boot_records, status_records, trial_records
 
 _RENEW_SECONDS: Final = 6 * 3600.0
@@ -38,7 +41,7 @@ class UsualErrors:
 USUAL_ERRORS: Final = Record(f"{places.STATE}/kernel-errors.json", UsualErrors)
 
 
-def remember_errors_if_sound(host: Host, judgement: Judgement) -> None:
+def remember_errors_if_sound(host: Host, judgement: Judgement, recording: Recording) -> None:
     """Store the errors of a sound boot, and add to them now and then. Raises `StoreError`."""
     if judgement.verdict.outcome is not Outcome.SOUND:
         return
@@ -48,30 +51,35 @@ def remember_errors_if_sound(host: Host, judgement: Judgement) -> None:
         if abs(seconds_between(known.at, judgement.at)) < _RENEW_SECONDS:
             return
         earlier = known.lines  # the journal may have dropped them since
-    errors = read_kernel_errors(host)
+    baseline = recording.baseline
+    errors = recording.kernel.errors if baseline.on_trial else read_kernel_errors(host)
+    # After a rollback, the same known-good has not yet run for long enough to log all of them.
+    older = recording.kernel.usual if baseline.on_trial and not baseline.is_candidate else None
     if not isinstance(errors, Unknown):
-        lines = limit_errors((*earlier, *errors))
+        lines = limit_errors((*earlier, *errors, *(older or ())))
         USUAL_ERRORS.save(host, UsualErrors(boot=judgement.boot, at=judgement.at, lines=lines))
 
 
 def read_kernel_evidence(host: Host, contract: Contract | None) -> KernelEvidence:
     """Return this boot's errors, with the usual ones and the changes that they may name."""
-    errors, usual = read_kernel_errors(host), USUAL_ERRORS.load(host)
-    lines = empty_if_unknown(errors)
+    errors, known = read_kernel_errors(host), USUAL_ERRORS.load(host)
+    usual = known.lines if isinstance(known, UsualErrors) else None
+    lines = select_new_errors(empty_if_unknown(errors), usual or ())
+    trial = trial_records.read_trial(host)
     changes = sorted(
-        _read_changes(host), key=lambda one: not any(names_change(line, one) for line in lines)
+        _read_changes(host, trial) if lines else (),
+        key=lambda one: not (is_new_kernel(one) or any(names_change(x, one) for x in lines)),
     )
     return KernelEvidence(
         errors=errors,
-        usual=usual.lines if isinstance(usual, UsualErrors) else None,
+        usual=usual,
         changes=tuple(changes[:_MAX_CHANGES]),
         built_in=_select_built_in(host, contract.modules) if contract else (),
     )
 
 
-def _read_changes(host: Host) -> tuple[Change, ...]:
+def _read_changes(host: Host, trial: Trial) -> tuple[Change, ...]:
     """Return how this boot differs from the last good one. Only a kept one has its files."""
-    trial = trial_records.read_trial(host)
     good = trial.known_good if trial.pinned else status_records.load_observed(host).good
     if not (good and trial.running) or trial.running.boot_set == good:
         return ()

@@ -23,9 +23,15 @@ from trialboot.core.verify.judging import (
     mark_untested_checks,
 )
 from trialboot.core.verify.kernel_errors import KernelEvidence, explain_verdict
-from trialboot.core.verify.learned.contract import Amendments, Contract, current_cni_promise
+from trialboot.core.verify.learned.contract import (
+    Amendments,
+    Contract,
+    apply_amendments,
+    current_cni_promise,
+)
 from trialboot.core.verify.learning import has_pod_network
 from trialboot.core.verify.network.comparison import has_cni_changed
+from trialboot.core.verify.network.crash_loops import StartingAgent, mark_crash_loops
 from trialboot.core.verify.network.reach import (
     check_api_server,
     excuse_control_plane_outage,
@@ -124,6 +130,7 @@ class Reading:
     """The answers of `SlowChecks`."""
     absent: tuple[str, ...] = ()
     """As in `SlowChecks`."""
+    starting: tuple[StartingAgent, ...] = ()
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -182,6 +189,8 @@ class Judge:
 
     def add_sample(self, reading: Reading, checks: tuple[Check, ...]) -> Verdict | None:
         """Add the slow checks to those of `run_checks`; return the verdict, if it is due."""
+        if self._baseline.on_trial:
+            checks = mark_crash_loops(checks, reading.starting, reading.seen, reading.at)
         others = mark_pods_and_resources_as_awaited(checks)
         checks += mark_ping_loss_as_clear_failure(reading.slow, others, reading.absent)
         refusals = find_refusals_of_missing_programs(checks, reading.seen.cni)
@@ -213,11 +222,13 @@ def finish_verdict(
     verdict: Verdict, baseline: Baseline, seen: Observation, kernel: KernelEvidence
 ) -> Verdict:
     """Return a verdict as it is reported: with what was not tested, and with its evidence."""
-    verdict = mark_untested_checks(verdict)
-    if verdict.outcome is Outcome.SOUND:
-        return verdict
+    contract = baseline.known_contract
+    if contract:
+        contract = replace(
+            contract, devices=apply_amendments(contract, baseline.amendments).devices
+        )
     return explain_verdict(
-        verdict, baseline.known_contract, seen, kernel, is_candidate=baseline.is_candidate
+        mark_untested_checks(verdict), contract, seen, kernel, is_candidate=baseline.is_candidate
     )
 
 

@@ -15,6 +15,11 @@ from trialboot.core.verify.cluster.cluster_checks import mark_pods_and_resources
 from trialboot.core.verify.earlier_failures import broken_promises_at_last_verdict
 from trialboot.core.verify.kernel_errors import KernelEvidence
 from trialboot.core.verify.learning import has_pod_network
+from trialboot.core.verify.network.crash_loops import (
+    StartingAgent,
+    track_starting_agents,
+    with_termination_messages,
+)
 from trialboot.core.verify.network.running import (
     is_unit_unhealthy,
 )
@@ -147,8 +152,9 @@ def verify_this_boot(
         trigger_gateway_mac_resolution(seen.network)
         host.sleep(config.verify.interval_seconds)
     sampler.close()
-    is_sound = verdict.outcome is Outcome.SOUND
-    kernel = KernelEvidence() if is_sound else read_kernel_evidence(host, baseline.known_contract)
+    kernel = KernelEvidence()
+    if baseline.on_trial or verdict.outcome is not Outcome.SOUND:
+        kernel = read_kernel_evidence(host, baseline.known_contract)
     record(
         Recording(
             baseline=baseline, readings=tuple(readings), is_complete=is_complete, kernel=kernel
@@ -168,6 +174,7 @@ class _Sampler:
         # middle of a boot waits as long as the first one.
         self._credit = min(host.uptime(), config.verify.minimum_settle_seconds)
         self._links: set[str] = set()
+        self._starting: tuple[StartingAgent, ...] = ()
         # An observed boot may stay worse for weeks, on all nodes: only one verdict is urgent.
         is_urgent = baseline.on_trial and not (baseline.is_observed and baseline.before)
         self._cluster = ClusterPoller(host, is_enabled=config.node.enabled, on_trial=is_urgent)
@@ -187,8 +194,10 @@ class _Sampler:
         # No link of the first sample is young: the node may have been up for long.
         young = frozenset(links - self._links if self._links else ())
         self._links |= links
-        seen = replace(seen, cni=cni, cluster=view, young=young)
-        return complete_reading(host, self._config, self._baseline, seen, at)
+        seen = replace(seen, cni=with_termination_messages(cni, view), cluster=view, young=young)
+        reading = complete_reading(host, self._config, self._baseline, seen, at)
+        self._starting = track_starting_agents(self._starting, seen, reading.server, at)
+        return replace(reading, starting=self._starting)
 
     def close(self) -> None:
         """End the service that has polled the API server for the readings."""

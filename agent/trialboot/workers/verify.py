@@ -81,7 +81,7 @@ def work(host: Host, look: verification.Look = take_host_sample) -> None:
     if baseline.on_trial and not baseline.before and judgement.verdict.outcome is Outcome.SOUND:
         seconds = host.monotonic() - booted
         service.save_if_possible(lambda: contract_store.SETTLED.save(host, seconds))
-    service.save_if_possible(lambda: remember_errors_if_sound(host, judgement))
+    service.save_if_possible(lambda: remember_errors_if_sound(host, judgement, recordings[0]))
     service.save_if_possible(lambda: NETWORK.save(host, observation))
     service.save_if_possible(lambda: EBPF.save(host, objects))
     try:

@@ -20,6 +20,13 @@ NOISE = 'E0101 12:00:09.1   8 reflector.go:1] "Failed to watch"'
         ("panic: nil map\n\ngoroutine 1", "panic: nil map"),
         (f"{NOISE}\nstarting", '"Failed to watch"'),
         ("starting\nIllegal instruction\n\n", "Illegal instruction"),
+        (
+            (
+                'level=error msg="Shutdown request received: flannel exited: not supported"\n'
+                'level=error msg="Sending HTTP/1.1 503 response"'
+            ),
+            '"flannel exited: not supported"',
+        ),
         ("", ""),
     ],
 )

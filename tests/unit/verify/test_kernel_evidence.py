@@ -8,8 +8,11 @@ from tests.unit.core.trial.samples import GOOD
 from tests.unit.report.shown import why
 from tests.unit.report.states import state
 from tests.unit.verify.simulated_node import DEAD_UPLINK, WELL, learned
+from trialboot.core.verify.learned.contract import Amendments
+from trialboot.features.bundle.replay import replay_bundle
 
 BAD = replace(DEAD_UPLINK, kernel_errors=BAD_FILE)
+DEAD_GPU = replace(WELL, kernel_errors="NVRM: GPU 0000:af:00.0: RmInitAdapter failed!")
 
 
 def test_error_with_a_failure_that_the_known_good_cures_is_final(tmp_path: Path) -> None:
@@ -38,3 +41,23 @@ def test_error_alone_fails_no_boot_and_is_usual_from_then_on(tmp_path: Path) -> 
     node.boot()
     verdict = node.verify(BAD)
     assert (verdict.in_doubt, verdict.evidence) == (True, ())
+
+
+def test_dead_device_rolls_a_trial_back_unless_it_is_ignored(tmp_path: Path) -> None:
+    node = learned(tmp_path)
+    node.boot()
+    verdict = node.verify(DEAD_GPU)
+    assert (node.trial.phase, verdict.in_doubt) == ("condemned", False)
+    assert replay_bundle(node.last_bundle()) == verdict
+    ignored = Amendments(ignore=("device: gpu *",))
+    assert replay_bundle(node.last_bundle(), amendments=ignored).outcome == "sound"
+
+
+def test_rollback_forgets_no_error_of_the_known_good(tmp_path: Path) -> None:
+    node = learned(tmp_path, replace(WELL, kernel_errors=BAD_FILE))
+    node.boot()
+    node.verify(DEAD_UPLINK)
+    node.boot(GOOD)
+    node.verify()
+    node.boot()
+    assert node.verify(BAD).kernel_errors == ()

@@ -22,6 +22,7 @@ from trialboot.core.facts import ApiServer, Unknown
 from trialboot.core.verify.network.pings import Group
 from trialboot.core.verify.sample.cluster_view import PodContainer
 from trialboot.core.words import Outcome, Phase
+from trialboot.features.bundle.replay import replay_bundle
 
 LATE_START = 45
 """When the verification begins if k3s never finishes starting: the timer, and five seconds."""
@@ -66,6 +67,43 @@ def test_drained_node_with_all_dns_pods_does_not_wait_for_kured(node: SimulatedN
 
     node.boot()
     assert (node.verify(drained).outcome, node.clock.seconds) == (Outcome.SOUND, 60)
+
+
+def backing_off(at: float, crashes: int = 99, outage: tuple[int, int] = (0, 0)) -> Moment:
+    """Return a node whose flanneld exits after three seconds, with the kubelet's back-off."""
+    starts = [start for start in (35, 39, 55, 82, 130, 220, 390, 700)[: crashes + 1] if start < at]
+    agents = [agent("k3s-agent")]
+    if starts:
+        age = at - starts[-1]
+        is_up = age <= 3 or len(starts) > crashes
+        agents.append(agent("flanneld", age=age * is_up, restarts=len(starts) - 1, error="no way"))
+    return Moment(
+        replace(CUT_OFF if outage[0] <= at < outage[1] else K3S, cni=cni("flannel", *agents))
+    )
+
+
+@pytest.fixture
+def flannel_trial(tmp_path: Path) -> SimulatedNode:
+    node = learned(tmp_path, backing_off(4000, crashes=0), interval=5)
+    node.boot()
+    return node
+
+
+def test_agent_that_keeps_exiting_fails_with_its_own_error(flannel_trial: SimulatedNode) -> None:
+    verdict = flannel_trial.verify(backing_off)
+    failed = flannel_trial.trial.condemned[-1]
+    assert (flannel_trial.clock.seconds, failed.in_doubt) == (160, False)
+    assert failed.why == "verdict worse: flanneld keeps exiting: no way"
+    assert replay_bundle(flannel_trial.last_bundle()) == verdict
+
+
+@pytest.mark.parametrize(
+    ("crashes", "outage"), [(1, (0, 0)), (4, (0, 0)), (5, (40, 125)), (6, (40, 230))]
+)
+def test_agent_that_works_after_some_exits_or_an_outage_is_sound(
+    flannel_trial: SimulatedNode, crashes: int, outage: tuple[int, int]
+) -> None:
+    assert flannel_trial.verify(lambda at: backing_off(at, crashes, outage)).outcome == "sound"
 
 
 def test_exiting_k3s_goes_back_with_its_own_error(node: SimulatedNode) -> None:

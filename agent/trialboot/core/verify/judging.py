@@ -262,10 +262,15 @@ def _make_worse_verdict(samples: Sequence[Sample], patience: VerdictTimeLimits) 
     failed = [check for check in sample.checks if check.answer is CheckAnswer.FAIL]
     has_cause = any(check.name in _CAUSES for check in failed)
     failed.sort(key=lambda check: _root_cause_sort_key(check, has_cause=has_cause))
+    refusals = (
+        reason
+        for check in failed
+        for reason in (check.reasons if check.name == CheckName.LOAD else check.refusals)
+    )
     reasons = (reason for check in failed for reason in check.reasons)
     return Verdict(
         outcome=Outcome.WORSE,
-        reasons=tuple(dict.fromkeys((*sample.refusals, *reasons))),
+        reasons=tuple(dict.fromkeys((*sample.refusals, *refusals, *reasons))),
         checks=sample.checks,
         in_doubt=not (
             any(check.is_proof and check.conclusive for check in failed)
@@ -282,6 +287,7 @@ def _root_cause_sort_key(check: Check, *, has_cause: bool) -> tuple[int, ...]:
         check.name in _SYMPTOMS and (has_cause or not check.clear),
         not check.clear,
         _CAUSES.index(check.name) if check.name in _CAUSES else len(_CAUSES),
+        check.name != CheckName.AGENTS,  # links, routes and programs come from the agents
     )
 
 
@@ -308,11 +314,12 @@ def mark_untested_checks(verdict: Verdict) -> Verdict:
 
 def _downgrade_pass_if_untested(check: Check) -> Check:
     """Return the check with `no_verdict` instead of `pass` if it was idle or incomplete."""
-    cleared = replace(check, idle="", untried=(), clear=(), is_proof=False, is_busy=False)
+    cleared = replace(
+        check, idle="", untried=(), clear=(), is_proof=False, is_busy=False, refusals=()
+    )
     if check.answer is not CheckAnswer.PASS or not (check.idle or check.untried):
         return cleared
     if check.untried:
-        reasons = {reason.removeprefix(NOT_TRIED) for reason in check.untried}
-        notes = tuple(note for note in check.notes if note not in reasons)
+        notes = tuple(x for x in check.notes if f"{NOT_TRIED}{x}" not in check.untried)
         return replace(cleared, answer=CheckAnswer.NO_VERDICT, reasons=check.untried, notes=notes)
     return replace(cleared, answer=CheckAnswer.NO_VERDICT, notes=(check.idle, *check.notes))

@@ -1,35 +1,39 @@
-"""Explains a bad verdict with what the kernel and the agents logged.
+"""Adds to a verdict what the kernel and the agents logged, and the last good boot did not.
 
-No line fails a boot. But a new error that names a lost device, a changed file or a module turns a
-candidate's failure into proof. The known-good's boot can still show the same fault (`control`).
+Only a device's report of failed firmware fails a trial by itself. Another new error makes a
+failure conclusive if it names a lost device, a changed file or a module. After the rollback, these
+lines are compared with the known-good's once more (ADR 28).
 """
 
 import re
 from collections import Counter
-from collections.abc import Iterable, Iterator
+from collections.abc import Iterator, Sequence
 from dataclasses import dataclass, replace
 from typing import Final
 
 from trialboot.core.cause import KERNEL_REPORTS, KERNEL_WROTE
-from trialboot.core.differences import names_change, names_module, names_word
+from trialboot.core.differences import is_new_kernel, names_change, names_module, names_word
 from trialboot.core.facts import Unknown
 from trialboot.core.nextboot.change import Change
 from trialboot.core.verify.check_name import CheckName
 from trialboot.core.verify.checks import find_missing_network_modules
+from trialboot.core.verify.firmware_failures import classify_firmware_fault
+from trialboot.core.verify.host.dead_devices import find_dead_devices, with_dead_devices
 from trialboot.core.verify.learned.contract import Contract
 from trialboot.core.verify.learned.host_promises import group_devices_by_model
 from trialboot.core.verify.network.running import find_unreported_refusals
 from trialboot.core.verify.sample.cni import SPLAT
 from trialboot.core.verify.sample.facts import Observation, empty_if_unknown
 from trialboot.core.verify.sample.refusals import MAX_QUOTES, refusal_kind
+from trialboot.core.verify.usual_errors import error_kind, error_source, select_new_errors
 from trialboot.core.verify.verdict import Verdict, broken_subjects
 from trialboot.core.words import Outcome
 
-MAX_ERRORS: Final = 256
-_MAX_OF_A_KIND: Final = 8
-"""Enough for one line from each port of a card."""
 _MAX_OTHERS: Final = 5
-_NUMBER: Final = re.compile(r"\b(?:0x[0-9a-f]+|\d[0-9a-f]*|[0-9a-f]{8,})\b")
+_RESOURCE_VENDORS: Final = {
+    "nvidia.com/": "10de", "amd.com/": "1002", ".intel.com/": "8086", "habana.ai/": "1da3",
+}  # fmt: skip
+"""The PCI vendor of the GPUs and accelerators that a device plugin offers under each domain."""
 _NO_PROOF: Final = re.compile(
     r"link (?:is |status )?(?:definitely )?down|carrier|cable|transceiver|sfp|taint", re.IGNORECASE
 )
@@ -48,23 +52,8 @@ class KernelEvidence:
     """How this boot differs from that one."""
     built_in: tuple[str, ...] = ()
     """The modules of the contract that are part of this kernel."""
-
-
-def error_kind(line: str) -> str:
-    """Return a line without the numbers and addresses that differ from boot to boot."""
-    return _NUMBER.sub("#", line)
-
-
-def limit_errors(lines: Iterable[str]) -> tuple[str, ...]:
-    """Return the first `MAX_ERRORS` different lines. A flood of one kind displaces no other."""
-    counts: Counter[str] = Counter()
-    kept = []
-    for line in dict.fromkeys(lines):
-        kind = error_kind(line)
-        counts[kind] += 1
-        if line and counts[kind] <= _MAX_OF_A_KIND:
-            kept.append(line)
-    return tuple(kept[:MAX_ERRORS])
+    of_failed_trial: tuple[str, ...] = ()
+    """After a rollback: the lines that counted against the candidate."""
 
 
 def explain_verdict(
@@ -75,33 +64,85 @@ def explain_verdict(
     *,
     is_candidate: bool,
 ) -> Verdict:
-    """Return a verdict that is not sound with its evidence, and without doubt if that is proof."""
+    """Return the verdict with what the logs add to it, and with its cause as the first reason."""
+    errors = empty_if_unknown(kernel.errors)
+    if kernel.of_failed_trial:
+        own = select_new_errors(kernel.of_failed_trial, errors)
+        shared = tuple(line for line in kernel.of_failed_trial if line not in own)
+        verdict = replace(verdict, shared_errors=shared)
+    new = select_new_errors(errors, kernel.usual or ())
+    devices = set(_name_lost_devices(verdict, contract, seen)) - {""} if contract else set()
+    if contract and is_candidate and kernel.usual is not None:
+        present = empty_if_unknown(seen.host.devices)
+        dead = list(find_dead_devices(contract.devices, present, new, kernel.usual))
+        verdict = with_dead_devices(verdict, dead)
+        devices.update(one.address for one in dead)
+    if verdict.outcome is Outcome.SOUND:
+        return verdict
     unloaded = find_missing_network_modules(contract, seen.modules) if contract else ()
     modules = [name for name in unloaded if name not in kernel.built_in]
-    devices = set(_name_lost_devices(verdict, contract, seen)) - {""} if contract else set()
+    can_lead = kernel.usual is not None and verdict.outcome is Outcome.WORSE
+    leading = _select_causes(new, kernel, devices, modules) if can_lead else ()
+    others = _select_others([line for line in new if line not in leading])
+    refusals, logged = _quote_agents(verdict, contract, seen)
+    if leading and is_candidate:
+        rests_on_log = verdict.in_doubt or verdict.elsewhere
+        verdict = replace(
+            verdict,
+            in_doubt=False,
+            elsewhere=False,
+            kernel_errors=leading,
+            rests_on_log=rests_on_log,
+        )
+    return replace(
+        verdict,
+        reasons=(*(f"{KERNEL_REPORTS}{line}" for line in leading), *refusals, *verdict.reasons),
+        evidence=(
+            *verdict.evidence,
+            *logged,
+            *(f"module {name} was loaded and is not" for name in modules),
+            *(f"{KERNEL_WROTE}{line}" for line in others),
+        ),
+    )
 
-    def relevance(line: str) -> int:
+
+def _select_causes(
+    new: Sequence[str], kernel: KernelEvidence, devices: set[str], modules: Sequence[str]
+) -> tuple[str, ...]:
+    """Return the new errors that name a change, or one of these lost devices and modules."""
+    reworded = _find_sources_that_may_reword(kernel)
+    ranks = {}
+    for line in new:
+        fault = classify_firmware_fault(line)
         is_changed = any(names_change(line, change) for change in kernel.changes)
         is_lost = any(names_word(line, one) for one in devices) or any(
             names_module(line, one) for one in modules
         )
-        return 0 if _NO_PROOF.search(line) else 2 * is_changed + is_lost
+        is_noise = not fault and (_NO_PROOF.search(line) or error_source(line) in reworded)
+        if (is_changed or is_lost) and not is_noise:
+            ranks[line] = (not is_changed, not is_lost, not fault, not SPLAT.search(line))
+    kinds: dict[str, str] = {}
+    for line in sorted(ranks, key=ranks.__getitem__):
+        kinds.setdefault(error_kind(line), line)
+    return tuple(kinds.values())[:MAX_QUOTES]
 
-    usual = set(map(error_kind, kernel.usual or ()))
-    new = [line for line in empty_if_unknown(kernel.errors) if error_kind(line) not in usual]
-    new.sort(key=lambda line: (-relevance(line), not SPLAT.search(line)))
-    can_lead = kernel.usual is not None and verdict.outcome is Outcome.WORSE
-    leading = [line for line in new[:MAX_QUOTES] if can_lead and relevance(line)]
-    evidence = (
-        *(f"{KERNEL_REPORTS}{line}" for line in leading),
-        *verdict.evidence,
-        *_quote_agents(verdict, contract, seen),
-        *(f"module {name} was loaded and is not" for name in modules),
-        *(f"{KERNEL_WROTE}{line}" for line in new[len(leading) :][:_MAX_OTHERS]),
-    )
-    if leading and is_candidate:
-        verdict = replace(verdict, in_doubt=False, elsewhere=False)
-    return replace(verdict, evidence=evidence)
+
+def _find_sources_that_may_reword(kernel: KernelEvidence) -> set[str]:
+    """Return the drivers of a new kernel that no longer log one of their usual errors."""
+    if not any(map(is_new_kernel, kernel.changes)):
+        return set()
+    gone = select_new_errors(kernel.usual or (), empty_if_unknown(kernel.errors))
+    return set(map(error_source, gone))
+
+
+def _select_others(lines: Sequence[str]) -> list[str]:
+    """Return the errors that are only quoted. One noisy driver displaces no other."""
+    counts: Counter[str] = Counter()
+    turns = {}
+    for line in sorted(lines, key=lambda x: (not SPLAT.search(x), -classify_firmware_fault(x))):
+        counts[error_source(line)] += 1
+        turns[line] = counts[error_source(line)]
+    return sorted(turns, key=turns.__getitem__)[:_MAX_OTHERS]
 
 
 def _name_lost_devices(verdict: Verdict, contract: Contract, seen: Observation) -> Iterator[str]:
@@ -114,14 +155,27 @@ def _name_lost_devices(verdict: Verdict, contract: Contract, seen: Observation) 
     present = group_devices_by_model(empty_if_unknown(seen.host.devices))
     for lost in (one for one in contract.devices if one.subject in broken):
         yield from (x.address for x in present.get(lost.model, ()) if x.driver not in lost.drivers)
+    short = [one.name for one in contract.resources if one.subject in broken]
+    models = tuple(
+        f"{kind} {vendor}:"
+        for domain, vendor in _RESOURCE_VENDORS.items()
+        if any(domain in name for name in short)
+        for kind in ("gpu", "accelerator")
+    )
+    yield from (x.address for model in present if model.startswith(models) for x in present[model])
 
 
-def _quote_agents(verdict: Verdict, contract: Contract | None, seen: Observation) -> Iterator[str]:
-    """Yield the agents' refusals. A new one is the cause if only lost packets would be named."""
+def _quote_agents(
+    verdict: Verdict, contract: Contract | None, seen: Observation
+) -> tuple[list[str], list[str]]:
+    """Return the agents' refusals: the new ones that explain lost packets, and the others."""
     pings = (why for one in verdict.checks if one.name == CheckName.PROOF for why in one.reasons)
     usual = contract.cni.refusals if contract and verdict.reasons[0] in pings else None
-    for line in find_unreported_refusals(seen.cni, verdict.reasons):
-        agent, _, quote = line.partition(" logged: ")
+    causes, others = [], []
+    for agent, quote in find_unreported_refusals(seen.cni, verdict.reasons):
         kind = refusal_kind(quote)
-        is_cause = kind and usual is not None and (agent, kind) not in usual
-        yield f"the kernel refused {agent}: {quote}" if is_cause else line
+        if kind and usual is not None and (agent, kind) not in usual:
+            causes.append(f"the kernel refused {agent}: {quote}")
+        else:
+            others.append(f"{agent} logged: {quote}")
+    return causes, others

@@ -35,7 +35,7 @@ class Check:
 
     STORED_KEYS: ClassVar[dict[str, str]] = {"conclusive": "proof", "may_recover": "mends"}
     LEFT_OUT: ClassVar[frozenset[str]] = frozenset(
-        {"idle", "untried", "clear", "is_proof", "is_busy", "is_runtime_only"}
+        {"idle", "untried", "clear", "is_proof", "is_busy", "is_runtime_only", "refusals"}
     )
 
     name: str
@@ -67,6 +67,8 @@ class Check:
     """Work that this check waits for visibly goes on, such as a pull or a driver's build."""
     is_runtime_only: bool = False
     """All that is broken may have been set up by hand, so that any reboot loses it."""
+    refusals: tuple[str, ...] = ()
+    """The reasons that quote a refusal by the kernel. They explain the other failures."""
 
 
 def is_check_idle(check: Check) -> bool:
@@ -141,6 +143,7 @@ class Verdict:
 
     outcome: Outcome
     reasons: tuple[str, ...]
+    """The cause comes first, except in the verdicts of 0.6.0 and older: see `core.cause`."""
     checks: tuple[Check, ...] = ()
     notes: tuple[str, ...] = ()
     evidence: tuple[str, ...] = ()

@@ -30,7 +30,7 @@ def content_rows(bundle: Bundle) -> list[Row]:
     )
     lines = [*contract_lines_with_subjects(contract)] if isinstance(contract, Contract) else []
     log = errors.why if isinstance(errors, Unknown) else format_count(len(errors), "error")
-    is_sound = bundle.judgement.verdict.outcome is Outcome.SOUND
+    has_log = errors or bundle.judgement.verdict.outcome is not Outcome.SOUND
     return [
         ("baseline", format_count(len(lines), "line")),
         ("settings", "trialboot.toml and contract.toml, as they were in force"),
@@ -41,7 +41,7 @@ def content_rows(bundle: Bundle) -> list[Row]:
                 "network, devices, mounts, services, pods, pings and quoted log lines"
             ),
         ),
-        *labeled_rows("kernel log", [] if is_sound else [log]),
+        *labeled_rows("kernel log", [log] if has_log else []),
         ("boot menu", menu.why if isinstance(menu, Unknown) else "as at the time of the report"),
         ("versions", ", ".join((f"trialboot {bundle.version}", *dict(bundle.system)))),
     ]

@@ -5,6 +5,7 @@ from contextlib import suppress
 
 from trialboot.core.errors import HostError
 from trialboot.core.facts import Unknown
+from trialboot.core.verify.network.running import LOOPING_SECONDS
 from trialboot.core.verify.sample.cni import AGENT_OF, AGENTS, NAMESPACES
 from trialboot.core.verify.sample.facts import Agent
 from trialboot.host.door import Host
@@ -21,7 +22,7 @@ from trialboot.readers.cni.containers import (
     read_cgroup_membership,
     read_container_name_and_image,
 )
-from trialboot.readers.cni.logs import read_bpf_refusals_from_logs
+from trialboot.readers.cni.logs import read_bpf_refusals_from_logs, read_exit_error
 
 
 def read_agents(host: Host) -> tuple[Agent, ...] | Unknown:
@@ -121,14 +122,17 @@ class _AgentReader:
         logs = pods.list_container_logs(pod, container.name, self._boot)
         starts = pods.count_container_starts(self._host, pod, container.name, self._boot)
         refusals, streaks = read_bpf_refusals_from_logs(self._host, logs, self._boot)
+        restarts = pods.count_restarts(logs, starts)
+        may_loop = restarts and age < LOOPING_SECONDS
         return Agent(
             name=name,
             age=age,
-            restarts=pods.count_restarts(logs, starts),
+            restarts=restarts,
             image=container.image,
             refusals=refusals,
             pod=pod.uid,
             streaks=streaks,
+            error=read_exit_error(self._host, logs, is_running=age > 0) if may_loop else "",
         )
 
 

@@ -1,4 +1,4 @@
-"""Reads refusals by the kernel from the logs of containers."""
+"""Reads from the logs of containers what the kernel refused, and why they exited."""
 
 import errno
 import json
@@ -10,6 +10,7 @@ from pathlib import Path
 from typing import Final
 
 from trialboot.core.verify.sample.cni import REFUSAL
+from trialboot.core.verify.sample.exit_errors import find_exit_error
 from trialboot.core.verify.sample.refusals import (
     RefusalStreak,
     extract_refusal_quote,
@@ -22,6 +23,7 @@ from trialboot.readers.cni.pods import BootTimeSpan, ContainerLog
 
 _NEWEST: Final = 2
 _TAIL: Final = 256 << 10
+_LAST_LINES: Final = 500
 _DOCKER: Final = re.compile(r"(?:/(?!\.\.?/)[^/]+)+/containers/([0-9a-f]{64})/\1-json\.log")
 _CRI: Final = re.compile(r"(\S+) std(?:out|err) \S+ (.*)")
 _TIMESTAMP: Final = re.compile(
@@ -50,6 +52,19 @@ def parse_bpf_refusals(text: str, boot: BootTimeSpan) -> list[tuple[float | None
     current = ((at, line) for at, line in reversed(entries) if at is None or at >= boot.began)
     quotes = ((at, sanitize_line(extract_refusal_quote(line))) for at, line in current)
     return [(at, quote) for at, quote in quotes if quote]
+
+
+def read_exit_error(host: Host, logs: Sequence[ContainerLog], *, is_running: bool) -> str:
+    """Return why a container last exited in this boot; empty if no log shows it."""
+    ended = logs[:-1] if is_running else logs
+    if not (ended and ended[-1].this_boot):
+        return ""
+    try:
+        tail = _read_log_tail(host, ended[-1].path).decode(errors="replace")
+    except OSError:
+        return ""
+    lines = [_parse_log_line(line)[1] for line in tail.split("\n")[-_LAST_LINES:]]
+    return sanitize_line(find_exit_error(lines, has_ended=True))
 
 
 def _read_log_tail(host: Host, path: str) -> bytes:

@@ -170,7 +170,7 @@ def test_exiting_kubelet_comes_first(
             f"kubelet.service exits again and again, restarted 3 times in this boot{said}",
             "flanneld does not run, it did before",
         ),
-        broken=("agent: flanneld", "agent: kubelet"),
+        broken=("agent: kubelet", "agent: flanneld"),
         clear=clear,
     )
 

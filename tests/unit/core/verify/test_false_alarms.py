@@ -1352,8 +1352,8 @@ WORSE_STILL: dict[str, Story] = {
             units=(Unit(name="flanneld.service", state=UnitState.ACTIVATING, restarts=3),),
             unit_refusals=("program x: load program: EINVAL",),
         ),
+        "the kernel refused a program: program x: load program: EINVAL",
         "flanneld.service is activating, restarted 3 times in this boot",
-        "the kernel refused it: program x: load program: EINVAL",
         at=60,
     ),
     "the operator's process does not run": worse(
@@ -1364,8 +1364,8 @@ WORSE_STILL: dict[str, Story] = {
     "an agent waits for the API server, and does without a feature: no proof": worse(
         CILIUM,
         CILIUM.with_agent(restarts=3, age=20.0, refusals=("failed to probe",)),
-        "cilium-agent does not stay up, its container was restarted 3 times in this boot",
         "the kernel refused cilium-agent: failed to probe",
+        "cilium-agent does not stay up, its container was restarted 3 times in this boot",
         at=750,
     ),
     "one of two processes of an agent was refused": worse(
@@ -1376,9 +1376,9 @@ WORSE_STILL: dict[str, Story] = {
                 agent("cilium-agent", age=0.0, restarts=4, refusals=("Verifier error", "x")),
             )
         ),
-        "cilium-agent does not stay up, its container was restarted 4 times in this boot",
         "the kernel refused cilium-agent: Verifier error",
         "the kernel refused cilium-agent: x",
+        "cilium-agent does not stay up, its container was restarted 4 times in this boot",
         at=60,
     ),
     "an agent has just been started for the fourth time": worse(
@@ -1392,11 +1392,11 @@ WORSE_STILL: dict[str, Story] = {
         WITH_PROXY.with_agent(
             "cilium-agent", restarts=3, age=0.0, refusals=("Verifier error",)
         ).with_agent("kube-proxy", restarts=3, age=0.0, refusals=("failed to probe",)),
+        "the kernel refused cilium-agent: Verifier error",
+        "the kernel refused kube-proxy: failed to probe",
         "cilium-agent does not run, it did before, "
         "its container was restarted 3 times in this boot",
-        "the kernel refused cilium-agent: Verifier error",
         "kube-proxy does not run, it did before, its container was restarted 3 times in this boot",
-        "the kernel refused kube-proxy: failed to probe",
         at=60,
     ),
     "an agent is down and was refused, not often enough to prove it": worse(

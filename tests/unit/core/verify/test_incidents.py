@@ -101,8 +101,8 @@ STORIES: dict[str, Story] = {
             looping(CILIUM_NEVER_STARTED, "cilium-agent"),
             kernel_log=("usb 1-1: new device", "verifier bug: REG INVARIANTS VIOLATION (3)"),
         ),
-        *NO_CILIUM,
         loop_words("cilium-agent"),
+        *NO_CILIUM,
         splats=("verifier bug: REG INVARIANTS VIOLATION (3)",),
     ),
     # 4: projectcalico/calico#11302, kernel 6.17.5
@@ -132,18 +132,18 @@ STORIES: dict[str, Story] = {
     "6 xt_MARK has no IPv6: kube-proxy loops beside a whole datapath": worse(
         _WITH_PROXY,
         looping(_WITH_PROXY, "kube-proxy", MARK_V6),
-        loop_words("kube-proxy"),
         f"the kernel refused kube-proxy: {MARK_V6}",
+        loop_words("kube-proxy"),
         at=60,
     ),
     # 7: canonical/microk8s#4961, Ubuntu 6.8.0-56
     "7 the same bug again under Calico": worse(
         CALICO,
         looping(looping(_BLACKHOLE_ONLY, "calico-node", MARK_REVISION), "kube-proxy", MARK_V6),
-        loop_words("calico-node"),
         f"the kernel refused calico-node: {MARK_REVISION}",
-        loop_words("kube-proxy"),
         f"the kernel refused kube-proxy: {MARK_V6}",
+        loop_words("calico-node"),
+        loop_words("kube-proxy"),
         _NO_BIRD,
         at=60,
     ),
@@ -154,8 +154,8 @@ STORIES: dict[str, Story] = {
             looping(FLANNEL.without_link("flannel.1"), "flanneld"),
             modules=("br_netfilter", "ip_tables"),
         ),
-        *REMOTE_FLANNEL,
         loop_words("flanneld"),
+        *REMOTE_FLANNEL,
         missing=("vxlan",),
     ),
     "8 the same under k3s, where flannel has no process of its own": worse(
@@ -218,10 +218,10 @@ STORIES: dict[str, Story] = {
     "12 networkd takes cilium_vxlan, and Cilium does not start": worse(
         CILIUM,
         CILIUM.without_link("cilium_vxlan").with_agent(age=0.0, restarts=1),
+        "cilium-agent does not run, it did before, its container was restarted once in this boot",
         "eBPF cil_to_overlay is missing at dev:cilium_vxlan egress (skb)",
         "eBPF cil_from_overlay is missing at dev:cilium_vxlan ingress (skb)",
         "link cilium_vxlan (vxlan) is gone or has no carrier",
-        "cilium-agent does not run, it did before, its container was restarted once in this boot",
     ),
     # 13: flatcar/Flatcar#626, xfrm in 5.10.94
     "13 IPsec is fatal to Cilium, in words that are no refusal we know": worse(
@@ -257,8 +257,8 @@ STORIES: dict[str, Story] = {
     "18 ip_tables is not loaded, Calico does not become ready": worse(
         CALICO,
         replace(looping(_BLACKHOLE_ONLY, "calico-node"), modules=("ip_set", "xt_set", "xt_mark")),
-        _NO_BIRD,
         loop_words("calico-node"),
+        _NO_BIRD,
         missing=("ip_tables", "ip6_tables"),
     ),
     # 19: cilium/cilium#48778, Cilium 1.20.2 on a kernel without BTF

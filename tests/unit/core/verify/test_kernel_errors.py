@@ -4,24 +4,25 @@ from dataclasses import replace
 
 import pytest
 
-from tests.unit.core.changed import BAD_FILE, FIRMWARE
+from tests.unit.core.changed import BAD_FILE, FIRMWARE, NEW_KERNEL
+from tests.unit.core.verify.host_states import card, gpu
 from tests.unit.core.verify.nodes import FLANNEL, agent, cni
-from trialboot.core.cause import sort_cause_first
+from trialboot.core.cause import sort_cause_first, unwrap_kernel_line
 from trialboot.core.facts import BootId, Unknown
 from trialboot.core.verify.check_name import CheckName
 from trialboot.core.verify.judging import Sample, VerdictTimeLimits, judge_samples
 from trialboot.core.verify.kernel_errors import (
-    MAX_ERRORS,
     KernelEvidence,
     explain_verdict,
-    limit_errors,
 )
+from trialboot.core.verify.learned.cluster_promises import Resource
 from trialboot.core.verify.learned.contract import CniPromise, Contract
 from trialboot.core.verify.learned.host_promises import DeviceDriver
 from trialboot.core.verify.learned.promises import NodeLink
 from trialboot.core.verify.sample.facts import Observation
 from trialboot.core.verify.sample.host_facts import BusDevice, HostState
-from trialboot.core.verify.verdict import Finding, Verdict, make_check
+from trialboot.core.verify.usual_errors import MAX_ERRORS, limit_errors
+from trialboot.core.verify.verdict import Finding, Verdict, broken_subjects, make_check
 from trialboot.core.words import Outcome
 
 GPU = BusDevice(
@@ -65,7 +66,7 @@ def explain(verdict: Verdict, *errors: str, usual: tuple[str, ...] | None = ()) 
 
 
 def cause(verdict: Verdict) -> str:
-    return sort_cause_first((*verdict.reasons, *verdict.evidence))[0]
+    return verdict.reasons[0]
 
 
 @pytest.mark.parametrize(
@@ -84,6 +85,10 @@ def test_new_error_that_names_a_loss_or_a_change_leads_and_is_proof(
     verdict = explain(worse(subject), "ACPI Error: AE_NOT_FOUND", line)
     assert cause(verdict) == f"the kernel reports: {line}"
     assert (verdict.in_doubt, verdict.elsewhere) == (False, False)
+    assert (verdict.kernel_errors, verdict.rests_on_log) == ((line,), True)
+    findings = [*verdict.reasons, *verdict.evidence]
+    assert sort_cause_first(findings) == findings
+    assert list(map(unwrap_kernel_line, verdict.reasons)) == [line, ""]
 
 
 @pytest.mark.parametrize(
@@ -116,7 +121,7 @@ def test_there_is_no_proof_without_a_good_boot_a_failed_check_and_a_candidate() 
 def test_changed_file_leads_and_quotes_are_bounded() -> None:
     verdict = explain(worse(), *(f"eth0: error e{n}" for n in range(99)), BAD_FILE)
     assert cause(verdict).endswith(BAD_FILE)
-    assert sum(line.startswith("the kernel") for line in verdict.evidence) == 8
+    assert sum(line.startswith("the kernel") for line in verdict.reasons + verdict.evidence) == 8
 
 
 def test_flood_displaces_no_other_error() -> None:
@@ -161,3 +166,101 @@ def test_runtimes_refusal_leads_unless_the_host_explains_it(other: CheckName, fi
     )
     assert verdict
     assert cause(verdict) == first
+
+
+# --- compared with the known-good ---------------------------------------------------------------
+
+NIC = "mlx5_core 0000:00:03.0:"
+EVENT = "ACCESS_REG(0x805) op_mod(0x1) failed, status bad parameter(0x3)"
+
+
+@pytest.mark.parametrize(
+    ("before", "now", "is_new"),
+    [
+        (f"cmd_check:756:(pid 1): {EVENT}", f"cmd_out_err:808:(pid 2): {EVENT}, err(-22)", False),
+        ("Cannot read the sensor", "failed to read sensor 3: -5", False),
+        ("failed to init port", "failed to init queues", True),
+        ("cannot parse a/one.bin", "cannot parse a/two.bin", True),
+        ("firmware: failed to load a.bin (-2)", "firmware: failed to load a.bin (-22)", True),
+    ],
+)
+def test_reworded_error_is_not_new(before: str, now: str, *, is_new: bool) -> None:
+    verdict = explain(worse(), f"{NIC} {now}", usual=(f"{NIC} {before}",))
+    assert (verdict != explain(worse()), verdict.in_doubt) == (is_new, not is_new)
+
+
+def test_error_that_replaces_a_usual_one_in_a_new_kernel_is_only_quoted() -> None:
+    old, new = f"{NIC} {EVENT}", f"{NIC} no such counter"
+    for errors, leading in (((new,), ()), ((old, new), (new,))):
+        kernel = KernelEvidence(errors=errors, usual=(old,), changes=(NEW_KERNEL,))
+        verdict = explain_verdict(worse(), CONTRACT, SEEN, kernel, is_candidate=True)
+        assert verdict.kernel_errors == leading
+
+
+def test_noise_hides_neither_failed_firmware_nor_another_driver() -> None:
+    noise = [f"FS-Cache: cookie c{n}" for n in range(MAX_ERRORS)]
+    firmware, disk = "qat: failed to load firmware", "nvme: timeout"
+    verdict = explain(worse(), *limit_errors([*noise, firmware]), disk)
+    assert list(map(unwrap_kernel_line, verdict.evidence[2:5])) == [firmware, noise[0], disk]
+
+
+def test_known_good_names_the_errors_of_the_trial_that_it_logs_too() -> None:
+    kernel = KernelEvidence(errors=("eth0: stall 2",), of_failed_trial=(BAD_FILE, "eth0: stall 1"))
+    verdict = explain_verdict(SOUND, CONTRACT, SEEN, kernel, is_candidate=False)
+    assert verdict == replace(SOUND, shared_errors=("eth0: stall 1",))
+
+
+def test_failure_that_is_conclusive_by_itself_does_not_rest_on_the_log() -> None:
+    assert not explain(replace(worse(), in_doubt=False, elsewhere=False), BAD_FILE).rests_on_log
+
+
+# --- devices that keep their driver -------------------------------------------------------------
+
+SOUND = Verdict(outcome=Outcome.SOUND, reasons=("well",), checks=(make_check(CheckName.DEVICES),))
+BOUND = replace(SEEN, host=HostState(devices=(card(), gpu())))
+WITH_GPU = replace(
+    CONTRACT,
+    devices=(
+        DeviceDriver(model="gpu 10de:20b5", drivers=("nvidia",), count=1),
+        DeviceDriver(model="network 8086:1572", drivers=("i40e",), count=1),
+    ),
+    resources=(Resource(name="nvidia.com/gpu", amount=1),),
+)
+WEDGED = "i915 0000:af:00.0: Failed to initialize GPU, declaring it wedged!"
+OTHER_WEDGED = WEDGED.replace("af", "b0")
+NOT_FOUND = "nvidia 0000:af:00.0: Direct firmware load for gsp.bin failed with error -2"
+NO_HUC = "i915 0000:af:00.0: HuC firmware i915/huc.bin: fetch failed -ENOENT"
+DEVICE_LOGS = {
+    "a GPU is given up": ((), (WEDGED,), "gpu"),
+    "a GPU lacks firmware": ((NOT_FOUND,), (NO_HUC,), "gpu"),
+    "it gets worse": ((NO_HUC,), (NO_HUC, WEDGED), "gpu"),
+    "a second GPU dies": ((OTHER_WEDGED,), (OTHER_WEDGED, WEDGED), "gpu"),
+    "safe mode": ((), ("ice 0000:3b:00.0: DDP not found. Entering Safe Mode",), "network"),
+    "it was dead before": ((WEDGED,), (WEDGED,), ""),
+    "the same, at another address": ((OTHER_WEDGED,), (WEDGED,), ""),
+    "the same, in other words": ((NO_HUC,), ("xe 0000:af:00.0: cannot load firmware",), ""),
+    "nothing to compare with": (None, (WEDGED,), ""),
+    "a driver tries another name first": ((), (NOT_FOUND,), ""),
+    "a NIC works without it": ((), ("r8169 0000:3b:00.0: Unable to load firmware a.fw (-2)",), ""),
+    "a device outside the baseline": ((), (OTHER_WEDGED,), ""),
+}
+
+
+@pytest.mark.parametrize(("usual", "errors", "kind"), DEVICE_LOGS.values(), ids=DEVICE_LOGS)
+def test_newly_failed_firmware_fails_only_a_trial(
+    usual: tuple[str, ...] | None, errors: tuple[str, ...], kind: str
+) -> None:
+    kernel = KernelEvidence(errors=errors, usual=usual)
+    verdict = explain_verdict(SOUND, WITH_GPU, BOUND, kernel, is_candidate=True)
+    assert [one.split()[1] for one in broken_subjects(verdict.checks)] == kind.split()
+    assert (verdict.outcome, verdict.kernel_errors, verdict.rests_on_log) == (
+        ("worse", errors[-1:], True) if kind else ("sound", (), False)
+    )
+    assert explain_verdict(SOUND, WITH_GPU, BOUND, kernel, is_candidate=False) == SOUND
+
+
+@pytest.mark.parametrize("lost", ["resource: nvidia.com/gpu", "route: x"])
+def test_error_of_a_gpu_explains_its_lost_resource(lost: str) -> None:
+    kernel = KernelEvidence(errors=(NOT_FOUND,), usual=())
+    verdict = explain_verdict(worse(lost), WITH_GPU, BOUND, kernel, is_candidate=True)
+    assert (NOT_FOUND in cause(verdict)) == ("gpu" in lost)

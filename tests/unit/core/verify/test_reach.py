@@ -196,8 +196,8 @@ STORIES: dict[str, Story] = {
         with_lxc(CILIUM, ()),
         CILIUM_NEVER_STARTED.with_agent(age=0.0),
         WAITS,
-        *NO_CILIUM,
         "cilium-agent does not run, it did before",
+        *NO_CILIUM,
         api=SILENT,
     ),
     "kube-router waits for the API server": unsure(

@@ -41,7 +41,7 @@ def ill(state: UnitState, often: str = "") -> str:
     return f"kubelet.service is {state}{often and f', restarted {often} in this boot'}"
 
 
-REFUSED = f"the kernel refused it: {LINE}"
+REFUSED = f"the kernel refused a program: {LINE}"
 MARK = "Extension MARK revision 0 not supported"
 ACTIVATING, FAILED = UnitState.ACTIVATING, UnitState.FAILED
 Found = tuple[CheckAnswer, tuple[str, ...], bool]
@@ -69,14 +69,14 @@ UNITS: dict[str, tuple[tuple[Unit, ...] | Unknown, tuple[str, ...], Found]] = {
         ("failed to probe",),
         (
             CheckAnswer.FAIL,
-            (ill(FAILED, "3 times"), "the kernel refused it: failed to probe"),
+            ("the kernel refused a program: failed to probe", ill(FAILED, "3 times")),
             False,
         ),
     ),
     "refused, three restarts, not up": (
         (unit(), unit(FAILED, 3)),
         (LINE,),
-        (CheckAnswer.FAIL, (ill(FAILED, "3 times"), REFUSED), True),
+        (CheckAnswer.FAIL, (REFUSED, ill(FAILED, "3 times")), True),
     ),
     "cannot be asked": (
         Unknown("no bus"),
@@ -222,6 +222,7 @@ def refused(*ago: float, image: str = "a@1", age: float = 500.0, restarts: int =
 KEEPS = Check(
     name="agents", answer=CheckAnswer.FAIL, broken=("agent: calico-node",), conclusive=True,
     reasons=(f"the kernel keeps refusing calico-node: {QUOTE}",), may_recover=True,
+    refusals=(f"the kernel keeps refusing calico-node: {QUOTE}",),
 )  # fmt: skip
 JUST = Check(
     name="agents", answer=CheckAnswer.NO_VERDICT, may_recover=True,
@@ -315,6 +316,4 @@ def test_agent_of_known_cni_is_awaited_when_no_contract_exists(name: str) -> Non
 def test_logged_refusal_is_listed_once_unless_a_reason_already_quotes_it() -> None:
     proxy = Agent(name="kube-proxy", age=99.0, restarts=0, image="", refusals=("old", "quoted"))
     cni = Cni(configuration=None, agents=(proxy, proxy))
-    assert find_unreported_refusals(cni, ("no DNS", "it said: quoted")) == (
-        "kube-proxy logged: old",
-    )
+    assert find_unreported_refusals(cni, ("no DNS", "it said: quoted")) == (("kube-proxy", "old"),)

@@ -359,3 +359,12 @@ def test_fifo_in_place_of_container_spec_does_not_block(node: Node) -> None:
     place.unlink()
     os.mkfifo(place)
     assert only(node).image == ""
+
+
+@pytest.mark.parametrize(("age", "error"), [(0, "second"), (5, "first"), (500, "")])
+def test_error_of_the_last_ended_run_is_read(node: Node, age: int, error: str) -> None:
+    if age:
+        cilium(node, age=age)
+    for attempt, text in enumerate(("first", "second")):
+        node.log(POD, "cilium-agent", attempt, f"2024-05-01T09:58:00.1Z stderr F {text}\n")
+    assert only(node).error == error

@@ -38,7 +38,6 @@ from trialboot.core.verify.verdict import Check, CheckAnswer, Finding, make_chec
 
 _REFUSED: Final = re.compile(r"\bprog(?:ram)? '?(\w+)'?: ")
 """The program that a refusal names, as Cilium's loader and libbpf write it."""
-_EXITS: Final = " exits again and again"
 RESTARTS_THAT_PROVE: Final = 3
 STEADY_SECONDS: Final = 30.0
 """How long each agent must have run. One that crashes early leaves an intact network behind."""
@@ -66,13 +65,13 @@ def check_units_running(units: tuple[Unit, ...] | Unknown, refusals: Sequence[st
         for unit in down
     ]
     looping = any(unit.restarts >= RESTARTS_THAT_PROVE for unit in down)
-    if looping:
-        reasons += [f"the kernel refused it: {line}" for line in refusals]
+    quotes = tuple(f"the kernel refused a program: {line}" for line in refusals if looping)
     is_refused = looping and any(DECISIVE.search(line) for line in refusals)
     return Check(
         name=CheckName.UNITS,
         answer=CheckAnswer.FAIL if reasons else CheckAnswer.PASS,
-        reasons=tuple(reasons),
+        reasons=(*quotes, *reasons),
+        refusals=quotes,
         conclusive=is_refused,
         is_proof=is_refused,
         idle="" if units else "«verify.units» names no service",
@@ -92,8 +91,8 @@ def check_cni_agents(promise: CniPromise, cni: Cni, pin: tuple[str, ...] = ()) -
     """Check that the CNI's agents run and stay up, and that the kernel did not refuse them.
 
     A decisive refusal is conclusive if its agent was restarted repeatedly and does not stay up. An
-    agent that is merely not up yet fails only at the deadline. One that is up has to show that it
-    stays up, if need be beyond the deadline.
+    agent that is merely not up yet fails at the deadline, or by `crash_loops`. One that is up has
+    to show that it stays up, if need be beyond the deadline.
 
     An agent may also stay up and retry for ever. So a decisive refusal that is new in this boot
     leaves the check undecided until it ends, and is conclusive once it has lasted.
@@ -104,8 +103,10 @@ def check_cni_agents(promise: CniPromise, cni: Cni, pin: tuple[str, ...] = ()) -
             CheckName.AGENTS, undecided=undecided, idle=_why_agent_check_idle(promise.agents)
         )
     replaced = _is_other_cni_configured(promise, cni)
-    failed, unsettled, notes, proven = [], [], [], False
-    for name in promise.agents:
+    failed, refused, unsettled, notes, proven = [], [], [], [], False
+    services = {one.name for one in cni.agents if one.unit}
+    # A kubelet that exits explains why the other agents do not run.
+    for name in sorted(promise.agents, key=lambda name: name not in services):
         subject = f"agent: {name}"
         processes = [agent for agent in cni.agents if agent.name == name]
         trouble = _why_agent_unhealthy(name, processes, _highest_restart_count(processes))
@@ -113,8 +114,10 @@ def check_cni_agents(promise: CniPromise, cni: Cni, pin: tuple[str, ...] = ()) -
         reasons, is_proven = _judge_refusals(promise, name, processes, trouble, ongoing)
         if reasons:
             proven = proven or is_proven
-            failed += [Finding(subject, reason) for reason in reasons]
+            refused += [Finding(subject, reason) for reason in reasons]
+            failed += [Finding(subject, trouble)] if trouble else []
             continue
+        trouble = trouble and (_quote_exit_error(processes) or trouble)
         recent = select_refusal_quotes(one.quote for one in ongoing)
         unsettled += [f"the kernel has just refused {name}: {line}" for line in recent]
         if trouble and replaced and not line_matches_any_pattern(subject, pin):
@@ -128,18 +131,26 @@ def check_cni_agents(promise: CniPromise, cni: Cni, pin: tuple[str, ...] = ()) -
             for line in _refusal_quotes(processes)
             if line not in recent
         ]
-    up = {f"agent: {agent.name}" for agent in cni.agents if agent.age > 0}
-    may_recover = bool(failed or unsettled) and all(finding.subject in up for finding in failed)
-    idle = _why_agent_check_idle(promise.agents)
+    idle, failed = _why_agent_check_idle(promise.agents), [*refused, *failed]
     check = make_check(CheckName.AGENTS, failed, notes, unsettled, conclusive=proven, idle=idle)
-    exiting = {f"agent: {one.name}" for one in cni.agents if one.unit and one.age < STEADY_SECONDS}
-    clear = tuple(subject for subject in check.broken if subject in exiting)
-    reasons = sorted(
-        check.reasons, key=lambda reason: _EXITS not in reason
-    )  # it explains the rest
+    check = replace(check, refusals=check.reasons[: len(refused)], is_proof=proven)
+    return _mark_whether_waiting_helps(check, cni.agents)
+
+
+def _mark_whether_waiting_helps(check: Check, agents: Sequence[Agent]) -> Check:
+    up = {f"agent: {one.name}" for one in agents if one.age > 0}
+    exiting = {f"agent: {one.name}" for one in agents if one.unit and one.age < STEADY_SECONDS}
     return replace(
-        check, reasons=tuple(reasons), may_recover=may_recover, clear=clear, is_proof=proven
+        check,
+        may_recover=check.answer is not CheckAnswer.PASS and up.issuperset(check.broken),
+        clear=tuple(subject for subject in check.broken if subject in exiting),
     )
+
+
+def _quote_exit_error(processes: Sequence[Agent]) -> str:
+    """Return a container's own error as a reason, short enough for the board; or empty."""
+    restarted = (one for one in processes if one.error and one.restarts and not one.unit)
+    return next((f"{one.name} keeps exiting: {one.error}" for one in restarted), "")
 
 
 def _highest_restart_count(processes: Sequence[Agent]) -> int:
@@ -161,8 +172,9 @@ def _judge_refusals(
     quotes = _refusal_quotes(processes)
     if trouble and quotes and _highest_restart_count(processes) >= RESTARTS_THAT_PROVE:
         harmless = {"", *_baseline_refusal_kinds(promise, name)}
-        reasons = [trouble, *(f"the kernel refused {name}: {line}" for line in quotes)]
-        return reasons, any(refusal_kind(line) not in harmless for line in quotes)
+        is_new = any(refusal_kind(line) not in harmless for line in quotes)
+        if is_new or not _quote_exit_error(processes):
+            return [f"the kernel refused {name}: {line}" for line in quotes], is_new
     lasting = select_refusal_quotes(one.quote for one in ongoing if one.lasted >= LASTING_SECONDS)
     return [f"the kernel keeps refusing {name}: {line}" for line in lasting], True
 
@@ -219,10 +231,10 @@ def find_refusals_of_missing_programs(checks: Sequence[Check], cni: Cni) -> tupl
     )
 
 
-def find_unreported_refusals(cni: Cni, reasons: Sequence[str]) -> tuple[str, ...]:
-    """Return the agents' refusals that no reason quotes. One that has ended may still explain."""
+def find_unreported_refusals(cni: Cni, reasons: Sequence[str]) -> tuple[tuple[str, str], ...]:
+    """Return each agent and refusal that no reason quotes. An ended one may still explain."""
     logged = (
-        f"{agent.name} logged: {line}"
+        (agent.name, line)
         for agent in empty_if_unknown(cni.agents)
         for line in agent.refusals
         if not any(line in reason for reason in reasons)
@@ -282,7 +294,9 @@ def _why_agent_unhealthy(name: str, processes: Sequence[Agent], restarts: int) -
     for one in processes:
         if one.unit:
             said = one.error and f": {one.error}"
-            return f"{one.unit}{_EXITS}{_format_restart_count_suffix(restarts)}{said}"
+            return (
+                f"{one.unit} exits again and again{_format_restart_count_suffix(restarts)}{said}"
+            )
     ages = [agent.age for agent in processes if agent.age > 0]
     often = _format_restart_count_suffix(restarts, "its container was ")
     if not ages:

@@ -247,7 +247,7 @@ class Agent:
     unit: str = ""
     """Its service, if systemd has restarted that again and again."""
     error: str = ""
-    """The last error in the log of that service."""
+    """Why that service, or its restarted container, last exited, as its own log says."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)

@@ -1,0 +1,93 @@
+"""When an agent that keeps exiting ends a trial, and which of its lines is quoted."""
+
+from dataclasses import replace
+
+import pytest
+
+from tests.unit.core.verify.cluster_views import pod, view
+from tests.unit.core.verify.nodes import FLANNEL, agent, cni
+from trialboot.core.facts import ApiServer, Unknown
+from trialboot.core.verify.learned.contract import CniPromise
+from trialboot.core.verify.network.crash_loops import (
+    StartingAgent,
+    mark_crash_loops,
+    track_starting_agents,
+    with_termination_messages,
+)
+from trialboot.core.verify.network.running import check_cni_agents
+from trialboot.core.verify.sample.cluster_view import ClusterView, PodContainer
+from trialboot.core.verify.sample.exit_errors import find_exit_error
+from trialboot.core.verify.sample.facts import Observation
+
+PROMISE = CniPromise(agents=("flanneld",))
+UP, DOWN = view(), Unknown("no answer")
+WAITS, INCONCLUSIVE, CONCLUSIVE = (False, False), (True, False), (True, True)
+
+
+def sample(restarts: int, api: ClusterView | Unknown | None = UP, age: float = 0) -> Observation:
+    now = cni("flannel", agent("flanneld", age=age, restarts=restarts))
+    return Observation(network=FLANNEL.network, cni=now, modules=(), cluster=api)
+
+
+RUNS = {
+    "it keeps exiting": ({30: sample(0), 150: sample(3)}, CONCLUSIVE),
+    "not for long": ({30: sample(0), 149: sample(9)}, WAITS),
+    "not often": ({30: sample(0), 150: sample(2)}, WAITS),
+    "this run may last": ({30: sample(0), 150: sample(4, age=1)}, WAITS),
+    "it was up in between": ({30: sample(3), 160: sample(3, age=120), 170: sample(3)}, WAITS),
+    "the API server is down": ({30: sample(0), 150: sample(4, DOWN)}, WAITS),
+    "one run since an outage": ({30: sample(3, DOWN), 150: sample(4)}, WAITS),
+    "two runs since an outage": ({30: sample(3, DOWN), 150: sample(5)}, CONCLUSIVE),
+    "the API server is not asked": ({30: sample(0, None), 150: sample(3, None)}, INCONCLUSIVE),
+}
+
+
+@pytest.mark.parametrize(("samples", "result"), RUNS.values(), ids=RUNS)
+def test_only_a_lasting_loop_outside_an_outage_ends_a_trial(
+    samples: dict[int, Observation], result: tuple[bool, bool]
+) -> None:
+    starting: tuple[StartingAgent, ...] = ()
+    for at, seen in samples.items():
+        starting = track_starting_agents(starting, seen, None, at)
+        (check,) = mark_crash_loops([check_cni_agents(PROMISE, seen.cni)], starting, seen, at)
+    assert (check.conclusive, check.is_proof) == result
+
+
+def test_server_that_has_never_answered_is_an_outage() -> None:
+    silent = ApiServer(address="https://api.invalid", answered=False)
+    assert track_starting_agents((), sample(3, None), silent, 30)[0].restarts_in_outage == 3
+
+
+@pytest.mark.parametrize(
+    ("refusal", "cause"),
+    [
+        ("failed to probe", "flanneld keeps exiting: no VXLAN"),
+        ("Verifier error", "the kernel refused flanneld: Verifier error"),
+    ],
+)
+def test_own_error_leads_unless_a_refusal_is_decisive(refusal: str, cause: str) -> None:
+    down = agent("flanneld", age=0, restarts=3, error="no VXLAN", refusals=(refusal,))
+    assert check_cni_agents(PROMISE, cni("flannel", down)).reasons[0] == cause
+
+
+@pytest.mark.parametrize(("uid", "error"), [("uid-a", "no VXLAN"), ("uid-b", "")])
+def test_termination_message_of_its_own_pod_replaces_a_missing_log(uid: str, error: str) -> None:
+    ended = PodContainer(name="kube-flannel", last_end="Error", message="no VXLAN")
+    before = cni("flannel", agent("flanneld", pod=uid))
+    after = with_termination_messages(before, view(replace(pod("a"), containers=(ended,))))
+    assert after == cni("flannel", agent("flanneld", pod=uid, error=error))
+    assert with_termination_messages(before, DOWN) == before
+
+
+@pytest.mark.parametrize(
+    "log",
+    [
+        "level=error msg=noise\nthe end\n",
+        "level=fatal msg=the end\nexit status 1",
+        "level=error msg=the end\nlevel=info msg=Stopping",
+        "E0101 12:00:00.1   1 main.go:1] the end\nI0101 12:00:00.2   1 main.go:2] Stopping",
+        "12:00 [ERROR][9] the end\n12:00 [WARNING][9] Terminating",
+    ],
+)
+def test_line_that_ended_a_container_is_found(log: str) -> None:
+    assert find_exit_error(log.split("\n"), has_ended=True) == "the end"
