@@ -198,7 +198,7 @@ def assert_reasons(node: Node) -> None:
     for wanted in (
         "eBPF tcni_from_nic is missing at dev:eth0 ingress",
         "eBPF tcni_connect4 is missing at cgroup:root inet4_connect",
-        "the kernel refused it",
+        "the kernel refused a program",
         "R1 is not a scalar",
     ):
         assert any(wanted in reason for reason in told), told
