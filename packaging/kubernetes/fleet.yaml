@@ -1,8 +1,8 @@
 # The rollout board of a fleet. With it, the nodes of this cluster try a changed boot one after the
 # other, and a candidate that fails on one node is not tried by the next.
 #
-#   kubectl apply -f fleet.yaml
-#   kubectl -n trialboot-system patch configmap trialboot-fleet -p '{"data":{"budget":"10%","servers_wait":"1d"}}'
+# This file sets no budget, so that the boards that were made with it keep their pace. For a new
+# board, and its upgrades, use examples/new-board.yaml instead.
 #
 # Apply it once in each cluster, with the rights of an administrator. It starts no pod.
 # The Helm chart has the same objects: use one of the two.
@@ -27,7 +27,7 @@ metadata:
 #   gate      asks    nodes try a change one after the other (the default)
 #             open    all nodes may try it at once: for an urgent fix
 #             closed  no node may try it
-#   budget            how many nodes may be at risk at once: 3, or 10%
+#   budget            how many nodes may be at risk at once: 3, or 10%; 0 starts no trial
 #   servers_wait      how long a change must have run before most control plane nodes get it
 #   soak      30m     how long a node runs a change in service before others may follow
 #   failures  1       how many failures stop a candidate that 16 nodes have proven; until then, one
@@ -96,6 +96,8 @@ roleRef:
 ---
 # A Role cannot express "only your own entry", but this policy can: a compromised node can write its
 # own entry, but not those of others, and cannot change a setting. It does not apply to people.
+# Nodes also remove the successes of deleted Nodes. The policy cannot see which Nodes exist, so it
+# protects each entry that reports a trial, a failure or an unhealthy node.
 apiVersion: admissionregistration.k8s.io/v1
 kind: ValidatingAdmissionPolicy
 metadata:
@@ -132,8 +134,11 @@ spec:
       expression: >-
         variables.after.all(key, key == variables.own ||
         (key in variables.before && variables.before[key] == variables.after[key]))
-    - message: a node removes only its own entry
-      expression: "variables.before.all(key, key == variables.own || key in variables.after)"
+    - message: a node removes only its own entry, or a success
+      expression: >-
+        variables.before.all(key, key in variables.after || key == variables.own ||
+        (key.startsWith('node.') && variables.before[key].startsWith('{"is":"') &&
+        !variables.before[key].matches('"(trying|worse|refused|unwell|doubted)"')))
     - message: an entry has 4096 characters at most
       expression: >-
         !(variables.own in variables.after) || size(variables.after[variables.own]) <= 4096

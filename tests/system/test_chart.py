@@ -71,6 +71,12 @@ def test_chart_renders_same_objects_as_plain_manifest(tmp_path: Path) -> None:
     assert dashboard == (ROOT / "packaging/grafana/trialboot.json").read_text()
 
 
+def test_chart_that_is_only_rendered_gets_its_budget_from_the_values(tmp_path: Path) -> None:
+    key = ("ConfigMap", "trialboot-fleet")
+    assert rendered(tmp_path, f"--values={CHART}/values-new-board.yaml")[key]["data"] == SHIPPED
+    assert rendered(tmp_path, "--set=board.budget=0")[key]["data"] == {"budget": "0"}
+
+
 def test_right_to_read_nodes_can_be_left_out(tmp_path: Path) -> None:
     gone = rendered(tmp_path).keys() - rendered(tmp_path, "--set=readNodes=false").keys()
     assert gone == {("ClusterRole", "trialboot-fleet"), ("ClusterRoleBinding", "trialboot-fleet")}
@@ -182,6 +188,25 @@ def test_helm_upgrade_rollback_and_uninstall_preserve_board_state(
     assert server.kubectl(*rights, "--as=system:node:n1", "--as-group=system:nodes") == "yes\n"
     succeed(helm(*INSTALL))
     assert board(server).items() >= STATE.items()
+
+
+@pytest.mark.long
+def test_manifest_of_a_new_board_gives_a_budget_that_a_later_chart_keeps(
+    helm: Helm, major: int, server: KubeServer
+) -> None:
+    """Flux applies on the server's side, as Helm 4 does; kubectl and Argo CD on the client's."""
+    apply = (
+        "apply",
+        f"--server-side={major == 4}",
+        "-f",
+        ROOT / "packaging/examples/new-board.yaml",
+    )
+    server.kubectl(*apply)
+    write(server, STATE)
+    server.kubectl(*apply)
+    assert board(server) == STATE | SHIPPED
+    succeed(helm(*INSTALL, "--take-ownership"))
+    assert board(server) == STATE | SHIPPED
 
 
 def test_migration_from_manifest_to_chart_preserves_board_state(

@@ -23,6 +23,7 @@ DEB = f"trialboot_{__version__}_all.deb"
 SOURCE = f"trialboot-{__version__}"
 FILES = {
     *(DEB, f"{SOURCE}-1.noarch.rpm", f"{SOURCE}.tar.gz", f"{SOURCE}.tgz", "kubectl-trialboot"),
+    "new-board.yaml",
     *("kured-values.yaml", "install.yml", "cloud-init.yaml", "SHA256SUMS", "SHA256SUMS.asc"),
     *("InRelease", "Packages", "Packages.gz", "trialboot.asc"),
 }

@@ -2,9 +2,10 @@
 # A pause (gate) and a recall are not values, so that no upgrade or rollback undoes them.
 board:
   # How many nodes may be at risk at once: a number, or a share. A new board gets 10%.
+  # With 0, no node starts a trial.
   budget: null
   # How long a change must have run before most control plane nodes get it. A new board gets 1d.
-  # Argo CD and «helm template» cannot see that a board is new: set both there.
+  # Argo CD and «helm template» cannot see that a board is new: add values-new-board.yaml there.
   servers_wait: null
   # How long a node runs a change in service before others may follow. The nodes' default is 30m.
   soak: null

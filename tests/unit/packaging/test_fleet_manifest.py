@@ -10,6 +10,7 @@ import yaml
 
 from trialboot.features.fleet.board_client import NAME, NAMESPACE
 from trialboot.features.fleet.rules.messages import MAX_BYTES, entry_key
+from trialboot.features.fleet.rules.settings import SHIPPED
 
 MANIFEST: Final = Path(__file__).parents[3] / "packaging/kubernetes/fleet.yaml"
 
@@ -28,6 +29,13 @@ def test_board_configmap_name_and_namespace_match_the_code() -> None:
     assert found["Namespace"]["metadata"]["name"] == NAMESPACE
     # What stands here would be written again with each `kubectl apply`, over the operator's word.
     assert found["ConfigMap"].keys() == {"apiVersion", "kind", "metadata"}
+
+
+def test_manifest_of_a_new_board_only_adds_the_shipped_settings() -> None:
+    wanted = objects()
+    wanted["ConfigMap"]["data"] = SHIPPED
+    text = (MANIFEST.parents[1] / "examples/new-board.yaml").read_text(encoding="utf-8")
+    assert [*yaml.safe_load_all(text)] == [*wanted.values()]
 
 
 def test_nodes_may_only_get_and_patch_the_rollout_board() -> None:

@@ -14,7 +14,7 @@ from trialboot.features.doctor.rules.facts import (
 )
 
 METRICS_SOCKET: Final = "trialboot-metrics.socket"
-_INSTALL_BOARD: Final = "install trialboot's Helm chart, or fleet.yaml: see cluster.md"
+_INSTALL_BOARD: Final = "install trialboot's Helm chart, or new-board.yaml: see cluster.md"
 _LOCAL: Final = ("127.", "[::1]:", "/", "@")
 """The beginnings of socket addresses that no other host can reach."""
 
@@ -47,7 +47,7 @@ def _check_rollout_board(board: BoardStatus | Unknown) -> DoctorRow:
 def _recommend_for_working_board(board: BoardStatus) -> DoctorRow:
     if board.missing_settings:
         text = "the board lacks a limit on the nodes at risk: set it once all nodes run 0.6.0"
-        return note(text, board.missing_settings)
+        return warning(text, board.missing_settings)
     if board.has_policies is False:
         text = "any node could write for others: Kubernetes before 1.30 has no admission policies"
         return note(text, f"after an upgrade to 1.30, {_INSTALL_BOARD}")

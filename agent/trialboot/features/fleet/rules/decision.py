@@ -156,6 +156,8 @@ def _obey_operator(asked: _Question) -> Iterator[Permission]:
         yield FleetWait.GATE_CLOSED.answer()
     if rules.gate is Gate.OPEN:
         yield Permission(answer=Answer.GO, why="the gate of the fleet is open")
+    if rules.budget and not rules.budget.amount:
+        yield FleetWait.ZERO_BUDGET.answer()
 
 
 def grant_by_operator_override(permission: Permission) -> Permission:

@@ -2,6 +2,8 @@
 
 import re
 from collections.abc import Iterable, Mapping
+from dataclasses import replace
+from difflib import get_close_matches
 from fnmatch import fnmatchcase
 from typing import Final
 
@@ -19,8 +21,14 @@ _SOAK_OF_ONE_UNIT: Final = re.compile(r"([0-9]{1,6}) ?([smhd])")
 """The form of releases up to 0.3.0, which allows a space and more digits."""
 _CAREFUL_SOAK: Final = 86400.0
 """Seconds used for an unreadable soak: longer than any useful one, but the rollout continues."""
+_LIMITS: Final = {
+    "budget": "1 at most",
+    "servers_wait": "a day at least",
+    "soak": "a day at least",
+}
+"""The settings that a misspelt key must not lift, and what they then are."""
 _FAILURES: Final = re.compile(r"[1-9][0-9]{0,5}")
-_BUDGET: Final = re.compile(r"([1-9][0-9]{0,5})|([1-9][0-9]?|100) ?%")
+_BUDGET: Final = re.compile(r"(0|[1-9][0-9]{0,5})|([1-9]?[0-9]|100) ?%")
 _KINDS: Final = "kernel|firmware|microcode|modules?|argument|initrd|no module|no argument"
 _NAME: Final = r"[\w.+~*?-]+"
 _PART: Final = re.compile(rf"kernel {_NAME}( [0-9a-f]{{6,}}| #[0-9].*)?|(?!kernel)({_KINDS}) \S.*")
@@ -70,6 +78,8 @@ def parse_rollout_rules(data: Mapping[str, str]) -> tuple[Rules, dict[str, Unkno
         servers_wait=_CAREFUL_SOAK if isinstance(wait, Unknown) else wait,
         recall=tuple(each for each in recall if isinstance(each, str)),
     )
+    for key in strange:
+        rules = _with_careful_limit(rules, _find_intended_limit(key))
     return rules, {key: value for key, value in found.items() if isinstance(value, Unknown)}
 
 
@@ -121,9 +131,27 @@ def _find_invalid_node_name(patterns: list[str]) -> Unknown | None:
     return Unknown(f"{_truncate_and_quote(odd)} cannot be the name of a Node") if odd else None
 
 
+def _find_intended_limit(key: str) -> str:
+    """Return the limit that an unknown key resembles; or empty."""
+    word = key.lower()
+    contained = [name for name in _LIMITS if name in word]
+    return next(iter(contained or get_close_matches(word, _LIMITS, cutoff=0.75)), "")
+
+
+def _with_careful_limit(rules: Rules, name: str) -> Rules:
+    """Return the rules as if this limit were invalid, unless it is stricter than that."""
+    if name == "budget" and rules.budget != Budget(0):
+        return replace(rules, budget=Budget(1))
+    if name == "servers_wait":
+        return replace(rules, servers_wait=max(rules.servers_wait or 0, _CAREFUL_SOAK))
+    return replace(rules, soak=max(rules.soak, _CAREFUL_SOAK)) if name == "soak" else rules
+
+
 def _describe_unknown_setting(key: str) -> Unknown:
     if key.lower() in _SETTINGS:
         return Unknown(f"the setting is «{key.lower()}», and nobody goes until it is renamed")
+    if name := _find_intended_limit(key):
+        return Unknown(f"no such setting, so «{name}» counts as {_LIMITS[name]}")
     return Unknown("no such setting")
 
 
@@ -154,7 +182,8 @@ def _parse_failure_limit(text: str) -> int | Unknown:
 
 def _parse_budget(text: str) -> Budget | Unknown:
     if found := _BUDGET.fullmatch(text.strip()):
-        return Budget(int(found[1] or found[2]), is_percent=not found[1])
+        amount = int(found[1] or found[2])
+        return Budget(amount, is_percent=bool(amount and found[2]))
     return Unknown(f"{_truncate_and_quote(text)} is not a budget such as 3 or 10%, so 1 is used")
 
 

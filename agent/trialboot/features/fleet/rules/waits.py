@@ -12,6 +12,7 @@ class FleetWait(Enum):
 
     GATE_CLOSED = "the gate of the fleet is closed"
     GATE_UNKNOWN = "the gate of the fleet is not known: {why}"
+    ZERO_BUDGET = "the budget is 0"
     LATE = "this node follows others (fleet.late_seconds), and no success is old enough"
     FIRST = "the board's «first» names {node}, and no node has proven it yet"
     WORKER_FIRST = "{node} waits with it too, and goes before the control plane"

@@ -77,7 +77,7 @@ def test_size_of_budget(text, nodes, size):
     assert (budget_size(found), found.unread) == (size, ())
 
 
-@pytest.mark.parametrize("text", ["", "0", "0%", "101%", "-1", "2.5", "ten"])
+@pytest.mark.parametrize("text", ["", "00", "101%", "-1", "2.5", "ten"])
 def test_invalid_budget_is_reported_and_counts_as_one(text):
     found = cluster(budget=text)
     assert (budget_size(found), len(found.unread)) == (1, 1)

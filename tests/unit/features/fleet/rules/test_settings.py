@@ -3,6 +3,7 @@
 import pytest
 
 from tests.unit.features.fleet.rules.samples import NEW, at
+from trialboot.core.gate.board import Budget, Rules
 from trialboot.core.words import Answer
 from trialboot.features.fleet.rules.decision import decide_permission
 from trialboot.features.fleet.rules.messages import parse_board
@@ -35,6 +36,30 @@ def test_unknown_setting_is_reported_but_does_not_block_trials() -> None:
     board = parse_board({"colour": "red"}, "1")
     assert board.unread == ("colour: no such setting",)
     assert decide_permission(board, "me", NEW, now=at(0)).is_granted
+
+
+@pytest.mark.parametrize(
+    ("data", "rules"),
+    [
+        ({"budjet": "2"}, Rules(budget=Budget(1))),
+        ({"board.budget": "2", "budget": "50%"}, Rules(budget=Budget(1))),
+        ({"bugdet": "2", "budget": "0"}, Rules(budget=Budget(0))),
+        ({"servers-wait": "1h"}, Rules(servers_wait=86400)),
+        ({"serversWait": "1h", "servers_wait": "2d"}, Rules(servers_wait=2 * 86400)),
+        ({"saok": "2h"}, Rules(soak=86400)),
+        ({"owner": "ops"}, Rules()),
+    ],
+)
+def test_misspelt_limit_counts_as_an_invalid_one(data: dict[str, str], rules: Rules) -> None:
+    board = parse_board(data, "1")
+    assert (board.rules, len(board.unread)) == (rules, 1)
+
+
+@pytest.mark.parametrize("text", ["0", "0%"])
+def test_budget_of_zero_starts_no_trial(text: str) -> None:
+    board = parse_board({"budget": text}, "1")
+    assert not board.unread
+    assert decide_permission(board, "me", NEW, now=at(0)).answer is Answer.WAIT
 
 
 def test_list_settings_are_split_at_commas_and_newlines() -> None:
