@@ -25,14 +25,14 @@ _WORDS: Final[Mapping[str, ColoredText]] = MappingProxyType(
         Said.REFUSED: error_text("refused"),
         Said.TRYING: warning_text("trying"),
         Said.NEXT: warning_text("next"),
-        Said.SOUND: success_text("proven"),
+        Said.SOUND: success_text("passed"),
     }
 )
 _SPECIAL: Final[Mapping[str, ColoredText]] = MappingProxyType(
     {
-        "in_doubt": warning_text("in doubt"),
-        "shared": warning_text("in vain"),
-        "silent": error_text("silent"),
+        "in_doubt": warning_text("inconclusive"),
+        "shared": warning_text("undecided"),
+        "silent": error_text("not reporting"),
         "soaking": warning_text("soaking"),
         "idle": warning_text("no load"),
     }
@@ -67,7 +67,7 @@ def render_reports_table(fleet: FleetJson) -> list[Block]:
         rest[entry["says"]] -= 1
     more = ", ".join(f"{count} {_WORDS[said].word}" for said, count in rest.items() if count)
     rows = [_render_report_row(entry, fleet) for entry in listed]
-    return [Table(rows, ("NODE", "REPORT", "SINCE", "")), more and f"  … and {more}"]
+    return [Table(rows, ("NODE", "REPORT", "SINCE", ""), most=10), more and f"  … and {more}"]
 
 
 def render_board_error_rows(mistakes: Iterable[str]) -> list[tuple[Cell, Cell]]:
@@ -93,6 +93,6 @@ def _format_report_remarks(entry: BoardEntryJson, fleet: FleetJson) -> str:
     remarks = (
         entry["why"],
         f"only {format_change(common)}" if is_partial else "",
-        "another kind of node" if not longer.startswith(shorter) else "",
+        "another node group" if not longer.startswith(shorter) else "",
     )
     return "; ".join(filter(None, remarks))

@@ -27,6 +27,10 @@ def render_fleet_screen(state: State, age: str, lock: str = "") -> list[Block]:
     rows = (
         ("change" if is_armed else "tried last", change),
         ("next boot", _describe_next_boot(state) if is_armed else ""),
+        (
+            "budget",
+            "none: nothing limits how many nodes are at risk" * fleet.get("lacks_budget", 0),
+        ),
         ("FleetLock", lock),
         ("asked", f"{age} ago"),
     )
@@ -75,6 +79,8 @@ def _render_fleet_headline(state: State, fleet: FleetJson) -> Headline:
         return Headline(*((Tone.BAD, "BLOCKED") if has_failed else (Tone.WARNING, "WAITING")), why)
     if turn := fleet.get("return_waits"):
         return Headline(Tone.WARNING, "WAITING", f"this node needs a reboot, but {turn}")
+    if trouble := fleet.get("soak_trouble"):
+        return Headline(Tone.BAD, "UNHEALTHY", trouble)
     return Headline(Tone.STRONG, "IDLE", "no change waits for its turn here")
 
 

@@ -46,16 +46,18 @@ def test_node_is_labelled_as_another_kind_only_if_both_kinds_are_known() -> None
     entries = (says("a", Said.SOUND, like=""), says("b", Said.SOUND, like="mlx5"))
     asked = replace(ASKED, candidate=replace(BOTH, parts=(KERNEL,)), entries=entries)
     known = lines(asked=asked, is_member=True, no_permission=FIRST)
-    assert [line.endswith("another kind of node") for line in reports(known)] == [False, True]
+    assert [line.endswith("another node group") for line in reports(known)] == [False, True]
     unknown = replace(asked, candidate=Candidate(parts=(KERNEL,), like=""))
-    assert "another kind" not in "".join(lines(asked=unknown, is_member=True, no_permission=FIRST))
+    assert "another node group" not in "".join(
+        lines(asked=unknown, is_member=True, no_permission=FIRST)
+    )
 
 
 def test_screen_of_large_fleet_lists_failures_first_and_summarizes_the_rest() -> None:
     proofs = [says(f"w-{number}", Said.SOUND) for number in range(300)]
     found = reports(waiting(*proofs, says("bad", Said.WORSE)))
     assert found[0].split()[:2] == ["bad", "failed"]
-    assert found[10:] == ["  … and 291 proven"]
+    assert found[10:] == ["  … and 291 passed"]
 
 
 @pytest.mark.parametrize(
@@ -90,7 +92,7 @@ def test_idle_screen_shows_last_tried_candidate() -> None:
         "  asked       4 minutes ago",
         "",
         "  NODE  REPORT  SINCE",
-        "  b     proven  01-01 00:00Z  only kernel 2",
+        "  b     passed  01-01 00:00Z  only kernel 2",
     ]
     asked = replace(asked, candidate=None, entries=())
     assert lines(Phase.STEADY, asked=asked, is_member=True)[2:] == ["  asked  4 minutes ago"]
@@ -142,7 +144,10 @@ def test_silent_nodes_and_invalid_board_settings_are_shown() -> None:
     )
     asked = replace(ASKED, entries=entries, soak=120.0, mistakes=("colour: no such setting",))
     found = lines(asked=asked, is_member=True, no_permission=FIRST)
-    assert [line.split()[:2] for line in reports(found)] == [["a", "silent"], ["b", "soaking"]]
+    assert [line.partition("01-01")[0].split() for line in reports(found)] == [
+        ["a", "not", "reporting"],
+        ["b", "soaking"],
+    ]
     assert "  mistake  on the board, colour: no such setting" in found
 
 

@@ -15,7 +15,7 @@ from trialboot.features.fleet.rules.pace import (
     find_users_of_budget,
 )
 from trialboot.features.fleet.rules.settings import find_missing_settings
-from trialboot.report.layout import Block, Cell, Command, warning_text
+from trialboot.report.layout import Block, Cell, Command, Headline, Tone, warning_text
 
 _MAX_NAMES: Final = 6
 
@@ -26,7 +26,6 @@ def render_budget_rows(
     """Yield the rows. `board` has what the Node objects show."""
     budget, size = board.rules.budget, budget_size(board)
     if budget is None:
-        yield warning_text("budget"), "none: nothing bounds the nodes at risk"
         return
     users = find_users_of_budget(found, board, now)
     share = f" ({budget} of {board.nodes.count}, at least 2)" if budget.is_percent else ""
@@ -47,7 +46,17 @@ def render_budget_rows(
         )
 
 
+def warn_of_missing_budget(board: Board | None) -> Iterator[Block]:
+    """Yield a second headline for a board without a budget."""
+    if board and board.rules.budget is None:
+        yield Headline(Tone.WARNING, "NO BUDGET", "nothing limits how many nodes are at risk")
+
+
 def recommend_settings(board: Board) -> Block:
     """Return the command that gives an older board the settings of a new one; or nothing."""
     missing = find_missing_settings(board.rules)
-    return Command(format_patch_command(missing), "Once all nodes run 0.6.0:") if missing else ""
+    return (
+        Command(format_patch_command(missing), "Once all nodes run 0.6.0 or newer:")
+        if missing
+        else ""
+    )

@@ -106,7 +106,7 @@ def request_retry(kubectl: Kubectl, name: str, confirm: Confirm) -> list[Block]:
         RolloutStage.STRANDED,
     }:
         raise TrialbootError(f"nothing has failed on {name}")
-    what = f"{name} will withdraw its failures, and each node may try these changes again."
+    what = f"{name} will withdraw its failures, and each node may try these updates again."
     confirm([what, Table([("reason", reason) for reason in reasons], most=3)])
     annotate_node(kubectl, name, RETRY, summary.token)
     text = f"{name} reads this after its next verification, normally within 10 minutes"
@@ -120,7 +120,7 @@ def recall_change(kubectl: Kubectl, change: str, confirm: Confirm) -> list[Block
         found = derive_node_statuses(read_nodes(kubectl), stored.board, kubectl.timestamp())
         confirm(_preview_recall(part, found, stored.board))
         _edit_recalls_on_board(kubectl, lambda texts: [*texts, part])
-    text = f"no node tries {part}; those that accepted it go back, and ask for a reboot in turn"
+    text = f"no node tries {part}; those that accepted it roll back, and ask for a reboot in turn"
     return [Headline(Tone.WARNING, "RECALLED", text), "", Command("kubectl trialboot status")]
 
 
@@ -132,7 +132,7 @@ def cancel_recall(kubectl: Kubectl, change: str) -> list[Block]:
     _edit_recalls_on_board(
         kubectl, lambda texts: [text for text in texts if _parse_recall_setting(text) != (part,)]
     )
-    text = f"nodes may try {part}; those that went back need «kubectl trialboot retry NODE»"
+    text = f"nodes may try {part}; those that rolled back need «kubectl trialboot retry NODE»"
     return [Headline(Tone.GOOD, "CANCELLED", text)]
 
 
@@ -157,7 +157,7 @@ def _read_board_or_raise(kubectl: Kubectl) -> StoredBoard:
     stored = read_stored_board(kubectl)
     if stored is None:
         raise TrialbootError(
-            "this cluster has no rollout board: install trialboot's chart, or apply fleet.yaml"
+            "this cluster has no rollout board: install trialboot's chart, or apply new-board.yaml"
         )
     return stored
 
@@ -170,7 +170,7 @@ def _parse_change_part(text: str) -> str:
     """Return one part as the board names it. An invalid one would stop all nodes."""
     parts = _parse_recall_setting(text)
     if len(parts) != 1 or len(split_recall_setting(text)) != 1:
-        raise TrialbootError(f"«{text}» is not one change, such as «kernel 6.12.9-amd64»")
+        raise TrialbootError(f"«{text}» is not one update, such as «kernel 6.12.9-amd64»")
     return parts[0]
 
 
@@ -198,7 +198,7 @@ def _preview_recall(part: str, found: Sequence[NodeRolloutStatus], board: Board)
         elif find_recalled_change_part(rules, each.parts):
             (wanting if summary else older).append(node.name)
     rows = (
-        ("will go back", having),
+        ("will roll back", having),
         ("will not try it", wanting),
         ("will ignore this", older),
     )
@@ -207,4 +207,4 @@ def _preview_recall(part: str, found: Sequence[NodeRolloutStatus], board: Board)
         for what, nodes in rows
         if nodes
     ]
-    return [f"{part} will be recalled.", Table(table) if table else "  No node shows this change."]
+    return [f"{part} will be recalled.", Table(table) if table else "  No node shows this update."]

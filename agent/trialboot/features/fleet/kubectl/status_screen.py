@@ -9,10 +9,14 @@ from types import MappingProxyType
 from typing import Final
 
 from trialboot.core.facts import Unknown
-from trialboot.core.gate.board import ENOUGH, Board, Gate, Rules
+from trialboot.core.gate.board import ENOUGH, Board, Budget, Gate, Rules
 from trialboot.core.timestamp import Timestamp, format_short_time, seconds_between
 from trialboot.features.fleet.board_reports import format_change, render_board_error_rows
-from trialboot.features.fleet.kubectl.budget_rows import recommend_settings, render_budget_rows
+from trialboot.features.fleet.kubectl.budget_rows import (
+    recommend_settings,
+    render_budget_rows,
+    warn_of_missing_budget,
+)
 from trialboot.features.fleet.rules.messages import NAME, NAMESPACE
 from trialboot.features.fleet.rules.overview import (
     ChangeProgress,
@@ -45,6 +49,8 @@ TONES: Final[Mapping[RolloutStage, Tone]] = MappingProxyType(
     {
         **dict.fromkeys(RolloutStage, Tone.WARNING),
         **dict.fromkeys((*NEEDS_PERSON, RolloutStage.FAILED, RolloutStage.WORSE), Tone.BAD),
+        RolloutStage.UNHEALTHY: Tone.BAD,
+        RolloutStage.ROLLING_BACK: Tone.BAD,
         RolloutStage.STEADY: Tone.GOOD,
         RolloutStage.UNARMED: Tone.FAINT,
     }
@@ -57,7 +63,7 @@ _WAITS: Final = (
 )
 _MAX_NAMES: Final = 2
 _EDIT_BOARD: Final = f"kubectl -n {NAMESPACE} edit configmap {NAME}"
-_OLDER: Final = "  * trialboot 0.3.0 or older: a change that waits there is not shown"
+_OLDER: Final = "  * trialboot 0.3.0 or older: an update that waits there is not shown"
 _Answer = tuple[Headline, str]
 """A headline, and the command to type next; empty if there is none."""
 
@@ -72,12 +78,13 @@ def render_status_screen(
     """Return the screen. Without `all_nodes`, a large cluster is abridged."""
     headline, command = next(_headlines_by_urgency(_NodesByStage(found), board, now))
     changes = [_render_change_row(each) for each in summarize_changes(found, board, now)]
-    header = ("CHANGE", "PROVEN", "TRYING", "WAITING", "FAILED", "")
+    header = ("UPDATE", "PASSED", "TRYING", "WAITING", "FAILED", "")
     rules = _describe_rollout_rules(board.rules) if board else "none: nodes take no turns"
     budget = render_budget_rows(found, board, now) if board else ()
     has_older = any(_runs_older_trialboot(each) for each in found)
     return [
         headline,
+        *warn_of_missing_budget(board),
         "",
         *_render_node_table(found, now, all_nodes=all_nodes),
         "",
@@ -87,10 +94,24 @@ def render_status_screen(
             [*budget, ("board", rules), *render_board_error_rows(board.unread if board else ())],
             most=4,
         ),
+        *advise_on_blocked_drain(found),
         dimmed_text(_OLDER) if has_older else "",
         "",
         Command(command) if command else recommend_settings(board) if board else "",
     ]
+
+
+def advise_on_blocked_drain(found: Iterable[NodeRolloutStatus]) -> Iterator[Block]:
+    """Yield the remedy if a node that waits for its rollback is being drained."""
+    nodes = (each.node for each in found)
+    if names := [n.name for n in nodes if n.is_cordoned and n.summary and n.summary.returns]:
+        advice = (
+            f"if the drain of {format_node_names(names)} does not end, look for a disruption "
+            "budget that allows no disruption («kubectl get pdb -A»). Set its "
+            "unhealthyPodEvictionPolicy to AlwaysAllow, or delete its pods that are not Ready"
+        )
+        yield ""
+        yield Table([("drain", advice)], most=5)
 
 
 def _abbreviate_change(parts: Sequence[str]) -> str:
@@ -182,6 +203,7 @@ def _headlines_by_urgency(
     """Yield each true headline, the most urgent first. There is always one."""
     rules = board.rules if board else Rules()
     yield from _headlines_for_urgent_nodes(fleet, rules)
+    yield from _bad_soak_headlines(fleet)
     if rules.gate is Gate.CLOSED:
         busy = fleet.format_stage_counts(
             RolloutStage.TRYING,
@@ -193,9 +215,11 @@ def _headlines_by_urgency(
         text = f"no node begins a trial{busy and f'; {busy}'}"
         yield Headline(Tone.WARNING, "PAUSED", text), "kubectl trialboot resume"
     yield from _recall_and_failure_headlines(fleet, rules)
+    if rules.budget == Budget(0) and rules.gate is Gate.ASKS:
+        yield Headline(Tone.WARNING, "PAUSED", "the budget is 0, so no trial begins"), _EDIT_BOARD
     yield from _rollout_progress_headlines(fleet, board, now)
     if steady := fleet.nodes_in_stages(RolloutStage.STEADY):
-        text = f"no change is under way on {format_count(len(steady), 'armed node')}"
+        text = f"no update is under way on {format_count(len(steady), 'armed node')}"
         yield Headline(Tone.GOOD, "STEADY", text), ""
     yield Headline(Tone.WARNING, "NOT ARMED", "trialboot is armed on no node of this cluster"), ""
 
@@ -221,17 +245,28 @@ def _headlines_for_urgent_nodes(fleet: _NodesByStage, rules: Rules) -> Iterator[
         yield Headline(Tone.BAD, "NEEDS YOU", text), _EDIT_BOARD
 
 
+def _bad_soak_headlines(fleet: _NodesByStage) -> Iterator[_Answer]:
+    for stage, word, what in (
+        (RolloutStage.ROLLING_BACK, "ROLLING BACK", "has failed after its trial"),
+        (RolloutStage.UNHEALTHY, "FAILING", "is failing its soak"),
+    ):
+        if nodes := fleet.nodes_in_stages(stage):
+            names = _format_node_names_from_statuses(nodes)
+            text = f"{format_change(nodes[0].parts)} {what} on {names}"
+            yield Headline(Tone.BAD, word, text), _format_kubectl_why_command(nodes[0])
+
+
 def _recall_and_failure_headlines(fleet: _NodesByStage, rules: Rules) -> Iterator[_Answer]:
     """Yield the headlines for recalls, failures, and nodes that got worse."""
     if recalled := fleet.nodes_in_stages(RolloutStage.RECALLED):
         text = (
-            f"{format_count(len(recalled), 'node')} still to go back: "
+            f"{format_count(len(recalled), 'node')} still to roll back: "
             f"{_format_node_names_from_statuses(recalled)}"
         )
         yield Headline(Tone.WARNING, "RECALLING", text), ""
     yield from _failure_headlines(fleet, rules)
     if worse := fleet.nodes_in_stages(RolloutStage.WORSE):
-        text = f"{_format_node_names_from_statuses(worse)} got worse, with no change to blame"
+        text = f"{_format_node_names_from_statuses(worse)} got worse, with no update to blame"
         yield Headline(Tone.BAD, "WORSE", text), _format_kubectl_why_command(worse[0])
 
 
@@ -249,7 +284,7 @@ def _failure_headlines(fleet: _NodesByStage, rules: Rules) -> Iterator[_Answer]:
             _nodes_sharing_part_of_change(going, first),
         )
         where = f" on {_format_node_names_from_statuses(failed)}" if failed else ""
-        text = f"{format_change(first.parts) or 'a change'} has failed{where}"
+        text = f"{format_change(first.parts) or 'an update'} has failed{where}"
         command = _format_kubectl_why_command((*failed, first)[0])
         if exposed:
             more = f"{format_count(len(exposed), 'node')} may still run it"
@@ -272,11 +307,11 @@ def _rollout_progress_headlines(
     busy = fleet.nodes_in_stages(*stages)
     if not busy:
         return
-    first, *others = dict.fromkeys(format_change(each.parts) or "a change" for each in busy)
-    what = format_count(len(others) + 1, "change") if others else first
+    first, *others = dict.fromkeys(format_change(each.parts) or "an update" for each in busy)
+    what = format_count(len(others) + 1, "update") if others else first
     changes = (each for each in summarize_changes(busy, board, now) if each.trying or each.waiting)
     proven = len({name for each in changes for name in each.proven})
-    tally = f"{f'{proven} proven, ' if proven else ''}{fleet.format_stage_counts(*stages)}"
+    tally = f"{f'{proven} passed, ' if proven else ''}{fleet.format_stage_counts(*stages)}"
     if fleet.nodes_in_stages(RolloutStage.TRYING, RolloutStage.SOAKING):
         yield Headline(Tone.GOOD, "ROLLING OUT", f"{what}: {tally}"), ""
     elif cleared := fleet.nodes_in_stages(RolloutStage.CLEARED):
@@ -303,7 +338,7 @@ def _render_node_table(
             rows.append(_render_node_row(each, now))
     hidden = (f"{seen[s] - MAX_OF_A_STAGE} {s}" for s in RolloutStage if seen[s] > MAX_OF_A_STAGE)
     more = f"  … and {', '.join(hidden)}; --all lists them" if len(rows) < len(found) else ""
-    return [Table(rows, ("NODE", "STATE", "KNOWN-GOOD", "CHANGE", "DETAIL"), most=3), more]
+    return [Table(rows, ("NODE", "STATE", "KNOWN-GOOD", "UPDATE", "DETAIL"), most=3), more]
 
 
 def _render_node_row(standing: NodeRolloutStatus, now: Timestamp) -> tuple[Cell, ...]:

@@ -12,7 +12,11 @@ from trialboot.features.fleet.board_reports import (
     render_board_error_rows,
     render_reports_table,
 )
-from trialboot.features.fleet.kubectl.status_screen import TONES, format_stage_details
+from trialboot.features.fleet.kubectl.status_screen import (
+    TONES,
+    advise_on_blocked_drain,
+    format_stage_details,
+)
 from trialboot.features.fleet.rules.cluster_nodes import ClusterNode
 from trialboot.features.fleet.rules.evidence import reports_for_change_parts
 from trialboot.features.fleet.rules.overview import NodeRolloutStatus, RolloutStage
@@ -25,6 +29,8 @@ _ON_THE_NODE: Final = (
     RolloutStage.UNSURE,
     RolloutStage.WORSE,
     RolloutStage.HELD,
+    RolloutStage.UNHEALTHY,
+    RolloutStage.ROLLING_BACK,
 )
 
 
@@ -40,14 +46,15 @@ def render_why_screen(
     rows = (
         ("running", node.kernel),
         ("known-good", node.summary.known_good if node.summary else ""),
-        ("change", format_change(standing.parts)),
+        ("update", format_change(standing.parts)),
         ("Node", "" if stage is RolloutStage.GONE else _describe_node(node)),
         ("condition", node.reason and f"{node.reason}: {node.message}"),
     )
     return [
         Headline(TONES[stage], stage.upper(), f"{node.name}: {detail}" if detail else node.name),
         "",
-        Table([row for row in rows if row[1]], most=4),
+        Table([row for row in rows if row[1]], most=6),
+        *advise_on_blocked_drain([standing]),
         "",
         *(_render_change_reports(standing, board, now) if board and standing.parts else ()),
         "",
@@ -97,9 +104,9 @@ def _suggested_command(standing: NodeRolloutStatus, board: Board | None) -> Bloc
     node, stage = standing.node, standing.stage
     retry = f"kubectl trialboot retry {node.name}"
     if stage is RolloutStage.GONE:
-        return Command(retry, "If the change was not to blame:")
+        return Command(retry, "If the update was not to blame:")
     if stage is RolloutStage.FAILED and not node.is_retry_requested:
-        label = "If the change was not to blame"
+        label = "If the update was not to blame"
         if node.summary:
             return Command(retry, f"{label}:")
         return Command("sudo trialboot retry", f"{label}, on {node.name}:")

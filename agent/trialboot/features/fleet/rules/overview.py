@@ -39,6 +39,7 @@ from trialboot.features.fleet.rules.messages import NOTE
 from trialboot.features.fleet.rules.quorum import is_quorum_turn
 from trialboot.features.fleet.rules.recall import BAD_SOAK_LASTS, is_report_on_non_trial_reboot
 from trialboot.features.fleet.rules.settings import find_recalled_change_part
+from trialboot.features.fleet.rules.soak_trouble import describe_soak_trouble
 from trialboot.features.fleet.rules.summary import NodeSummary
 
 
@@ -46,16 +47,20 @@ class RolloutStage(Word):
     """Where a node stands, the most urgent first."""
 
     STRANDED = "stranded"
-    SILENT = "silent"
+    SILENT = "not reporting"
     GONE = "gone"
     """Its Node was deleted before it had a result, which counts as a doubt."""
     UNSURE = "unsure"
     STALLED = "stalled"
     """It cannot confirm its soak."""
+    UNHEALTHY = "unhealthy"
+    """Its work fails since its trial, and it has not rolled back yet."""
+    ROLLING_BACK = "rolling back"
+    """It has given up an update that is not recalled, and waits for its reboot."""
     FAILED = "failed"
     WORSE = "worse"
     """Its last verdict is worse, with no change to blame."""
-    IN_DOUBT = "in doubt"
+    IN_DOUBT = "inconclusive"
     """Its trial has failed without proof, and will be repeated."""
     TRYING = "trying"
     SOAKING = "soaking"
@@ -112,7 +117,8 @@ _WORSE: Final = frozenset({"NetworkWorse", "FaultElsewhere", "RecoveredUnsure"})
 _WAITS: Final = frozenset(
     {RolloutStage.BLOCKED, RolloutStage.CLEARED, RolloutStage.WAITING, RolloutStage.HELD}
 )
-_GONE: Final = "its Node is deleted: a doubt, to nodes that may read Nodes"
+_NOT_BACK: Final = "it has not rolled back yet"
+_GONE: Final = "its Node is deleted: an inconclusive failure, if nodes may read Nodes"
 
 
 def derive_node_statuses(
@@ -191,7 +197,7 @@ def find_unmatched_settings(found: Sequence[NodeRolloutStatus], board: Board) ->
     parts |= {f"kernel {node.kernel}" for node in nodes}
     for recall in board.rules.recall:
         if not find_recalled_change_part(Rules(recall=(recall,)), parts):
-            yield f"recall: «{recall}» matches no change that a node runs or waits for"
+            yield f"recall: «{recall}» matches no update that a node runs or waits for"
 
 
 def _is_about_change(report: Entry) -> bool:
@@ -205,6 +211,8 @@ def _derive_node_status(
         each for each in (board.reports_by(node.name) if board else ()) if _is_about_change(each)
     )
     reports = sorted(said, key=lambda each: each.at, reverse=True)
+    if node.summary and node.summary.returns and node.reason not in _BY_REASON:
+        return _status_of_returning_node(node, node.summary, board)
     stages = (
         *_status_if_on_trial(node, reports, now),
         *_status_if_soaking(node, reports, board.rules if board else Rules(), now),
@@ -214,6 +222,22 @@ def _derive_node_status(
     if node.summary:
         return _status_from_summary(node, node.summary, board)
     return _status_from_reports(node, reports, now)
+
+
+def _status_of_returning_node(
+    node: ClusterNode, summary: NodeSummary, board: Board | None
+) -> NodeRolloutStatus:
+    """Return the standing of a node that asks for a reboot into its previous known-good."""
+    running = (f"kernel {node.kernel}",)
+    parts = running if summary.waits else summary.parts or running  # a fix may wait already
+    is_recalled = board and find_recalled_change_part(board.rules, (*parts, *running))
+    what = "its drain or reboot has not finished" if node.is_cordoned else "it needs a reboot"
+    return NodeRolloutStatus(
+        node=node,
+        stage=RolloutStage.RECALLED if is_recalled else RolloutStage.ROLLING_BACK,
+        parts=parts,
+        why=f"{what}: {summary.returns}",
+    )
 
 
 def _status_if_on_trial(
@@ -252,7 +276,10 @@ def _status_if_soaking(
 ) -> Iterator[NodeRolloutStatus]:
     """Yield the standing of a node whose success does not count yet."""
     for report in reports:
-        if report.said is not Said.SOUND or is_confirmed_success(report, rules, now):
+        trouble = describe_soak_trouble(report)
+        if report.said is not Said.SOUND or (
+            is_confirmed_success(report, rules, now) and not trouble
+        ):
             continue
         soak = NodeRolloutStatus(
             node=node, stage=RolloutStage.SOAKING, parts=report.candidate.parts
@@ -267,8 +294,16 @@ def _status_if_soaking(
                 why="it has not confirmed its soak",
                 since=min(end, now),
             )
-        elif report.why and seconds_between(report.at, now) >= rules.soak + patience:
+        elif find_recalled_change_part(rules, soak.parts):
+            yield replace(soak, stage=RolloutStage.RECALLED, why=_NOT_BACK)
+        elif (
+            isinstance(report, Soaking)
+            and report.why
+            and seconds_between(report.at, now) >= rules.soak + patience
+        ):
             yield replace(soak, stage=RolloutStage.STALLED, why=report.why)
+        elif trouble:
+            yield replace(soak, stage=RolloutStage.UNHEALTHY, why=trouble)
         else:
             yield replace(soak, why=report.why, until=NEVER if report.why else end)
 
@@ -282,19 +317,14 @@ def _status_from_summary(
     recalled = (
         find_recalled_change_part(board.rules, (f"kernel {summary.known_good}",)) if board else ""
     )
-    if summary.returns:
-        return replace(
-            found, stage=RolloutStage.RECALLED, why=f"it needs a reboot: {summary.returns}"
-        )
     if summary.failure and not summary.waits:
         is_recalled = board is not None and find_recalled_change_part(board.rules, found.parts)
         if is_recalled:
-            return replace(found, why="it is back from a recalled change")
+            return replace(found, why="it has rolled back from a recalled update")
         stage = RolloutStage.IN_DOUBT if summary.in_doubt else RolloutStage.FAILED
         return replace(found, stage=stage, why=summary.failure)
     if recalled:
-        why = "it has not gone back yet"
-        return replace(found, stage=RolloutStage.RECALLED, parts=(recalled,), why=why)
+        return replace(found, stage=RolloutStage.RECALLED, parts=(recalled,), why=_NOT_BACK)
     if node.reason in _WORSE:
         return replace(found, stage=RolloutStage.WORSE, why=node.message)
     return replace(found, stage=RolloutStage.WAITING) if summary.waits else found
@@ -313,7 +343,8 @@ def _status_of_waiting_node(
     answer = partial(_predict_permission, board, found.node, summary)
     permission = answer(now, confirmed=False)
     if permission.is_granted:
-        return replace(found, stage=RolloutStage.CLEARED, why=permission.why)
+        why = "it may take the next turn" if permission.claims else permission.why
+        return replace(found, stage=RolloutStage.CLEARED, why=why)
     if permission.answer is Answer.FAILED:
         return replace(found, stage=RolloutStage.BLOCKED, why=permission.why)
     ends = (
@@ -418,7 +449,7 @@ def _summarize_change(
     failed |= {
         name
         for name, stage in stages.items()
-        if stage in {RolloutStage.FAILED, RolloutStage.STRANDED}
+        if stage in {RolloutStage.FAILED, RolloutStage.STRANDED, RolloutStage.ROLLING_BACK}
     }
     waiting = {name for name, stage in stages.items() if stage in _WAITS}
     idle = {RolloutStage.STEADY, RolloutStage.WORSE, RolloutStage.RECALLED, RolloutStage.GONE}
@@ -426,7 +457,7 @@ def _summarize_change(
     return ChangeProgress(
         parts=parts,
         is_recalled=bool(find_recalled_change_part(rules, parts)),
-        proven=frozenset(proven),
+        proven=frozenset(proven - busy),
         trying=frozenset(busy - waiting - failed),
         waiting=frozenset(waiting),
         failed=frozenset(failed),

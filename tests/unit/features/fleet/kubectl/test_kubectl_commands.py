@@ -59,8 +59,8 @@ def test_recall_added_concurrently_during_confirmation_is_kept() -> None:
         ("failed", "retry w9 --yes", "has no node 'w9'"),
         ("older_releases", "retry w1 --yes", "0.3.0 or older"),
         ("steady", f"recall {NEW}", "nothing was done"),
-        ("steady", "recall linux-image --yes", "is not one change"),
-        ("steady", f"recall {NEW}, oops --yes", "is not one change"),
+        ("steady", "recall linux-image --yes", "is not one update"),
+        ("steady", f"recall {NEW}, oops --yes", "is not one update"),
         ("steady", f"recall --cancel {NEW}", "is not recalled"),
     ],
 )

@@ -17,6 +17,7 @@ EVENTS = [
 ]
 MORE = {
     "soak": ["why w2"],
+    "blocked_drain": ["why w1"],
     "silent": ["why w1"],
     "gone": ["why w1", "retry w1 --yes"],
     "failed": ["why w1 --context staging", "retry w1", "retry w1 --yes", "status"],

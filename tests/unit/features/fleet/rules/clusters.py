@@ -43,6 +43,7 @@ def node(
     kernel: str = "",
     ready: bool = True,
     retry: bool = False,
+    cordoned: bool = False,
     role: str = "",
 ) -> dict[str, Any]:
     """Return a Node object. Releases up to 0.3.0 write no summary."""
@@ -58,7 +59,7 @@ def node(
     labels = {f"node-role.kubernetes.io/{role}": ""} if role else {}
     return {
         "metadata": {"name": name, "annotations": annotations, "labels": labels},
-        "spec": {"unschedulable": reason.startswith(("Trial", "Stranded"))},
+        "spec": {"unschedulable": cordoned or reason.startswith(("Trial", "Stranded"))},
         "status": {"conditions": conditions, "nodeInfo": {"kernelVersion": kernel}},
     }
 
@@ -75,6 +76,7 @@ def soaking(name: str, minute: int, why: str = "") -> Entry:
     return report(name, Said.SOUND, minute, soaking=True, boot="b", why=why)
 
 
+DEAD = "applications are not ready, or keep restarting: shop/web"
 LONG_AGO = "2025-12-22T00:00:00Z"
 WAITERS = [node("w2", ARMED), node("w3", ARMED)]
 TRYING = node("w1", ON_TRIAL, "TrialRunning", f"first boot of {NEW}", kernel=NEW)
@@ -96,6 +98,7 @@ SAMPLES = {
         data(
             report("w1", Said.SOUND, 10, earlier=(report("w1", Said.SOUND, 0, f"kernel {OLD}"),)),
             report("w2", Said.SOUND, 20),
+            **SHIPPED,
         ),
     ),
     "nobody_has_rebooted": Sample(
@@ -110,27 +113,44 @@ SAMPLES = {
         data(report("w1", Said.NEXT, 40, volunteers=True)),
     ),
     "without_a_board": Sample([TRYING, *WAITERS], None),
-    "first_trial": Sample([TRYING, *WAITERS], data(report("w1", Said.TRYING, 58))),
-    "soak": Sample([node("w1", BLESSED), *WAITERS], data(soaking("w1", 42))),
+    "first_trial": Sample([TRYING, *WAITERS], data(report("w1", Said.TRYING, 58), **SHIPPED)),
+    "soak": Sample([node("w1", BLESSED), *WAITERS], data(soaking("w1", 42), **SHIPPED)),
     "silent": Sample([node("w1", BLESSED, ready=False), *WAITERS], data(soaking("w1", 10))),
     "stalled": Sample(
         [node("w1", BLESSED), *WAITERS],
         data(
             replace(
                 soaking("w1", 10, "0 of nvidia.com/gpu are allocatable, 1 before"), relapsed=True
-            )
+            ),
+            **SHIPPED,
         ),
     ),
+    "bad_soak": Sample([node("w1", BLESSED), *WAITERS], data(soaking("w1", 29, DEAD), **SHIPPED)),
+    "blocked_drain": Sample(
+        [
+            node(
+                "w1",
+                replace(
+                    RECOVERED, failure=DEAD, returns=f"{NEW} has failed its soak", in_doubt=True
+                ),
+                kernel=NEW,
+                cordoned=True,
+            ),
+            *WAITERS,
+        ],
+        data(replace(FAILURE, why=DEAD, doubts=1, retries=True, unwell=True), **SHIPPED),
+    ),
+    "budget_of_zero": Sample(WAITERS, data(budget="0", servers_wait="1d")),
     "gone": Sample(WAITERS, data(report("w1", Said.TRYING, 5))),
     "in_doubt": Sample(
         [
             node("w1", replace(RECOVERED, failure="no peer answers", in_doubt=True)),
             node("w2", replace(ARMED, behind_since="2025-12-20T00:00:00Z", behind_reason="fleet")),
         ],
-        data(replace(FAILURE, why="no peer answers", doubts=1, retries=True)),
+        data(replace(FAILURE, why="no peer answers", doubts=1, retries=True), **SHIPPED),
     ),
     "unmatched": Sample(WAITERS, data(first="w2, canary-*", recall="6.12.90")),
-    "failed": Sample([node("w1", RECOVERED), *WAITERS], data(FAILURE)),
+    "failed": Sample([node("w1", RECOVERED), *WAITERS], data(FAILURE, **SHIPPED)),
     "failed_with_an_open_gate": Sample(
         [node("w1", RECOVERED), *WAITERS], data(FAILURE, gate="open")
     ),
@@ -142,7 +162,9 @@ SAMPLES = {
         data(FAILURE),
     ),
     "worse": Sample([node("w1", STEADY, "NetworkWorse", "no change to blame: no route")], {}),
-    "paused": Sample([node("w1", BLESSED), *WAITERS], data(soaking("w1", 42), gate="closed")),
+    "paused": Sample(
+        [node("w1", BLESSED), *WAITERS], data(soaking("w1", 42), gate="closed", **SHIPPED)
+    ),
     "mistakes": Sample(WAITERS, {"Gate": "closed", "soak": "1 hour", "node.w9": "{"}),
     "recalled": Sample(
         [
@@ -151,7 +173,7 @@ SAMPLES = {
             node("w3", BLESSED),
             node("w4", replace(RECOVERED, failure="recalled")),
         ],
-        data(report("w1", Said.SOUND, 5), report("w3", Said.SOUND, 10), recall=NEW),
+        data(report("w1", Said.SOUND, 5), report("w3", Said.SOUND, 10), recall=NEW, **SHIPPED),
     ),
     "older_releases": Sample(
         [node("w1", reason="Recovered"), node("w2", ARMED), node("w3", kernel="6.1.0-58-amd64")],

@@ -64,8 +64,10 @@ def standing(found: dict[str, Any], *entries: Entry, **settings: str) -> NodeRol
         "budget_in_use": "trying, waiting, waiting, steady, steady",
         "budget_too_small": "steady, cleared, cleared, cleared",
         "soak": "soaking, waiting, waiting",
-        "silent": "silent, waiting, waiting",
+        "silent": "not reporting, waiting, waiting",
         "stalled": "stalled, waiting, waiting",
+        "bad_soak": "unhealthy, waiting, waiting",
+        "blocked_drain": "rolling back, waiting, waiting",
         "gone": "gone, waiting, waiting",
         "failed": "failed, blocked, blocked",
         "stranded": "stranded, blocked, blocked",
@@ -94,14 +96,25 @@ def test_node_configured_to_go_late_is_shown_with_end_of_its_delay() -> None:
     assert standing(late).until == at(150)
 
 
+def test_soaking_node_counts_as_recalled_at_once() -> None:
+    assert standing(node("w1", BLESSED), soaking("w1", 59), recall="6.12.9").stage == "recalled"
+
+
+def test_node_whose_application_fails_after_its_soak_is_unhealthy() -> None:
+    found = standing(node("w1", BLESSED), report("w1", Said.SOUND, 5, unwell=True, why="a/b"))
+    assert (found.stage, found.why) == ("unhealthy", "a/b")
+
+
 def test_soak_of_cordoned_node_shows_no_end_time() -> None:
-    found = standing(node("w1", BLESSED), soaking("w1", 59, "it is cordoned"))
+    found = standing(
+        node("w1", BLESSED), report("w1", Said.SOUND, 59, soaking=True, why="it is cordoned")
+    )
     assert (found.stage, found.why, found.until) == ("soaking", "it is cordoned", "")
 
 
 @pytest.mark.parametrize(
     ("minute", "ready", "stage"),
-    [(45, False, "silent"), (46, False, "trying"), (0, True, "trying")],
+    [(45, False, "not reporting"), (46, False, "trying"), (0, True, "trying")],
 )
 def test_node_not_ready_15_minutes_into_trial_is_shown_as_silent(
     minute: int, stage: str, *, ready: bool
@@ -168,13 +181,13 @@ def test_settings_that_match_nothing_are_named() -> None:
     found, _ = read(Sample(WAITERS, settings))
     assert [*find_unmatched_settings(found, parse_board(settings, "1"))] == [
         "first: «canary-*» matches no node",
-        "recall: «kernel 6.12.90» matches no change that a node runs or waits for",
+        "recall: «kernel 6.12.90» matches no update that a node runs or waits for",
     ]
 
 
 def test_rollback_after_a_doubt_is_not_shown_as_a_failure() -> None:
     summary = replace(RECOVERED, phase=Phase.CONDEMNED, in_doubt=True)
-    assert standing(node("w1", summary, "TrialFailed")).stage == "in doubt"
+    assert standing(node("w1", summary, "TrialFailed")).stage == "inconclusive"
 
 
 @pytest.mark.parametrize(
@@ -194,13 +207,13 @@ def test_who_uses_the_budget_and_who_is_next(name, users, following, late):
 
 
 def test_soaking_node_that_is_not_ready_is_silent_before_its_soak_is_due():
-    assert standing(node("w1", BLESSED, ready=False), soaking("w1", 59)).stage == "silent"
+    assert standing(node("w1", BLESSED, ready=False), soaking("w1", 59)).stage == "not reporting"
 
 
 def test_bad_soak_needs_a_person_only_if_the_node_has_not_gone_back_in_time():
     stalled = soaking("w1", 10, "pods crash")
     reports = (stalled, replace(stalled, at="2025-12-31T23:45:00Z"))
     assert [standing(node("w1", BLESSED), each).stage for each in reports] == [
-        "soaking",
+        "unhealthy",
         "stalled",
     ]

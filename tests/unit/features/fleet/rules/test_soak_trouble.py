@@ -1,0 +1,24 @@
+"""A node reads from its own report that its soak is failing."""
+
+import pytest
+
+from tests.unit.features.fleet.rules.nodes import BLESSED, this_node
+from tests.unit.features.fleet.rules.samples import altered, board, says
+from trialboot.core.words import Said
+from trialboot.features.fleet.rules.soak_trouble import find_own_soak_trouble
+
+STALLED = altered(says("me", Said.SOUND), soaking=True, boot="b", why="db fails")
+
+
+@pytest.mark.parametrize(
+    ("report", "trouble"),
+    [
+        (STALLED, "db fails"),
+        (altered(STALLED, soaking=False, unwell=True), "db fails"),
+        (altered(STALLED, boot="", why="it is cordoned"), ""),
+        (altered(STALLED, node="other"), ""),
+        (altered(STALLED, candidate=says("me", Said.SOUND, 0, "kernel 1").candidate), ""),
+    ],
+)
+def test_only_failing_work_on_the_last_update_is_trouble(report, trouble):
+    assert find_own_soak_trouble(board(report), this_node(BLESSED)) == trouble
