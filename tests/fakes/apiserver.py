@@ -8,6 +8,7 @@ with a wrong key usage, or of another authority, fails in TLS, not as 401.
 
 import argparse
 import contextlib
+import gzip
 import json
 import signal
 import socket
@@ -34,6 +35,8 @@ from tests.fakes.kube_answers import (
 from tests.fakes.kube_cluster import Cluster
 from tests.fakes.pki import PKI
 
+GZIP_ABOVE: Final = 128 * 1024
+"""The real server compresses only answers with more bytes."""
 _NO_CHECK_TIME: Final = 0x200000  # X509_V_FLAG_NO_CHECK_TIME: dates are checked per request
 
 
@@ -305,12 +308,15 @@ class _Handler(BaseHTTPRequestHandler):
         headers = {"Cache-Control": "no-cache, private", "Content-Type": kind, **answer.headers}
         if self.server.api.date:
             headers["Date"] = self.server.api.date
+        raw = text.encode()
+        if len(raw) > GZIP_ABOVE and self.headers.get("Accept-Encoding") == "gzip":
+            raw, headers["Content-Encoding"] = gzip.compress(raw, 1), "gzip"
         self.send_response_only(answer.status)
         for name, value in headers.items():
             self.send_header(name, value)
-        self.send_header("Content-Length", str(len(text.encode())))
+        self.send_header("Content-Length", str(len(raw)))
         self.end_headers()
-        self.wfile.write(text.encode())
+        self.wfile.write(raw)
 
 
 def main() -> None:

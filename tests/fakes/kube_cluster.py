@@ -37,6 +37,8 @@ _API_SERVICE: Final = {
     "spec": {"clusterIP": "10.96.0.1", "ports": [{"port": 443}]},
 }
 _LABEL_VALUE: Final = re.compile(r"(([A-Za-z0-9][-A-Za-z0-9_.]{0,61})?[A-Za-z0-9])?")
+_TABLE: Final = "application/json;as=Table;v=v1;g=meta.k8s.io"
+_PROTECTED: Final = re.compile('"(trying|worse|refused|unwell|doubted)"')
 _EVENTS: Final = "/api/v1/namespaces/default/events"
 
 
@@ -254,7 +256,7 @@ class Cluster:
             raise failure(403, f"node '{node}' can read only its own Node object", kind="nodes")
         if name := asked.path.removeprefix("/api/v1/nodes").lstrip("/"):
             return self._get_node(name, asked)
-        if asked.accept == "application/json;as=Table;v=v1;g=meta.k8s.io":
+        if asked.accept == _TABLE:
             columns = [{"name": "Name"}, {"name": "Status"}]
             rows = [{"cells": [name, _status_column(one)]} for name, one in self.nodes.items()]
             return Success(200, {"kind": "Table", "columnDefinitions": columns, "rows": rows})
@@ -317,6 +319,9 @@ class Cluster:
             raise _forbidden(403, text)
         if self.board is None:
             raise not_found(BOARD, "configmaps")
+        if asked.accept == _TABLE:
+            version = {"resourceVersion": self.board["metadata"]["resourceVersion"]}
+            return Success(200, {"kind": "Table", "metadata": version})
         return Success(200, self.board)
 
     def _patch_board(self, node: str, asked: Asked) -> Success:
@@ -326,11 +331,21 @@ class Cluster:
         _refuse_others(patch, {"metadata", "data"})
         _refuse_others(patch.get("metadata", {}), {"resourceVersion"})
         _refuse_stale(self.board or {}, patch)
-        if patch["data"].keys() != {f"node.{node}"}:
+        for key in patch["data"].keys() - {f"node.{node}"}:
             why = "denied request: a node writes only its own entry"
+            if patch["data"][key] is None:
+                old = (self.board or {})["data"][key]
+                if (
+                    key.startswith("node.")
+                    and old.startswith('{"is":"')
+                    and not _PROTECTED.search(old)
+                ):
+                    continue
+                why = "denied request: a node removes only its own entry, or a success"
             text = f"ValidatingAdmissionPolicy '{BOARD}' with binding '{BOARD}' {why}"
             raise _forbidden(422, text, causes=[{"message": text}])
-        return Success(200, self._keep_board(patch["data"]))
+        self._keep_board(patch["data"])
+        return self._get_board(node, asked)
 
     def _keep_node(self, name: str, patch: Body, manager: str) -> Body:
         old = self.nodes[name]

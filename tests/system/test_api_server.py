@@ -13,14 +13,19 @@ from tests.fakes.kube_cluster import BOARD_PATH, MERGE
 from tests.system.kubeserver import MANIFEST
 from tests.unit.cluster.desired_states import NOTICE, PROVEN, TRIAL
 from tests.unit.features.fleet.board_requests import entry
+from tests.unit.features.fleet.rules.answers import GO, NO
+from tests.unit.features.fleet.rules.nodes import RECALLED, this_node
+from tests.unit.features.fleet.rules.pod_objects import pod
 from trialboot.cluster.api import Api, ConflictError
 from trialboot.core.errors import ClusterAwayError, RefusedError
+from trialboot.core.words import Said
+from trialboot.features.fleet.bad_soak import handle_bad_soak
 from trialboot.features.fleet.board_client import (
     read_board,
     supports_admission_policies,
     write_entry,
 )
-from trialboot.features.fleet.rules.messages import MAX_BYTES
+from trialboot.features.fleet.rules.messages import MAX_BYTES, serialize_entry
 from trialboot.host.door import utc_now
 from trialboot.workers import node
 from trialboot.writers.store import node_records
@@ -106,6 +111,49 @@ def test_kubelet_credential_reads_other_nodes_but_writes_neither_them_nor_its_ro
             api.patch("/api/v1/nodes/node-a", labels, MERGE)
 
 
+def test_dead_pod_is_deleted_once_it_has_blocked_kureds_drain(host, kube):
+    pods, merge = "/api/v1/namespaces/default/pods", {"Content-Type": MERGE}
+    budget = {
+        "metadata": {"name": "web"},
+        "spec": {"minAvailable": 2, "selector": {"matchLabels": {"app": "web"}}},
+    }
+    assert (
+        kube.ask("POST", "/apis/policy/v1/namespaces/default/poddisruptionbudgets", budget)[0]
+        == 201
+    )
+    for name, ready in (("dead", "False"), ("healthy", "True")):
+        made = pod(name, ready=ready, since="2020-01-01T00:00:00Z")
+        assert kube.ask("POST", pods, made)[0] == 201
+        assert (
+            kube.ask("PATCH", f"{pods}/{name}/status", {"status": made["status"]}, merge)[0] == 200
+        )
+    eviction = {"apiVersion": "policy/v1", "kind": "Eviction", "metadata": {"name": "dead"}}
+    assert kube.ask("POST", f"{pods}/dead/eviction", eviction)[0] == 429
+    path = "/api/v1/nodes/node-a?fieldManager=kured"
+    fields = kube.ask("PATCH", path, {"spec": {"unschedulable": True}}, merge)[1]["metadata"][
+        "managedFields"
+    ]
+
+    def deleted_after_poll(turn):
+        with Api(host) as api:
+            handle_bad_soak(api, this_node(RECALLED, node="node-a"), replace(GO, return_turn=turn))
+        every = (
+            one["metadata"]
+            for one in kube.ask("GET", pods)[1]["items"]
+            if one["metadata"].get("labels")
+        )
+        return [one["name"] for one in every if "deletionTimestamp" in one]
+
+    assert deleted_after_poll(GO.permission) == []
+    aged = [{**one, "time": "2020-01-01T00:00:00Z"} for one in fields]
+    patch = {"metadata": {"managedFields": aged, "labels": {"a": "b"}}}  # times alone are ignored
+    assert kube.ask("PATCH", "/api/v1/nodes/node-a", patch, merge)[0] == 200
+    assert deleted_after_poll(None) == deleted_after_poll(NO.permission) == []
+    assert deleted_after_poll(GO.permission) == ["dead"]
+    assert [one["reason"] for one in found(kube, "event")] == ["DeadPodDeleted"]
+    kube.ask("DELETE", pods, {"gracePeriodSeconds": 0})
+
+
 # --- the fleet's board, as the manifest makes it ------------------------------------------------
 
 
@@ -121,8 +169,15 @@ def test_reapplying_manifest_keeps_board_entries(host, kube):
 
 OWN, OTHER = "node.node-a", "node.node-b"
 DATA = {OWN: "mine", OTHER: "theirs", "gate": "asks"}
+DATA |= {f"node.{said}": serialize_entry(entry(said)) for said in Said}
+DATA |= {
+    "note.sound": DATA["node.sound"],
+    "node.unwell": serialize_entry(replace(entry(Said.SOUND), unwell=True)),
+    "node.earlier": serialize_entry(replace(entry(Said.SOUND), earlier=(entry(Said.WORSE),))),
+}
+PROTECTED = ("trying", "worse", "refused", "unwell", "earlier")
 WRITES = "a node writes only its own entry"
-REMOVES = "a node removes only its own entry"
+REMOVES = "a node removes only its own entry, or a success"
 LONG = f"an entry has {MAX_BYTES} characters at most"
 FROZEN = "a node adds no binary data, and makes nothing immutable"
 METADATA = "a node leaves the metadata as they are"
@@ -149,6 +204,9 @@ def board(kube):
         ({"data": {"gate": "open"}}, WRITES),
         ({"data": {"gate": None}}, REMOVES),
         ({"data": {OTHER: None}}, REMOVES),
+        ({"data": {"node.sound": None, "node.next": None}}, None),
+        ({"data": {"note.sound": None}}, REMOVES),
+        *(({"data": {f"node.{name}": None}}, REMOVES) for name in PROTECTED),
         ({"data": None}, REMOVES),
         ({"immutable": True}, FROZEN),
         ({"binaryData": {"y": "AAAA"}}, FROZEN),

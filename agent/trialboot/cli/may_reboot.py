@@ -11,9 +11,10 @@ from functools import partial
 from typing import Final
 
 from trialboot.cli.daemon import call_daemon
-from trialboot.cli.refresh import FRESH, read_state_after_board_poll
+from trialboot.cli.refresh import read_state_after_board_poll
 from trialboot.cli.terminal import print_message_to_stderr, print_text_or_json
 from trialboot.core.errors import HostError, StoreError
+from trialboot.core.gate.freshness import FRESH
 from trialboot.core.gate.questions import Questions, is_polled, note_question
 from trialboot.core.places import RUN
 from trialboot.core.timestamp import Timestamp, seconds_between

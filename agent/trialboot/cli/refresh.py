@@ -7,6 +7,7 @@ from typing import Final
 from trialboot.cli.daemon import call_daemon
 from trialboot.cli.terminal import print_message_to_stderr
 from trialboot.core.errors import TrialbootError
+from trialboot.core.gate.freshness import FRESH, sentinel_poll_interval
 from trialboot.core.timestamp import Timestamp, seconds_between
 from trialboot.core.words import NOT_LOOKED_AT, Phase
 from trialboot.host.door import Host
@@ -15,8 +16,6 @@ from trialboot.report.daemon_down import is_daemon_down
 from trialboot.report.next_boot import is_trial_being_prepared
 from trialboot.report.state_types import State
 
-FRESH: Final = 60.0
-"""Seconds for which a poll of the cluster is not repeated."""
 PATIENCE: Final = 5.0
 """Seconds to wait for such a poll: the API server may be unreachable."""
 SNAPSHOT_PATIENCE: Final = 60.0
@@ -39,6 +38,28 @@ def read_latest_state(host: Host) -> State:
 def read_state_after_board_poll(host: Host, read: Callable[[], State]) -> State:
     """Return the state with the fleet's current answer for a waiting candidate."""
     return _read_state_after_poll(host, "LookAtBoard", read, _last_board_poll_time_if_waiting)
+
+
+def read_state_after_spaced_board_poll(host: Host, read: Callable[[], State]) -> State:
+    """Do the same for a caller that asks each minute on every node, with fewer polls."""
+
+    def poll_time_if_due(state: State) -> Timestamp | None:
+        fleet, behind, now = state.get("fleet"), state.get("behind"), host.timestamp()
+        if (
+            fleet
+            and state.get("wants_reboot")
+            and not any(each.get("recalled") for each in state["condemned"][-1:])
+        ):
+            return fleet["at"]  # a poll also unblocks the drain
+        at = _last_board_poll_time_if_waiting(state)
+        interval = sentinel_poll_interval(
+            spacing=fleet.get("spacing", 0) if fleet else 0,
+            waited=seconds_between(behind["since"], now) if behind else 0,
+            is_yes=state["may_reboot"]["answer"],
+        )
+        return at if at and seconds_between(at, now) >= interval else None
+
+    return _read_state_after_poll(host, "LookAtBoard", read, poll_time_if_due)
 
 
 def _read_state_after_poll(

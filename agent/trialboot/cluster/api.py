@@ -11,6 +11,7 @@ import http.client
 import json
 import os
 import ssl
+import zlib
 from collections.abc import Iterator
 from contextlib import contextmanager, suppress
 from dataclasses import dataclass
@@ -38,7 +39,9 @@ JSON: Final = "application/json"
 MERGE: Final = "application/merge-patch+json"
 STRATEGIC: Final = "application/strategic-merge-patch+json"
 TABLE: Final = "application/json;as=Table;v=v1;g=meta.k8s.io"
-"""As the kind of a request without a body, it asks for the columns that kubectl shows."""
+"""Asks for the columns that kubectl shows."""
+AS_TABLE: Final = "includeObject=None"
+"""A request with this query is answered with such a table, and without the objects."""
 
 MANAGER: Final = "trialboot"
 SOCKET_SECONDS: Final = 10.0
@@ -91,6 +94,8 @@ class Api:
         """The deadline for all waits, by `Host.monotonic`; None until the first wait."""
         self.answered = False
         """The API server itself has answered a request. A 5xx may come from a proxy."""
+        self.received = 0
+        """The bytes of all answers' bodies, as they were sent."""
         self._date = ""
         """The Date header of the server's last answer."""
 
@@ -209,12 +214,17 @@ class Api:
             self._connection = _Connection(self._host, kubeconfig, self._timeout)
         data = None if body is None else json.dumps(body).encode()
         headers = _build_request_headers(self._host, kubeconfig)
-        headers["Accept" if data is None else "Content-Type"] = kind
+        headers["Accept"] = TABLE if AS_TABLE in path else JSON
+        if data is not None:
+            headers["Content-Type"] = kind
         url = urlsplit(kubeconfig.server).path + _add_timeout_and_field_manager(method, path)
         self._connection.request(method, url, body=data, headers=headers)
         response = self._connection.getresponse()
         self._date = response.getheader("Date") or ""
         raw = response.read(_BODY_CAP + 1)
+        self.received += len(raw)
+        if response.getheader("Content-Encoding") == "gzip" and len(raw) <= _BODY_CAP:
+            raw = _decompress(raw)
         if len(raw) > _BODY_CAP:
             self.close()
             raise TooLargeError(f"the answer to {method} {path} is larger than {_BODY_CAP} bytes")
@@ -241,6 +251,18 @@ def raise_for_status(answer: Response) -> Response:
     if status == http.client.TOO_MANY_REQUESTS or status >= http.client.INTERNAL_SERVER_ERROR:
         raise ClusterAwayError(why)
     raise RefusedError(why)
+
+
+def _decompress(packed: bytes) -> bytes:
+    """Return a gzip body, up to one byte more than the limit. Raises `HTTPException`."""
+    stream = zlib.decompressobj(zlib.MAX_WBITS | 16)
+    try:
+        raw = stream.decompress(packed, _BODY_CAP + 1)
+    except zlib.error as error:
+        raise http.client.HTTPException(f"damaged gzip: {error}") from error
+    if not stream.eof and len(raw) <= _BODY_CAP:
+        raise http.client.IncompleteRead(raw)
+    return raw
 
 
 def _parse_retry_after(status: int, retry_after: str) -> float:
@@ -318,7 +340,7 @@ class _Connection(http.client.HTTPSConnection):
 
 
 def _build_request_headers(host: Host, kubeconfig: Kubeconfig) -> dict[str, str]:
-    headers = {"Accept": JSON, "User-Agent": MANAGER}
+    headers = {"Accept-Encoding": "gzip", "User-Agent": MANAGER}
     token = kubeconfig.token
     if kubeconfig.token_file is not None:  # read for each request: the kubelet replaces it
         try:
@@ -334,7 +356,7 @@ def _build_request_headers(host: Host, kubeconfig: Kubeconfig) -> dict[str, str]
 
 def _add_timeout_and_field_manager(method: str, path: str) -> str:
     query = {"timeout": _SERVER_TIMEOUT}
-    if method != "GET":
+    if method not in {"GET", "DELETE"}:
         query["fieldManager"] = MANAGER
     return f"{path}{'&' if '?' in path else '?'}{urlencode(query)}"
 

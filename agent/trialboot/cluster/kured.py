@@ -7,7 +7,7 @@ node that is cordoned already sends no request, and so changes no manager.
 from typing import Final
 
 from trialboot.cluster.api import MERGE, Api, Body, dict_or_empty, dicts_or_empty
-from trialboot.core.timestamp import Timestamp, parse_rfc3339_time, seconds_between
+from trialboot.core.timestamp import NEVER, Timestamp, parse_rfc3339_time, seconds_between
 
 _MANAGER: Final = "kured"
 MAX_AGE_SECONDS: Final = 3600.0
@@ -28,12 +28,17 @@ def remove_recent_kured_cordon(api: Api, name: str) -> bool:
 
 def has_recent_kured_cordon(node: Body, now: Timestamp) -> bool:
     """Return whether kured alone has cordoned a Node, and not long ago."""
+    since = find_start_of_kured_cordon(node)
+    return bool(since) and seconds_between(since, now) <= MAX_AGE_SECONDS
+
+
+def find_start_of_kured_cordon(node: Body) -> Timestamp:
+    """Return when kured cordoned a Node; empty unless that cordon is its alone."""
     managers = [
         entry
         for entry in dicts_or_empty(dict_or_empty(node.get("metadata")).get("managedFields"))
         if "f:unschedulable" in dict_or_empty(dict_or_empty(entry.get("fieldsV1")).get("f:spec"))
     ]
     if [entry.get("manager") for entry in managers] != [_MANAGER]:
-        return False
-    since = parse_rfc3339_time(str(managers[0].get("time")))
-    return bool(since) and seconds_between(since, now) <= MAX_AGE_SECONDS
+        return NEVER
+    return parse_rfc3339_time(str(managers[0].get("time")))

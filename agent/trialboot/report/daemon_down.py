@@ -2,7 +2,6 @@
 
 from typing import Final
 
-from trialboot.config import read_config
 from trialboot.core.errors import ConfigError
 from trialboot.host.door import Host
 from trialboot.readers import startup
@@ -74,6 +73,8 @@ def daemon_start_advice(host: Host) -> str:
 
 def why_configuration_invalid(host: Host) -> str:
     """Return the mistake that keeps the daemon from starting; empty if none is known."""
+    from trialboot.config import read_config  # noqa: PLC0415  heavy for kured's sentinel
+
     try:
         read_config(host)
     except ConfigError as error:

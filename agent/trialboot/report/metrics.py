@@ -13,6 +13,7 @@ from prometheus_client import CollectorRegistry, generate_latest
 from prometheus_client.core import CounterMetricFamily, GaugeMetricFamily
 
 from trialboot.core import words
+from trialboot.core.gate.freshness import OFFER_LASTS
 from trialboot.core.language import Word
 from trialboot.core.packages import transaction
 from trialboot.core.plain_text import escape_to_single_line
@@ -21,7 +22,7 @@ from trialboot.core.verify.check_name import CheckName
 from trialboot.core.verify.verdict import CheckAnswer
 from trialboot.core.words import Level, Outcome, Phase, Risk
 from trialboot.report.blame import is_change_to_blame
-from trialboot.report.state_types import State
+from trialboot.report.state_types import FleetJson, State
 
 _Samples: TypeAlias = Mapping[tuple[str, ...], float]
 """A number for each combination of a metric's labels."""
@@ -168,6 +169,18 @@ def _seconds_waiting_for_other_nodes(state: State) -> float | None:
     )  # that node may have ended its trial since
 
 
+def _answered_fleet(state: State) -> FleetJson | None:
+    fleet = state.get("fleet")
+    return fleet if fleet and fleet["answer"] not in {None, words.Answer.AWAY} else None
+
+
+def _offer_expiry(state: State) -> float | None:
+    fleet = state.get("fleet")
+    if not (fleet and fleet["at"] and fleet.get("spacing")):
+        return None
+    return seconds_between(_EPOCH, fleet["at"]) + OFFER_LASTS
+
+
 def _pending_since(state: State) -> float | None:
     since = (behind := state.get("behind")) and behind["since"]
     return seconds_between(_EPOCH, since) if since else None
@@ -189,7 +202,7 @@ def _observed_boot_samples(state: State) -> _Samples:
 METRICS: Final = (
     Metric(
         "trialboot_info",
-        "What runs and what it would go back to",
+        "What runs and what it would roll back to",
         _info_metric_samples,
         ("version", "mode", "running", "known_good"),
     ),
@@ -289,7 +302,7 @@ METRICS: Final = (
     ),
     Metric(
         "trialboot_second_trial_pending",
-        "1 from a rollback in doubt to the end of the second trial",
+        "1 from an inconclusive failure to the end of the second trial",
         lambda state: bool(state.get("second_trial")),
     ),
     Metric(
@@ -331,6 +344,28 @@ METRICS: Final = (
         "trialboot_fleet_silent_seconds",
         "How long another node had been trying this update, at the last poll",
         _seconds_waiting_for_other_nodes,
+    ),
+    Metric(
+        "trialboot_fleet_budget_missing",
+        "1 if the rollout board had no budget at the last poll",
+        lambda state: fleet.get("lacks_budget") if (fleet := _answered_fleet(state)) else None,
+    ),
+    Metric(
+        "trialboot_reboot_offer_expiry_timestamp_seconds",
+        "In a large cluster: from when kured's sentinel says no until the next poll",
+        _offer_expiry,
+    ),
+    Metric(
+        "trialboot_soak_failing",
+        "1 if this node's work fails on an update that has passed its trial",
+        lambda state: (
+            bool(fleet.get("soak_trouble")) if (fleet := _answered_fleet(state)) else None
+        ),
+    ),
+    Metric(
+        "trialboot_accepted_losses",
+        "Losses that `trialboot accept` has allowed",
+        lambda state: len(losses["accepted"]) if (losses := state.get("losses")) else 0,
     ),
     Metric(
         "trialboot_last_package_transaction",

@@ -26,10 +26,15 @@ from trialboot.core.trial.outlook import Outlook
 from trialboot.core.trial.state import Trial
 from trialboot.core.words import Answer
 from trialboot.features.fleet import fleetlock_client
+from trialboot.features.fleet.bad_soak import handle_bad_soak
 from trialboot.features.fleet.board_client import (
-    read_board,
     supports_admission_policies,
     update_entry_with_retries,
+)
+from trialboot.features.fleet.large_board import (
+    prune_board,
+    read_board_unless_unchanged,
+    recall_cluster_size,
 )
 from trialboot.features.fleet.node_facts import read_node_facts
 from trialboot.features.fleet.rules.failed_firmware import list_firmware_failures
@@ -48,6 +53,8 @@ from trialboot.features.fleet.rules.reservation import (
     update_reservation,
     why_stop_requesting_reboots,
 )
+from trialboot.features.fleet.rules.soak_trouble import find_own_soak_trouble
+from trialboot.features.fleet.rules.spacing import decide_spacing
 from trialboot.features.fleet.rules.steps import (
     decide_poll,
     describe_this_node,
@@ -120,14 +127,10 @@ def _poll_board(host: Host, config: Config) -> None:
     result = _PollOutcome(asked=without, looked=Looked(boot=host.boot_id()))
     try:
         with Api(host, config.node.kubeconfig or None) as api:
-            board = read_board(api)
+            board = read_board_unless_unchanged(host, api)
             seen = board is not None
             if board is not None:
-                member = _with_node_health_if_soaking(
-                    host, api, board, _read_local_node_state(host, config, api, trial)
-                )
-                board = replace(board, nodes=read_node_facts(api, board, member))
-                found = _update_entry_and_reservation(host, api, board, member, result)
+                found = _act_on_board(host, config, api, board, trial, empty=result)
                 seen, result = found is not None, found or result
     except ClusterError as error:
         if seen:
@@ -142,6 +145,24 @@ def _poll_board(host: Host, config: Config) -> None:
     _update_fleet_membership_record(
         host, seen=seen, at=result.asked.at, policies=result.has_policies
     )
+
+
+def _act_on_board(
+    host: Host, config: Config, api: Api, board: Board, trial: Trial, *, empty: _PollOutcome
+) -> _PollOutcome | None:
+    """Do all that follows from the board as it was just read; None if it was deleted meanwhile."""
+    board_bytes = api.received
+    member = _with_node_health_if_soaking(
+        host, api, board, _read_local_node_state(host, config, api, trial)
+    )
+    own_bytes = api.received - board_bytes  # these do not grow with the cluster
+    board = prune_board(host, api, replace(board, nodes=read_node_facts(api, board, member)))
+    found = _update_entry_and_reservation(
+        host, api, board, member, empty, received=api.received - own_bytes
+    )
+    if found:
+        handle_bad_soak(api, member, found.asked)
+    return found
 
 
 def _without_answer(host: Host, asked: Asked, error: ClusterError) -> Asked:
@@ -189,7 +210,7 @@ def _with_node_health_if_soaking(host: Host, api: Api, board: Board, member: Thi
 
 
 def _update_entry_and_reservation(
-    host: Host, api: Api, board: Board, member: ThisNode, empty: _PollOutcome
+    host: Host, api: Api, board: Board, member: ThisNode, empty: _PollOutcome, *, received: int
 ) -> _PollOutcome | None:
     """Update this node's entry and its reservation, and return the answer that goes with them.
 
@@ -212,7 +233,8 @@ def _update_entry_and_reservation(
         )
         return results[-1].entry
 
-    if update_entry_with_retries(api, board, member.node, decide) is None:
+    settled = update_entry_with_retries(api, board, member.node, decide)
+    if settled is None:
         return None
     result = results[-1]
     _store_reservation(host, held, result.reservation)
@@ -222,6 +244,11 @@ def _update_entry_and_reservation(
         must_reserve=must_reserve,
         was_missed=was_missed,
         has_given_up=bool(member.in_vain),
+        lacks_budget=settled.rules.budget is None,
+        soak_trouble=find_own_soak_trouble(settled, member),
+        spacing=decide_spacing(
+            settled, member, now, nodes=recall_cluster_size(host, board), received=received
+        ),
     )
     # This query is not urgent, and a waiting node sends enough requests already.
     policies = fleet_records.load_fleet_membership(host).has_policies

@@ -9,6 +9,7 @@ from tests.unit.cli.shell import Shell
 from tests.unit.report.states import NEW, state, trial
 from trialboot.core.errors import HostError
 from trialboot.core.gate.board import Asked, Permission
+from trialboot.core.timestamp import add_seconds
 from trialboot.core.words import Answer, Phase
 from trialboot.workers import render
 
@@ -60,6 +61,26 @@ def test_option_reboots_for_libc_unless_a_trial_will_come(
     assert shell.run("kured", "sentinel") == 1
     assert shell.run("kured", "sentinel", "--reboot-required") == code
     assert shell.run("kured", "reserve", "--reboot-required") == code
+
+
+@pytest.mark.parametrize(
+    ("step", "age", "code", "polls"),
+    [
+        ("sentinel", 300, 0, False),
+        ("sentinel", 400, 1, False),
+        ("sentinel", 3600, 1, True),
+        ("reserve", 400, 0, True),
+    ],
+)
+def test_sentinel_of_a_large_cluster_offers_a_reboot_only_after_its_own_polls(
+    shell: Shell, step: str, age: int, code: int, *, polls: bool
+) -> None:
+    at, go = add_seconds(shell.host.timestamp(), -age), Permission(answer=Answer.GO, why="go")
+    shell.daemon = state(
+        trial(Phase.ARMED, candidate=NEW), asked=Asked(at=at, permission=go, spacing=3600)
+    )
+    shell.daemon["next"]["boots_another"] = True
+    assert (shell.run("kured", step), "LookAtBoard" in shell.asked) == (code, polls)
 
 
 def reports_paused_kured(shell: Shell, *command: str) -> bool:

@@ -5,18 +5,20 @@ board since, the server refuses it, and the caller reads and decides again.
 """
 
 import http.client
-from collections.abc import Callable, Mapping
+from collections.abc import Callable, Iterable, Mapping
 from contextlib import suppress
 from dataclasses import replace
 from itertools import count
 from typing import Final
 
 from trialboot.cluster.api import (
+    AS_TABLE,
     MERGE,
     Api,
     ConflictError,
     Response,
     dict_or_empty,
+    parse_body,
     raise_for_status,
 )
 from trialboot.core.errors import ClusterAwayError, RefusedError
@@ -33,6 +35,8 @@ from trialboot.features.fleet.rules.poll_times import jitter_fraction
 
 FULL: Final = 900_000
 """The size in bytes above which no entry is added. The rest of the 1 MiB is for existing ones."""
+LARGE: Final = 8000
+"""The size in bytes above which it pays to ask only for the board's version."""
 SPREAD: Final = 8.0
 """Seconds over which nodes spread their retries after a conflict, since many may write at once."""
 
@@ -49,7 +53,31 @@ def read_board(api: Api) -> Board | None:
     Raises `RefusedError` if nodes may not read it. That also happens in a cluster in which the
     manifest was never applied, because the permission is missing along with the board.
     """
-    return _parse_board_response("read", api.request("GET", _PATH))
+    return read_board_and_copy(api)[0]
+
+
+def read_board_and_copy(api: Api) -> tuple[Board | None, bytes]:
+    """Return what `read_board` does, and the answer for `parse_board_copy`."""
+    answer = api.request("GET", _PATH)
+    return _parse_board_response("read", answer), answer.raw
+
+
+def read_board_version(api: Api) -> str:
+    """Return the board's version without its entries; empty if the server does not tell it."""
+    return _version_of_table(api.request("GET", f"{_PATH}?{AS_TABLE}"))
+
+
+def parse_board_copy(raw: bytes, version: str) -> Board | None:
+    """Return the board of an earlier answer; None unless it has this version."""
+    body = parse_body(raw)
+    if dict_or_empty(body.get("metadata")).get("resourceVersion") != version:
+        return None
+    return _parse_board_response("read", Response(http.client.OK, body))
+
+
+def remove_entries(api: Api, board: Board, nodes: Iterable[str]) -> Board:
+    """Remove other nodes' entries from the board as it was read. Raises `ClusterError`."""
+    return _patch_board_if_unchanged(api, board, {entry_key(node): None for node in nodes})
 
 
 def write_entry(api: Api, board: Board, node: str, entry: Entry | None) -> Board:
@@ -64,11 +92,11 @@ def write_entry(api: Api, board: Board, node: str, entry: Entry | None) -> Board
         )
     data = {entry_key(node): None if entry is None else serialize_entry(entry)}
     try:
-        return _patch_board_if_unchanged(api, board.version, data)
+        return _patch_board_if_unchanged(api, board, data)
     except ClusterAwayError:
         now = _raise_if_board_deleted(read_board(api))  # find out whether the write arrived
     if now.version == board.version:  # it did not; a version accepts at most one write
-        return _patch_board_if_unchanged(api, board.version, data)
+        return _patch_board_if_unchanged(api, board, data)
     found = now.entry_for_node(node)
     if (found and serialize_entry(found)) == (entry and serialize_entry(entry)):
         return now
@@ -116,11 +144,26 @@ def _parse_version_number(text: object) -> int:
     return int(digits)
 
 
-def _patch_board_if_unchanged(api: Api, version: str, data: Mapping[str, str | None]) -> Board:
-    patch = {"metadata": {"resourceVersion": version}, "data": dict(data)}
-    return _raise_if_board_deleted(
-        _parse_board_response("write", api.request("PATCH", _PATH, patch, MERGE))
+def _patch_board_if_unchanged(api: Api, board: Board, data: Mapping[str, str | None]) -> Board:
+    """Write entries. A large board is not sent back, because only these can have changed."""
+    patch = {"metadata": {"resourceVersion": board.version}, "data": dict(data)}
+    path = f"{_PATH}?{AS_TABLE}" if board.size > LARGE else _PATH
+    answer = api.request("PATCH", path, patch, MERGE)
+    if not (version := _version_of_table(answer)):
+        return _raise_if_board_deleted(_parse_board_response("write", answer))
+    new = parse_board({key: text for key, text in data.items() if text}, version)
+    kept = [each for each in board.entries if entry_key(each.node) not in data]
+    freed = sum(
+        len(serialize_entry(e).encode()) for e in board.entries if entry_key(e.node) in data
     )
+    entries = tuple(sorted((*kept, *new.entries), key=lambda each: each.node))
+    return replace(board, entries=entries, version=version, size=board.size - freed + new.size)
+
+
+def _version_of_table(answer: Response) -> str:
+    is_table = answer.status == http.client.OK and answer.body.get("kind") == "Table"
+    metadata = dict_or_empty(answer.body.get("metadata")) if is_table else {}
+    return str(metadata.get("resourceVersion", ""))
 
 
 def _raise_if_board_deleted(board: Board | None) -> Board:

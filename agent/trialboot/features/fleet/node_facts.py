@@ -4,7 +4,7 @@ import http.client
 from dataclasses import replace
 from urllib.parse import quote
 
-from trialboot.cluster.api import TABLE, Api, dicts_or_empty, raise_for_status
+from trialboot.cluster.api import AS_TABLE, Api, dicts_or_empty, raise_for_status
 from trialboot.core.errors import ClusterAwayError
 from trialboot.core.facts import Unknown
 from trialboot.core.gate.board import Board, NodeFacts
@@ -53,7 +53,7 @@ def _list_nodes(api: Api) -> dict[str, bool] | None:
     This is the table of «kubectl get nodes», from the server's cache: a row is a small fraction
     of a Node.
     """
-    answer = api.request("GET", "/api/v1/nodes?includeObject=None&resourceVersion=0", kind=TABLE)
+    answer = api.request("GET", f"/api/v1/nodes?{AS_TABLE}&resourceVersion=0")
     if answer.status == http.client.FORBIDDEN:
         return None
     ready = parse_node_table(raise_for_status(answer).body)

@@ -2,7 +2,7 @@
 
 While no candidate waits and there is nothing to report, it polls once a day, because a board may
 have been created or deleted in the meantime. For a week after a trial it polls each hour, because
-the change may be recalled.
+the change may be recalled. In a large cluster `spacing.py` stretches these pauses.
 """
 
 from collections.abc import Iterator
@@ -97,16 +97,17 @@ def _needs_fresh_fleet_answer(known: LocalFleetState) -> bool:
 def _applicable_poll_intervals(known: LocalFleetState, now: Timestamp) -> Iterator[float]:
     """Yield the longest pause after the last poll for each reason to poll."""
     trial, claim, last = known.trial, known.membership.claim, known.last
+    spacing = _spacing(known)
     if candidate_if_armed(trial):
         has_failed = known.asked is not None and known.asked.permission.answer is Answer.FAILED
-        yield RARELY if has_failed else SOON
+        yield max(spacing, RARELY if has_failed else SOON)
     if trial.wants_reboot:
         yield SOON
     if last and last.has_quorum_turn:
         yield _WITH_QUORUM_TURN
     good = trial.known_good.fingerprint if trial.known_good else None
     if claim and claim.fingerprint == good and seconds_between(claim.at, now) < RECALL_WATCH:
-        yield RARELY
+        yield max(spacing, RARELY)
     if last:
         yield from _poll_intervals_for_reports(known, last, now)
 
@@ -119,9 +120,13 @@ def _poll_intervals_for_reports(
         if isinstance(report, Soaking):
             yield _soak_poll_interval(report, last, trial, known.membership.looked_at)
         elif _awaits_load(report, last, claim, now) or _may_go_back(report, trial):
-            yield _idle_poll_interval(report, last, now)
+            yield max(_spacing(known), _idle_poll_interval(report, last, now))
         elif known.has_failing_application and _is_watching(report, last, claim, now):
             yield SOON
+
+
+def _spacing(known: LocalFleetState) -> float:
+    return known.asked.spacing if known.asked and not known.has_failing_application else 0.0
 
 
 def do_others_wait(last: Looked | None) -> bool:

@@ -239,3 +239,15 @@ def test_node_with_a_failing_application_keeps_polling_after_its_soak() -> None:
     assert seconds_until_next_poll(known, now=at(60)) == RARELY
     failing = replace(known, has_failing_application=True)
     assert seconds_until_next_poll(failing, now=at(60)) == SOON
+
+
+def test_spacing_stretches_the_polls_of_waiting_and_updated_nodes() -> None:
+    spaced = replace(NO, spacing=5000)
+    updated = replace(
+        IDLE,
+        trial=BLESSED,
+        membership=replace(SEEN, claim=CLAIM),
+        last=Looked(boot=BLESSED.boot, entry=SOUND),
+    )
+    for known in (WAITING, updated):
+        assert seconds_until_next_poll(replace(known, asked=spaced), now=at(60)) == 5000

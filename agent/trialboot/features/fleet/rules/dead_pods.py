@@ -1,0 +1,47 @@
+"""Decides which pods may be deleted to unblock the drain before a rollback.
+
+By default a PodDisruptionBudget that is short of healthy pods also protects the broken ones. The
+pods that a bad kernel has broken would so prevent the reboot that fixes them.
+"""
+
+from collections.abc import Mapping
+from typing import Any, Final
+
+from trialboot.core.timestamp import Timestamp, parse_rfc3339_time, seconds_between
+
+DRAIN_PATIENCE: Final = 120.0
+"""Seconds after kured's cordon at which a pod that is not terminating was refused its eviction."""
+DEAD_AFTER: Final = 300.0
+"""Seconds for which a pod must not have been Ready."""
+_REPLACED_BY: Final = frozenset({"ReplicaSet", "StatefulSet"})
+_WITHOUT_DATA: Final = frozenset(
+    {"name", "configMap", "secret", "projected", "downwardAPI", "emptyDir"}
+)
+"""The keys of volumes that end with their pod in any drain."""
+
+
+def is_dead_and_replaceable(pod: Mapping[str, Any], now: Timestamp) -> bool:
+    """Return whether deleting a pod ends no service and interrupts no work on stored data.
+
+    A database that is not Ready may be recovering, so it stays while any of its containers runs.
+    """
+    metadata, status = pod.get("metadata", {}), pod.get("status", {})
+    owners = {owner.get("kind") for owner in metadata.get("ownerReferences", ())}
+    if (
+        metadata.get("deletionTimestamp")
+        or status.get("phase") != "Running"
+        or not owners & _REPLACED_BY
+    ):
+        return False
+    is_dead = any(
+        (each.get("type"), each.get("status")) == ("Ready", "False")
+        and seconds_between(parse_rfc3339_time(each.get("lastTransitionTime") or now), now)
+        >= DEAD_AFTER
+        for each in status.get("conditions", ())
+    )
+    volumes = pod.get("spec", {}).get("volumes", ())
+    has_data = "StatefulSet" in owners or not all(map(_WITHOUT_DATA.issuperset, volumes))
+    containers = (*status.get("containerStatuses", ()), *status.get("initContainerStatuses", ()))
+    return is_dead and not (
+        has_data and any("running" in each.get("state", {}) for each in containers)
+    )
