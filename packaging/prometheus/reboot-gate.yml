@@ -36,7 +36,8 @@ groups:
           max by (cluster, node) (
             label_replace(
               (trialboot_reboot_pending == 1 or trialboot_update_pending_info{reason="reboot"})
-              unless on (cluster, job, instance) trialboot_may_reboot == 0,
+              unless on (cluster, job, instance) trialboot_may_reboot == 0
+              unless on (cluster, job, instance) trialboot_reboot_offer_expiry_timestamp_seconds < time(),
               "node", "$1", "instance", "(.+)"
             )
             or kured_reboot_required == 1

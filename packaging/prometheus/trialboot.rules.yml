@@ -37,8 +37,8 @@ groups:
           summary: "{{ $labels.instance }} rolled back to kernel {{ $labels.running }} by itself"
           description: >-
             A trial of kernel {{ or $labels.release "(not known)" }} failed on {{ $labels.instance }}.
-            The node rebooted into {{ $labels.running }}, its network is proven, and it accepts pods
-            again. The failed boot set is not tried again.
+            The node rebooted into {{ $labels.running }}, its checks have passed, and it accepts pods
+            again. The failed update is not tried again until its cause may be fixed.
           runbook_url: file:///usr/share/doc/trialboot/alerts.md#trialbootrecovered
 
       - alert: TrialbootUnproven
@@ -53,11 +53,11 @@ groups:
         labels:
           severity: warning
         annotations:
-          summary: "The trial of kernel {{ $labels.release }} on {{ $labels.instance }} decided nothing"
+          summary: "The trial of kernel {{ $labels.release }} on {{ $labels.instance }} was inconclusive"
           description: >-
             {{ $labels.instance }} rolled back to kernel {{ $labels.running }}, and had the same fault
-            there. Kernel {{ $labels.release }} is neither proven nor to blame. The node accepts pods,
-            and does not try the change again until somebody runs "trialboot retry".
+            there. Kernel {{ $labels.release }} has neither passed nor failed. The node accepts pods,
+            and does not try the update again until somebody runs 'trialboot retry'.
           runbook_url: file:///usr/share/doc/trialboot/alerts.md#trialbootunproven
 
       - alert: TrialbootReleaseFails
@@ -74,7 +74,7 @@ groups:
         annotations:
           summary: "Kernel {{ $labels.release }} failed its trial on {{ $value }} nodes"
           description: >-
-            {{ $value }} nodes could not prove their network with kernel {{ $labels.release }}.
+            {{ $value }} nodes failed their checks with kernel {{ $labels.release }}.
             Stop its rollout: each further node that reboots into it is likely to fail as well.
           runbook_url: file:///usr/share/doc/trialboot/alerts.md#trialbootreleasefails
 
@@ -88,8 +88,8 @@ groups:
           summary: "{{ $labels.instance }} has crashed on a newly accepted kernel"
           description: >-
             Kernel {{ $labels.known_good }} passed its trial on {{ $labels.instance }}, and has since
-            panicked or been reset by the watchdog. If it keeps crashing, the node goes back to the
-            boot set before it.
+            panicked or been reset by the watchdog. If it keeps crashing, the node rolls back to its
+            previous known-good.
           runbook_url: file:///usr/share/doc/trialboot/alerts.md#trialbootcrashonprobation
 
       - alert: TrialbootStranded
@@ -99,7 +99,7 @@ groups:
         labels:
           severity: critical
         annotations:
-          summary: "{{ $labels.instance }} has no proven boot set left"
+          summary: "{{ $labels.instance }} has no working fallback left"
           description: >-
             A trial failed on {{ $labels.instance }}, and the known-good failed too, is damaged or did
             not boot. The node runs kernel {{ $labels.running }} and stays cordoned. trialboot does not
@@ -140,10 +140,10 @@ groups:
         labels:
           severity: warning
         annotations:
-          summary: "The verdict on the network of {{ $labels.instance }} is unsure"
+          summary: "The verdict on the network of {{ $labels.instance }} is inconclusive"
           description: >-
             For 30 minutes the verdict on {{ $labels.instance }} with kernel {{ $labels.running }}
-            has been unsure. If this boot is a trial, the node stays up and cordoned.
+            has been inconclusive. If this boot is a trial, the node stays up and cordoned.
           runbook_url: file:///usr/share/doc/trialboot/alerts.md#trialbootunsure
 
       - alert: TrialbootNetworkWorse
@@ -160,10 +160,10 @@ groups:
         labels:
           severity: critical
         annotations:
-          summary: "The network of {{ $labels.instance }} is worse than on its last sound boot"
+          summary: "The network of {{ $labels.instance }} is worse than on its last good boot"
           description: >-
             {{ $labels.instance }} runs kernel {{ $labels.running }} and is not in a trial, but its
-            network has lost something that it had on the last sound boot. There is no change to roll
+            network has lost something that it had on the last good boot. There is no update to roll
             back, so trialboot does not reboot the node.
           runbook_url: file:///usr/share/doc/trialboot/alerts.md#trialbootnetworkworse
 
@@ -178,10 +178,49 @@ groups:
           severity: critical
           waits_for: return
         annotations:
-          summary: "{{ $labels.instance }} is not sound, and waits for the reboot that takes it back"
+          summary: "{{ $labels.instance }} is unhealthy, and waits for the reboot that rolls it back"
           description: >-
             The verdict on {{ $labels.instance }} with kernel {{ $labels.running }} is
             {{ $labels.outcome }}. For an hour it has asked for a reboot into its previous known-good.
+          runbook_url: file:///usr/share/doc/trialboot/alerts.md#trialbootfleetwaits
+
+      # After a failed soak the verdict may be sound. A recalled node may wait for its window.
+      - record: instance:trialboot_rollback_stuck
+        expr: |
+          group by (cluster, job, instance) (
+            trialboot_return_pending{reason="unwell"} == 1
+            or
+            trialboot_return_pending == 1 and on (cluster, job, instance) trialboot_node_cordoned == 1
+          )
+          * on (cluster, job, instance) group_left (running) trialboot_info
+
+      - alert: TrialbootRollbackOverdue
+        expr: instance:trialboot_rollback_stuck unless on (cluster) cluster:trialboot_alerts_pause_kured
+        for: 30m
+        labels:
+          severity: critical
+        annotations:
+          summary: "{{ $labels.instance }} has waited 30 minutes for the reboot that rolls it back"
+          description: >-
+            {{ $labels.instance }} still runs the failed or recalled update with kernel
+            {{ $labels.running }}. Drain and reboot the node. If a PodDisruptionBudget blocks the
+            drain, set its unhealthyPodEvictionPolicy to AlwaysAllow, or delete its pods that are
+            not Ready.
+          runbook_url: file:///usr/share/doc/trialboot/alerts.md#trialbootrollbackoverdue
+
+      - alert: TrialbootFleetWaits
+        expr: instance:trialboot_rollback_stuck and on (cluster) cluster:trialboot_alerts_pause_kured
+        for: 30m
+        labels:
+          severity: critical
+          waits_for: drain
+        annotations:
+          summary: "{{ $labels.instance }} has waited 30 minutes for the reboot that rolls it back"
+          description: >-
+            {{ $labels.instance }} still runs the failed or recalled update with kernel
+            {{ $labels.running }}. Drain and reboot the node. If a PodDisruptionBudget blocks the
+            drain, set its unhealthyPodEvictionPolicy to AlwaysAllow, or delete its pods that are
+            not Ready.
           runbook_url: file:///usr/share/doc/trialboot/alerts.md#trialbootfleetwaits
 
   - name: trialboot-next-boot
@@ -274,7 +313,7 @@ groups:
           description: >-
             {{ $labels.instance }} runs kernel {{ $labels.running }} and stays on its known-good,
             {{ $labels.known_good }}, whatever is installed. After a day trialboot gives the boot
-            loader back to the host, if the phase is steady and no boot set is recorded as failed.
+            loader back to the host, if the phase is steady and no update is recorded as failed.
           runbook_url: file:///usr/share/doc/trialboot/alerts.md#trialbootnextbootunknown
 
       - alert: TrialbootBootSetRefused
@@ -288,9 +327,9 @@ groups:
         labels:
           severity: warning
         annotations:
-          summary: "{{ $labels.instance }} does not try the installed boot set"
+          summary: "{{ $labels.instance }} does not try the installed update"
           description: >-
-            {{ $labels.instance }} runs kernel {{ $labels.running }}. The installed boot set with
+            {{ $labels.instance }} runs kernel {{ $labels.running }}. The installed update with
             kernel {{ or $labels.release "(not known)" }} is not tried, because it lacks something that
             this node needs or because the node cannot try it. In observe mode it boots anyway.
           runbook_url: file:///usr/share/doc/trialboot/alerts.md#trialbootbootsetrefused
@@ -363,8 +402,8 @@ groups:
         annotations:
           summary: "The check {{ $labels.check }} is incomplete on {{ $value }} nodes"
           description: >-
-            For a day, the boots of {{ $value }} nodes with kernel {{ $labels.running }} have been
-            judged sound although the check {{ $labels.check }} could not try everything that it
+            For a day, the boots of {{ $value }} nodes with kernel {{ $labels.running }} have
+            passed although the check {{ $labels.check }} could not try everything that it
             should. If a new kernel breaks an untried part, that may go unnoticed.
           runbook_url: file:///usr/share/doc/trialboot/alerts.md#trialbootnottried
 
@@ -424,9 +463,9 @@ groups:
         labels:
           severity: warning
         annotations:
-          summary: "The rollout of a change with kernel {{ $labels.release }} has stopped"
+          summary: "The rollout of an update with kernel {{ $labels.release }} has stopped"
           description: >-
-            {{ $value }} nodes do not try the installed change with kernel {{ $labels.release }},
+            {{ $value }} nodes do not try the installed update with kernel {{ $labels.release }},
             because its trial failed on another node. They stay on their known-good.
           runbook_url: file:///usr/share/doc/trialboot/alerts.md#trialbootfleetstopped
 
@@ -441,10 +480,25 @@ groups:
         annotations:
           summary: "A node that is trying kernel {{ $labels.release }} has not reported a result"
           description: >-
-            A node began to try a change with kernel {{ $labels.release }}
+            A node began to try an update with kernel {{ $labels.release }}
             {{ $value | humanizeDuration }} ago. It may have hung, or be gone. The other nodes wait
             until it reports a result, or until its Node is deleted.
           runbook_url: file:///usr/share/doc/trialboot/alerts.md#trialbootfleetsilent
+
+      # Nodes at rest read the board once a day. One that has seen a budget ends the alert.
+      - alert: TrialbootNoBudget
+        expr: |
+          min by (cluster) (trialboot_fleet_budget_missing) == 1
+          unless on (cluster) cluster:trialboot_alerts_pause_kured
+        for: 1h
+        labels:
+          severity: warning
+        annotations:
+          summary: "The rollout board has no budget"
+          description: >-
+            Nothing limits how many nodes are at risk from an update at once, so a kernel that fails
+            after some hours can reach most of them. Set the board's budget, for example to 10%.
+          runbook_url: file:///usr/share/doc/trialboot/alerts.md#trialbootnobudget
 
       # max_over_time bridges the minutes without an answer after a reboot: the week keeps counting.
       - alert: TrialbootFleetWaits
@@ -457,9 +511,9 @@ groups:
         labels:
           severity: warning
         annotations:
-          summary: "{{ $labels.instance }} has waited for its fleet for a week"
+          summary: "{{ $labels.instance }} has waited for its turn for a week"
           description: >-
-            The change installed on {{ $labels.instance }} has not been tried for seven days, because
+            The update installed on {{ $labels.instance }} has not been tried for seven days, because
             other nodes go first or the rollout board is unreachable. The node still runs kernel
             {{ range printf "trialboot_info{cluster=%q,job=%q,instance=%q}"
             $labels.cluster $labels.job $labels.instance | query }}{{ .Labels.running }}{{ end }}.

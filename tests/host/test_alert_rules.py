@@ -124,6 +124,7 @@ TROUBLES: Final[Mapping[str, tuple[int, Story]]] = {
     "TrialbootTrialOverdue": (30, [(20, ON_TRIAL), (20, node(Phase.TRIAL, None, running=NEW))]),
     "TrialbootUnsure": (30, [(40, STATES["unsure-trial"])]),
     "TrialbootNetworkWorse": (5, [(9, STATES["worse"])]),
+    "TrialbootRollbackOverdue": (30, [(90, returning(SOUND, recalled=False))]),
     "TrialbootKnownGoodDamaged": (15, [(90, STATES["damaged"])]),
     "TrialbootNoKnownGood": (60, [(70, STATES["unkept"])]),
     "TrialbootNextBootUnknown": (60, [(70, STATES["unknown"])]),
@@ -313,13 +314,23 @@ def pausing(tmp_path_factory: pytest.TempPathFactory) -> str:
     return " or ".join(f'ALERTS{{alertstate="firing",{one}}}' for one in sorted(matchers))
 
 
+def test_board_without_a_budget_is_reported_once_per_cluster(tmp_path: Path) -> None:
+    story = [(80, STATES["no-budget"])]
+    play(tmp_path, {"worker-7": story, "worker-8": story}, quiet=59, then=["TrialbootNoBudget"])
+
+
+@pytest.mark.parametrize("name", ["no-budget"])
+def test_advice_pauses_no_kured(tmp_path: Path, pausing: str, name: str) -> None:
+    check(tmp_path, [*series("worker-7", [(80, STATES[name])], 1), OLD_KURED], 75, {pausing: ""})
+
+
 NEEDED_REBOOTS: Final = {
     "the fix has come": (behind(Wait.FAILED), behind(Wait.REBOOT), HEALTHY, "warning"),
     "another node goes first": (behind(Wait.FLEET), behind(Wait.FLEET), ARMED, "warning"),
     "one node is held": (behind(Wait.HOLD), behind(Wait.HOLD), ARMED, "warning"),
     "worse, recalled": (STATES["worse"], returning(WORSE, recalled=True), HEALTHY, "critical"),
     "unsure, recalled": (HEALTHY, returning(UNSURE, recalled=True), HEALTHY, "critical"),
-    "bad soak": (HEALTHY, returning(SOUND, recalled=False), HEALTHY, ""),
+    "bad soak": (HEALTHY, returning(SOUND, recalled=False), HEALTHY, "critical"),
 }
 """A node's state before and after a reboot is due, another's after, and the alert's severity."""
 
@@ -334,12 +345,12 @@ def test_no_alert_pauses_a_needed_reboot_with_the_values_of_any_release(
     if name in {"worse, recalled", "bad soak"}:
         rows.append({"series": "longhorn_volume_robustness", "values": "2x270"})
     firing = 'count by (severity) (ALERTS{alertstate="firing"})'
-    told = severity and f'{{severity="{severity}"}}'
+    told = f'{{severity="{severity}"}}'
     check(tmp_path, [*rows, OLD_KURED], 265, {pausing: "", firing: told})
 
 
 def test_every_rule_has_a_test_a_severity_and_a_runbook_entry() -> None:
-    others = {"TrialbootNotBack", "TrialbootReleaseFails"}
+    others = {"TrialbootNotBack", "TrialbootNoBudget", "TrialbootReleaseFails"}
     others |= {"TrialbootOneKernel", "TrialbootNotTried", "TrialbootRebootsPaused"}
     others |= {f"TrialbootFleet{name}" for name in ("Stopped", "Silent", "Waits")}
     assert set(rules()) == {*TROUBLES, *others}

@@ -181,6 +181,14 @@ STATES: Final[Mapping[str, dict[str, Any]]] = {
     "unprotected": protected(Level.NONE),
     "stopped": waits_for_fleet(Answer.FAILED),
     "silent": waits_for_fleet(Answer.WAIT, trying_since="2026-01-01T10:59:00Z"),
+    "no-budget": node(
+        asked=Asked(
+            at=NOON,
+            permission=Permission(answer=Answer.GO, why="w"),
+            lacks_budget=True,
+            spacing=600,
+        )
+    ),
     "behind": behind(Wait.HOLD),
     "in-doubt": in_doubt(Phase.RECOVERED),
     "observing": node(mode="observe", observed=Observed(boots=(OBSERVED,))),

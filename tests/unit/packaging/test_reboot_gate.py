@@ -76,6 +76,13 @@ CASES: dict[str, tuple[dict[str, str], dict[int, list[str]]]] = {
         UNWELL | STORAGE | OTHER_PENDING | {'trialboot_may_reboot{instance="n2"}': "0x70"},
         {59: CLOSED, 61: []},
     ),
+    "the healthy node's turn has expired": (
+        UNWELL
+        | STORAGE
+        | OTHER_PENDING
+        | {'trialboot_reboot_offer_expiry_timestamp_seconds{instance="n2"}': "3800x70"},
+        {61: CLOSED, 65: []},
+    ),
     "the broken node has no turn": (
         UNWELL | STORAGE | {'trialboot_may_reboot{instance="n1"}': "0x70"},
         {61: CLOSED},
