@@ -18,18 +18,28 @@ _NAME: Final = (
 """How the name of a secret ends. `token_file` and `tokens` name none."""
 _WORD: Final = r"""(?:[^\s»"'\\]|["'\\](?=[^\s,}"\])]))+"""
 _VALUE: Final = rf"""(?:\\"[^"]*"?|"(?:\\.|[^"\\])*"?|'[^']*'?|{_WORD})"""
+_NEXT: Final = r"""(?: |["'], ?(?=["']))"""
+"""What separates two arguments of a command: in a shell, or in a list."""
 _PLACES: Final = (
     # The user of a URL may be a token too. Without «@», an older release has cut the URL short.
     r"(://)[^\s/]+(?=@(?!sha256:))",
-    r"(://)[^\s/:@\[]+:(?!\d+/)(?:(?!://)[^\s@])+(?=@(?!sha256:))",
+    r"(://)[^\s/:@\[]*:(?!\d+/)(?:(?!://)[^\s@])+(?=@(?!sha256:))",
     r"(://)[^\s/:@\[]+:(?!\d{1,5}\b|PORT\b)[^\s/@]+$",
-    r"((?:iscsi:|proxy=)(?!\w+://))[^\s@]{1,512}(?=@)",
+    r"((?:iscsi:|proxy=)(?!\w+://))\S{1,512}(?=@)",
+    r"([?&;](?:key|signature)=)" + _WORD,
+    # Connection strings of ODBC, and of Go's MySQL driver. A shell's PWD is a folder.
+    r"((?<![a-z])pwd=)(?!(?<!;pwd=)/)" + _VALUE,
+    r"((?<!\S)[^\s:]{1,64}:)\S{1,256}(?=@(?:tcp|unix)\()",
+    rf"""(\bcurl\b.{{0,256}}?[ '"](?:-[a-z]{{0,6}}u|--(?:proxy-)?user)(?:{_NEXT}|=))(?!-)"""
+    + _VALUE,
+    rf"(\b(?:pro|ua){_NEXT}['\"]?attach{_NEXT}(?:--[\w-]+ ){{0,4}}['\"]?)\w{{16,}}",
     r"(systemd\.set_credential(?:_binary)?=[^\s:=]+:)" + _VALUE,
     r"""(authorization\\?["']?[:=] ?\\?["'\[]?(?:basic|bearer|token) )""" + _WORD,
     r"(\bbearer )[\w.~+/=-]{16,}",
     rf'((?<!\S)"[\w.-]{{0,64}}{_NAME}=)[^"]+',
     rf"({_NAME}=){_VALUE}",
-    rf"((?<!\S)--[\w-]{{0,32}}{_NAME} )(?!-){_VALUE}",
+    rf"""((?<![^\s"'])--[\w-]{{0,32}}{_NAME}{_NEXT})(?!["']?-){_VALUE}""",
+    rf"""({_NAME}(?:: ?| = )(?=\\?["'])){_VALUE}""",
     rf"""({_NAME}\\?["']: ?(?=\\?["'])){_VALUE}""",
     rf"((?<![/\w-])\w{{0,32}}{_PASSWORD}(?:: | = )){_VALUE}",
     rf"({_NAME}(?:: | = ))(?=[a-z_-]{{0,64}}\d)[\w.+/=-]{{12,}}",
@@ -40,6 +50,7 @@ _PLACES: Final = (
 _HINTS: Final = (
     *("://", "pass", "secret", "token", "key", "credential", "pw", "psk", "sig", "iscsi:"),
     *("proxy=", "authorization", "bearer", "eyj", "k10", "gho_", "ghp_", "ghs_", "ghu_", "glpat"),
+    *("@tcp", "@unix", "curl", r"attach\b"),
 )
 _HINT: Final = re.compile(f"(?:{'|'.join(_HINTS)})(?!ed |es |ed,|ned |ed$)")
 """Most commands print no text with one of these, and so compile none of the patterns."""

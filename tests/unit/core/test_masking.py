@@ -40,6 +40,9 @@ def test_url_that_an_older_release_cut_short_is_masked() -> None:
         "resource: example.test/token: 8",
         "/etc/passwd: Permission denied",
         "iommu.passthrough=1 bypass=1 module.sig_enforce=1 --token-file=/a rd.luks.key=/key",
+        "PWD=/root docker run -u 1000:1000 --token --help",
+        "curl failed, and so has pro attach on this host",
+        "bad signature: key=node-role",
         "all 9 checks passed",
     ],
 )
@@ -51,7 +54,9 @@ def test_json_keeps_its_form() -> None:
     assert mask_json({"a": (1, None, "token=x y")}) == {"a": [1, None, "token=*** y"]}
 
 
-@pytest.mark.parametrize("part", ["://a:", "token", 'token="', "iscsi:", "eyJ", "a", "--"])
+@pytest.mark.parametrize(
+    "part", ["://a:", "token", 'token="', "iscsi:", "eyJ", "a", "--", "curl ", "a:"]
+)
 def test_long_text_is_masked_in_linear_time(part: str) -> None:
     began = time.process_time()
     mask_secrets(f"token {part * (100_000 // len(part))} x")

@@ -39,7 +39,10 @@ def export_bundle(host: Host, boot: str, output: str) -> list[Block]:
         "",
         Table(rows),
         "",
-        "Passwords and tokens are masked; names and addresses are not. «zcat» shows all of it.",
+        (
+            f"Read it before you publish it: «zless {shlex.quote(output)}». Passwords and tokens "
+            "are masked only in their common forms, and names and addresses not at all."
+        ),
         Command(f"trialboot replay {shlex.quote(output)}", "More:"),
     ]
 
