@@ -138,6 +138,9 @@ def test_host_without_kubernetes_accepts_beforehand_and_names_a_failed_service(
     ):
         show(node, "status", "OK: ")
         print(node.machine.run(("trialboot", "accept", "link: eth1")))
+        node.machine.run(("journalctl", "--sync"))
+        logged = node.machine.run(("journalctl", "--identifier=trialboot"))
+        assert "root accepted the loss of: link: eth1" in logged
         shut_down_for_update(node)
         (place / CARD).unlink()
         node.boot()

@@ -1,15 +1,18 @@
 """Implements `trialboot accept`: a loss was intended, and no longer counts against a boot."""
 
 import json
+import os
 import shlex
 from collections.abc import Callable, Sequence
 from difflib import get_close_matches
 from typing import Final
 
 from trialboot.cli.daemon import call_daemon, require_root
-from trialboot.cli.terminal import print_message_to_stderr
+from trialboot.cli.terminal import print_message_to_stderr, warn_and_confirm
 from trialboot.config import read_config_ignoring_errors
 from trialboot.core.errors import HostError
+from trialboot.core.plain_text import escape_to_single_line
+from trialboot.core.verify.extras import list_vital_subjects
 from trialboot.core.verify.learned.contract import (
     Contract,
     line_matches_any_pattern,
@@ -23,7 +26,7 @@ from trialboot.core.verify.losses import (
     frees_failed_trial,
     uncovered_subjects,
 )
-from trialboot.core.words import Outcome, Phase
+from trialboot.core.words import Control, Outcome, Phase
 from trialboot.host import systemd
 from trialboot.host.door import Host
 from trialboot.report.blame import verdict_reasons_and_evidence
@@ -40,7 +43,7 @@ _ARMING_SECONDS: Final = 120.0
 _PAUSE: Final = 1.0
 
 
-def accept_command(host: Host, *, lines: Sequence[str], undo: bool) -> int:
+def accept_command(host: Host, *, lines: Sequence[str], undo: bool, yes: bool = False) -> int:
     """Accept losses, judge this boot again, and retry an update that has failed only by them.
 
     Returns 1 if this boot is still not sound. Raises `TrialbootError`.
@@ -49,13 +52,15 @@ def accept_command(host: Host, *, lines: Sequence[str], undo: bool) -> int:
     state, last = _query_state(host), loss_records.load_last_losses(host)
     if undo:
         return _withdraw_acceptances(host, lines)
-    accepted = _store_acceptances(host, lines, last)
+    new = _store_acceptances(host, lines, last, yes=yes)
+    accepted = [one.subject for one in (*loss_records.load_acceptances(host), *new)]
     before = verdict_records.JUDGEMENT.load(host)
     _restart_verification(host)
     if last.now and (rest := uncovered_subjects(last.now.subjects, accepted)):
         print_message_to_stderr(f"still broken: {', '.join(rest)}; see «trialboot status»")
         return _NOT_SOUND
-    if not _is_in_order(state):
+    was_in_order = _is_in_order(state)
+    if not was_in_order:
         state = _wait_for_verdict(host, before)
         if not _is_in_order(state):
             why = "".join(verdict_reasons_and_evidence(state["verdict"])[:1]) or state["meaning"]
@@ -63,19 +68,25 @@ def accept_command(host: Host, *, lines: Sequence[str], undo: bool) -> int:
             return _NOT_SOUND
         print_message_to_stderr("this boot is sound")
     failed = state["condemned"][-1] if state["condemned"] else None
-    if failed and frees_failed_trial(last, failed["at"], accepted):
+    # Before 0.6.0 no losses were stored. But this boot had all faults of that trial, and is sound.
+    if failed and (
+        frees_failed_trial(last, failed["at"], accepted)
+        or (failed.get("control") == Control.NODE and not was_in_order)
+    ):
         _retry_update(host, failed["release"])
     elif failed and state["phase"] == Phase.RECOVERED:
         print_message_to_stderr(
             f"{failed['release']} was rolled back for more than that: see «trialboot why»"
         )
-    elif not last.now:
+    elif not last.now and any(one.lines for one in new):
         print_message_to_stderr(f"if it is not lost within {UNUSED_DAYS} days, it counts again")
     return 0
 
 
-def _store_acceptances(host: Host, lines: Sequence[str], last: LastLosses) -> list[str]:
-    """Add lines to the accepted ones, and return the subjects of all."""
+def _store_acceptances(
+    host: Host, lines: Sequence[str], last: LastLosses, *, yes: bool
+) -> list[Acceptance]:
+    """Add lines to the accepted ones, and return the new acceptances."""
     contract = load_newest_contract(host)
     if not isinstance(contract, Contract):
         raise HostError("there is no baseline to drop that from: see «trialboot contract»")
@@ -84,21 +95,50 @@ def _store_acceptances(host: Host, lines: Sequence[str], last: LastLosses) -> li
     offered = (x for x in (last.now, last.trial) if x and x.may_be_intended)
     known = [*(subject for subject, _ in baseline), *(s for x in offered for s in x.subjects)]
     subjects = _select_subjects(lines, known, "is no line of «trialboot contract»")
-    _refuse_pinned_lines(host, set(known).difference(uncovered_subjects(known, subjects)))
-    kept = [one for one in loss_records.load_acceptances(host) if one.subject not in subjects]
+    covered = set(known).difference(uncovered_subjects(known, subjects))
+    _refuse_pinned_lines(host, covered)
+    _warn_of_consequences(contract, covered, yes=yes)
     new = [
         Acceptance(subject=subject, at=host.timestamp(), lines=covered_lines(subject, baseline))
         for subject in subjects
     ]
+    kept = [one for one in loss_records.load_acceptances(host) if one.subject not in subjects]
     loss_records.ACCEPTED.save(host, (*kept, *new))
+    _log_to_journal(host, "accepted the loss of", subjects)
     for one in new:
-        for line in one.lines or [one.subject]:
+        for line in one.lines or [f"{one.subject} (the baseline no longer has this line)"]:
             print_message_to_stderr(f"accepted: {line}")
-    return [one.subject for one in (*kept, *new)]
+    return new
+
+
+def _warn_of_consequences(contract: Contract, subjects: set[str], *, yes: bool) -> None:
+    """Say what else would go unnoticed, and ask a person before a vital check is given up."""
+    counts = {one.subject: one.count for one in contract.devices}
+    counts |= {one.subject: one.amount for one in contract.resources}
+    for subject in sorted(subjects):
+        if counts.get(subject, 0) > 1:
+            print_message_to_stderr(
+                f"«{subject}» covers all {counts[subject]}: until the loss is learned, an update "
+                "that loses all of them passes too"
+            )
+    if vital := sorted(subjects & list_vital_subjects(contract)):
+        warning = "a node cannot work without these, but an update that breaks them will be kept:"
+        warn_and_confirm([warning, *(f"  {one}" for one in vital)], yes=yes)
+
+
+def _log_to_journal(host: Host, action: str, subjects: Sequence[str]) -> None:
+    user = os.getenv("SUDO_USER", "root")
+    text = escape_to_single_line(f"{user} {action}: {', '.join(subjects)}")
+    try:
+        host.run(("logger", "--tag=trialboot", "--priority=warning", "--size=65536", "--", text))
+    except HostError as error:
+        print_message_to_stderr(f"this is not in the journal: {error}")
 
 
 def _select_subjects(lines: Sequence[str], known: Sequence[str], lack: str) -> list[str]:
     """Return the subjects that lines or patterns name. Raises `HostError` if one names none."""
+    if len(lines) > 1 and lines[0].endswith(":"):  # the shell has split a line without quotes
+        lines = [" ".join(lines)]
     subjects: set[str] = set()
     for line in lines:
         found = [subject for subject in known if line_matches_any_pattern(subject, (line,))]
@@ -122,6 +162,7 @@ def _withdraw_acceptances(host: Host, lines: Sequence[str]) -> int:
     accepted = loss_records.load_acceptances(host)
     subjects = _select_subjects(lines, [one.subject for one in accepted], "is not accepted")
     loss_records.ACCEPTED.save(host, tuple(one for one in accepted if one.subject not in subjects))
+    _log_to_journal(host, "withdrew the acceptance of", subjects)
     _restart_verification(host)
     for subject in subjects:
         print_message_to_stderr(f"counts again: {subject}")

@@ -287,6 +287,7 @@ GROUPS: Final = {
                 "lines", nargs="+", metavar="LINE", help="a line of the baseline, or a pattern"
             ),
             make_flag("--undo", "let these lines count again"),
+            YES,
         ),
         Subcommand(
             "cli.requests.retry_command",

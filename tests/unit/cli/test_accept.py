@@ -2,7 +2,9 @@
 
 import json
 import os
+import sys
 from dataclasses import replace
+from io import StringIO
 from pathlib import Path
 from typing import Any
 
@@ -10,15 +12,18 @@ import pytest
 
 from tests.fakes.folder import write
 from tests.unit.cli.shell import Screen
-from tests.unit.core.trial.samples import GOOD
+from tests.unit.core.trial.samples import GOOD, WAITING
 from tests.unit.core.verify.host_states import SERVER, kernel
 from tests.unit.core.verify.nodes import nic
 from tests.unit.core.verify.samples import KERNEL, route
 from tests.unit.report.states import state
 from tests.unit.verify.simulated_node import K3S, WELL, Moment, learned
+from trialboot.cli.accept import accept_command
+from trialboot.core.errors import HostError
 from trialboot.core.trial.events import Retried
 from trialboot.core.trial.machine.step import step
 from trialboot.core.verify.network.pings import Group
+from trialboot.host.door import Host
 from trialboot.report.layout import Style, render_blocks
 from trialboot.report.loss_state import losses_to_json
 from trialboot.report.status_screen import build_status_screen
@@ -38,9 +43,19 @@ class Operator(Screen):
 
     def __init__(self, root: Path) -> None:
         self.node = learned(root, TWO_CARDS, interval=300)
+        self.journal: list[str] = []
+
+    @property
+    def host(self) -> Host:
+        return replace(self.node.host, call=self._call, run=self._log)
 
     def run(self, *argv: str) -> int:
-        return self.main(replace(self.node.host, call=self._call), *argv)
+        return self.main(self.host, *argv)
+
+    def _log(self, argv: tuple[str, ...]) -> str:
+        assert argv[:2] == ("logger", "--tag=trialboot")
+        self.journal.append(argv[-1])
+        return ""
 
     def _call(self, *words: Any) -> str:
         node = self.node
@@ -172,3 +187,68 @@ def test_printed_lines_work_and_others_are_reported(root: Operator, key: str) ->
         (warning,) = root.err.splitlines()
         assert f"«link: eht1» in «{key}» matches no line" in warning
     assert root.out.count(f"  ({key}") == len(lines)
+
+
+def test_acceptances_add_up_and_are_logged(
+    root: Operator, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.setenv("SUDO_USER", "operator")
+    assert root.run("accept", "link:", "eth1") == root.run("accept", "mount: /data") == 0
+    assert root.state["losses"]["accepted"] == [CARD, "mount: /data"]
+    assert root.run("accept", "--undo", CARD) == 0
+    assert root.journal == [
+        "operator accepted the loss of: link: eth1",
+        "operator accepted the loss of: mount: /data",
+        "operator withdrew the acceptance of: link: eth1",
+    ]
+
+
+@pytest.mark.parametrize("is_armed", [False, True])
+def test_old_acceptance_expires_unless_its_trial_waits(root: Operator, is_armed: bool) -> None:
+    node = root.node
+    root.run("accept", CARD)
+    (accepted,) = loss_records.load_acceptances(node.host)
+    loss_records.ACCEPTED.save(node.host, (replace(accepted, at="2020-01-01T00:00:00Z"),))
+    node.trial = WAITING if is_armed else node.trial
+    node.verify(TWO_CARDS)
+    assert bool(loss_records.load_acceptances(node.host)) is is_armed
+
+
+class Terminal(StringIO):
+    def isatty(self) -> bool:
+        return True
+
+
+@pytest.mark.parametrize("line", ["*", "link: eth0", "route: default*", "mount: /", "kernel: *"])
+def test_person_is_asked_before_a_vital_line_is_given_up(
+    root: Operator, monkeypatch, line
+) -> None:
+    monkeypatch.setattr(sys, "stdin", Terminal("n\ny\n"))
+    monkeypatch.setattr(sys, "stderr", Terminal())
+    with pytest.raises(HostError, match="nothing was done"):
+        accept_command(root.host, lines=[line], undo=False)
+    assert (root.state["losses"], root.journal) == (None, [])
+    for again, yes in (
+        (line, False),
+        (line, True),
+        (CARD, False),
+    ):  # only the first gets an answer
+        assert accept_command(root.host, lines=[again], undo=False, yes=yes) == 0
+
+
+def test_script_is_only_warned(root: Operator) -> None:
+    assert root.run("accept", "*") == 0
+    assert "an update that breaks them will be kept" in root.err
+    assert "«device: network 8086:1572» covers all 2" in root.err
+
+
+def test_loss_that_is_already_learned_does_not_count_again(root: Operator) -> None:
+    root.fail_trial()
+    assert root.run("accept", CARD) == root.run("accept", CARD) == 0
+    assert root.err == f"accepted: {CARD} (the baseline no longer has this line)\n"
+
+
+def test_node_that_an_older_release_stranded_tries_the_update_again(root: Operator) -> None:
+    root.fail_trial()
+    loss_records.LOSSES.remove(root.node.host)
+    assert (root.run("accept", CARD), root.state["condemned"]) == (0, [])

@@ -5,7 +5,7 @@ from dataclasses import replace
 from typing import Final
 
 from trialboot.core.timestamp import Timestamp
-from trialboot.core.verify.learned.contract import line_matches_any_pattern
+from trialboot.core.verify.learned.contract import Contract, line_matches_any_pattern
 from trialboot.core.verify.losses import Losses, fewest_subjects, uncovered_subjects
 from trialboot.core.verify.network.comparison import ComparisonContext
 from trialboot.core.verify.network.pings import Group, subjects_for_ping_groups
@@ -33,6 +33,22 @@ def extra_network_subjects(case: ComparisonContext) -> set[str]:
     )
     subjects = {one.subject for one in own}.difference(subjects_created_by_agents(contract))
     return {one for one in subjects if not line_matches_any_pattern(one, case.pinned)}
+
+
+def list_vital_subjects(contract: Contract) -> set[str]:
+    """Return the lines of the uplink, of the root file system and of the kernel's health."""
+    defaults = [
+        one for one in contract.routes if (one.destination, one.table) == ("default", MAIN)
+    ]
+    uplinks = {one.link for one in defaults}
+    vital = (
+        *defaults,
+        *(one for one in contract.links if uplinks & {one.name, one.master}),
+        *(one for one in contract.gateways if one.link in uplinks),
+        *(one for one in contract.mounts if one.place == "/"),
+        *contract.kernel_health,
+    )
+    return {one.subject for one in vital}
 
 
 def mark_runtime_only_losses(

@@ -14,7 +14,7 @@ from trialboot.core.record import to_json_value
 from trialboot.core.verify.check_name import CheckName
 from trialboot.core.verify.checks import compare_with_contract
 from trialboot.core.verify.cluster.cluster_checks import mark_pods_and_resources_as_awaited
-from trialboot.core.verify.extras import describe_losses
+from trialboot.core.verify.extras import describe_losses, list_vital_subjects
 from trialboot.core.verify.judging import Sample, judge_samples
 from trialboot.core.verify.learned.contract import (
     NO_AMENDMENTS,
@@ -306,3 +306,9 @@ def test_patterns_that_match_nothing_are_found() -> None:
     )
     unmatched = find_unmatched_patterns(promise(node), written, [DNS])
     assert unmatched == [("ignore", "eth0"), ("pin", "link: eth7")]
+
+
+def test_uplink_root_and_kernel_are_vital() -> None:
+    vital = list_vital_subjects(promise(replace(FLANNEL.plus(links=(ETH1,)), host=SERVER)))
+    assert vital >= {"link: eth0", "mount: /", "kernel: no oops"}
+    assert vital.isdisjoint({"link: eth1", "link: flannel.1", "mount: /data"})
