@@ -220,6 +220,27 @@ def test_package_upgrade_force_starts_daemon_if_its_start_job_is_stuck(
     assert (said.exists() and start in said.read_text().splitlines()) is asked
 
 
+@pytest.mark.parametrize(
+    ("status", "job", "policy", "is_queued"),
+    [(124, "", 0, True), (124, "47 a start", 0, False), (124, "", 101, False), (0, "", 0, False)],
+)
+def test_start_that_timed_out_before_it_was_queued_is_queued(
+    tmp_path: Path, status: int, job: str, policy: int, is_queued: bool
+) -> None:
+    said = tmp_path / "said"
+    write_program(tmp_path / "timeout", f"exit {status}")
+    write_program(tmp_path / "policy-rc.d", f"exit {policy}")
+    write_program(
+        tmp_path / "systemctl",
+        f'case $1 in list-jobs) echo "{job}" ;; --no-block) echo "$2 $3" >{said} ;; esac',
+    )
+    text = (ROOT / "debian/trialboot.postinst").read_text().replace("/usr/sbin", str(tmp_path))
+    text = text.replace("#DEBHELPER#", "wait_briefly deb-systemd-invoke start a")
+    places = {"PATH": f"{tmp_path}:/usr/bin:/bin", "DPKG_ROOT": str(tmp_path)}
+    assert run(DASH, "-c", text, "script", "configure", "0.3.0", **places) == SILENT
+    assert (said.exists() and said.read_text() == "start a\n") is is_queued
+
+
 def test_dpkg_config_calls_hook_and_ignores_its_failure() -> None:
     lines = (ROOT / "packaging/dpkg/trialboot").read_text().splitlines()
     assert [line for line in lines if not line.startswith("#")] == [
