@@ -169,6 +169,12 @@ def describe_package_run(command: str, user: str, at: str) -> str:
     return f"{command}{f', by {user}' if user else ''}, {format_month_day_time(at)} UTC"
 
 
+def if_in_cluster(state: State, text: str) -> str:
+    """Return a text about the Node object; empty on a host without Kubernetes."""
+    cluster = state["cluster"]
+    return text if cluster["waiting"] or cluster["cordoned"] is not None else ""
+
+
 def describe_cordon(state: State) -> Cell:
     """Return who has cordoned the node, or that nobody has."""
     cluster = state["cluster"]

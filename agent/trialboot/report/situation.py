@@ -27,6 +27,7 @@ from trialboot.report.rows import (
     boot_set_display_name,
     format_mm_ss,
     format_month_day_time,
+    if_in_cluster,
 )
 from trialboot.report.state_types import FleetJson, ObservedBootJson, State, present
 from trialboot.report.summary import has_excess_crashes_on_probation, is_verdict_worse
@@ -143,10 +144,15 @@ def _unsure_trial_situation(state: State) -> Situation:
         NEEDS_YOU,
         f"the trial of {boot_set_display_name(state, state['candidate'])} is undecided, and does "
         "not roll back",
-        "clear up the reasons: the node stays cordoned and is checked again. Or decide now: "
+        f"{_advise_on_undecided_checks(state)}. Or decide now: "
         f"keep it with «{_BLESS}», or roll back",
         _ROLL_BACK,
     )
+
+
+def _advise_on_undecided_checks(state: State) -> str:
+    stays = if_in_cluster(state, "stays cordoned and ")
+    return f"clear up the reasons: the node {stays}is checked again"
 
 
 def _failed_trial_situation(state: State) -> Situation:
@@ -160,12 +166,15 @@ def _failed_trial_situation(state: State) -> Situation:
         todo = f"{NOTHING}: this node reboots by itself"
         return Situation(ROLLING_BACK, f"{ended}; {back} boots next", todo, WHY)
     if not state["verdict"]:
-        todo = f"{NOTHING}: the node is uncordoned when its checks pass"
+        todo = f"{NOTHING}: " + (
+            if_in_cluster(state, "the node is uncordoned when its checks pass")
+            or "the rollback ends when its checks pass"
+        )
         return Situation(WAITING, f"{ended}; back on {back}, which is being checked", todo, WATCH)
     return Situation(
         NEEDS_YOU,
         f"back on {back}, but its checks are undecided",
-        "clear up the reasons: the node stays cordoned and is checked again. Or accept this boot",
+        f"{_advise_on_undecided_checks(state)}. Or accept this boot",
         _BLESS,
     )
 
@@ -183,25 +192,27 @@ def _describe_as_failed_or_in_doubt(state: State) -> str:
 
 
 def _stranded_situation(state: State) -> Situation:
+    stays = if_in_cluster(state, "; the node stays cordoned")
+    ends = if_in_cluster(state, ". Passing checks uncordon the node")
     if shared_fault_status_of_last_failure(state) == Control.NODE:
         return Situation(
             NEEDS_YOU,
-            "the known-good has the same fault; the node stays cordoned",
+            f"the known-good has the same fault{stays}",
             f"look for the cause on this node{_other_packages_hint(state)}; a device may "
-            "need a power "
-            "cycle. Passing checks uncordon the node",
+            f"need a power cycle{ends}",
             WHY,
         )
     if is_verdict_worse(state) and is_same_boot_set(state["known_good"], state["running"]):
-        text = "the known-good fails too; the node stays cordoned"
-        return Situation(NEEDS_YOU, text, "repair this boot. Passing checks uncordon it", WHY)
+        text = f"the known-good fails too{stays}"
+        todo = "repair this boot" + if_in_cluster(state, ". Passing checks uncordon it")
+        return Situation(NEEDS_YOU, text, todo, WHY)
     good, running = state["known_good"], state["running"]
     if good and running and not is_same_boot_set(good, running):
-        text = "the known-good has not booted; the node stays cordoned"
+        text = f"the known-good has not booted{stays}"
         name = boot_set_display_name(state, good)
-        todo = f"reboot into {name}, unless it is damaged. Passing checks uncordon the node"
+        todo = f"reboot into {name}, unless it is damaged{ends}"
         return Situation(NEEDS_YOU, text, todo, WHY)
-    text = "no proven boot set is left; the node stays cordoned"
+    text = f"no proven boot set is left{stays}"
     return Situation(NEEDS_YOU, text, f"look at this node by hand, then «{_RETRY}»", WHY)
 
 

@@ -259,7 +259,8 @@ def _accepted_loss_rows(state: State, *, verbose: bool) -> Iterator[Row]:
 
 def _cluster_rows(state: State, *, verbose: bool) -> Iterator[Row]:
     cluster = state["cluster"]
-    if cluster["waiting"]:
+    # Until the node worker has run once, it is not known whether this host has a cluster.
+    if cluster["waiting"] and (cluster["cordon_wished"] or cluster["cordoned"] is not None):
         wish = "the state of this boot"
         if cluster["cordon_wished"] or cluster["cordoned"]:
             wish = "the cordon" if cluster["cordon_wished"] else "the uncordon"

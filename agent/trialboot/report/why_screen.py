@@ -40,6 +40,7 @@ from trialboot.report.rows import (
     describe_package_run,
     format_mm_ss,
     format_month_day_time,
+    if_in_cluster,
     labeled_rows,
     last_trial_start_or_end_event,
     observed_rows,
@@ -232,7 +233,8 @@ def _describe_rollback_result(state: State) -> Cell:
         return error_text("no rollback", ": there is no known-good")
     if not _is_known_good_running(state):
         if state["phase"] == Phase.STRANDED:
-            return error_text("no rollback", f": {name} does not run, and the node stays cordoned")
+            stays = if_in_cluster(state, ", and the node stays cordoned")
+            return error_text("no rollback", f": {name} does not run{stays}")
         return warning_text("rollback pending", f": {name} boots next")
     if not verdict:
         return warning_text("rolled back", f" to {name}, which is being checked")

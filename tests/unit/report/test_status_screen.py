@@ -36,7 +36,10 @@ ON_TRIAL = state(trial(Phase.TRIAL, running=NEW, candidate=NEW), delivered=OURS)
 @pytest.mark.parametrize(
     ("other", "line"),
     [
-        ({"waiting": True}, "waiting for the API server to confirm the state of this boot"),
+        (
+            {"waiting": True, "delivered": replace(OURS, cordoned=False)},
+            "waiting for the API server to confirm the state of this boot",
+        ),
         (
             {"waiting": True, "delivered": OURS},
             "waiting for the API server to confirm the uncordon",
@@ -48,6 +51,10 @@ ON_TRIAL = state(trial(Phase.TRIAL, running=NEW, candidate=NEW), delivered=OURS)
 )
 def test_cluster_row_shows_cordon_state(other: dict[str, Any], line: str) -> None:
     assert f"cluster {line}" in status(state(trial(Phase.STEADY), **other))
+
+
+def test_host_that_has_seen_no_cluster_waits_for_no_api_server() -> None:
+    assert "API server" not in " ".join(status(state(trial(Phase.STEADY), waiting=True)))
 
 
 def test_foreign_cordon_is_shown_with_last_seen_time() -> None:
@@ -229,5 +236,6 @@ def test_status_advises_reboot_if_stranded_node_runs_failed_boot_set() -> None:
     stranded = state(trial(Phase.STRANDED, running=NEW, candidate=NEW, condemned=condemned()))
     assert stranded["meaning"] == "the known-good has not booted: this node needs a human"
     screen = " ".join(status(stranded))
-    assert screen.startswith("NEEDS YOU: the known-good has not booted; the node stays cordoned")
+    assert screen.startswith("NEEDS YOU: the known-good has not booted")
+    assert "cordon" not in screen, "this host has no cluster"
     assert "To do: reboot into 6.1-good, unless it is damaged" in screen
