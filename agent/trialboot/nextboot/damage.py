@@ -56,6 +56,22 @@ def find_known_good_damage(
     )
 
 
+def measure_boot_shortfall(context: NextBootContext, trial: Trial) -> int | Unknown:
+    """Return the bytes that the next kernel update may lack, even without the previous set."""
+    if not (trial.pinned and trial.known_good):
+        return 0
+    good, before = (
+        parts.kept_boot_files_folder(context.host, kept.fingerprint)
+        for kept in (trial.known_good, trial.previous or trial.known_good)
+    )
+
+    def measure() -> int:
+        lacking = room.count_bytes_lacking_for_package_run(good)
+        return max(0, lacking - room.count_bytes_held_beside(good, before))
+
+    return try_read(measure)
+
+
 def detect_previous_set_crowded_out(
     context: NextBootContext, trial: Trial
 ) -> BootPartitionFull | None:

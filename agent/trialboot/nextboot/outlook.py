@@ -41,6 +41,7 @@ from trialboot.nextboot.contract import why_trial_must_wait_for_contract
 from trialboot.nextboot.damage import (
     detect_previous_set_crowded_out,
     find_known_good_damage,
+    measure_boot_shortfall,
     vault_space_obstacles,
 )
 from trialboot.nextboot.detail import (
@@ -183,6 +184,7 @@ def read_outlook(
         good_entry=find_good_entry(context, trial),
         damage=find_known_good_damage(context, trial, base),
         crowded=detect_previous_set_crowded_out(context, trial),
+        boot_shortfall=measure_boot_shortfall(context, trial),
         not_seen=unseen,
         parts=candidate.parts if candidate else (),
         like=candidate.like if candidate else "",

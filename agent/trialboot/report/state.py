@@ -420,6 +420,9 @@ def _next_boot_to_json(view: StateSources) -> NextBootJson | None:
         ),
         "protection": _protection_to_json(outlook.protection),
         "evidence": list(outlook.evidence),
+        "boot_shortfall_bytes": (
+            None if isinstance(outlook.boot_shortfall, Unknown) else outlook.boot_shortfall
+        ),
         "damage": list(outlook.damage),
         "not_seen": list(outlook.not_seen),
         "rehearsed": outlook.rehearsed,

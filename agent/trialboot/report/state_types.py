@@ -263,6 +263,7 @@ class NextBootJson(TypedDict):
     changes: list[ChangeJson] | None
     protection: ProtectionJson
     evidence: list[str]
+    boot_shortfall_bytes: int | None
     damage: list[str]
     not_seen: list[str]
     rehearsed: str

@@ -600,11 +600,11 @@ def test_kept_module_modified_in_place_is_reported_as_damage(host: Debian) -> No
 @pytest.mark.parametrize(
     ("free", "names", "told"),
     [
-        (2, 1, "a kernel takes 3 MiB, 2 MiB are free, and it alone holds 2 MiB"),
-        (9, 1, ""),
-        (2, 2, ""),
+        (6, 1, "the next kernel update may lack 1 MiB, and it holds 2 MiB"),
+        (7, 1, ""),
+        (7, 2, "the next kernel update may lack 2 MiB, and it holds 2 MiB"),
     ],
-    ids=["short", "room", "short, and nothing to win"],
+    ids=["short", "room", "short once its linked initrd is rebuilt"],
 )
 def test_previous_boot_set_is_flagged_for_deletion_if_space_is_needed(
     host: Debian, monkeypatch: pytest.MonkeyPatch, free: int, names: int, told: str
@@ -626,6 +626,8 @@ def test_previous_boot_set_is_flagged_for_deletion_if_space_is_needed(
     assert (found.why if found else "") == told
     assert found is None or found.fingerprint == before.fingerprint
     assert look(host, trial).crowded is None
+    assert bool(look(host, trial).boot_shortfall) == bool(told)
+    assert look(host, flat_replace(trial, previous=before)).boot_shortfall == 0
 
 
 def test_previous_boot_set_deleted_from_vault_is_flagged_as_gone(

@@ -371,7 +371,10 @@ class Life(Node):
         if seen.damage:
             self.trouble = (f"known-good: it is not whole: {'; '.join(seen.damage)}",)
             self.happens(Damaged(at=at, why=seen.damage))
-        self.happens(SnapshotTaken(at=at, wanted=seen.wanted, once=seen.once))
+        elif seen.crowded:
+            self.happens(seen.crowded)
+        taken = SnapshotTaken(at=at, wanted=seen.wanted, once=seen.once)
+        self.happens(replace(taken, crowded=bool(seen.crowded)))
         runs = PackageRuns(self.host, self.boot)
         runs.reconcile_with_snapshot(seen, at)
         self.journal = runs.journal

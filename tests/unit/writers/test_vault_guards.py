@@ -123,12 +123,32 @@ def test_cleanup_restores_trees_after_interrupted_replacement(node):
 def test_previous_boot_set_is_reported_if_it_leaves_no_room_for_a_new_kernel(
     node, monkeypatch, size, free, is_in_the_way
 ):
-    good = node.write("/good/vmlinuz", "k").parent
-    before = node.write("/before/vmlinuz", "k" * (size << 20)).parent
+    good = node.write("/kept/good/vmlinuz", "k").parent
+    before = node.write("/kept/before/vmlinuz", "k" * (size << 20)).parent
     status = os.statvfs_result((4096, 1 << 20, 99, free, free, 0, 0, 0, 0, 255))
     monkeypatch.setattr(os, "statvfs", lambda _: status)
     assert free_bytes(node.host.path("/not/there")) == free << 20
     assert bool(room.why_old_boot_set_takes_needed_space(good, before)) is is_in_the_way
+
+
+@pytest.mark.parametrize(("free", "lacking"), [(5, 1), (6, 0), (7, 0)])
+def test_linked_file_counts_once_against_the_room_of_a_package_run(
+    node, monkeypatch, free, lacking
+):
+    initrd = node.write("/boot/large", "i" * (2 << 20))
+    good, before = (node.write(f"/boot/trialboot/{name}/empty", "").parent for name in "ab")
+    for folder in (good, before):
+        os.link(initrd, folder / "initrd.img")
+    status = os.statvfs_result((4096, 1 << 20, 99, free, free, 0, 0, 0, 0, 255))
+    monkeypatch.setattr(os, "statvfs", lambda _: status)
+    assert room.count_bytes_lacking_for_package_run(good) == lacking << 20
+    assert room.why_old_boot_set_takes_needed_space(good, before) == "", (
+        "it has no file of its own"
+    )
+    assert room.count_bytes_kept_on_boot_partition(node.host) == 0
+    initrd.unlink()
+    assert room.count_bytes_lacking_for_package_run(good) == 0
+    assert room.count_bytes_kept_on_boot_partition(node.host) == 2 << 20
 
 
 def test_module_restore_recreates_symlinks_and_is_remembered_after_vault_repair(node):

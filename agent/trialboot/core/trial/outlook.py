@@ -28,6 +28,7 @@ class Outlook:
 
     LEFT_OUT: ClassVar[frozenset[str]] = frozenset(
         {
+            "boot_shortfall",
             "provisional",
             "kept_boots",
             "silent_seconds",
@@ -70,6 +71,8 @@ class Outlook:
     """How the pinned known-good is damaged; empty if it is intact, or none is pinned."""
     crowded: BootPartitionFull | None = None
     """Set if the previous known-good uses space that the next package run needs."""
+    boot_shortfall: int | Unknown = 0
+    """The bytes that the next kernel update may lack on the boot partition."""
     packages: tuple[PackageChange, ...] | Unknown = ()
     """Changes of the package database since the list that the daemon accepted last."""
     condition: Condition = WHOLE

@@ -2,6 +2,7 @@
 
 import os
 from collections.abc import Callable
+from dataclasses import replace
 from typing import Final, TypeVar
 
 from trialboot.cluster.api import Api
@@ -45,6 +46,7 @@ from trialboot.loaders.interface import Loader
 from trialboot.loaders.menu_files import (
     find_largest_initrd,
     find_overriding_grub_menu,
+    kept_boot_sets_dir,
     menu_path_to_host_path,
     read_menu,
 )
@@ -52,7 +54,8 @@ from trialboot.nextboot.contract import why_trial_must_wait_for_contract
 from trialboot.readers.crashes import read_crash_capture_support
 from trialboot.writers import apt_protection, dropins
 from trialboot.writers.dropins import DoctorSetting
-from trialboot.writers.store import fleet_records, status_records, trial_records
+from trialboot.writers.store import fleet_records, loss_records, status_records, trial_records
+from trialboot.writers.vault.room import count_bytes_kept_on_boot_partition
 
 _T = TypeVar("_T")
 _UNITS: Final = ("/usr/lib/systemd/system", "/lib/systemd/system", "/etc/systemd/system")
@@ -123,6 +126,7 @@ def read_host_facts(host: Host) -> DoctorFacts:
         metrics=safeguards.read_metrics_socket_status(host),
         networkd=safeguards.read_networkd_cleanup(host),
         verdict=known.judged if is_this_boot else None,
+        accepted=tuple(one.subject for one in loss_records.load_acceptances(host)),
         observed=status_records.load_observed(host).boots,
         daemon=_why_unknown(_read_or_unknown(lambda: host.call(*MANAGER, "Status"))),
         state_age=_read_or_unknown(
@@ -239,7 +243,10 @@ def _read_free_space_in_boot(host: Host, wanted: MenuEntry | Unknown) -> DiskSpa
         if isinstance(place, Unknown):
             return place
         needed += host.path(place).stat().st_size
-    return safeguards.read_free_space(host, "/boot", needed)
+    space = safeguards.read_free_space(host, kept_boot_sets_dir(host).rpartition("/")[0], needed)
+    if isinstance(space, Unknown):
+        return space
+    return _read_or_unknown(lambda: replace(space, kept=count_bytes_kept_on_boot_partition(host)))
 
 
 def _create_api_client(host: Host, config: Config | Unknown) -> Api | None:

@@ -5,6 +5,7 @@ from collections.abc import Iterable, Iterator
 from pathlib import Path
 from typing import Final
 
+from trialboot.core.boot_space import SETS_FOR_PACKAGE_RUN
 from trialboot.core.errors import VaultRoomError
 from trialboot.host.door import Host
 from trialboot.loaders.menu_files import KEPT_FIRMWARE, kept_boot_sets_dir
@@ -48,25 +49,47 @@ def check_vault_size_limit(host: Host, needed: int) -> None:
         )
 
 
+def count_bytes_lacking_for_package_run(good: Path) -> int:
+    """Return how many more free bytes a run needs that brings a kernel and rebuilds all initrds.
+
+    `good` is the known-good's folder, among those of the other kept boot sets. Replacing a file
+    frees nothing while the vault has a link to it. Raises `OSError`.
+    """
+    kept = list(_stat_all_files(good.parent))
+    linked = sum({f.st_ino: f.st_blocks * 512 for f in kept}.values()) - _count_unshared_bytes(
+        kept
+    )
+    needed = SETS_FOR_PACKAGE_RUN * sum(f.st_size for f in _stat_all_files(good)) + linked
+    status = os.statvfs(good)
+    return max(0, needed - status.f_bfree * status.f_frsize)
+
+
+def count_bytes_held_beside(good: Path, other: Path) -> int:
+    """Return the size of a boot set's files that the known-good lacks. Raises `OSError`."""
+    staying = {f.st_ino for f in _stat_all_files(good)}
+    return sum(f.st_size for f in _stat_all_files(other) if f.st_ino not in staying)
+
+
 def why_old_boot_set_takes_needed_space(good: Path, before: Path) -> str:
     """Return why the boot set `before` leaves packages too little space; empty if it does not.
 
-    It does if there is no room for another kernel and initrd as large as those of `good`, and
-    deleting `before` would free some. Both are the folders that the boot loader reads.
-    Raises `OSError`.
+    Both are the folders that the boot loader reads. Raises `OSError`.
     """
-    freed = _count_unshared_bytes(_stat_all_files(before))
-    if freed <= _SMALL_FILES:
-        return ""
-    status = os.statvfs(before)
-    free, needed = status.f_bavail * status.f_frsize, sum(f.st_size for f in _stat_all_files(good))
-    if free >= needed:
+    held, lacking = (
+        count_bytes_held_beside(good, before),
+        count_bytes_lacking_for_package_run(good),
+    )
+    if held <= _SMALL_FILES or not lacking:
         return ""
     return (
-        f"a kernel takes {_to_mib_rounded_up(needed)} MiB, {free // MEBIBYTE} MiB are free, and "
-        "it alone "
-        f"holds {freed // MEBIBYTE} MiB"
+        f"the next kernel update may lack {_to_mib_rounded_up(lacking)} MiB, and it holds "
+        f"{held // MEBIBYTE} MiB"
     )
+
+
+def count_bytes_kept_on_boot_partition(host: Host) -> int:
+    """Return the bytes of the boot partition that only the vault uses. Raises `OSError`."""
+    return _count_unshared_bytes(_stat_all_files(host.path(kept_boot_sets_dir(host))))
 
 
 def count_bytes_used_only_by_vault(host: Host) -> int:

@@ -2,6 +2,7 @@
 
 from typing import Final
 
+from trialboot.core.boot_space import SETS_FOR_PACKAGE_RUN, SETS_KEPT
 from trialboot.core.facts import Unknown
 from trialboot.core.loaders.boot_path import BootOrder
 from trialboot.core.loaders.menu import GRUB_BLS, KNOWN_GOOD, SAVED, SYSTEMD_BOOT, Menu
@@ -304,7 +305,7 @@ def check_menu_needs_no_input(host: DoctorFacts) -> DoctorRow | None:
 
 
 def check_free_space_in_boot(host: DoctorFacts) -> DoctorRow:
-    """Judge whether /boot has room for another boot set.
+    """Judge whether /boot has room for package runs beside the kept boot sets.
 
     A kept boot set is linked, but takes room of its own once packages replace their files.
     """
@@ -312,9 +313,14 @@ def check_free_space_in_boot(host: DoctorFacts) -> DoctorRow:
         return unknown(host.boot.why)
     free, needed = format_mebibytes(host.boot.free), format_mebibytes(host.boot.needed)
     text = f"{free} free, a boot set takes {needed}"
+    remove = "remove old kernels" if host.rpm else "apt-get autoremove --purge"
+    remedy = f"{remove}, or see «/boot is full» in by-hand.md"
     if host.boot.free < max(host.boot.needed, ALMOST_FULL):
-        remove = "remove old kernels" if host.rpm else "apt-get autoremove --purge"
-        return lowers(text, f"{remove}, or see «/boot is full» in by-hand.md")
+        return lowers(text, remedy)
+    wanted = (SETS_FOR_PACKAGE_RUN + SETS_KEPT) * host.boot.needed - host.boot.kept
+    if host.boot.free < wanted:
+        risk = f"below {format_mebibytes(wanted)}, the kept files can make a kernel update fail"
+        return warning(f"{text}: {risk}", remedy)
     return fine(text)
 
 

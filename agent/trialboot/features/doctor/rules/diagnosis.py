@@ -38,6 +38,7 @@ ROWS: Final[Mapping[str, Callable[[DoctorFacts], DoctorRow | None]]] = {
     "crash evidence": crashes.check_panic_logs_are_saved,
     "drill": host.check_last_drill,
     "contract": host.check_contract_is_ready_for_trials,
+    "accepted losses": dry_run.check_accepted_losses,
     "rehearsal": host.check_rehearsal_support,
     "room in /": host.check_free_space_in_state_dir,
     "boot-complete.target": host.check_boot_complete_awaits_verdict,

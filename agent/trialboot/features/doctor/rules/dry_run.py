@@ -17,6 +17,14 @@ def check_this_boot(host: DoctorFacts) -> DoctorRow | None:
     return warning(summarize_cause((*verdict.reasons, *verdict.evidence)), "trialboot why")
 
 
+def check_accepted_losses(host: DoctorFacts) -> DoctorRow | None:
+    """Name the lines of the baseline that no trial checks at present."""
+    if not host.accepted:
+        return None
+    text = f"not checked: {', '.join(host.accepted)}"
+    return note(text, "trialboot accept --undo LINE", is_prominent=True)
+
+
 def check_observed_boots(host: DoctorFacts) -> DoctorRow | None:
     """Count what an armed node would have done with the changed boots of observe mode."""
     if host.is_armed or not host.as_root:

@@ -92,6 +92,8 @@ class DiskSpace:
 
     free: int
     needed: int
+    kept: int = 0
+    """What the kept boot sets already take."""
 
 
 def format_mebibytes(size: int) -> str:
@@ -250,6 +252,8 @@ class DoctorFacts:
     """Whether QEMU, which rehearsals need, is installed; None if rehearsals are disabled."""
     untried: str = ""
     """Which of the CNI's objects the load test could not try, and why; empty if none is known."""
+    accepted: tuple[str, ...] = ()
+    """The lines of the baseline that «trialboot accept» has switched off."""
     drill: LastDrill | None = None
     """None until a drill has run."""
     keepers: Keepers | None = None

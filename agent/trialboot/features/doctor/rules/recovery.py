@@ -46,7 +46,14 @@ SUBJECTS: Final = frozenset(subject for needs in _NEEDS.values() for subject in 
 def assess_recovery_per_failure(rows: Iterable[DoctorRow]) -> tuple[FailureRecovery, ...]:
     """Return the answer for each failure, on a host that can be armed."""
     missing = {row.subject: row for row in rows if row.severity is not Severity.FINE}
-    return tuple(_assess_recovery(failure, missing) for failure in _NEEDS)
+    answers = tuple(_assess_recovery(failure, missing) for failure in _NEEDS)
+    if not ("known-good" in missing and missing["known-good"].is_warning):
+        return answers
+    no = RecoveryAnswer.NO
+    return tuple(
+        one if one.recovers is no else FailureRecovery(one.failure, no, "no known-good: see below")
+        for one in answers
+    )
 
 
 def _assess_recovery(failure: str, missing: Mapping[str, DoctorRow]) -> FailureRecovery:

@@ -75,6 +75,7 @@ def test_healthy_host_is_fine_in_every_row() -> None:
     assert {made.severity for made in found.rows} == {Severity.FINE}
     assert arming_obstacles(found) == ()
     assert {made.subject for made in found.rows} == set(ROWS) - {
+        "accepted losses",
         "rpm host",
         "installed files",
         "fleet",
@@ -95,6 +96,11 @@ def test_advice_on_trials_is_omitted_if_boot_loader_is_unsupported() -> None:
         "networkd",
         "this boot",
     }
+
+
+def test_host_that_cannot_keep_a_known_good_recovers_from_nothing() -> None:
+    rows = diagnose(replace(WELL, kept=None, unread_running="no entry has its command line")).rows
+    assert {one.recovers for one in assess_recovery_per_failure(rows)} == {"no"}
 
 
 def test_unparsable_boot_menu_does_not_hide_other_rows() -> None:
@@ -130,6 +136,7 @@ CASES: Final[dict[str, list[tuple[dict[str, Any], Severity | None, str]]]] = {
         (order(put_first="1"), Severity.FINE, "grub"),
         ({"twin": "/dev/sdb2"}, Severity.NOTE, "first → tune2fs -U random /dev/sdb2"),
     ],
+    "accepted losses": [({"accepted": ("mount: /",)}, Severity.NOTE, "not checked: mount: /")],
     "one-shot": [
         ({}, Severity.FINE, "held by GRUB's environment block"),
         ({"protection": BY_BOOT_NEXT}, Severity.FINE, "held by UEFI BootNext"),
@@ -201,6 +208,12 @@ CASES: Final[dict[str, list[tuple[dict[str, Any], Severity | None, str]]]] = {
     "room in /boot": [
         ({"boot": WHY}, Severity.UNKNOWN, "cannot be read"),
         ({"boot": DiskSpace(free=99 << 20, needed=100 << 20)}, Severity.LOWERS, "99 MiB free"),
+        ({"boot": DiskSpace(free=399 << 20, needed=100 << 20)}, Severity.NOTE, "below 400 MiB"),
+        (
+            {"boot": DiskSpace(free=300 << 20, needed=100 << 20, kept=100 << 20)},
+            Severity.FINE,
+            "300 MiB free",
+        ),
         (
             {"boot": DiskSpace(free=0, needed=0), "rpm": True},
             Severity.LOWERS,

@@ -1,0 +1,8 @@
+"""Says how much room the boot partition needs, counted in kernels with their initrds."""
+
+from typing import Final
+
+SETS_FOR_PACKAGE_RUN: Final = 2
+"""A new kernel, and the draft of an initrd that is rebuilt beside the old one."""
+SETS_KEPT: Final = 2
+"""The known-good and a candidate. The previous known-good is deleted if its room is needed."""
