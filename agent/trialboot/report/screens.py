@@ -7,7 +7,7 @@ from trialboot.core.words import Phase
 from trialboot.report.layout import Block, Headline
 from trialboot.report.next_boot import describe_next_boot, is_reboot_safe_but_not_a_trial
 from trialboot.report.notice import protection_warning_lines
-from trialboot.report.situation import NOTHING, Situation, most_urgent_situation
+from trialboot.report.situation import NothingToDo, Situation, most_urgent_situation
 from trialboot.report.state_types import State
 
 
@@ -43,7 +43,7 @@ def format_may_reboot_answer(state: State) -> list[str]:
         return ["yes: nothing speaks against a reboot", *protection_warning_lines(state)]
     situation = most_urgent_situation(state)
     command = f" («{situation.command}»)" if situation.command else ""
-    todo = [f"to do: {situation.todo or NOTHING}{command}"]
+    todo = [f"to do: {situation.todo or NothingToDo()}{command}"]
     if is_reboot_safe_but_not_a_trial(state):
         return [
             "no: a reboot is safe, but tries no change",

@@ -45,8 +45,6 @@ _TONES: Final = {
     **dict.fromkeys((FAILING, ROLLING_BACK, NEEDS_YOU), Tone.BAD),
 }
 
-NOTHING: Final = "nothing"
-"""The first word of the advice if no person is needed."""
 WHY: Final = "trialboot why"
 WATCH: Final = "trialboot status --watch"
 _NEXT, _FLEET, _RETRY = "trialboot next", "trialboot fleet", "trialboot retry"
@@ -56,12 +54,26 @@ _SHOWING: Final = frozenset({WHY, WATCH, _NEXT, _FLEET, _VERIFY})
 """The commands that only show more."""
 
 
+class NothingToDo(NamedTuple):
+    """The advice if no person is needed."""
+
+    why: str = ""
+
+    @property
+    def suffix(self) -> str:
+        """The reason, to follow the words that nothing is to do."""
+        return self.why and f": {self.why}"
+
+    def __str__(self) -> str:
+        return f"nothing{self.suffix}"
+
+
 class Situation(NamedTuple):
     """A state word with its meaning here, the advice, a command, and the way to overrule it."""
 
     word: str
     text: str
-    todo: str = ""
+    todo: str | NothingToDo = ""
     command: str = ""
     accept: Command | None = None
 
@@ -73,12 +85,12 @@ class Situation(NamedTuple):
     @property
     def needs_no_action(self) -> bool:
         """Whether the reader has nothing to do."""
-        return not self.todo or self.todo.startswith(NOTHING)
+        return not self.todo or isinstance(self.todo, NothingToDo)
 
     def advice_blocks(self, screen: str) -> Iterator[Block]:
         """Yield the last lines of the command `screen`, which never refers to itself."""
-        if self.todo.startswith(NOTHING):
-            yield success_text("Nothing to do", self.todo.removeprefix(NOTHING))
+        if isinstance(self.todo, NothingToDo):
+            yield success_text("Nothing to do", self.todo.suffix)
         elif self.todo:
             yield ColoredText(Tone.STRONG, "To do", f": {self.todo}")
         if self.accept:
@@ -127,7 +139,7 @@ def _trial_or_rollback_situation(state: State, progress: VerifyProgress | None) 
 
 def _running_trial_situation(state: State, progress: VerifyProgress | None) -> Situation:
     new = boot_set_display_name(state, state["candidate"])
-    todo = f"{NOTHING}: a trial that fails rolls back by itself"
+    todo = NothingToDo("a trial that fails rolls back by itself")
     if not progress:
         return Situation(ON_TRIAL, f"{new} is being checked", todo, WATCH)
     when = f"within {format_mm_ss(progress.seconds_left)}" if progress.seconds_left else "soon"
@@ -163,10 +175,10 @@ def _failed_trial_situation(state: State) -> Situation:
     if not state["known_good"]:
         return Situation(NEEDS_YOU, f"{ended}, and there is no known-good", "repair this boot")
     if not is_same_boot_set(state["known_good"], state["running"]):
-        todo = f"{NOTHING}: this node reboots by itself"
+        todo = NothingToDo("this node reboots by itself")
         return Situation(ROLLING_BACK, f"{ended}; {back} boots next", todo, WHY)
     if not state["verdict"]:
-        todo = f"{NOTHING}: " + (
+        todo = NothingToDo(
             if_in_cluster(state, "the node is uncordoned when its checks pass")
             or "the rollback ends when its checks pass"
         )
@@ -267,7 +279,7 @@ def _bad_observed_change_situation(state: State, bad: ObservedBootJson) -> Situa
 def _worse_verdict_situations(state: State) -> Iterator[Situation]:
     text = "this node is worse than on its last sound boot"
     if (drill := state.get("drill")) and drill["cut_off"]:
-        yield Situation(ROLLING_BACK, drill["text"], f"{NOTHING}: it reboots by itself")
+        yield Situation(ROLLING_BACK, drill["text"], NothingToDo("it reboots by itself"))
     elif (
         state["phase"] == Phase.RECOVERED
         and shared_fault_status_of_last_failure(state) == Control.ELSEWHERE
@@ -311,9 +323,13 @@ def _probation_situations(state: State) -> Iterator[Situation]:
 def _refused_change_situation(state: State) -> Situation:
     new = boot_set_display_name(state, state["refused"])
     if is_delayed_by_foreign_one_shot(state):
-        return Situation(WAITING, f"{new} is tried after somebody's one-shot", NOTHING, _NEXT)
+        return Situation(
+            WAITING, f"{new} is tried after somebody's one-shot", NothingToDo(), _NEXT
+        )
     if describe_wait_for_contract(state):
-        return Situation(WAITING, f"{new} is tried once a baseline is learned", NOTHING, WATCH)
+        return Situation(
+            WAITING, f"{new} is tried once a baseline is learned", NothingToDo(), WATCH
+        )
     if present(state["refused"])["obstacles"]:
         return Situation(
             ATTENTION,
@@ -335,7 +351,7 @@ def _refused_change_situation(state: State) -> Situation:
 def _steady_situation(state: State) -> Situation:
     if hold := state.get("hold"):  # not in older states
         end = "the hold ends by itself" if hold["until"] else "«trialboot release» ends the hold"
-        return Situation(HELD, "no change is tried", f"{NOTHING}: {end}")
+        return Situation(HELD, "no change is tried", NothingToDo(end))
     if drill := state.get("drill"):  # not in older states
         return Situation(WAITING, f"a drill is under way: {drill['text']}")
     if needs_reboot_to_identify_boot_set(state):
@@ -375,7 +391,7 @@ def _recovered_situation(state: State) -> Situation:
         return Situation(RECOVERED, text, f"no update is tried during the hold; {end}", WHY)
     if (second := state.get("second_trial")) and second["at"]:  # not in older states
         when = f"after {format_month_day_time(second['at'])} UTC"
-        return Situation(RECOVERED, text, f"{NOTHING}: a reboot {when} tries it once more", WHY)
+        return Situation(RECOVERED, text, NothingToDo(f"a reboot {when} tries it once more"), WHY)
     if control in {Control.OVER, Control.NODE, Control.ELSEWHERE}:
         text = (
             f"{boot_set_display_name(state, state['condemned'][-1])} is neither proven "
@@ -432,8 +448,8 @@ def _waiting_for_fleet_situation(fleet: FleetJson | None, new: str) -> Situation
         case _:
             is_in_doubt = any(entry.get("in_doubt") for entry in entries)
             what = "a second trial in the fleet" if is_in_doubt else "this node's turn"
-            todo = f"{NOTHING}: a later reboot tries it{' if that passes' * is_in_doubt}"
-            return Situation(WAITING, f"{new} waits for {what}", todo, _FLEET)
+            later = NothingToDo(f"a later reboot tries it{' if that passes' * is_in_doubt}")
+            return Situation(WAITING, f"{new} waits for {what}", later, _FLEET)
 
 
 def _stalled_rollout_advice(fleet: FleetJson) -> str:

@@ -47,7 +47,6 @@ _SCHED_CLS: Final = 3
 _CGROUP: Final = "cgroup/"  # Cilium left it out of the names of its sections up to 1.10
 _USUAL, _BRIEF = 0, 4  # log levels: libbpf's default; the verifier's result without its steps
 _TOO_LARGE: Final = "E2BIG"
-_NOT_OPENED: Final = "libbpf cannot open it"
 _WARNINGS: Final = 0  # LIBBPF_WARN
 _MAX_MESSAGE: Final = 16 << 20  # bytes of one message; the verifier's whole log is one message
 _FIRST_LINES, _LAST_LINES = 20, 200  # lines kept of each message
@@ -80,6 +79,10 @@ _RENAMED: Final = {
 _NAMES: Final = {os.strerror(number): name for number, name in errno.errorcode.items()} | {
     "Unknown error 524": "ENOTSUPP"  # a kernel-internal errno that the verifier returns
 }
+
+
+class _NotOpened(Unknown):
+    """libbpf cannot parse an object. Records take only a plain `Unknown`."""
 
 
 class _BpfObjectOpenOpts(ctypes.Structure):
@@ -121,19 +124,22 @@ def try_load_object(
     except ValueError as error:
         return Unknown(str(error))
     first = _load_with_libbpf(library, content, name, only, _BRIEF)
-    if isinstance(first, Unknown) and first.why.startswith(_NOT_OPENED):
+    if isinstance(first, _NotOpened):
         with suppress(ValueError):  # an old libbpf cannot parse everything in newer objects
             return load_iproute2_object(
                 parse_iproute2_object(raw), name, only, partial(_program_type_for_section, library)
             )
+        first = Unknown(first.why)
     if not isinstance(first, RefusedProgram) or first.error == _TOO_LARGE:
         return first
     again = _load_with_libbpf(library, content, name, only, _USUAL)
-    return (
-        Unknown("it was refused, but accepted on a second try")
-        if isinstance(again, Accepted)
-        else again
-    )
+    return again if isinstance(again, RefusedProgram) else _explain_other_result(again)
+
+
+def _explain_other_result(again: Accepted | Unknown) -> Unknown:
+    if isinstance(again, Accepted):
+        return Unknown("it was refused, but accepted on a second try")
+    return Unknown(again.why)
 
 
 def _program_type_for_section(library: ctypes.CDLL, section: str) -> Kind | None:
@@ -154,7 +160,9 @@ def _load_with_libbpf(
         object_ = library.bpf_object__open_mem(content, len(content), ctypes.byref(options))
         problem = library.libbpf_get_error(object_)
         if problem:
-            return Unknown(f"{_NOT_OPENED}: {_last_libbpf_error_message(lines, problem)}")
+            return _NotOpened(
+                f"libbpf cannot open it: {_last_libbpf_error_message(lines, problem)}"
+            )
         try:
             _select_programs_to_load(library, object_, only)
             why = _adapt_object_for_load_test(library, object_, name, log_level)
