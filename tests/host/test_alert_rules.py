@@ -36,7 +36,7 @@ from tests.unit.packaging.fleet import (
     waits_for_fleet,
 )
 from tests.vm.released import RELEASES
-from trialboot.core.packages.transaction import State
+from trialboot.core.packages.transaction import RunState
 from trialboot.core.trial.queries.behind import Wait
 from trialboot.core.verify.verdict import Verdict
 from trialboot.core.words import Answer, Control, Level, Phase
@@ -129,7 +129,7 @@ TROUBLES: Final[Mapping[str, tuple[int, Story]]] = {
     "TrialbootNoKnownGood": (60, [(70, STATES["unkept"])]),
     "TrialbootNextBootUnknown": (60, [(70, STATES["unknown"])]),
     "TrialbootBootSetRefused": (60, [(70, STATES["refused"])]),
-    "TrialbootPackageRunFailed": (60, [(70, package_run(State.INTERRUPTED))]),
+    "TrialbootPackageRunFailed": (60, [(70, package_run(RunState.INTERRUPTED))]),
     "TrialbootDaemonDead": (10, [(20, DEAD)]),
     "TrialbootTrouble": (30, [(40, STATES["trouble"])]),
     "TrialbootNodeBehind": (111, [(80, behind(Wait.FLEET)), (50, behind(Wait.HOLD))]),
@@ -234,7 +234,7 @@ PATIENT: Final = node(judged=None, trouble=("node: away",), waiting=True)
 HEALTHY_STORIES: Final[Mapping[str, Story]] = {
     "reboot": [(2, DEAD), *STARTS, (10, PATIENT), (90, HEALTHY)],
     "trial": [
-        (15, package_run(State.OPEN)),
+        (15, package_run(RunState.OPEN)),
         (90, ARMED),
         (2, DEAD),
         *STARTS,

@@ -132,9 +132,7 @@ FAULTS: Final = (
     Row("dead-volume", ("a dead volume at the rollback",), cells("trixie-rented", "dead-volume")),
     Row(
         "e100",
-        (
-            "truncated firmware for `e100`, the only uplink, in the initrd; also with a kernel",
-        ),
+        ("truncated firmware for `e100`, the only uplink, in the initrd; also with a kernel",),
         (story("real_driver_story", "bad_firmware_is_named_left_behind_and_replaced", ""),),
     ),
 )

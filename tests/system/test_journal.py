@@ -17,7 +17,7 @@ from trialboot.core.packages.transaction import (
     NO_REPORT,
     ClockReading,
     Journal,
-    State,
+    RunState,
     Transaction,
     describe_transaction,
 )
@@ -83,7 +83,7 @@ class Daemon:
             alive=frozenset(),
             locked=False,
         )
-        assert all(each.state is not State.OPEN for each in self._journal)
+        assert all(each.state is not RunState.OPEN for each in self._journal)
         return list(self._journal[known:])
 
     def _numbered(self, note: HookNote) -> HookNote:
@@ -102,7 +102,7 @@ def test_apt_run_is_recorded_with_command_and_changed_packages(debian: Installed
     daemon = Daemon(debian)
     debian.apt("install", "toy-b=1.0", "toy-a=1.0")
     (one,) = daemon.look()
-    assert (one.state, one.cycles, one.leader.name) == (State.CLOSED, 1, "apt-get")
+    assert (one.state, one.cycles, one.leader.name) == (RunState.CLOSED, 1, "apt-get")
     assert changes(one) == {"toy-a": "→1.0", "toy-b": "→1.0"}
     assert describe_transaction(one) == (
         "apt (apt-get -q -y install toy-b=1.0 toy-a=1.0): 2 packages changed, closed"
@@ -130,7 +130,7 @@ def test_dpkg_or_aptitude_run_is_recorded_as_one_transaction(
     daemon = Daemon(debian)
     debian.run(*words.split())
     (one,) = daemon.look()
-    assert (one.manager, one.state, one.cycles) == (words.partition(" ")[0], State.CLOSED, 1)
+    assert (one.manager, one.state, one.cycles) == (words.partition(" ")[0], RunState.CLOSED, 1)
     assert changes(one) == changed
 
 
@@ -149,7 +149,7 @@ def test_unattended_upgrades_run_is_recorded_as_one_transaction(
     )
     debian.run("unattended-upgrade", "--verbose")
     (one,) = daemon.look()
-    assert (one.manager, one.state) == ("unattended-upgrades", State.CLOSED)
+    assert (one.manager, one.state) == ("unattended-upgrades", RunState.CLOSED)
     assert least <= one.cycles <= most
     assert changes(one) == dict.fromkeys(load, "1.0→2.0")
 
@@ -161,13 +161,13 @@ def test_broken_install_is_recorded_as_failed_and_later_fix_as_completed(
     debian.write(toys.FAIL, "")
     debian.try_run(*apt("install", "toy-fails"))
     (failed,) = daemon.look()
-    assert failed.state is State.FAILED
+    assert failed.state is RunState.FAILED
     assert failed.why.startswith("toy-fails is half-configured; apt says: Sub-process")
     assert daemon.events == RUN
     debian.run("rm", toys.FAIL)
     debian.apt("install", "--fix-broken")
     (repaired,) = daemon.look()
-    assert (repaired.state, repaired.why, changes(repaired)) == (State.CLOSED, "", {})
+    assert (repaired.state, repaired.why, changes(repaired)) == (RunState.CLOSED, "", {})
     assert daemon.events == RUN
 
 
@@ -181,13 +181,13 @@ def test_killed_apt_is_recorded_as_interrupted_and_later_fix_as_completed(
         terminal.kill("apt-get")
         debian.write(toys.WAKE, "")
     (killed,) = daemon.look()
-    assert (killed.state, changes(killed)) == (State.INTERRUPTED, {"toy-sleeps": "→2.0"})
+    assert (killed.state, changes(killed)) == (RunState.INTERRUPTED, {"toy-sleeps": "→2.0"})
     assert killed.why.startswith("apt-get (process ")
     assert killed.command == "apt-get -q -y install toy-sleeps"
     assert daemon.events == ["begin"]
     debian.run("dpkg", "--configure", "-a")
     (repaired,) = daemon.look()
-    assert (repaired.manager, repaired.state) == ("dpkg", State.CLOSED)
+    assert (repaired.manager, repaired.state) == ("dpkg", RunState.CLOSED)
     assert daemon.events == DPKG_RUN
     assert debian.audit() == ""
 
@@ -200,7 +200,7 @@ def test_transaction_is_marked_failed_if_dpkg_is_killed_during_apt_run(debian: I
         terminal.kill("dpkg")
         terminal.wait_for("code=100")
     (failed,) = daemon.look()
-    assert failed.state is State.FAILED
+    assert failed.state is RunState.FAILED
     assert failed.why.startswith("toy-sleeps is ")
     assert "dpkg was interrupted while updating its database; apt says: Sub-process" in failed.why
     assert daemon.events == RUN
@@ -214,7 +214,7 @@ def test_killed_standalone_dpkg_is_recorded_as_interrupted(debian: Installed) ->
         terminal.kill("dpkg")
         terminal.wait_for("code=137")
     (killed,) = daemon.look()
-    assert (killed.manager, killed.state) == ("dpkg", State.INTERRUPTED)
+    assert (killed.manager, killed.state) == ("dpkg", RunState.INTERRUPTED)
     assert daemon.events == ["dpkg-begin"]
 
 
@@ -228,9 +228,9 @@ def test_apt_run_aborted_by_third_party_hook_is_recorded_as_interrupted(
     (vetoed,) = daemon.look()
     debian.apt("install", "toy-a")
     (closed,) = daemon.look()
-    assert (vetoed.state, vetoed.planned) == (State.INTERRUPTED, ("toy-a",))
+    assert (vetoed.state, vetoed.planned) == (RunState.INTERRUPTED, ("toy-a",))
     assert changes(vetoed) == {}
-    assert (closed.state, changes(closed)) == (State.CLOSED, {"toy-a": "→2.0"})
+    assert (closed.state, changes(closed)) == (RunState.CLOSED, {"toy-a": "→2.0"})
 
 
 def test_dpkg_run_without_hooks_is_detected_from_package_database(debian: Installed) -> None:
@@ -240,7 +240,7 @@ def test_dpkg_run_without_hooks_is_detected_from_package_database(debian: Instal
     (one,) = daemon.look()
     assert (one.manager, one.state, changes(one)) == (
         NO_REPORT,
-        State.CLOSED,
+        RunState.CLOSED,
         {"toy-a": "→1.0"},
     )
     assert daemon.look() == []

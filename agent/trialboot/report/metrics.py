@@ -15,7 +15,7 @@ from prometheus_client.core import CounterMetricFamily, GaugeMetricFamily
 from trialboot.core import words
 from trialboot.core.gate.freshness import OFFER_LASTS
 from trialboot.core.language import Word
-from trialboot.core.packages import transaction
+from trialboot.core.packages.transaction import RunState
 from trialboot.core.plain_text import escape_to_single_line
 from trialboot.core.timestamp import Timestamp, seconds_between
 from trialboot.core.verify.check_name import CheckName
@@ -372,7 +372,7 @@ METRICS: Final = (
         "1 for the last package run's state: `open`, `closed`, `failed`, `interrupted`, "
         "`superseded`",
         lambda state: _one_hot_samples(
-            transaction.State,
+            RunState,
             state["transactions"][-1]["state"] if state["transactions"] else None,
         ),
         ("state",),

@@ -17,7 +17,7 @@ from tests.unit.report.metrics_state import OUTLOOK, state
 from tests.unit.report.states import AT
 from trialboot.core.facts import BootId, EntryId, ProgramSize, Unknown
 from trialboot.core.gate.board import Asked, Candidate, Permission
-from trialboot.core.packages.transaction import State, Transaction
+from trialboot.core.packages.transaction import RunState, Transaction
 from trialboot.core.protection import Protection
 from trialboot.core.timestamp import Timestamp
 from trialboot.core.trial.execution.observed import Observed, ObservedBoot, Would
@@ -116,7 +116,7 @@ def protected(level: Level) -> dict[str, Any]:
     return node(outlook={"protection": Protection(level=level)})
 
 
-def package_run(state_of_run: State) -> dict[str, Any]:
+def package_run(state_of_run: RunState) -> dict[str, Any]:
     run = Transaction(key="1", manager="apt", boot="b", opened_at=1.0, state=state_of_run)
     return node(transactions=(run,))
 
@@ -176,7 +176,7 @@ STATES: Final[Mapping[str, dict[str, Any]]] = {
     "unkept": node(trial={"pinned": False}),
     "unknown": node(outlook={"wanted": Unknown("no menu")}),
     "refused": node(trial={"refused": REFUSED}),
-    "failed-run": package_run(State.FAILED),
+    "failed-run": package_run(RunState.FAILED),
     "trouble": node(trouble=("snapshot: no memory",)),
     "unprotected": protected(Level.NONE),
     "stopped": waits_for_fleet(Answer.FAILED),

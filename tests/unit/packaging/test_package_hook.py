@@ -13,7 +13,7 @@ from tests.unit.packaging.scripts import DASH, ROOT, SILENT, Hook, run, write_pr
 from tests.unit.recorded import compare
 from trialboot.core.facts import BootId
 from trialboot.core.packages.change import BOOT_PACKAGES, has_boot_package
-from trialboot.core.packages.transaction import State
+from trialboot.core.packages.transaction import RunState
 from trialboot.core.packages.transactions import (
     apply_notes_to_package_journal,
     list_pids_to_check_for_exit,
@@ -258,7 +258,7 @@ def test_repeated_hook_calls_of_one_apt_run_form_one_transaction(
         (), notes, boot=boot, uptime=0.0, alive=alive, locked=False
     )
     assert (only.manager, only.leader.name, only.cycles) == ("apt", "apt-get", 3)
-    assert (only.state, only.planned) == (State.CLOSED, ("libfoo1",))
+    assert (only.state, only.planned) == (RunState.CLOSED, ("libfoo1",))
 
 
 # --- what it starts, and what it leaves for the notice ------------------------------------------

@@ -8,7 +8,7 @@ from tests.unit.core.trial.flat import flat_trial
 from tests.unit.core.verify.samples import boot_set
 from trialboot.core.facts import BootId, EntryId
 from trialboot.core.nextboot.change import Change
-from trialboot.core.packages.transaction import State, Transaction
+from trialboot.core.packages.transaction import RunState, Transaction
 from trialboot.core.protection import Protection
 from trialboot.core.trial.execution.observed import ObservedBoot, Would
 from trialboot.core.trial.node import DesiredState
@@ -129,7 +129,7 @@ def full_state() -> dict[str, Any]:
         judged=PROVEN,
         refused=REFUSED,
     )
-    run = Transaction(key="k", manager="apt", boot="b", opened_at=1.0, state=State.CLOSED)
+    run = Transaction(key="k", manager="apt", boot="b", opened_at=1.0, state=RunState.CLOSED)
     return state(made, transactions=(run,))
 
 

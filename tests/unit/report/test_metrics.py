@@ -16,7 +16,7 @@ from tests.unit.report.states import AT, GOOD, WISH
 from trialboot import __version__
 from trialboot.core.facts import BootId, EntryId, Unknown
 from trialboot.core.gate import board
-from trialboot.core.packages.transaction import State, Transaction
+from trialboot.core.packages.transaction import RunState, Transaction
 from trialboot.core.trial.boot_end import Crashes, Ends
 from trialboot.core.trial.outlook import Outlook
 from trialboot.core.trial.state import Trial
@@ -68,8 +68,8 @@ FULL: Final = state(
     trouble=("pin: no room", "node: away"),
     against_reboot=("this boot is on trial",),
     transactions=(
-        Transaction(key="1", manager="apt", boot="b", opened_at=1.0, state=State.CLOSED),
-        Transaction(key="2", manager="apt", boot="b", opened_at=2.0, state=State.INTERRUPTED),
+        Transaction(key="1", manager="apt", boot="b", opened_at=1.0, state=RunState.CLOSED),
+        Transaction(key="2", manager="apt", boot="b", opened_at=2.0, state=RunState.INTERRUPTED),
     ),
     counters={"condemned": 2, "reboots": 3, "transactions": 7},
 )

@@ -14,7 +14,7 @@ NO_REPORT: Final = "not told"
 """The manager of a change without notes."""
 
 
-class State(Word):
+class RunState(Word):
     """The states of a transaction."""
 
     OPEN = "open"
@@ -89,7 +89,7 @@ class Transaction:
     """Seconds since that start, at the last end that a note reported."""
     time: Timestamp = NEVER
     """When it opened: RFC 3339, UTC."""
-    state: State = State.OPEN
+    state: RunState = RunState.OPEN
     why: str = ""
     command: str = ""
     user: str = ""
@@ -114,7 +114,7 @@ Journal = tuple[Transaction, ...]
 
 def find_open_transaction(journal: Journal) -> Transaction | None:
     """Return the open transaction, if there is one."""
-    return next((each for each in journal if each.state is State.OPEN), None)
+    return next((each for each in journal if each.state is RunState.OPEN), None)
 
 
 def count_changed_packages(transaction: Transaction) -> int | None:
@@ -144,7 +144,7 @@ def _describe_package_count(transaction: Transaction) -> str:
     changes = transaction.changes
     if isinstance(changes, Unknown):
         return f"what it changed is not known ({changes.why})"
-    if transaction.state is State.OPEN:
+    if transaction.state is RunState.OPEN:
         return f"{_format_package_count(len(transaction.planned))} planned"
     return f"{_format_package_count(count_changed_packages(transaction) or 0)} changed"
 

@@ -30,7 +30,7 @@ from trialboot.core.packages.transaction import (
     Condition,
     HistoryRecord,
     Journal,
-    State,
+    RunState,
     Transaction,
     count_changed_packages,
 )
@@ -55,7 +55,7 @@ def list_pids_to_check_for_exit(
     journal: Journal, notes: Iterable[HookNote] = ()
 ) -> tuple[tuple[int, float], ...]:
     """Return the leaders that may have died: the pid, and the uptime at which each was seen."""
-    seen = {each.leader.pid: each.heard[0] for each in journal if each.state is State.OPEN}
+    seen = {each.leader.pid: each.heard[0] for each in journal if each.state is RunState.OPEN}
     seen |= {
         find_package_manager_process(note).pid: note.at
         for note in notes
@@ -119,7 +119,7 @@ def _find_last_transaction_for_note(journal: Journal, note: HookNote) -> Transac
 
 def _apply_begin_note(journal: Journal, note: HookNote, alive: frozenset[int]) -> Journal:
     last = _find_last_transaction_for_note(journal, note)
-    if last is not None and last.state is State.OPEN and _is_duplicate_begin_note(last, note):
+    if last is not None and last.state is RunState.OPEN and _is_duplicate_begin_note(last, note):
         return _replace_transaction(journal, last, _mark_note_seen(last, note))
     if journal and _note_continues_transaction(journal[-1], note):
         before, newest = journal[:-1], _reopen_transaction(journal[-1], note)
@@ -132,7 +132,7 @@ def _apply_begin_note(journal: Journal, note: HookNote, alive: frozenset[int]) -
 def _reopen_transaction(last: Transaction, note: HookNote) -> Transaction:
     return replace(
         _mark_note_seen(last, note),
-        state=State.OPEN,
+        state=RunState.OPEN,
         why="",
         cycles=last.cycles + 1,
         planned=_add_planned_packages(last.planned, note),
@@ -158,7 +158,7 @@ def _note_continues_transaction(last: Transaction, note: HookNote) -> bool:
     """Return whether a beginning is another cycle of the newest transaction, and not a new one."""
     if (last.boot, last.leader) != (note.boot, find_package_manager_process(note)):
         return False
-    if last.state is State.OPEN:
+    if last.state is RunState.OPEN:
         return last.cycles > 1  # an aborted first step is superseded, a later one goes on
     return last.closed_at is not None and note.at - last.closed_at <= QUIET
 
@@ -175,15 +175,15 @@ def _end_superseded_transaction(
     each: Transaction, note: HookNote, alive: frozenset[int]
 ) -> Transaction:
     """End an open transaction when another one begins: the databases have only one writer."""
-    if each.state is not State.OPEN:
+    if each.state is not RunState.OPEN:
         return each
     if (each.boot, each.leader) == (note.boot, find_package_manager_process(note)):
         why = "it was stopped before it began to change anything, and restarted"
     elif lost := _why_interrupted(each, note.boot, alive):
-        return replace(each, state=State.INTERRUPTED, why=lost)
+        return replace(each, state=RunState.INTERRUPTED, why=lost)
     else:
         why = f"{package_manager_name(note)} began before it reported its end"
-    return replace(each, state=State.SUPERSEDED, why=why)
+    return replace(each, state=RunState.SUPERSEDED, why=why)
 
 
 def _apply_end_note(journal: Journal, note: HookNote) -> Journal:
@@ -191,7 +191,7 @@ def _apply_end_note(journal: Journal, note: HookNote) -> Journal:
     if last is None or not _end_note_matches_transaction(last, note):
         lone = _close_transaction(_open_transaction(journal, note), note)
         return (*journal, replace(lone, why="its start was not reported"))
-    is_inside = last.frontend and note.event == "dpkg-end" and last.state is State.OPEN
+    is_inside = last.frontend and note.event == "dpkg-end" and last.state is RunState.OPEN
     return _replace_transaction(
         journal, last, _mark_note_seen(last, note) if is_inside else _close_transaction(last, note)
     )
@@ -199,14 +199,18 @@ def _apply_end_note(journal: Journal, note: HookNote) -> Journal:
 
 def _end_note_matches_transaction(last: Transaction, note: HookNote) -> bool:
     """Return whether an end note can be about a transaction, even if that has ended already."""
-    if last.state is State.OPEN or last.closed_at is None:
+    if last.state is RunState.OPEN or last.closed_at is None:
         return True
     return note.at - last.closed_at <= QUIET
 
 
 def _close_transaction(each: Transaction, note: HookNote) -> Transaction:
     return replace(
-        _mark_note_seen(each, note), state=State.CLOSED, why="", closed_at=note.at, settled=False
+        _mark_note_seen(each, note),
+        state=RunState.CLOSED,
+        why="",
+        closed_at=note.at,
+        settled=False,
     )
 
 
@@ -249,13 +253,13 @@ def _mark_interrupted_transactions(
     """End transactions that are over without an end note, unless a database is still locked."""
 
     def interrupt_if_dead(each: Transaction) -> Transaction:
-        if each.state is not State.OPEN or (locked and each.boot == boot):
+        if each.state is not RunState.OPEN or (locked and each.boot == boot):
             return each
         why = _why_interrupted(each, boot, alive)
         if not why and uptime - each.heard[0] > SILENT:
             # The leader is unknown, or goes on running, such as aptitude or a management agent.
             why = "it never reported its end"
-        return replace(each, state=State.INTERRUPTED, why=why) if why else each
+        return replace(each, state=RunState.INTERRUPTED, why=why) if why else each
 
     return tuple(map(interrupt_if_dead, journal))
 
@@ -298,7 +302,7 @@ def merge_database_diff_into_journal(
             return journal
         journal = (*journal, _make_transaction_without_notes(journal, now))
     last = _with_merged_package_changes(journal[-1], changes)
-    if last.state is not State.OPEN:
+    if last.state is not RunState.OPEN:
         last = _finalize_transaction(last, condition)
     return _trim_package_journal((*journal[:-1], last))
 
@@ -341,7 +345,7 @@ def _make_transaction_without_notes(journal: Journal, now: ClockReading) -> Tran
         opened_at=now.uptime,
         closed_at=now.uptime,
         time=now.time,
-        state=State.CLOSED,
+        state=RunState.CLOSED,
     )
 
 
@@ -352,15 +356,15 @@ def _finalize_transaction(last: Transaction, condition: Condition) -> Transactio
         command, user = record.command or last.command, record.user or last.user
         last = replace(last, command=command, user=user)
     last = replace(last, settled=True)
-    if last.state is not State.CLOSED:
+    if last.state is not RunState.CLOSED:
         return last
     if record is not None and not record.end:
-        return replace(last, state=State.INTERRUPTED, why="apt never logged its end")
+        return replace(last, state=RunState.INTERRUPTED, why="apt never logged its end")
     broken = [row.what for row in list_half_installed_packages(condition)]
     if record is not None and record.error:
         broken.append(f"apt says: {record.error}")
     if broken:
-        return replace(last, state=State.FAILED, why="; ".join(broken))
+        return replace(last, state=RunState.FAILED, why="; ".join(broken))
     parts = (condition.half_done, condition.updates, condition.unfinished)
     unread = "; ".join(part.why for part in parts if isinstance(part, Unknown))
     not_known = f"whether it completed is not known: {unread}" if unread else ""

@@ -7,7 +7,7 @@ import pytest
 
 from trialboot.core.facts import Unknown
 from trialboot.core.packages.change import PackageChange
-from trialboot.core.packages.transaction import State, Transaction, describe_transaction
+from trialboot.core.packages.transaction import RunState, Transaction, describe_transaction
 
 
 def change(name: str) -> PackageChange:
@@ -24,10 +24,10 @@ def change(name: str) -> PackageChange:
         ({"changes": 1}, "apt: 1 package changed, closed"),
         ({"user": "ann", "changes": 0}, "apt (by ann): 0 packages changed, closed"),
         (
-            {"state": State.FAILED, "why": "postfix is unpacked", "changes": 2},
+            {"state": RunState.FAILED, "why": "postfix is unpacked", "changes": 2},
             "apt: 2 packages changed, failed: postfix is unpacked",
         ),
-        ({"state": State.OPEN, "planned": ("a",)}, "apt: 1 package planned, open"),
+        ({"state": RunState.OPEN, "planned": ("a",)}, "apt: 1 package planned, open"),
         (
             {"changes": Unknown("no list")},
             "apt: what it changed is not known (no list), closed",
@@ -40,5 +40,5 @@ def test_transaction_is_described_in_one_line(given_: dict[str, Any], said: str)
     number = given_.get("changes")
     if isinstance(number, int):
         given_ = {**given_, "changes": tuple(change(str(n)) for n in range(number))}
-    base = Transaction(key="k", manager="apt", boot="boot", opened_at=1, state=State.CLOSED)
+    base = Transaction(key="k", manager="apt", boot="boot", opened_at=1, state=RunState.CLOSED)
     assert describe_transaction(replace(base, **given_)) == said

@@ -20,7 +20,7 @@ from trialboot.core.packages.transaction import (
     HalfDone,
     HistoryRecord,
     Journal,
-    State,
+    RunState,
     Transaction,
     count_changed_packages,
     describe_transaction,
@@ -127,7 +127,7 @@ def test_begin_note_opens_transaction_and_end_note_closes_it() -> None:
     )
     (closed,) = taken(end, journal=opened)
     assert find_open_transaction((closed,)) is None
-    assert (closed.state, closed.closed_at, closed.key) == (State.CLOSED, 20, opened[0].key)
+    assert (closed.state, closed.closed_at, closed.key) == (RunState.CLOSED, 20, opened[0].key)
 
 
 STORIES: dict[str, tuple[tuple[HookNote, ...], list[str]]] = {
@@ -299,7 +299,7 @@ def test_leader_processes_of_open_runs_and_new_notes_are_checked_for_liveness() 
 def test_changes_in_package_database_are_attributed_to_last_package_run() -> None:
     (one,) = settled(taken(*RUN), (change("a"),))
     assert (one.state, one.changes, one.settled, one.why) == (
-        State.CLOSED,
+        RunState.CLOSED,
         (change("a"),),
         True,
         "",
@@ -325,7 +325,7 @@ def test_change_without_hook_note_gets_separate_transaction() -> None:
         opened_at=900,
         closed_at=900,
         time=NOW.time,
-        state=State.CLOSED,
+        state=RunState.CLOSED,
         changes=(change("a"),),
         settled=True,
     )
@@ -367,9 +367,9 @@ def test_change_already_merged_into_transaction_is_not_recorded_again() -> None:
 
 def test_package_run_stays_open_only_while_its_leader_process_is_alive() -> None:
     (one,) = settled(taken(note("begin", 400)), (change("a"),), alive=ALIVE)
-    assert (one.state, one.changes, one.settled) == (State.OPEN, (change("a"),), False)
+    assert (one.state, one.changes, one.settled) == (RunState.OPEN, (change("a"),), False)
     (dead,) = settled((one,), (change("b"),))
-    assert (dead.state, dead.changes) == (State.INTERRUPTED, (change("a"), change("b")))
+    assert (dead.state, dead.changes) == (RunState.INTERRUPTED, (change("a"), change("b")))
 
 
 LONG_AGO = NOW.uptime - SILENT - 1
@@ -409,7 +409,7 @@ OVER: dict[str, tuple[HookNote, bool, str]] = {
 def test_dead_or_timed_out_run_is_interrupted_unless_dpkg_lock_is_held(
     begin: HookNote, *, locked: bool, why: str
 ) -> None:
-    state = State.INTERRUPTED if why else State.OPEN
+    state = RunState.INTERRUPTED if why else RunState.OPEN
     (one,) = taken(begin, uptime=NOW.uptime, locked=locked)
     assert (one.state, one.why) == (state, why)
     (same,) = settled(taken(begin, locked=True), alive=ALIVE, locked=locked)
@@ -443,62 +443,62 @@ def history(**more: str) -> HistoryRecord:
 INTERRUPTED = "dpkg was interrupted while updating its database"
 POSTFIX = HalfDone(name="postfix", architecture="amd64", state="half-configured")
 
-CONDITIONS: dict[str, tuple[Condition, State, str]] = {
-    "whole": (Condition(history=history()), State.CLOSED, ""),
+CONDITIONS: dict[str, tuple[Condition, RunState, str]] = {
+    "whole": (Condition(history=history()), RunState.CLOSED, ""),
     "a package half done": (
         Condition(half_done=(POSTFIX,), history=history()),
-        State.FAILED,
+        RunState.FAILED,
         "postfix is half-configured",
     ),
     "many packages half done": (
         Condition(half_done=(POSTFIX,) * 5),
-        State.FAILED,
+        RunState.FAILED,
         ", ".join(["postfix is half-configured"] * 3) + " and 2 more",
     ),
     "dpkg's records left in the middle": (
         Condition(updates=("0001",)),
-        State.FAILED,
+        RunState.FAILED,
         INTERRUPTED,
     ),
     "a package half done, and dpkg's records left in the middle": (
         Condition(half_done=(POSTFIX,), updates=("0001",), history=history(error="x")),
-        State.FAILED,
+        RunState.FAILED,
         f"postfix is half-configured; {INTERRUPTED}; apt says: x",
     ),
     "apt wrote down an error": (
         Condition(history=history(error="Sub-process dpkg exited unexpectedly")),
-        State.FAILED,
+        RunState.FAILED,
         "apt says: Sub-process dpkg exited unexpectedly",
     ),
     "apt wrote down no end": (
         Condition(half_done=(POSTFIX,), history=history(end="")),
-        State.INTERRUPTED,
+        RunState.INTERRUPTED,
         "apt never logged its end",
     ),
     "an error of an earlier run": (
         Condition(history=history(start="2026-11-25T11:59:59Z", error="x")),
-        State.CLOSED,
+        RunState.CLOSED,
         "",
     ),
-    "a history that cannot be read": (Condition(history=Unknown("no")), State.CLOSED, ""),
+    "a history that cannot be read": (Condition(history=Unknown("no")), RunState.CLOSED, ""),
     "a database that cannot be read": (
         Condition(half_done=Unknown("status: no"), updates=Unknown("updates: no")),
-        State.CLOSED,
+        RunState.CLOSED,
         "whether it completed is not known: status: no; updates: no",
     ),
     "dnf says that it was not ended": (
         Condition(unfinished=("dnf: transaction 3 was not ended",)),
-        State.FAILED,
+        RunState.FAILED,
         "dnf: transaction 3 was not ended",
     ),
     "what dnf says is unknown, the rest broken": (
         Condition(unfinished=Unknown("history: no"), updates=("0001",)),
-        State.FAILED,
+        RunState.FAILED,
         INTERRUPTED,
     ),
     "one half unknown, the other broken": (
         Condition(half_done=Unknown("status: no"), updates=("0001",)),
-        State.FAILED,
+        RunState.FAILED,
         INTERRUPTED,
     ),
 }
@@ -506,7 +506,7 @@ CONDITIONS: dict[str, tuple[Condition, State, str]] = {
 
 @pytest.mark.parametrize(("condition", "state", "why"), CONDITIONS.values(), ids=CONDITIONS)
 def test_package_database_health_determines_final_transaction_state(
-    condition: Condition, state: State, why: str
+    condition: Condition, state: RunState, why: str
 ) -> None:
     (one,) = settled(taken(*RUN), (), condition)
     assert (one.state, one.why) == (state, why)
@@ -515,7 +515,7 @@ def test_package_database_health_determines_final_transaction_state(
 def test_apt_history_is_ignored_for_direct_dpkg_run() -> None:
     run = (note("dpkg-begin", 1, name="dpkg"), note("dpkg-end", 2, name="dpkg"))
     (one,) = settled(taken(*run), (), Condition(history=history(error="apt's")))
-    assert one.state is State.CLOSED
+    assert one.state is RunState.CLOSED
 
 
 @pytest.mark.parametrize("told", [{"user": "ann", "command": "mine"}, {}])
@@ -532,7 +532,7 @@ def test_interrupted_run_stays_interrupted_despite_half_configured_package(
     first: HookNote,
 ) -> None:
     (one,) = settled(taken(first), (change("a"),), Condition(half_done=(POSTFIX,)))
-    assert one.state is State.INTERRUPTED
+    assert one.state is RunState.INTERRUPTED
     assert one.changes == (change("a"),)
 
 
@@ -744,7 +744,7 @@ class Hosts(RuleBasedStateMachine):
 
     @invariant()
     def at_most_one_is_open(self) -> None:
-        assert sum(each.state is State.OPEN for each in self.journal) <= 1
+        assert sum(each.state is RunState.OPEN for each in self.journal) <= 1
 
     @invariant()
     def keys_are_unique(self) -> None:

@@ -6,7 +6,7 @@ import pytest
 
 from tests.unit.report.states import AT, NEW, WORSE, condemned, observed, trial
 from trialboot.core.packages.change import PackageChange
-from trialboot.core.packages.transaction import Journal, State, Transaction
+from trialboot.core.packages.transaction import Journal, RunState, Transaction
 from trialboot.core.trial.execution.observed import Would
 from trialboot.core.trial.state import Trial
 from trialboot.core.words import Phase
@@ -35,7 +35,7 @@ def test_result_is_sent_once_for_each_boot(result: Would, line: str) -> None:
 def test_bad_result_names_the_package_run_and_comes_before_the_alarm() -> None:
     kernel = PackageChange(name="linux-image-6.1-new", architecture="amd64", before="", after="1")
     run = Transaction(
-        key="k", manager="apt", boot="b", opened_at=1.0, state=State.CLOSED, changes=(kernel,)
+        key="k", manager="apt", boot="b", opened_at=1.0, state=RunState.CLOSED, changes=(kernel,)
     )
     after = Known(trial=Trial(judged=WORSE), observed=observed(Would.ROLL_BACK, "lost"))
     assert sent(QUIET, after, (run,)) == [
