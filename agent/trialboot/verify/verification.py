@@ -183,7 +183,8 @@ class _Sampler:
         """Return the next reading; `last` are the checks of the one before."""
         host, contract = self._host, self._baseline.known_contract
         seen = self._look(host)
-        cni = units.with_exiting_kubelet(host, seen.cni, contract.cni.agents if contract else ())
+        promised = contract.cni.agents if contract else ()
+        cni = units.with_exiting_kubelet(host, seen.cni, promised)
         view = seen.cluster or self._cluster.poll_if_due(
             is_cluster_node=bool(contract and contract.node_ready) or has_pod_network(seen.cni),
             last=last,
@@ -196,7 +197,7 @@ class _Sampler:
         self._links |= links
         seen = replace(seen, cni=with_termination_messages(cni, view), cluster=view, young=young)
         reading = complete_reading(host, self._config, self._baseline, seen, at)
-        self._starting = track_starting_agents(self._starting, seen, reading.server, at)
+        self._starting = track_starting_agents(self._starting, seen, reading.server, at, promised)
         return replace(reading, starting=self._starting)
 
     def close(self) -> None:

@@ -53,6 +53,14 @@ def test_only_a_lasting_loop_outside_an_outage_ends_a_trial(
     assert (check.conclusive, check.is_proof) == result
 
 
+@pytest.mark.parametrize(("proxies", "excused"), [(0, 3), (1, 0)])
+def test_late_kube_proxy_is_an_outage(proxies: int, excused: int) -> None:
+    agents = (agent("flanneld", age=0, restarts=3), *[agent("kube-proxy")] * proxies)
+    seen = replace(sample(3), cni=cni("flannel", *agents))
+    (flannel,) = track_starting_agents((), seen, None, 30, ("flanneld", "kube-proxy"))
+    assert flannel.restarts_in_outage == excused
+
+
 def test_server_that_has_never_answered_is_an_outage() -> None:
     silent = ApiServer(address="https://api.invalid", answered=False)
     assert track_starting_agents((), sample(3, None), silent, 30)[0].restarts_in_outage == 3

@@ -12,7 +12,7 @@ from trialboot.core.facts import ApiServer, Unknown
 from trialboot.core.verify.judging import STANDING
 from trialboot.core.verify.network.running import LOOPING_SECONDS, RESTARTS_THAT_PROVE
 from trialboot.core.verify.sample.cluster_view import ClusterView
-from trialboot.core.verify.sample.cni import AGENT_OF
+from trialboot.core.verify.sample.cni import AGENT_OF, SERVICE_PROXIES
 from trialboot.core.verify.sample.facts import Agent, Cni, Observation, empty_if_unknown
 from trialboot.core.verify.verdict import Check, CheckAnswer
 
@@ -36,13 +36,21 @@ def track_starting_agents(
     seen: Observation,
     server: ApiServer | Unknown | None,
     at: float,
+    promised: Sequence[str] = (),
 ) -> tuple[StartingAgent, ...]:
-    """Return the starting agents of a sample; `known` are those of the sample before."""
-    is_outage = isinstance(seen.cluster, Unknown) or (
-        isinstance(server, ApiServer) and not server.answered
+    """Return the starting agents of a sample; `known` are those of the sample before.
+
+    Agents reach the API server through its Service. So it is an outage for them, too, if a
+    `promised` kube-proxy has not started yet.
+    """
+    agents = _index_container_agents(seen.cni)
+    is_outage = (
+        isinstance(seen.cluster, Unknown)
+        or (isinstance(server, ApiServer) and not server.answered)
+        or any(name in promised and name not in agents for name in SERVICE_PROXIES)
     )
     before, starting = {one.name: one for one in known}, []
-    for name, agent in _index_container_agents(seen.cni).items():
+    for name, agent in agents.items():
         one = before.get(name, StartingAgent(name=name, since=at))
         if is_outage:
             one = replace(one, restarts_in_outage=agent.restarts or 0)
