@@ -44,7 +44,7 @@ PLACE = tests/unit/report tests/unit/core/trial/test_machine.py
 quick: set-up  ## the fast tests of one place: PLACE=tests/unit/report
 	$(PYTHON) -m pytest -q -m "not hypothesis and not deep" --numprocesses=2 $(PLACE) tests/unit/test_documents.py tests/unit/test_architecture.py tests/unit/packaging/test_completions.py tests/unit/packaging/test_package_hook.py::test_hook_and_daemon_use_same_boot_package_patterns
 
-LIGHT = tests/unit tests/fleet tests/tour
+LIGHT = tests/unit tests/fleet tests/histories tests/tour
 # CI leaves out what test-coverage runs.
 MARKED = not hypothesis and not deep$(if $(WITH_COVERAGE), and not core and not trusted)
 

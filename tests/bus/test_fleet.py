@@ -7,7 +7,7 @@ from tests.bus.trial_steps import EARNED
 from tests.unit.core.trial.flat import flat_replace
 from trialboot.core import places
 from trialboot.core.gate.board import Asked, Membership, Permission
-from trialboot.core.trial.failed_firmware import FirmwareFailure
+from trialboot.core.trial.held_firmware import FirmwareFailure
 from trialboot.core.trial.state import Decision
 from trialboot.core.words import Answer, Phase
 from trialboot.features.fleet.rules.poll import Looked

@@ -11,15 +11,12 @@ from functools import partial
 
 from tests.fleet.agenda import DAY, HOUR
 from tests.fleet.faults import Fault
-from tests.fleet.member import Member
 from tests.fleet.site import Host, Update
 from tests.fleet.worlds import Bug, Layout, World, draw_layout
-from tests.unit.core.trial.samples import choice
-from trialboot.core.boot_set import BootSet
-from trialboot.core.gate.board import Asked
-from trialboot.core.trial import failed_firmware as rules
+from tests.histories.files import Files
+from tests.histories.snapshots import FilesMember
+from trialboot.core import facts
 from trialboot.core.trial.values import Choice
-from trialboot.features.fleet.rules.failed_firmware import list_firmware_failures
 
 FILE, MICROCODE = "firmware ice.pkg", "microcode 06-55-07"
 
@@ -33,60 +30,19 @@ class Package:
     comes_alone: bool = False
 
 
-class FirmwareMember(Member):
-    """A node whose snapshots leave failed firmware behind, by the product's rules."""
+class FirmwareMember(FilesMember):
+    """A node that tells its host which update each menu entry boots."""
 
-    subject: str
-    build: Callable[[int, int, str], Choice]
-    """Returns this host's boot set with a kernel, a version of the firmware and an initrd."""
-    own: Choice
-    _brought: tuple[rules.BroughtFirmware, ...] = ()
-    _elsewhere: tuple[rules.FirmwareFailure, ...] = ()
+    host: Host
 
-    def name_parts(self, boot_set: BootSet) -> tuple[str, str]:
-        return f"{self.subject} {boot_set.firmware}", f"kernel {boot_set.release} #1 SMP"
+    def add_entry(self, files: Files) -> Choice:
+        entry = super().add_entry(files)
+        self.host.menu.setdefault(entry.entry, Update(files.kernel, firmware=_version(files)))
+        return entry
 
-    def poll(self, *, reserve: bool = False) -> Asked:
-        asked = super().poll(reserve=reserve)
-        if not self._api.is_away():
-            now = self._agenda.timestamp()
-            board = self._api.read(self._this_node(self._known()), now)
-            found = list_firmware_failures(board, self.name, now)
-            if found != self._elsewhere:
-                self._elsewhere = found
-                self._snapshot()
-                self.wake()
-        return asked
 
-    def _kind(self):
-        return super()._kind(), self._elsewhere
-
-    def _is_waiting_for_news(self) -> bool:
-        """Keep polling while firmware is left behind, because the board may end that."""
-        return self.wanted == self.own and super()._is_waiting_for_news()
-
-    def _snapshot(self) -> None:
-        wanted = self.wanted = self._choose()
-        self._menu[wanted.entry] = wanted
-        self._parts[wanted.boot_set.fingerprint] = tuple(sorted(self.name_parts(wanted.boot_set)))
-        super()._snapshot()
-
-    def _choose(self) -> Choice:
-        trial, good, own = self.trial, self.trial.known_good, self.own.boot_set
-        if good is None or good.firmware == own.firmware:
-            return self.own
-        parts, is_alone = self.name_parts(own)[:1], rules.differs_only_in_firmware(good, own)
-        seen = rules.BroughtFirmware(fingerprint=own.fingerprint, parts=parts, is_alone=is_alone)
-        self._brought = rules.update_brought_firmware(self._brought, trial, [seen])
-        failures = (*rules.list_own_failures(trial, self._brought), *self._elsewhere)
-        used = frozenset(parts)
-        installed = rules.InstalledFirmware(changed=used, used=used, cohort=self.like)
-        chosen = rules.choose_parts_to_replace(failures, installed, good, own)
-        if not chosen:
-            return self.own
-        rest = self.build(int(own.kernel), int(good.firmware), "with the kept firmware")
-        is_worth = rules.is_rest_worth_a_trial(trial, chosen, installed, good, own)
-        return rest if rest.boot_set == good or is_worth else self.own
+def _version(files: Files) -> int:
+    return files.microcode or int(files.installed["ice.pkg"])
 
 
 class FirmwareWorld(World):
@@ -106,24 +62,26 @@ class FirmwareWorld(World):
             is_server=host.is_server,
             observe=partial(self._observe_soak, host),
         )
-        node.subject, node.build = self.package.subject, partial(self._build, host)
+        node.host = host
         return node
 
-    @staticmethod
-    def _build(host: Host, kernel: int, firmware: int, initrd: str = "") -> Choice:
-        plain = choice(f"{kernel}-{host.name}")
-        names = {"release": f"6.12.{kernel}", "kernel": str(kernel), "firmware": str(firmware)}
-        boot_set = replace(plain.boot_set, initrd=f"{host.name} {initrd}", **names)
-        host.menu.setdefault(boot_set.fingerprint, Update(kernel, firmware=firmware))
-        return replace(plain, entry=boot_set.fingerprint, boot_set=boot_set)
-
     def _unpack(self, host: Host, update: Update) -> Choice:
-        own = host.node.own = self._build(host, update.number, update.firmware)
-        host.node.installs(own, host.node.name_parts(own.boot_set))
-        return own
+        is_file = self.package.subject == FILE
+        files = Files(
+            kernel=update.number,
+            drivers={"ice": ("ice.pkg",)},
+            installed={"ice.pkg": str(update.firmware * is_file)},
+            in_initrd={},
+            microcode=0 if is_file else update.firmware,
+            initrd=f"{host.name} {update.number}",
+        )
+        host.node.packages = (
+            facts.Package(name="linux-firmware", architecture="all", version=str(update.firmware)),
+        )
+        return host.node.unpacks(files)
 
     def has_installed(self, host: Host, update: Update) -> bool:
-        return host.node.own == self._build(host, update.number, update.firmware)
+        return (host.node.own.kernel, _version(host.node.own)) == (update.number, update.firmware)
 
     def release(self, update: Update, spread: float) -> None:
         super().release(replace(update, firmware=update.firmware or 1), spread)

@@ -3,6 +3,7 @@
 import shutil
 from collections.abc import Callable, Sequence
 from contextlib import suppress
+from dataclasses import replace
 from pathlib import Path
 from typing import Any, Final
 
@@ -17,10 +18,13 @@ from trialboot.cluster.api import STRATEGIC, Api
 from trialboot.config import read_config
 from trialboot.core.errors import ClusterError, HostError
 from trialboot.core.gate.board import Asked, Candidate, Membership, Waiting
+from trialboot.core.nextboot.parts import short_digest
+from trialboot.core.trial.events import Event, SnapshotTaken
 from trialboot.core.trial.node import DesiredState
 from trialboot.core.trial.outlook import Outlook
 from trialboot.core.trial.state import Decision
 from trialboot.core.trial.values import Choice
+from trialboot.core.update import Update
 from trialboot.core.verify.verdict import Verdict
 from trialboot.workers import ask_fleet as ask_worker
 from trialboot.workers import node
@@ -85,6 +89,14 @@ class Machine(Node):
     def installs(self, wanted: Choice, parts: tuple[str, ...]) -> None:
         write(self.host.root, reboot_flag.FLAG, "*** System restart required ***\n")
         super().installs(wanted, parts)
+
+    def _advance(self, event: Event) -> None:
+        """Describe a snapshot's update too. The node's kind stands for the image of its CNI."""
+        if isinstance(event, SnapshotTaken):
+            parts = self._parts[self.wanted.boot_set.fingerprint]
+            update = Update(parts=parts, dependencies=(f"cni agent {short_digest([self.like])}",))
+            event = replace(event, wanted=replace(self.wanted, update=update))
+        super()._advance(event)
 
     def is_judged(self, verdict: Verdict) -> None:
         was_cordoned = self.trial.cordon

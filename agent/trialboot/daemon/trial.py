@@ -41,7 +41,6 @@ from trialboot.core.trial.machine.hold_expiry import is_hold_expired, seconds_un
 from trialboot.core.trial.outlook import (
     Outlook,
     make_booted_event,
-    make_event_if_cni_programs_accepted,
 )
 from trialboot.core.trial.policy import Policy
 from trialboot.core.trial.queries.counters import counter_to_increment
@@ -244,8 +243,6 @@ class TrialRunner:
                 # Not while it is damaged: the boot set deleted for room may be the last intact
                 # one.
                 self.process_event(outlook.crowded)
-        if cured := make_event_if_cni_programs_accepted(outlook, self.decision.trial):
-            self.process_event(cured)
         seen = events.SnapshotTaken(at=outlook.taken_at, wanted=outlook.wanted, once=outlook.once)
         seen = replace(
             seen, clock_is_right=self._clock.is_trustworthy(), crowded=bool(outlook.crowded)

@@ -11,8 +11,8 @@ Functions: TypeAlias = Mapping[str, tuple[object, tuple[object, ...]]]
 """Maps the name of a C function to its result type and argument types."""
 
 LIBC: Final = ctypes.CDLL(None, use_errno=True)
-_BOUND: Final[dict[str, ctypes.CDLL]] = {}
-"""The libraries that this process has loaded."""
+_BOUND: Final[dict[tuple[str, ...], ctypes.CDLL]] = {}
+"""The libraries that this process has loaded, by name and declared functions."""
 
 
 def load_c_library(name: str, functions: Functions) -> ctypes.CDLL:
@@ -20,8 +20,9 @@ def load_c_library(name: str, functions: Functions) -> ctypes.CDLL:
 
     Raises `HostError` if the library or one of the functions is missing.
     """
-    if name in _BOUND:
-        return _BOUND[name]
+    key = (name, *functions)
+    if key in _BOUND:
+        return _BOUND[key]
     try:
         library = ctypes.CDLL(name, use_errno=True)
         for function, (result, arguments) in functions.items():
@@ -29,7 +30,7 @@ def load_c_library(name: str, functions: Functions) -> ctypes.CDLL:
             bound.restype, bound.argtypes = result, arguments
     except (OSError, AttributeError) as error:
         raise HostError(f"{name} cannot be used: {error}") from error
-    _BOUND[name] = library
+    _BOUND[key] = library
     return library
 
 

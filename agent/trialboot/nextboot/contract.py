@@ -17,3 +17,9 @@ def why_trial_must_wait_for_contract(host: Host) -> str:
         return f"a trial would get no verdict, because this node's pods cannot be read: {refusal}"
     unlearned = verdict_records.UNLEARNED.load(host)
     return why_trial_awaits_contract(contracts, read_cni_configuration(host), unlearned)
+
+
+def read_cni_images(host: Host) -> tuple[tuple[str, str], ...]:
+    """Return the CNI's agents with the images that last worked; none if they are not known."""
+    contracts = CONTRACTS.load(host)
+    return contracts[0].cni.images if isinstance(contracts, tuple) and contracts else ()

@@ -25,19 +25,21 @@ from trialboot.core.loaders.menu import (
 from trialboot.core.nextboot.boot_programs import BootPrograms
 from trialboot.core.nextboot.change import Change, limit_changes_per_kind
 from trialboot.core.nextboot.compare import list_boot_changes, list_objections
+from trialboot.core.nextboot.parts import describe_update, name_dependencies
 from trialboot.core.nextboot.sentence import NOTHING_SEEN, summarize_changes
 from trialboot.core.nextboot.snapshot import BootDetail, BootedSet, FactsOutsideBootSet, Snapshot
 from trialboot.core.protection import Protection, minimum_protection_errors
 from trialboot.core.trial.outlook import Outlook
 from trialboot.core.trial.state import Trial
 from trialboot.core.trial.values import Choice
+from trialboot.core.update import Dependency, Update
 from trialboot.host.door import Host
 from trialboot.host.hashes import Cache, Links
 from trialboot.loaders import menu_files as bootmenu
 from trialboot.loaders import own_menu
 from trialboot.loaders.choice import can_trialboot_write_loader, loader_for_menu
 from trialboot.nextboot.booted import read_booted_set
-from trialboot.nextboot.contract import why_trial_must_wait_for_contract
+from trialboot.nextboot.contract import read_cni_images, why_trial_must_wait_for_contract
 from trialboot.nextboot.damage import (
     detect_previous_set_crowded_out,
     find_known_good_damage,
@@ -58,7 +60,7 @@ from trialboot.nextboot.started_programs import (
     read_kernel_signing_status,
     read_loader_programs_of_this_boot,
 )
-from trialboot.nextboot.substitution import WantedFirmware, leave_failed_firmware_behind
+from trialboot.nextboot.substitution import WantedFirmware, read_wanted_firmware
 from trialboot.nextboot.used_modules import read_used_modules
 from trialboot.nextboot.waiting import is_candidate_waiting
 from trialboot.readers import initrd, modules, platform
@@ -116,13 +118,12 @@ def read_outlook(
             value_or_raise_host_error(context.menu)
         )
     )
-    wanted = try_read(lambda: _read_wanted_boot(context))
+    own = try_read(lambda: _read_wanted_boot(context))
     # The next boot is compared with the known-good, or without one, with what runs.
     good = trial.known_good if trial.pinned else None
-    base = read_kept_boot_set_details(context, good) if good else runs
-    wanted, firmware = _without_failed_firmware(
-        context, trial, base, wanted, identify=identify, remember=remember
-    )
+    kept = read_kept_boot_set_details(context, good) if good else runs
+    wanted, firmware = _with_wanted_firmware(context, trial, kept, own, identify)
+    base = firmware.base if firmware else kept
     after = wanted if isinstance(wanted, Unknown) else wanted.detail
     rows = try_read(
         lambda: _list_next_boot_changes(
@@ -139,9 +140,12 @@ def read_outlook(
     if rows and not isinstance(rows, Unknown) and not isinstance(after, Unknown):
         now = None if isinstance(runs, Unknown) else runs.boot_set.fingerprint
         tried = add_rehearsal(host, after.boot_set.fingerprint, rows, candidate, now)
-    rows = tried.rows
+    rows, update = tried.rows, _describe_update(context, own, firmware, tried)
     provisional = _why_known_good_provisional(booted, good)
-    unseen = (*filter(None, [provisional]), *describe_unreadable_parts(context, base, after))
+    unseen = (
+        *filter(None, [provisional, firmware.untested if firmware else ""]),
+        *describe_unreadable_parts(context, base, after),
+    )
     text = _summarize_next_boot(rows, unseen)
     waiting = trial.candidate if is_candidate_waiting(host, trial) else None
     start = read_how_this_boot_started(host, context.kernel, context.menu, trial)
@@ -159,6 +163,7 @@ def read_outlook(
             summary=text,
             objections=_collect_objections(context, trial, wanted, rows),
             obstacles=_collect_obstacles(context, trial, protection, wanted, rows),
+            update=update,
         ),
         next_entry=try_read(
             lambda: (
@@ -174,7 +179,7 @@ def read_outlook(
         protection=protection,
         controlled=not isinstance(context.menu, Menu) or can_trialboot_write_loader(context.menu),
         evidence=taken.evidence,
-        once=_one_shot_or_waiting_candidate(context, trial, wanted, waiting),
+        once=_one_shot_or_waiting_candidate(context, trial, wanted, waiting, update),
         # A waiting candidate has no one-shot, so a failed one-shot was not for it.
         instead="" if waiting else start.instead,
         unproven=start.unproven,
@@ -182,7 +187,7 @@ def read_outlook(
         misled=start.misled,
         silent_seconds=start.silent_seconds,
         good_entry=find_good_entry(context, trial),
-        damage=find_known_good_damage(context, trial, base),
+        damage=find_known_good_damage(context, trial, kept),
         crowded=detect_previous_set_crowded_out(context, trial),
         boot_shortfall=measure_boot_shortfall(context, trial),
         not_seen=unseen,
@@ -196,6 +201,7 @@ def read_outlook(
         substitution=firmware.plan if firmware else None,
         failed_firmware=firmware.sentence if firmware else "",
         firmware_command=firmware.command if firmware else "",
+        held_firmware=firmware.held if firmware else (),
     )
 
 
@@ -247,24 +253,33 @@ def _read_wanted_boot(context: NextBootContext) -> _WantedBoot:
     )
 
 
-def _without_failed_firmware(
+def _with_wanted_firmware(
     context: NextBootContext,
     trial: Trial,
-    base: BootDetail | Unknown,
-    wanted: _WantedBoot | Unknown,
-    *,
+    kept: BootDetail | Unknown,
+    own: _WantedBoot | Unknown,
     identify: Identify,
-    remember: bool,
 ) -> tuple[_WantedBoot | Unknown, WantedFirmware | None]:
-    """Return the wanted boot with the pinned known-good's version of firmware that has failed."""
-    if not trial.pinned or isinstance(base, Unknown) or isinstance(wanted, Unknown):
-        return wanted, None
-    boots = (base, wanted.detail)
-    name = partial(identify, context.host, context.snapshot, *boots)
-    found = leave_failed_firmware_behind(
-        context, trial, wanted.entry, boots, name, remember=remember
-    )
-    return replace(wanted, detail=found.detail, is_kept=found.plan is not None), found
+    """Return the host's own boot with the firmware that a trial is to load."""
+    if not trial.pinned or isinstance(kept, Unknown) or isinstance(own, Unknown):
+        return own, None
+    name = partial(identify, context.host, context.snapshot)
+    found = read_wanted_firmware(context, trial, own.entry, (kept, own.detail), name)
+    return replace(own, detail=found.detail, is_kept=found.plan is not None), found
+
+
+def _describe_update(
+    context: NextBootContext,
+    own: _WantedBoot | Unknown,
+    firmware: WantedFirmware | None,
+    tried: RehearsedChanges,
+) -> Update | None:
+    if firmware is None or isinstance(own, Unknown) or isinstance(tried.rows, Unknown):
+        return None
+    loaded = context.snapshot.modules
+    present = [*name_dependencies(own.detail, loaded, read_cni_images(context.host))]
+    present += [f"{Dependency.PROGRAMS} {tried.taken_with}"] if tried.taken_with else []
+    return describe_update(firmware.base, firmware.detail, tried.rows, loaded, present)
 
 
 def _summarize_next_boot(rows: tuple[Change, ...] | Unknown, unseen: tuple[str, ...]) -> str:
@@ -274,7 +289,11 @@ def _summarize_next_boot(rows: tuple[Change, ...] | Unknown, unseen: tuple[str, 
 
 
 def _one_shot_or_waiting_candidate(
-    context: NextBootContext, trial: Trial, wanted: _WantedBoot | Unknown, waiting: Choice | None
+    context: NextBootContext,
+    trial: Trial,
+    wanted: _WantedBoot | Unknown,
+    waiting: Choice | None,
+    update: Update | None,
 ) -> Choice | Unknown | None:
     """Return the boot loader's one-shot or, without one, the waiting candidate.
 
@@ -293,7 +312,7 @@ def _one_shot_or_waiting_candidate(
         if isinstance(found, Unknown):
             return Choice(entry=once, boot_set=UNREAD)
         if isinstance(wanted, _WantedBoot) and wanted.entry == found.entry and not wanted.is_kept:
-            return Choice(entry=once, boot_set=wanted.detail.boot_set)
+            return Choice(entry=once, boot_set=wanted.detail.boot_set, update=update)
         detail = read_boot_set_details(context, found.entry)
         boot_set = UNREAD if isinstance(detail, Unknown) else detail.boot_set
         return Choice(entry=once, boot_set=boot_set)

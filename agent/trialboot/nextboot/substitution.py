@@ -1,46 +1,42 @@
-"""Works out the boot set that has the known-good's version of firmware which has failed.
+"""Reads what `core/trial/wanted.py` needs to give a trial other firmware than the host's entry.
 
-Nothing but a record is written here. The pin worker builds the same files in the vault.
+Nothing is written here. The pin worker builds the same files in the vault.
 """
 
 import shlex
-from collections.abc import Callable, Iterable, Iterator, Mapping
-from contextlib import suppress
+from collections.abc import Callable, Iterator
 from dataclasses import dataclass, replace
+from functools import partial
 from hashlib import sha256
 from typing import Final
 
 from trialboot.core.boot_set import BootSet, combine_initrd_hashes
 from trialboot.core.candidate import Candidate
-from trialboot.core.errors import HostError, StoreError
+from trialboot.core.errors import HostError
 from trialboot.core.facts import Unknown
-from trialboot.core.file_tree import hash_file_tree
+from trialboot.core.file_tree import Tree, hash_file_tree
 from trialboot.core.loaders.menu import CANDIDATE, FIRMWARE_WORD, GRUB, Menu, MenuEntry
 from trialboot.core.nextboot import firmware_parts, substitution
 from trialboot.core.nextboot.change import Change
 from trialboot.core.nextboot.firmware_changes import firmware_changes
+from trialboot.core.nextboot.initrd_copies import BootFirmware
 from trialboot.core.nextboot.sentence import format_truncated_name_list
 from trialboot.core.nextboot.snapshot import BootDetail
-from trialboot.core.places import STATE
-from trialboot.core.trial import failed_firmware
-from trialboot.core.trial.failed_firmware import (
-    BroughtFirmware,
-    InstalledFirmware,
-    Substitution,
-)
-from trialboot.core.trial.state import Trial
+from trialboot.core.nextboot.substitution import Substitution
+from trialboot.core.trial.state import Trial, usable_previous_known_good
+from trialboot.core.trial.wanted import FirmwareFacts, WantedBoot, derive_wanted_boot
 from trialboot.host.bind_mounts import FIRMWARE, did_trialboot_run_in_initrd
 from trialboot.host.door import Host
 from trialboot.host.hashes import cached_sha256
-from trialboot.host.records import Record
 from trialboot.loaders.boot_files import has_dracut
-from trialboot.nextboot.detail import NextBootContext, entry_file_paths
+from trialboot.nextboot.detail import NextBootContext, entry_file_paths, read_kept_boot_set_details
 from trialboot.nextboot.read_errors import try_read, value_or_raise_host_error
-from trialboot.readers import initrd
+from trialboot.nextboot.released_failures import with_released_blame
+from trialboot.readers import initrd, initrd_firmware
+from trialboot.readers.initrd_firmware import InitrdContents
 from trialboot.writers.fleet_firmware import load_fleet_firmware_failures
 from trialboot.writers.vault import layout, parts
 
-_BROUGHT: Final = Record(f"{STATE}/brought-firmware.json", tuple[BroughtFirmware, ...])
 _MAX_BYTES: Final = 64 << 20
 """The most firmware for one initrd. It is built in memory, of which a worker has 512 MiB."""
 _GRUB_SCRIPT: Final = "/etc/grub.d/09_trialboot"
@@ -49,56 +45,125 @@ _MICROCODE_FOLDERS: Final = {"GenuineIntel.bin": "intel-ucode", "AuthenticAMD.bi
 
 @dataclass(frozen=True, slots=True)
 class WantedFirmware:
-    """The boot set to try, and what becomes of failed firmware in it."""
+    """The boot set to try, and what becomes of failed or untested firmware in it."""
 
+    base: BootDetail
+    """As in `WantedBoot`."""
     detail: BootDetail
     plan: Substitution | None = None
+    held: tuple[str, ...] = ()
     sentence: str = ""
     command: str = ""
     """What a person can run if this host cannot leave the firmware behind."""
+    untested: str = ""
+    """Why the trial may load older firmware than is installed; or empty."""
 
 
-def leave_failed_firmware_behind(
+def read_wanted_firmware(
     context: NextBootContext,
     trial: Trial,
     entry: MenuEntry,
     boots: tuple[BootDetail, BootDetail],
-    identify: Callable[[tuple[Change, ...]], Candidate | None],
-    *,
-    remember: bool,
+    identify: Callable[[BootDetail, BootDetail, tuple[Change, ...]], Candidate | None],
 ) -> WantedFirmware:
-    """Return what to try for the host's own entry. `boots` are the known-good and that entry.
-
-    With `remember`, store which firmware they bring, for the case that they fail.
-    """
+    """Return what to try for the host's own entry. `boots` are the known-good and that entry."""
     (good, own), host = boots, context.host
-    if good.boot_set == own.boot_set:
-        return WantedFirmware(own)
-    rows = tuple(firmware_changes(good, own, context.snapshot.modules))
-    installed, stored = _name_installed_firmware(good, own, rows), _BROUGHT.load(host)
-    before = stored if isinstance(stored, tuple) else ()
-    seen = [_describe_brought(good.boot_set, own.boot_set, installed.used)]
-    known = failed_firmware.update_brought_firmware(before, trial, seen)
-    elsewhere = load_fleet_firmware_failures(host)
-    if elsewhere and (change := identify(rows)):
-        installed = replace(installed, on_board=frozenset(change.parts), cohort=change.like)
-    failures = (*failed_firmware.list_own_failures(trial, known), *elsewhere)
-    sets, wanted = (good.boot_set, own.boot_set), WantedFirmware(own)
-    if chosen := failed_firmware.choose_parts_to_replace(failures, installed, *sets):
-        found = _substitute(context, entry, good, own, chosen)
-        result = found.detail.boot_set
-        if result == good.boot_set or failed_firmware.is_rest_worth_a_trial(
-            trial, chosen, installed, *sets
-        ):
-            wanted = found
-            seen.insert(0, _describe_brought(sets[0], result, installed.used - chosen.keys()))
-    known = failed_firmware.update_brought_firmware(before, trial, seen)
-    if remember and known != (stored or ()):
-        with suppress(StoreError):  # the next snapshot tries again, also after a rollback
-            if isinstance(stored, Unknown):
-                _BROUGHT.set_aside(host)
-            _BROUGHT.save(host, known)
-    return wanted
+    copies = _read_copies(context, own, entry)
+    facts = FirmwareFacts(
+        entry=entry.id,
+        own=_with_copies(own, copies),
+        good=_with_copies(good, _read_copies(context, good)),
+        loaded=context.snapshot.modules,
+        elsewhere=load_fleet_firmware_failures(host),
+        read_previous=partial(_read_previous, context, trial),
+        identify=identify,
+        hash_initrds=partial(_hash_initrds, context, entry, own),
+    )
+    found = _describe(host, derive_wanted_boot(with_released_blame(host, trial), facts), good)
+    is_same_initrd = good.boot_set.initrd == found.detail.boot_set.initrd
+    if isinstance(copies, Unknown) and is_same_initrd and _changes_used_firmware(context, found):
+        why = f"whether the initrd has older copies of the changed firmware: {copies.why}"
+        return replace(found, untested=f"{why}; run «{shlex.join(_rebuild_command(host, own))}»")
+    return found
+
+
+def _changes_used_firmware(context: NextBootContext, found: WantedFirmware) -> bool:
+    rows = firmware_changes(found.base, found.detail, context.snapshot.modules)
+    return bool(firmware_parts.name_used_firmware(found.detail, rows))
+
+
+def _read_copies(
+    context: NextBootContext, boot: BootDetail, entry: MenuEntry | None = None
+) -> InitrdContents | Unknown:
+    """Read the firmware in the initrds of an entry, or else in those of a kept boot set."""
+    host = context.host
+
+    def locate() -> list[initrd_firmware.Initrd]:
+        if entry is None:
+            return _locate_kept_initrds(host, boot.boot_set)
+        kernel, *files = entry_file_paths(host, entry)
+        if entry.image:
+            return [(kernel, at, size) for at, size in [*entry.image.files.values()][1:]]
+        return [(file, 0, None) for file in files]
+
+    if isinstance(initrds := try_read(locate), Unknown):
+        return initrds
+    return initrd_firmware.read_initrd_contents(host, initrds, boot.boot_set.initrd, context.cache)
+
+
+def _locate_kept_initrds(host: Host, kept: BootSet) -> list[initrd_firmware.Initrd]:
+    return [(x, 0, None) for x in value_or_raise_host_error(parts.kept_initrd_paths(host, kept))]
+
+
+def _with_copies(boot: BootDetail, copies: InitrdContents | Unknown) -> BootFirmware:
+    if isinstance(copies, Unknown):
+        return BootFirmware(boot, Tree(files=()))
+    return BootFirmware(boot, copies.firmware, copies.modules)
+
+
+def _read_previous(context: NextBootContext, trial: Trial) -> BootFirmware | None:
+    kept = usable_previous_known_good(trial)
+    found = kept and read_kept_boot_set_details(context, kept)
+    return (
+        _with_copies(found, _read_copies(context, found))
+        if isinstance(found, BootDetail)
+        else None
+    )
+
+
+def _describe(host: Host, wanted: WantedBoot, good: BootDetail) -> WantedFirmware:
+    """Add the words for screens, and what to do by hand if the plan has an obstacle."""
+    plan, own = wanted.plan, wanted.detail
+    held = tuple(dict.fromkeys(map(firmware_parts.name_file_or_microcode, wanted.held)))
+    found = WantedFirmware(wanted.base, own, None if wanted.obstacle else plan, held)
+    if plan and (plan.files or plan.microcode):
+        what, node = format_truncated_name_list(held), min(wanted.held.values())
+        failed = f"the installed {what} was in a boot that failed on {node}"
+        if wanted.obstacle:
+            sentence = f"{failed}, and cannot be left behind: {wanted.obstacle}"
+            command = "" if plan.from_initrd else _format_command(host, plan, good, own)
+            return replace(found, sentence=sentence, command=command)
+        version = "the known-good's" if plan.source == good.boot_set else "an earlier"
+        return replace(
+            found, sentence=f"{failed}; {own.boot_set.release} gets {version} version instead"
+        )
+    if plan and wanted.obstacle:
+        untested = (
+            f"whether the installed {format_truncated_name_list(plan.linked)} works: the initrd "
+            f"is older, and {wanted.obstacle}; run «{shlex.join(_rebuild_command(host, own))}»"
+        )
+        return replace(found, untested=untested)
+    return found
+
+
+def read_files_from_initrd(host: Host, plan: Substitution) -> dict[str, bytes | None]:
+    """Return the files of a plan that only its source's initrd has; None for those it lacks.
+
+    Raises `OSError` and `HostError`.
+    """
+    initrds, copies = _locate_kept_initrds(host, plan.source), dict(plan.from_initrd)
+    found = initrd_firmware.read_firmware_files(host, initrds, {*copies.values()}, _MAX_BYTES)
+    return {path: found.get(copy) for path, copy in copies.items()}
 
 
 def build_extra_initrds(host: Host, plan: Substitution) -> tuple[bytes, bytes]:
@@ -115,6 +180,7 @@ def build_extra_initrds(host: Host, plan: Substitution) -> tuple[bytes, bytes]:
         raise HostError(f"it is larger than {_MAX_BYTES >> 20} MiB")
     contents = {path: place.read_bytes() for path, place in regular.items()}
     files: dict[str, bytes | str | None] = {**dict.fromkeys(places), **links, **contents}
+    files |= read_files_from_initrd(host, plan)
     initrds = value_or_raise_host_error(parts.kept_initrd_paths(host, plan.source))
     starts = [(path, 0) for path in initrds]
     microcode = {name: initrd.read_microcode_file(host, starts, name) for name in plan.microcode}
@@ -124,68 +190,16 @@ def build_extra_initrds(host: Host, plan: Substitution) -> tuple[bytes, bytes]:
     )
 
 
-def _name_installed_firmware(
-    good: BootDetail, own: BootDetail, rows: tuple[Change, ...]
-) -> InstalledFirmware:
-    microcode = firmware_parts.name_changed_microcode(good, own)
-    paths = {row.subject for row in rows}
-    added = paths.difference(dict(good.firmware.files))
-    return InstalledFirmware(
-        changed=frozenset((*firmware_parts.name_firmware_files(own, paths), *microcode)),
-        used=frozenset((*firmware_parts.name_used_firmware(own, rows), *microcode)),
-        added=frozenset(firmware_parts.name_firmware_files(own, added)),
-    )
-
-
-def _describe_brought(good: BootSet, new: BootSet, used: Iterable[str]) -> BroughtFirmware:
-    is_alone = failed_firmware.differs_only_in_firmware(good, new)
-    return BroughtFirmware(
-        fingerprint=new.fingerprint, parts=tuple(sorted(used)), is_alone=is_alone
-    )
-
-
-def _substitute(
+def _hash_initrds(
     context: NextBootContext,
     entry: MenuEntry,
-    good: BootDetail,
-    own: BootDetail,
-    chosen: Mapping[str, str],
-) -> WantedFirmware:
-    """Return the boot set without the chosen parts; or the host's own, with what to do by hand."""
-    named = (part for part in chosen if part.startswith(firmware_parts.FIRMWARE))
-    files = tuple(map(firmware_parts.part_subject, named))
-    has_microcode = len(files) < len(chosen)
-    tree = substitution.substitute_files(own.firmware, good.firmware, frozenset(files))
-    plan = Substitution(
-        entry=entry.id,
-        source=good.boot_set,
-        files=files,
-        linked=substitution.find_linked_paths(tree, files),
-        microcode=(*firmware_parts.find_changed_microcode_files(good, own),) * has_microcode,
-    )
-    what = format_truncated_name_list([*["microcode"] * has_microcode, *files])
-    failed = f"the installed {what} was in a boot that failed on {min(chosen.values())}"
-    obstacle = try_read(lambda: next(_find_obstacles(context, entry, good, own, plan), ""))
-    if isinstance(obstacle, str) and obstacle:
-        obstacle = Unknown(obstacle)
-    initrds = obstacle if isinstance(obstacle, Unknown) else _hash_initrds(context, entry, plan)
-    if isinstance(initrds, Unknown):
-        sentence = f"{failed}, and cannot be left behind: {initrds.why}"
-        return WantedFirmware(own, None, sentence, _format_command(context.host, plan, good, own))
-    offered = good if has_microcode else own
-    detail = replace(
-        own,
-        boot_set=replace(own.boot_set, initrd=initrds, firmware=hash_file_tree(tree)),
-        firmware=tree,
-        microcode=offered.microcode,
-        microcode_revision=offered.microcode_revision,
-    )
-    sentence = f"{failed}; {own.boot_set.release} gets the known-good's version instead"
-    return WantedFirmware(detail, plan, sentence)
-
-
-def _hash_initrds(context: NextBootContext, entry: MenuEntry, plan: Substitution) -> str | Unknown:
+    detail: BootDetail,
+    plan: Substitution,
+    source: BootDetail,
+) -> str | Unknown:
     def read() -> str:
+        if obstacle := next(_find_obstacles(context, entry, source, detail, plan), ""):
+            raise HostError(obstacle)
         extra = build_extra_initrds(context.host, plan)
         first, last = ([sha256(content).hexdigest()] if content else [] for content in extra)
         own = map(context.host.path, entry_file_paths(context.host, entry)[1:])
@@ -202,13 +216,13 @@ def _find_obstacles(
     own: BootDetail,
     plan: Substitution,
 ) -> Iterator[str]:
-    """Yield why the boot would not get the known-good's version. Raises `HostError`."""
+    """Yield why the boot would not get the planned firmware. Raises `HostError`."""
     host, menu = context.host, context.menu
     if entry.image:
         yield "the kernel is a unified image"
     if not own.boot_set.initrd:
         yield "the kernel starts without an initrd"
-    if hash_file_tree(good.firmware) != good.boot_set.firmware:
+    if (plan.files or plan.microcode) and hash_file_tree(good.firmware) != good.boot_set.firmware:
         yield "the kept firmware is damaged"
     runs_kept = f"{FIRMWARE_WORD}=" in context.kernel.command_line
     if plan.files and runs_kept and not did_trialboot_run_in_initrd(host):
@@ -227,13 +241,16 @@ def _format_command(host: Host, plan: Substitution, good: BootDetail, own: BootD
     kept = layout.kept_firmware_path(plan.source.fingerprint)
     paths = [*plan.files, *filter(None, map(_MICROCODE_FOLDERS.get, plan.microcode))]
     there = {name for path, _ in good.firmware.files for name in (path, path.partition("/")[0])}
-    restored, release = [path for path in paths if path in there], own.boot_set.release
+    restored = [path for path in paths if path in there]
     copy = ["env", "-C", kept, "cp", "-a", "--parents", *restored, FIRMWARE]
     commands = (
         ["rm", "-rf", *(f"{FIRMWARE}/{path}" for path in paths)],
         *([copy] if restored else []),
-        ["dracut", "-f", "--kver", release]
-        if has_dracut(host)
-        else ["update-initramfs", "-u", "-k", release],
+        _rebuild_command(host, own),
     )
     return " && ".join(map(shlex.join, commands))
+
+
+def _rebuild_command(host: Host, own: BootDetail) -> list[str]:
+    tool = ["dracut", "-f", "--kver"] if has_dracut(host) else ["update-initramfs", "-u", "-k"]
+    return [*tool, own.boot_set.release]

@@ -27,3 +27,11 @@ def verdict_reasons_and_evidence(verdict: VerdictJson | None) -> list[str]:
     if not verdict or verdict["outcome"] == Outcome.SOUND:
         return []
     return sort_cause_first([*verdict["reasons"], *verdict["evidence"]])
+
+
+def describe_what_ends_failure(failed: FailureJson) -> str:
+    """Return what would give a failed update a new trial; empty after a doubt or a recall."""
+    ends = failed.get("ends_with")  # not in older states
+    if not ends or failed["in_doubt"] or failed["recalled"]:
+        return ""
+    return f"after {', '.join(ends)}, or «trialboot retry»"

@@ -1,6 +1,7 @@
 """Warns before the boot loader is given back to a host whose own default is known to be bad."""
 
 from trialboot.core.errors import HostError
+from trialboot.core.nextboot.sentence import format_truncated_name_list
 from trialboot.core.words import Answer
 from trialboot.host.door import Host
 from trialboot.report.blame import failure_reasons
@@ -43,6 +44,9 @@ def _why_own_default_is_bad(state: State) -> str:
         what = "was recalled" if failed.get("recalled") else "has failed here"
         cause = failure_reasons(failed)[0]
         return f"the next boot {verb} load {failed['release']}, which {what}: {cause}"
+    if outlook and (held := outlook.get("held_firmware")):  # not in older states
+        names = format_truncated_name_list(held)
+        return f"the next boot will load the installed {names}, which was in a boot that failed"
     if second := state.get("second_trial"):  # not in older states
         return f"the next boot will load {second['release']}, which is in doubt: {second['why']}"
     if refused and refused["objections"]:

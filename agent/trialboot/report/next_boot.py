@@ -168,6 +168,7 @@ def failure_of_own_default(state: State) -> FailureJson | ObservedBootJson | Non
         failed
         for failed in reversed(known)
         if is_same_boot_set(failed, wanted)
+        or failed.get("applies")
         or (is_new_kernel and failed["release"] == wanted["release"])
     )
     return next(failures, None)

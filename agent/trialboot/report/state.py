@@ -4,7 +4,7 @@ The JSON has a format number. Format 1 has all keys that `trialboot(1)` lists.
 """
 
 from collections.abc import Mapping
-from dataclasses import dataclass, field, replace
+from dataclasses import dataclass, field
 from typing import Final
 
 from trialboot import __version__
@@ -47,10 +47,11 @@ from trialboot.core.trial.state import (
     is_known_good,
     is_network_drill_active,
 )
-from trialboot.core.trial.values import Choice, Condemned
+from trialboot.core.trial.values import Choice
 from trialboot.core.verify.verdict import CheckAnswer, Verdict, is_check_idle
 from trialboot.core.words import Control, Outcome, Phase
 from trialboot.report.crashes import crashes_to_json, probation_to_json
+from trialboot.report.failure_state import failure_to_json
 from trialboot.report.fleet_state import fleet_answer_to_json
 from trialboot.report.origin_state import differences_to_json, find_blamed_differences
 from trialboot.report.state_file import FORMAT, to_json_without_type_tags
@@ -59,7 +60,6 @@ from trialboot.report.state_types import (
     ChangeJson,
     ChoiceJson,
     DrillJson,
-    FailureJson,
     KeptEntryJson,
     LossesJson,
     NextBootJson,
@@ -174,7 +174,7 @@ def build_state_json(view: StateSources) -> State:
         "running": _boot_choice_to_json(trial.running),
         "candidate": _boot_choice_to_json(trial.candidate),
         "failed_before": _why_candidate_failed_before(trial),
-        "condemned": [_failed_boot_set_to_json(item) for item in trial.condemned],
+        "condemned": [failure_to_json(item, trial, view.outlook) for item in trial.condemned],
         "second_trial": _second_trial_to_json(view),
         "behind": to_json_without_type_tags(view.behind),
         "observed": _observed_to_json(view),
@@ -261,17 +261,6 @@ def _why_candidate_failed_before(trial: Trial) -> str:
     wanted = trial.candidate.boot_set.fingerprint if trial.candidate else None
     blamed = (failed for failed in trial.forgiven if not (failed.is_shared or failed.in_doubt))
     return next((failed.why for failed in blamed if failed.fingerprint == wanted), "")
-
-
-def _failed_boot_set_to_json(failed: Condemned) -> FailureJson:
-    row: FailureJson = to_json_without_type_tags(replace(failed, comparison=None))
-    return {
-        **row,
-        "control": str(failed.control) if failed.control else None,
-        "recalled": failed.recalled and not failed.in_soak,
-        "in_soak": failed.in_soak,
-        "in_doubt": failed.in_doubt,
-    }
 
 
 def _other_package_changes_to_json(view: StateSources) -> OtherPackagesJson | None:
@@ -428,6 +417,7 @@ def _next_boot_to_json(view: StateSources) -> NextBootJson | None:
         "rehearsed": outlook.rehearsed,
         "failed_firmware": outlook.failed_firmware,
         "firmware_command": outlook.firmware_command,
+        "held_firmware": list(outlook.held_firmware),
     }
 
 

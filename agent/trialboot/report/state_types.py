@@ -43,6 +43,11 @@ class FailureJson(BootSetJson):
     recalled: bool
     in_soak: bool
     in_doubt: bool
+    suspects: list[str]
+    depends_on: list[str]
+    ends_with: list[str]
+    applies: bool
+    """It stops the wanted boot set, which may have another fingerprint."""
 
 
 class RefusedJson(BootSetJson):
@@ -269,6 +274,7 @@ class NextBootJson(TypedDict):
     rehearsed: str
     failed_firmware: str
     firmware_command: str
+    held_firmware: list[str]
 
 
 class MayRebootJson(TypedDict):

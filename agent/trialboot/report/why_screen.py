@@ -8,6 +8,7 @@ from trialboot.core.cause import unwrap_kernel_line
 from trialboot.core.timestamp import format_short_time
 from trialboot.core.words import SAME_FAULT, Control, Outcome, Phase
 from trialboot.report.blame import (
+    describe_what_ends_failure,
     failure_reasons,
     is_change_to_blame,
     verdict_reasons_and_evidence,
@@ -206,6 +207,8 @@ def _failed_trial_rows(state: State, failed: FailureJson, *, verbose: bool) -> I
     reasons = failure_reasons(failed)
     yield from _main_cause_and_other_reason_rows(reasons, verbose=verbose)
     yield "result", _describe_rollback_result(state)
+    if ends := describe_what_ends_failure(failed):
+        yield "retried", ends
     if compared := _COMPARED.get(failed.get("control")):
         yield "compared", compared
     if _is_known_good_running(state):

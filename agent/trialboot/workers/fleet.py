@@ -21,7 +21,7 @@ from trialboot.core.gate.armed import (
 from trialboot.core.gate.board import Asked, Board, Membership, Permission
 from trialboot.core.gate.entries import Entry
 from trialboot.core.timestamp import NEVER, Timestamp, seconds_between
-from trialboot.core.trial.failed_firmware import FirmwareFailure
+from trialboot.core.trial.held_firmware import FirmwareFailure
 from trialboot.core.trial.outlook import Outlook
 from trialboot.core.trial.state import Trial
 from trialboot.core.words import Answer

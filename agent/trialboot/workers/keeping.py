@@ -11,9 +11,9 @@ from trialboot.core.boot_set import BootSet
 from trialboot.core.errors import HostError, VaultError, VaultRoomError
 from trialboot.core.facts import Unknown
 from trialboot.core.loaders.menu import MenuEntry
+from trialboot.core.nextboot.substitution import Substitution
 from trialboot.core.places import STATE
 from trialboot.core.trial.execution.pinning import boot_set_to_evict, find_substitution
-from trialboot.core.trial.failed_firmware import Substitution
 from trialboot.core.trial.values import Choice
 from trialboot.core.words import short_fingerprint
 from trialboot.host.bind_mounts import FIRMWARE, MODULES
@@ -25,7 +25,7 @@ from trialboot.host.trees import copy_byte_range
 from trialboot.loaders.interface import Loader
 from trialboot.loaders.menu_files import menu_path_to_host_path
 from trialboot.loaders.systemd_boot_files import is_secure_boot_enabled
-from trialboot.nextboot.substitution import build_extra_initrds
+from trialboot.nextboot.substitution import build_extra_initrds, read_files_from_initrd
 from trialboot.writers.store import boot_records
 from trialboot.writers.vault import boot_sets, remains
 from trialboot.writers.vault.boot_sets import BootSetSources
@@ -68,13 +68,19 @@ def _with_known_good_firmware(
 
     try:
         first, last = build_extra_initrds(host, plan)
+        copies = read_files_from_initrd(host, plan)
     except HostError as error:
         raise VaultError(f"the known-good's firmware cannot be read: {error}") from error
     kept = kept_firmware_path(plan.source.fingerprint)
+    substitutes = {path: f"{kept}/{path}" for path in plan.files}
+    for number, (path, content) in enumerate(copies.items()):
+        substitutes[path] = f"{_UNPACKED}/copy-{number}"
+        if content is not None:
+            write(f"copy-{number}", content)
     return replace(
         sources,
         initrds=(*write("microcode", first), *sources.initrds, *write("firmware", last)),
-        substitutes=tuple((path, f"{kept}/{path}") for path in plan.files),
+        substitutes=tuple(substitutes.items()),
     )
 
 

@@ -3,7 +3,7 @@
 from typing import Final
 
 from trialboot.core.places import STATE
-from trialboot.core.trial.failed_firmware import FirmwareFailure
+from trialboot.core.trial.held_firmware import FirmwareFailure
 from trialboot.host.door import Host
 from trialboot.host.records import Record
 

@@ -32,6 +32,7 @@ from trialboot.core.trial.machine.hold_expiry import LOOK_AGAIN
 from trialboot.core.trial.machine.node_updates import make_node_update_action
 from trialboot.core.trial.state import Decision, Trial
 from trialboot.core.trial.values import Drill, Failure, Hold, Probation
+from trialboot.core.update import Update
 from trialboot.core.words import Phase
 from trialboot.daemon.trial import MAX_UNKNOWN_SECONDS
 from trialboot.nextboot import drill
@@ -176,8 +177,9 @@ def test_boot_partition_space_is_freed_only_if_known_good_is_intact(start, outlo
 
 
 def test_failed_boot_set_is_rearmed_at_once_if_new_cni_programs_load(start) -> None:
-    rig = start(replace(RECOVERED, condemned=(replace(condemned(NEW), programs=("cilium 1",)),)))
-    rig.runner.handle_wanted_boot_set(outlook_of(GOOD, NEW, taken_with="cilium 2"))
+    rig = start(replace(RECOVERED, condemned=(replace(condemned(NEW), programs=("1",)),)))
+    update = Update(parts=("kernel",), dependencies=("programs 2",))
+    rig.runner.handle_wanted_boot_set(outlook_of(GOOD, replace(NEW, update=update)))
     assert rig.pinned == [PIN_AND_TRY]
 
 

@@ -23,7 +23,7 @@ from trialboot.core.trial.actions import Keep, PinKnownGood, UpdateNode
 from trialboot.core.trial.boot_end import Ends
 from trialboot.core.trial.events import Judgement
 from trialboot.core.trial.execution.observed import Observed
-from trialboot.core.trial.failed_firmware import BroughtFirmware, FirmwareFailure
+from trialboot.core.trial.held_firmware import FirmwareFailure
 from trialboot.core.trial.machine.drill import Order
 from trialboot.core.trial.node import DesiredState
 from trialboot.core.trial.outlook import Outlook
@@ -44,6 +44,7 @@ from trialboot.features.load_test.rules.result import LoadTest, Manifest
 from trialboot.features.notify.rules.notification import Delivery, Known
 from trialboot.features.rehearsal.rules.result import Rehearsal
 from trialboot.host import records
+from trialboot.nextboot.released_failures import BroughtFirmware
 from trialboot.verify.kernel_evidence import UsualErrors
 from trialboot.verify.work_store import KnownWork
 from trialboot.writers.store import node_records, trial_records

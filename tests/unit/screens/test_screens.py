@@ -16,6 +16,7 @@ from typing import Any, Final
 
 import pytest
 
+from tests.fakes.kernel_images import kernel_image
 from tests.unit import recorded
 from tests.unit.core.trial.faults import worse_by
 from tests.unit.core.trial.incident import worse
@@ -433,7 +434,7 @@ def armed_while_two_nodes_have_a_fault_from_elsewhere(root: Path) -> Life:
 @story
 def steady_after_a_failed_and_a_sound_trial(root: Path) -> Life:
     node = recovered(root)
-    _rebuild_initrd(node)
+    _install_fixed_build(node)
     node.restart()
     node.judge(SOUND)
     return node
@@ -542,10 +543,10 @@ def _upgrade(node: Life) -> None:
     node.observe_changes()
 
 
-def _rebuild_initrd(node: Life) -> None:
+def _install_fixed_build(node: Life) -> None:
     """Arm another boot set with the new kernel, by a second package run."""
     node.upgrade(NEW)
-    node.write(f"/boot/initrd.img-{NEW}", "rebuilt")
+    node.write(f"/boot/vmlinuz-{NEW}", kernel_image(NEW, "#2 SMP"))
     node.observe_changes()
     assert node.decision.trial.phase is Phase.ARMED
 
@@ -849,7 +850,7 @@ def test_why_screen_lists_only_packages_changed_since_last_sound_boot(root: Path
     node.restart()
     node.judge(SOUND)
     node.packages["iptables"] = "1.8.8-1"
-    _rebuild_initrd(node)
+    _install_fixed_build(node)
     for _ in ("the candidate", "the known-good"):
         node.restart()
         node.judge(NO_ROUTES)
@@ -862,7 +863,7 @@ def test_why_screen_hides_old_failure_reason_after_a_later_trial(root: Path) -> 
     assert "the kernel refused a program" in run(node, "why")
     assert json.loads(run(node, "why --json").partition("\n")[2])["failure"]["release"] == NEW
     commands = ("why", "why --verbose", "status")
-    _rebuild_initrd(node)
+    _install_fixed_build(node)
     later = [run(node, command) for command in commands]
     node.restart()
     later += [run(node, command) for command in commands]

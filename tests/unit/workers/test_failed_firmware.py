@@ -1,6 +1,7 @@
 """Failed firmware and microcode stay behind: snapshot, state machine, pin and take together."""
 
 import gzip
+import json
 import shlex
 import subprocess
 from dataclasses import replace
@@ -20,14 +21,18 @@ from trialboot.core.formats.newc import build_archive
 from trialboot.core.gate.board import Asked, Membership
 from trialboot.core.loaders.menu import CANDIDATE, KNOWN_GOOD, resolve_next_boot_entry
 from trialboot.core.trial.events import Judgement, Retried, SnapshotTaken
-from trialboot.core.trial.failed_firmware import FirmwareFailure
+from trialboot.core.trial.held_firmware import FirmwareFailure
 from trialboot.core.trial.machine.step import step
 from trialboot.core.trial.outlook import make_booted_event
 from trialboot.core.trial.policy import Policy
 from trialboot.core.words import Phase
 from trialboot.loaders.grub import Grub
+from trialboot.nextboot.released_failures import BROUGHT, BroughtFirmware
 from trialboot.readers import initrd, platform
+from trialboot.readers.initrd_firmware import read_firmware_files
+from trialboot.report.leaving import read_warning_before_leaving
 from trialboot.report.next_screen import failed_firmware_rows
+from trialboot.report.state import StateSources, build_state_json
 from trialboot.workers import keeping, pin, take_turn
 from trialboot.writers.fleet_firmware import save_fleet_firmware_failures
 from trialboot.writers.store import fleet_records, trial_records
@@ -271,3 +276,66 @@ def test_controller_above_the_root_disk_is_found(server):
     server.write(f"/sys/{disk}/dev", "8:0\n")
     server.link("/sys/block/sda", f"../{disk}")
     assert platform.read_root_disk_drivers(server.host) == ("megaraid_sas",)
+
+
+def pack_installed_file(server, release, paths=(ICE,)):
+    files = {
+        f"usr/lib/firmware/{path}": (0o644, server.host.path(f"/lib/firmware/{path}").read_bytes())
+        for path in paths
+    }
+    server.write(server.initrd.format(release), gzip.compress(build_archive(files)))
+
+
+def file_in_candidates_initrds(server):
+    initrds = [(path, 0, None) for path in server.kept_initrds()]
+    return read_firmware_files(server.host, initrds, [ICE], 99)[ICE].decode()
+
+
+def test_file_behind_a_stale_initrd_is_loaded_by_its_one_trial(tmp_path):
+    server = make_server(tmp_path, lambda made: pack_installed_file(made, OLD))
+    server.install_firmware({ICE: "newer"})
+    server.settle()
+    assert (server.next_entry.id, file_in_candidates_initrds(server)) == (CANDIDATE, "newer")
+    server.restart(OLD)
+    assert (server.settle().changes, server.trial.phase) == ((), Phase.STEADY)
+
+
+@pytest.mark.parametrize("path", [ICE, f"updates/{ICE}"])
+def test_first_known_good_has_not_passed_a_file_that_its_initrd_hides(tmp_path, path):
+    def prepare(made):
+        pack_installed_file(made, OLD)
+        made.install_firmware({path: "bad"})
+
+    server = make_server(tmp_path, prepare)
+    server.fail_trial()
+    server.install_next()
+    pack_installed_file(server, NEW, [path])
+    assert server.settle().held_firmware == (path,)
+    assert server.kept_file(ICE).read_text() == GOOD_ICE
+    assert not server.kept_file(f"updates/{ICE}").exists()
+    assert file_in_candidates_initrds(server) == GOOD_ICE
+    server.restart(NEW)
+    assert server.settle().changes == ()
+
+
+def test_file_that_no_trial_can_load_is_a_part_once_the_initrd_is_rebuilt(tmp_path):
+    server = make_server(tmp_path, lambda made: pack_installed_file(made, OLD))
+    server.write("/etc/grub.d/09_trialboot", "older")
+    server.install_firmware({ICE: "newer"})
+    seen = server.settle()
+    assert (seen.wanted.update.parts, "update-initramfs" in seen.not_seen[0]) == ((), True)
+    server.restart(OLD)
+    pack_installed_file(server, OLD)
+    assert [part.split()[1] for part in server.look().parts] == [ICE]
+
+
+def test_firmware_that_an_older_release_held_back_stays_so_and_leaving_warns(burnt):
+    wanted, (failed,) = burnt.look().wanted, burnt.trial.condemned
+    old = BroughtFirmware(fingerprint=failed.fingerprint, parts=failed.blame.parts, is_alone=True)
+    BROUGHT.save(burnt.host, (old,))
+    burnt.remember(replace(burnt.trial, condemned=(replace(failed, blame=None),)))
+    seen = burnt.settle()
+    assert seen.wanted == wanted
+    state = build_state_json(StateSources(at=AT, mode="armed", trial=burnt.trial, outlook=seen))
+    burnt.write(f"{places.RUN}/state.json", json.dumps(state))
+    assert f"will load the installed {ICE}" in read_warning_before_leaving(burnt.host)[0]

@@ -27,13 +27,16 @@ _FOREIGN_TOPS: Final = ("usr", "var")
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class CpioMember:
-    """The position of one archive member, in bytes from the start of the initrd."""
+    """The header of one archive member. Positions are in bytes from the start of the initrd."""
 
     name_at: int
     name_size: int
     """Including the NUL."""
     content_at: int
     size: int
+    inode: int
+    mode: int
+    links: int
 
     @property
     def next_offset(self) -> int:
@@ -52,7 +55,15 @@ def parse_member_header(header: bytes, at: int) -> CpioMember | Unknown | None:
         return Unknown(f"the archive is damaged at byte {at}: a name of {name_size} bytes")
     name_at = at + HEADER
     content_at = _align_offset(name_at + name_size)
-    return CpioMember(name_at=name_at, name_size=name_size, content_at=content_at, size=size)
+    return CpioMember(
+        name_at=name_at,
+        name_size=name_size,
+        content_at=content_at,
+        size=size,
+        inode=int(header[6:14], 16),
+        mode=int(header[14:22], 16),
+        links=int(header[38:46], 16),
+    )
 
 
 def decode_member_name(raw: bytes) -> str:

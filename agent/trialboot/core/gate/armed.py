@@ -7,6 +7,7 @@ from trialboot.core.trial.machine.doubt import first_doubt
 from trialboot.core.trial.outlook import Outlook
 from trialboot.core.trial.state import Decision, Trial, is_exempt_from_permission
 from trialboot.core.trial.values import Choice
+from trialboot.core.update import Dependency
 from trialboot.core.words import Phase, short_fingerprint
 
 
@@ -18,7 +19,9 @@ def armed_candidate_if_pinned(decision: Decision) -> Choice | None:
 
 def wanted_boot_set_as_fleet_candidate(outlook: Outlook) -> Candidate | None:
     """Return `Outlook.wanted` as named in the fleet; None if nothing changes, or if not known."""
-    return Candidate(parts=outlook.parts, like=outlook.like) if outlook.parts else None
+    update = outlook.wanted.update if isinstance(outlook.wanted, Choice) else None
+    cni = Dependency.CNI.select(update.dependencies) if update else ()
+    return Candidate(parts=outlook.parts, like=outlook.like, cni=cni) if outlook.parts else None
 
 
 def time_when_candidate_was_armed(trial: Trial) -> Timestamp:

@@ -69,6 +69,15 @@ def _with_next_drivers(
     return (*loaded, *(Module(name=file.name, firmware=file.firmware) for file in files))
 
 
+def list_requests_by_driver(
+    boot: BootDetail, loaded: tuple[Module, ...] | Unknown
+) -> dict[str, tuple[str, ...]]:
+    """Return the firmware names that a boot set's version of each module in use may ask for."""
+    asked = {each.name: each.firmware for each in (() if isinstance(loaded, Unknown) else loaded)}
+    asked |= {file.name: file.firmware for file in boot.modules.used}
+    return {name: each for name, each in sorted(asked.items()) if isinstance(each, tuple) and each}
+
+
 def changes_for_missing_firmware(
     before: BootDetail,
     after: BootDetail,
@@ -96,9 +105,9 @@ def changes_for_missing_firmware(
     if not asking:
         return
     old, new, unpacked = (
-        _build_firmware_file_index(before),
-        _build_firmware_file_index(after),
-        _build_firmware_file_index(after, _supported_firmware_suffixes(before)),
+        index_firmware_files(before),
+        index_firmware_files(after),
+        index_firmware_files(after, _supported_firmware_suffixes(before)),
     )
     for module, names, asked in asking:
         had_one = any(map(old.resolve_firmware_name, names))
@@ -138,7 +147,7 @@ def _resolve_requested_firmware(
     if _cmdline_sets_firmware_path(boot):
         return Unknown(f"{_PATH_OPTION} on the command line names another folder")
     found: dict[str, tuple[str, ...]] = {}
-    files = _build_firmware_file_index(boot)
+    files = index_firmware_files(boot)
     for module in loaded:
         if isinstance(module.firmware, Unknown):
             return Unknown(f"{module.name}: {module.firmware.why}")
@@ -152,7 +161,8 @@ def _cmdline_sets_firmware_path(boot: BootDetail) -> bool:
     return isinstance(get_argument_value(boot.boot_set.command_line, _PATH_OPTION), str)
 
 
-def _build_firmware_file_index(boot: BootDetail, endings: tuple[str, ...] = ()) -> FirmwareFiles:
+def index_firmware_files(boot: BootDetail, endings: tuple[str, ...] = ()) -> FirmwareFiles:
+    """Return a boot set's firmware as its kernel finds it, or a kernel with other `endings`."""
     return FirmwareFiles(
         boot.firmware, boot.boot_set.release, endings or _supported_firmware_suffixes(boot)
     )

@@ -8,6 +8,8 @@ from typing import Final
 
 from trialboot.core.file_tree import Tree
 
+NOWHERE: Final = "/left-behind-by-trialboot"
+"""The target of a link that hides a file of an earlier initrd."""
 _MAX_LINKS: Final = 40
 """The kernel's own limit (MAXSYMLINKS)."""
 _ROOTS: Final = ("/lib/firmware/", "/usr/lib/firmware/")
@@ -18,6 +20,11 @@ _WILDCARD: Final = re.compile(r"[*?[]")
 def has_wildcard(name: str) -> bool:
     """Return whether a driver names many files at once, as `mrvl/*` does."""
     return bool(_WILDCARD.search(name))
+
+
+def requested_name(path: str) -> str:
+    """Return the name by which a driver asks for a path in the tree."""
+    return path.removeprefix("updates/").removesuffix(".zst").removesuffix(".xz")
 
 
 class FirmwareFiles:
@@ -31,9 +38,10 @@ class FirmwareFiles:
     def __init__(self, tree: Tree, release: str, endings: Sequence[str]) -> None:
         folders = (f"updates/{release}/", "updates/", f"{release}/", "")
         self._places = tuple((folder, ending) for ending in endings for folder in folders)
-        self._files = {path for path, _ in tree.files}
+        self._files = dict(tree.files)
         self._links = dict(tree.links)
         self._linked_folders: dict[str, str] = {}
+        self._found: dict[str, str] = {}
 
     def resolve_firmware_name(self, name: str) -> tuple[str, ...]:
         """Return the links that lead to a name's file, then the file; empty if there is none.
@@ -46,9 +54,24 @@ class FirmwareFiles:
         found = map(self._resolve_exact_name, self._expand_wildcard(name))
         return tuple(dict.fromkeys(path for paths in found for path in paths))
 
+    def expand_name(self, name: str) -> list[str]:
+        """Return the names of the files that a wildcard matches, or else the name itself."""
+        return self._expand_wildcard(name) if has_wildcard(name) else [name]
+
+    def find_place(self, name: str) -> str:
+        """Return the path that the kernel opens for an exact name; empty if there is none."""
+        if name not in self._found:
+            paths = (f"{folder}{name}{ending}" for folder, ending in self._places)
+            self._found[name] = next(filter(self.follow_links, paths), "")
+        return self._found[name]
+
+    def find_content(self, name: str) -> str:
+        """Return the hash of an exact name's file; empty if there is none inside the tree."""
+        paths = self._resolve_exact_name(name)
+        return self._files[paths[-1]] if paths and paths[-1] not in self._links else ""
+
     def _resolve_exact_name(self, name: str) -> tuple[str, ...]:
-        paths = (f"{folder}{name}{ending}" for folder, ending in self._places)
-        return next(filter(None, map(self.follow_links, paths)), ())
+        return self.follow_links(self.find_place(name))
 
     def _expand_wildcard(self, pattern: str) -> list[str]:
         """Return the names that match a pattern, whichever folder and suffix their files have."""
@@ -77,9 +100,11 @@ class FirmwareFiles:
 
     def follow_links(self, path: str) -> tuple[str, ...]:
         """Return the links along a path, then its file; empty if there is none."""
+        if path not in self._files and not self._find_symlink_in_path(path):
+            return ()
         passed, end = self._resolve_symlinks(path)
         if end is None:
-            return passed
+            return () if self._links[passed[-1]] == NOWHERE else passed
         return (*passed, end) if end in self._files and len(passed) <= _MAX_LINKS else ()
 
     def _resolve_symlinks(self, path: str) -> tuple[tuple[str, ...], str | None]:

@@ -67,9 +67,6 @@ def has_other_version(parts: Iterable[str], failed: Iterable[str]) -> bool:
     return any(own.get(part_subject(part), part) != part for part in select_firmware_parts(failed))
 
 
-def is_file_named(parts: Iterable[str], reasons: Iterable[str]) -> bool:
-    """Return whether the reasons for a failure, which quote the kernel, name one of its files."""
-    words = {word.rstrip(".") for reason in reasons for word in re.findall(r"[\w./+-]+", reason)}
-    paths = (part_subject(part) for part in parts if part.startswith(FIRMWARE))
-    names = (re.sub(r"^updates/|\.(?:zst|xz)$", "", path) for path in paths if path)
-    return not words.isdisjoint(names)
+def name_file_or_microcode(part: str) -> str:
+    """Return the path that a firmware part is about, or `microcode`."""
+    return part_subject(part) if part.startswith(FIRMWARE) else MICROCODE.strip()

@@ -7,18 +7,38 @@ import stat
 import struct
 import zlib
 from collections.abc import Collection, Iterator, Mapping
-from typing import Final
+from dataclasses import dataclass
+from typing import ClassVar, Final
 
+from trialboot.core.boot_set import BootSet
+from trialboot.core.facts import EntryId
 from trialboot.core.file_tree import Tree
 from trialboot.core.formats import microcode
 from trialboot.core.formats.newc import END, pack_member
-from trialboot.core.nextboot.firmware_files import FirmwareFiles
+from trialboot.core.nextboot.firmware_files import NOWHERE, FirmwareFiles
 
 _FOLDER, _FILE, _LINK = stat.S_IFDIR | 0o755, stat.S_IFREG | 0o644, stat.S_IFLNK | 0o777
-_NOWHERE: Final = "/left-behind-by-trialboot"
 _GZIP_HEADER: Final = b"\x1f\x8b\x08\0\0\0\0\0\0\x03"
 _BLOCK: Final = 0xFFFF
 _ALIGNMENT: Final = 512
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class Substitution:
+    """How to make a candidate of the host's own entry and other firmware than that would load."""
+
+    LEFT_OUT: ClassVar[frozenset[str]] = frozenset({"from_initrd"})
+
+    entry: EntryId
+    source: BootSet
+    files: tuple[str, ...]
+    """The paths in the firmware tree that are as in `source`, which may lack them."""
+    linked: tuple[str, ...] = ()
+    """The paths that the initrd gets as installed: those linked with `files`, and stale ones."""
+    microcode: tuple[str, ...] = ()
+    """The vendors' files that are taken from the initrd of `source`."""
+    from_initrd: tuple[tuple[str, str], ...] = ()
+    """The `files` that `source` has loaded from its initrd, as in `LoadedFirmware`."""
 
 
 def substitute_files(own: Tree, kept: Tree, paths: Collection[str]) -> Tree:
@@ -63,7 +83,7 @@ def build_firmware_initrd(files: Mapping[str, bytes | str | None]) -> bytes:
         if isinstance(content, bytes):
             members[name] = (_FILE, content)
         else:
-            members[name] = (_LINK, (content or _NOWHERE).encode("utf-8", "surrogateescape"))
+            members[name] = (_LINK, (content or NOWHERE).encode("utf-8", "surrogateescape"))
     packed = (pack_member(n, f"lib/{name}", *members[name]) for n, name in enumerate(members, 1))
     return _wrap_in_gzip(b"".join((*packed, END)))
 

@@ -87,7 +87,7 @@ def _make_change(place: Place, before: str, after: str) -> PackageChange:
 # --- which packages matter ----------------------------------------------------------------------
 
 BOOT_PACKAGES: Final = (
-    "linux-(image|modules|binary|base|firmware)(-.*)?",
+    "linux-(image|(main-)?modules|binary|base|firmware)(-.*)?",
     "kernel[0-9.]*(-(core|modules|uki|rt|64k|16k|debug|default|uek|automotive|zfcpdump).*)?",
     "(proxmox|pve)-kernel-.*|xen-hypervisor.*",
     "firmware-.*|.*-firmware(-.*)?|wireless-regdb",

@@ -92,16 +92,6 @@ class KeepFailed:
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
-class CniProgramsAccepted:
-    """In a rehearsal, a failed boot set's kernel accepted the CNI's current programs."""
-
-    at: Timestamp
-    fingerprint: Fingerprint
-    programs: str
-    """`Manifest.seen` of these programs."""
-
-
-@dataclass(frozen=True, slots=True, kw_only=True)
 class Recalled:
     """The fleet's board withdraws a boot set that this node has accepted."""
 
@@ -118,6 +108,8 @@ class Retried:
     """The operator allows failed boot sets to be tried again."""
 
     at: Timestamp
+    only: str = ""
+    """The fingerprint of the one failure that is withdrawn; empty for all."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -221,7 +213,6 @@ Event: TypeAlias = (
     | UnknownForLong
     | Judgement
     | KeepFailed
-    | CniProgramsAccepted
     | Recalled
     | Retried
     | Allowed

@@ -6,6 +6,7 @@ from typing import ClassVar
 from trialboot.core.boot_set import Fingerprint
 from trialboot.core.facts import BootId, EntryId, Unknown
 from trialboot.core.nextboot.change import Change
+from trialboot.core.nextboot.substitution import Substitution
 from trialboot.core.packages.change import PackageChange
 from trialboot.core.packages.transaction import WHOLE, Condition
 from trialboot.core.protection import Protection
@@ -14,10 +15,7 @@ from trialboot.core.trial.events import (
     NOT_LOOKED_AT,
     Booted,
     BootPartitionFull,
-    CniProgramsAccepted,
 )
-from trialboot.core.trial.failed_firmware import Substitution
-from trialboot.core.trial.state import Trial, is_failed_boot_set
 from trialboot.core.trial.values import Choice
 from trialboot.core.words import Level
 
@@ -36,6 +34,7 @@ class Outlook:
             "substitution",
             "failed_firmware",
             "firmware_command",
+            "held_firmware",
         }
     )
 
@@ -98,11 +97,13 @@ class Outlook:
     good_entry: str = ""
     """As `Observed.entry`."""
     substitution: Substitution | None = None
-    """How `wanted` is made, if it has the known-good's version of firmware that has failed."""
+    """How `wanted` is made, if it has other firmware than the host's own entry would load."""
     failed_firmware: str = ""
     """What becomes of such firmware in `wanted`, in one sentence; or empty."""
     firmware_command: str = ""
     """What leaves it behind on a host that cannot do so by itself; or empty."""
+    held_firmware: tuple[str, ...] = ()
+    """The installed files, and `microcode`, that are kept from booting because of a failure."""
 
 
 def make_booted_event(outlook: Outlook) -> Booted:
@@ -122,20 +123,4 @@ def make_booted_event(outlook: Outlook) -> Booted:
         unproven=outlook.unproven,
         needed_by=outlook.needed_by,
         misled=outlook.misled,
-    )
-
-
-def make_event_if_cni_programs_accepted(
-    outlook: Outlook, trial: Trial
-) -> CniProgramsAccepted | None:
-    """Return the event that the kernel of a failed boot set accepts the CNI's programs."""
-    wanted, programs = outlook.wanted, outlook.taken_with
-    if (
-        not programs
-        or isinstance(wanted, Unknown)
-        or not is_failed_boot_set(trial, wanted.boot_set)
-    ):
-        return None
-    return CniProgramsAccepted(
-        at=outlook.taken_at, fingerprint=wanted.boot_set.fingerprint, programs=programs
     )

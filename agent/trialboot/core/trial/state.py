@@ -12,6 +12,7 @@ from trialboot.core.trial.values import (
     MAX_TIMELINE,
     Armed,
     Choice,
+    Condemned,
     Drill,
     LostOneShots,
     Pinned,
@@ -118,7 +119,11 @@ def desired_loader(trial: Trial) -> LoaderState:
     """Return the default and the one-shot that a state wants. `loader_plan` sets them."""
     match trial.pin, trial.stage:
         case Pinned(good), Armed(candidate):
-            return LoaderState(good, candidate)
+            # The description of an update may change, as with the CNI, while its one-shot stays.
+            return LoaderState(
+                good,
+                replace(candidate, update=None) if candidate and candidate.update else candidate,
+            )
         case Pinned(good, BootSet() as previous, Probation(guard=entry)), _ if entry:
             return LoaderState(previous, Choice(entry=entry, boot_set=good))
         case Pinned(good), Steady(Drill(entry=entry, cut_off=None)) if entry:
@@ -141,8 +146,18 @@ def is_known_good(trial: Trial, running: Choice) -> bool:
 
 
 def is_failed_boot_set(trial: Trial, boot_set: BootSet) -> bool:
-    """Return whether a boot set failed its trial, and may not be tried now."""
+    """Return whether this very boot set has failed. For an update, ask `blame.find_failure`."""
     return any(c.fingerprint == boot_set.fingerprint for c in trial.condemned)
+
+
+def list_withdrawn_failures(trial: Trial) -> tuple[Condemned, ...]:
+    """Return the last failures that no longer count."""
+    return tuple(each for each in trial.forgiven if not each.in_doubt)
+
+
+def is_permission_spent(trial: Trial, at: Timestamp) -> bool:
+    """Return whether a permission of that time was for a trial whose failure is withdrawn."""
+    return at < trial.forgiven_at or any(at < each.at for each in list_withdrawn_failures(trial))
 
 
 def usable_previous_known_good(trial: Trial) -> BootSet | None:

@@ -10,7 +10,6 @@ from trialboot.core.trial.values import (
     NO_BOOT,
     Armed,
     Choice,
-    CniRetry,
     Condemned,
     Drill,
     Drilled,
@@ -31,6 +30,14 @@ from trialboot.core.words import Phase
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
+class Cure:
+    """A boot set that an older release has tried again with other programs of the CNI."""
+
+    fingerprint: Fingerprint
+    programs: tuple[str, ...]
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
 class TrialFields:
     """The fields of `Trial` that are stored as they are."""
 
@@ -45,8 +52,8 @@ class TrialFields:
     """When the operator last ran «retry». Failures reported to the fleet before are withdrawn."""
     forgiven: tuple[Condemned, ...] = ()
     """Boot sets that have failed here, and may be tried again."""
-    cures: tuple[CniRetry, ...] = ()
-    """The most recent boot sets that get one more trial, or had it and did not fail."""
+    cures: tuple[Cure, ...] = ()
+    """Only kept, so that the records of releases up to 0.6.0 open whole."""
     refused: Refused | None = None
     """The wanted boot set, if it is not tried."""
     allowed: tuple[Fingerprint, ...] = ()

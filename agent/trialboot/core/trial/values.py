@@ -7,12 +7,11 @@ from trialboot.core.boot_set import BootSet, Fingerprint
 from trialboot.core.facts import BootId, EntryId
 from trialboot.core.language import Word
 from trialboot.core.timestamp import NEVER, Timestamp
+from trialboot.core.update import FirmwareRequest, Update
 from trialboot.core.words import SHARED, Control, Phase
 
 MAX_TIMELINE: Final = 24
 MAX_ALLOWED: Final = 8
-MAX_CNI_RETRIES: Final = 8
-"""The limit on remembered cures, and on cures of one boot set until the operator's «retry»."""
 NO_BOOT: Final = BootId("")
 
 
@@ -24,6 +23,8 @@ AT_REST: Final = frozenset({Phase.STEADY, Phase.ARMED, Phase.RECOVERED})
 class Choice:
     """A boot set and the menu entry that loads it."""
 
+    LEFT_OUT: ClassVar[frozenset[str]] = frozenset({"update"})
+
     entry: EntryId
     boot_set: BootSet
     summary: str = ""
@@ -32,6 +33,8 @@ class Choice:
     """The reasons of failed pre-checks; the operator can overrule them."""
     obstacles: tuple[str, ...] = ()
     """Why this host cannot try the boot set at all, whatever the operator allows."""
+    update: Update | None = None
+    """How it differs from the known-good; None if that is not known."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -44,10 +47,30 @@ class Comparison:
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
-class Condemned:
-    """A boot set that failed its trial. Unless in doubt, it is not tried again until «retry»."""
+class Blame:
+    """What may have caused a failure. `core/trial/blame.py` draws the conclusions."""
 
-    LEFT_OUT: ClassVar[frozenset[str]] = frozenset({"comparison", "recalled", "in_doubt"})
+    parts: tuple[str, ...]
+    """All that the trial changed."""
+    named: tuple[FirmwareRequest, ...] = ()
+    """The firmware that the kernel's errors mention."""
+    cleared: tuple[str, ...] = ()
+    """The parts that cannot be the cause, or that have passed a trial since."""
+    depends_on: tuple[str, ...] = ()
+    """Each version of a `Dependency` that the update has failed with."""
+    may_split: bool = False
+    """The host came back unaided, so it may try the other parts without the firmware."""
+    ended_by: str = ""
+    """Once it is withdrawn: the new version of a dependency that has earned another trial."""
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class Condemned:
+    """The record of a failure, for this node, the board and the firmware that is held back."""
+
+    LEFT_OUT: ClassVar[frozenset[str]] = frozenset(
+        {"comparison", "recalled", "in_doubt", "blame", "kernel_errors", "rests_on_log"}
+    )
 
     fingerprint: Fingerprint
     release: str
@@ -56,16 +79,23 @@ class Condemned:
     reasons: tuple[str, ...] = ()
     """All reasons and evidence of the verdict; empty if the candidate never came up."""
     programs: tuple[str, ...] = ()
-    """The sets of CNI programs (`Manifest.seen`) that its kernel refused in a trial.
-
-    Empty if it failed for another reason, in which case other programs cannot cure it.
-    """
+    """The sets of CNI programs (`Manifest.seen`) that its kernel refused in a trial."""
     comparison: Comparison | None = None
     """None if the failure counts against the change."""
     recalled: bool = False
     """It was withdrawn after it had passed its trial: by the operator, unless `in_soak`."""
     in_doubt: bool = False
     """It was a first trial, and ended without proof: a second one decides (see `doubt`)."""
+    blame: Blame | None = None
+    """None while it is not known what the boot set changed. Then only that boot set is stopped."""
+    kernel_errors: tuple[str, ...] = ()
+    rests_on_log: bool = False
+    """Both as in `Verdict`."""
+
+    @property
+    def is_conclusive(self) -> bool:
+        """Whether the update is to blame, and gets no second trial."""
+        return not (self.in_doubt or self.is_shared)
 
     @property
     def in_soak(self) -> bool:
@@ -81,16 +111,6 @@ class Condemned:
     def is_shared(self) -> bool:
         """Whether the known-good had the same fault, so that the change is not to blame."""
         return self.control in SHARED
-
-
-@dataclass(frozen=True, slots=True, kw_only=True)
-class CniRetry:
-    """A boot set that no longer counts as failed: its kernel accepts the CNI's new programs."""
-
-    STORED_AS: ClassVar[str] = "Cure"
-    fingerprint: Fingerprint
-    programs: tuple[str, ...]
-    """All sets of programs with which it was or will be tried, as in `Condemned`."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)

@@ -83,12 +83,3 @@ def test_microcode_is_named_by_this_processors_revision(files, revision, parts, 
     after = replace(BEFORE, microcode=files, microcode_revision=revision)
     assert firmware_parts.name_changed_microcode(before, after) == parts
     assert [row.why for row in list_boot_changes(before, after, USE)] == why
-
-
-@pytest.mark.parametrize(
-    ("reason", "is_named"),
-    [('Firmware "n/a.bin" is bad', True), ("cannot load n/a.bin.", True), ("xn/a.bin ...", False)],
-)
-def test_kernel_names_a_file_without_folder_of_updates_and_compression(reason, is_named):
-    parts = ["firmware updates/n/a.bin.zst 1", "firmware x20 ab", "microcode cannot 0x1"]
-    assert firmware_parts.is_file_named(parts, [reason]) is is_named

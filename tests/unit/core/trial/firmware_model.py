@@ -16,16 +16,15 @@ from tests.unit.core.trial.model_menu import menu_of
 from tests.unit.core.trial.world import FIRST, GOOD, SECOND, SETS, Family, Nature, Stage, World
 from trialboot.core.facts import EntryId
 from trialboot.core.loaders.menu import CANDIDATE, CANDIDATE_WORD, MenuEntry
-from trialboot.core.trial import failed_firmware
+from trialboot.core.nextboot.parts import list_requests_by_path
+from trialboot.core.trial import held_firmware
 from trialboot.core.trial.actions import Action, BootOnce, Unpin
 from trialboot.core.trial.events import Event, Judgement
 from trialboot.core.trial.execution import pinning
-from trialboot.core.trial.failed_firmware import (
-    BroughtFirmware,
-    FirmwareFailure,
-    InstalledFirmware,
-)
+from trialboot.core.trial.held_firmware import FirmwareFailure, InstalledFirmware
+from trialboot.core.trial.machine.failures import with_missing_blame
 from trialboot.core.trial.state import Trial, is_failed_boot_set
+from trialboot.core.update import Update
 from trialboot.core.words import Outcome, Phase
 
 PARTS: Final = {Nature.WORSE: "firmware nic.bin 1", Nature.HUNG: "microcode cpu 0x2"}
@@ -87,7 +86,9 @@ class FirmwareModel(Model):
     def tell(self, world: World, words: str, event: Event) -> list[Step]:
         is_worse = isinstance(event, Judgement) and event.verdict.outcome is Outcome.WORSE
         if is_worse and world.running == FIRST:
-            event = replace(event, verdict=replace(event.verdict, evidence=("nic.bin is bad",)))
+            event = replace(
+                event, verdict=replace(event.verdict, kernel_errors=("nic.bin is bad",))
+            )
         return super().tell(world, words, event)
 
     def seen(self, world: World):
@@ -100,13 +101,12 @@ class FirmwareModel(Model):
         trial, own = self.shelf.decisions[stored].trial, SETS[FIRST]
         if not trial.pinned or trial.known_good == own:
             return False
-        brought = BroughtFirmware(fingerprint=own.fingerprint, parts=(part,), is_alone=False)
+        update = Update(parts=(part, "kernel"), requests=list_requests_by_path([part]))
+        trial = with_missing_blame(trial, {own.fingerprint: update})
         other = FirmwareFailure(parts=(part,), is_proven=True, release="", node="another")
-        failures = [*failed_firmware.list_own_failures(trial, [brought]), *[other] * elsewhere]
+        failures = [*held_firmware.list_own_failures(trial, update.parts), *[other] * elsewhere]
         installed = InstalledFirmware(changed=frozenset([part]), used=frozenset([part]))
-        return bool(
-            failed_firmware.choose_parts_to_replace(failures, installed, trial.known_good, own)
-        )
+        return bool(held_firmware.choose_parts_to_hold(failures, installed, trial.known_good, own))
 
     def _pinned(self, world: World, action: Action) -> World:
         if isinstance(action, BootOnce) and pinning.kept_candidate_to_install(self.trial(world)):

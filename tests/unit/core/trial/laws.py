@@ -51,7 +51,6 @@ from trialboot.core.trial.events import (
     PICKED,
     Blessed,
     Booted,
-    CniProgramsAccepted,
     Event,
     Judgement,
     KeepFailed,
@@ -68,9 +67,15 @@ from trialboot.core.trial.state import (
     one_shot_for_probation,
 )
 from trialboot.core.trial.values import AT_REST, Choice
+from trialboot.core.update import Update
 from trialboot.core.words import Outcome, Phase
 
 LATE: Final = tuple(Judgement(at=AT, boot=BEFORE, verdict=v) for v in VERDICTS.values())
+
+
+def _has_rehearsal(event: SnapshotTaken) -> bool:
+    update = event.wanted.update if isinstance(event.wanted, Choice) else None
+    return bool(update and update.dependencies)
 
 
 def _may_go_back(trial: Trial, event: Event) -> bool:
@@ -160,6 +165,7 @@ class Laws:
             boot_set=SETS[world.wanted],
             objections=LACKS if self.lacks(world) else (),
             obstacles=STUCK if world.family is Family.STICKY else WAITS * world.unlearned,
+            update=Update(parts=(world.wanted,)) if world.family is Family.CNI else None,
         )
         return SnapshotTaken(at=AT, wanted=wanted, once=self.once(world))
 
@@ -215,7 +221,6 @@ class Laws:
                 earned or back, "a boot set became the known-good, and neither verdict nor word"
             )
         self._check_tried(world, event, decision)
-        self._check_cured(world, event, decision)
         self._check_drill(event, before, after)
         self._check_alone(event, before, decision)
         if (before.phase, after.phase) == (Phase.ARMED, Phase.TRIAL) and world.by is Start.HAND:
@@ -260,7 +265,10 @@ class Laws:
         failed = {each.fingerprint for each in after.condemned}
         for each in (each for each in before.condemned if each.fingerprint not in failed):
             name = NAMES[each.fingerprint]
-            if isinstance(event, SnapshotTaken):
+            if isinstance(event, SnapshotTaken) and _has_rehearsal(event):
+                refuses = name == FIRST and world.first is Nature.WORSE
+                self.demand(refuses, "cured, and its kernel had refused no programs")
+            elif isinstance(event, SnapshotTaken):
                 is_due = each.in_doubt and event.at != AT
                 self.demand(is_due, "loop: tried again without a doubt, or without a pause")
                 self.demand(name not in world.repeated, "loop: a third trial")
@@ -270,11 +278,6 @@ class Laws:
                 world = world._replace(rebooted=others, tries=0, victim=None)
         starts_over = is_blessing or isinstance(event, Retried)
         return world._replace(repeated=frozenset()) if starts_over else world
-
-    def _check_cured(self, world: World, event: Event, decision: Decision) -> None:
-        if isinstance(event, CniProgramsAccepted) and decision.trial != self.trial(world):
-            refuses = event.fingerprint == SETS[FIRST].fingerprint and world.first is Nature.WORSE
-            self.demand(refuses, "cured, and its kernel had refused no programs")
 
     def _check_alone(self, event: Event, before: Trial, decision: Decision) -> None:
         """Have the word go-alone hold for one candidate, until that is tried."""

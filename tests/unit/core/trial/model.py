@@ -75,7 +75,6 @@ from trialboot.core.trial.events import (
     Allowed,
     Blessed,
     Booted,
-    CniProgramsAccepted,
     DrillCalledOff,
     DrillWanted,
     Event,
@@ -112,7 +111,8 @@ from trialboot.core.trial.machine.step import IllegalMoveError
 from trialboot.core.trial.node import DesiredState
 from trialboot.core.trial.queries.marks import Foretold, why_default_unconfirmed_at_shutdown
 from trialboot.core.trial.state import Decision, Trial
-from trialboot.core.trial.values import Failure
+from trialboot.core.trial.values import Choice, Failure
+from trialboot.core.update import Update
 from trialboot.core.verify.verdict import Verdict
 from trialboot.core.words import Outcome, Phase
 
@@ -238,7 +238,7 @@ class Model(Laws):
     def _second_life(self, world: World) -> Iterator[Step]:
         """Have what failed tried once more with other programs, and never with the first again."""
         for programs in PROGRAMS[::-1]:
-            world = self.cured(world._replace(cni=programs), FIRST)[-1][1]
+            world = self.cured(world._replace(cni=programs))[-1][1]
             yield f"the CNI has {programs}, which the kernel takes", world
             world = self._started(self.calm(world))
             yield "the machine was restarted again", world
@@ -409,13 +409,17 @@ class Model(Laws):
         for programs in PROGRAMS:
             if programs != world.cni:
                 yield f"the CNI gets {programs}", world._replace(cni=programs)
-        for name in (FIRST, SECOND):
-            yield from self.cured(world, name)
+        yield from self.cured(world)
 
-    def cured(self, world: World, name: str) -> list[Step]:
-        """Tell that the kernel of a boot set takes the CNI's programs, which may be a mistake."""
-        event = CniProgramsAccepted(at=AT, fingerprint=SETS[name].fingerprint, programs=world.cni)
-        helps = self.shelf.step(world, event)[0].trial != self.trial(world)
+    def cured(self, world: World) -> list[Step]:
+        """Tell that the wanted kernel takes the CNI's programs, which may be a mistake."""
+        name, event = world.wanted, self.seen(world)
+        update = Update(parts=(name,), dependencies=(f"programs {world.cni}",))
+        assert isinstance(event.wanted, Choice)
+        event = replace(event, wanted=replace(event.wanted, update=update))
+        helps = len(self.shelf.step(world, event)[0].trial.condemned) < len(
+            self.trial(world).condemned
+        )
         told = f"a rehearsal of {name} takes the {world.cni}"
         after = world._replace(cured=world.cni) if helps and name == FIRST else world
         return self.tell(after, told, event)

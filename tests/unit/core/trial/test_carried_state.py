@@ -57,7 +57,6 @@ from trialboot.core.trial.state import (
 )
 from trialboot.core.trial.values import (
     Armed,
-    CniRetry,
     Comparison,
     Hold,
     LostOneShots,
@@ -94,12 +93,6 @@ def test_comparison_with_known_good_concerns_only_the_last_failure():
     assert trial.condemned == (OLD_FAILURE, shared)
     assert (last_failure_reason(trial), is_last_failure_a_shared_fault(trial)) == (why, True)
     assert after(trial, judged(UNSURE, LATER)).condemned == trial.condemned
-
-
-def test_failure_does_not_inherit_the_programs_of_another_boot_set():
-    other = CniRetry(fingerprint=OTHER.boot_set.fingerprint, programs=("old",))
-    trial = after(replace(TRYING, cures=(other,)), judged(replace(WORSE, refused_programs="new")))
-    assert (trial.condemned[-1].programs, trial.cures) == (("new",), (other,))
 
 
 def test_exemption_from_the_fleet_lasts_while_its_boot_set_waits():

@@ -49,7 +49,6 @@ from trialboot.core.trial.events import (
     FALLBACK,
     Blessed,
     Booted,
-    CniProgramsAccepted,
     Event,
     RolledBack,
     SnapshotTaken,
@@ -214,13 +213,6 @@ def test_blessing_and_retry_drop_all_doubts(trial: Trial, event: Event) -> None:
 def test_failure_before_a_retry_is_no_first_doubt() -> None:
     trial = after(replace(TRYING, forgiven=(condemned(NEW),)), back())
     assert open_doubts(trial) == trial.condemned != ()
-
-
-def test_cure_keeps_the_doubts_about_other_boot_sets() -> None:
-    failed = replace(condemned(OTHER), programs=("old",))
-    trial = replace(STEADY, condemned=(failed,), forgiven=(condemned(GOOD), DOUBT))
-    cured = CniProgramsAccepted(at=AT, fingerprint=failed.fingerprint, programs="new")
-    assert after(trial, cured).forgiven == (DOUBT, failed)
 
 
 def test_reboot_in_the_pause_would_not_try_the_change() -> None:

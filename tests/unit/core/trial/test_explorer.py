@@ -18,6 +18,7 @@ from tests.unit.core.trial.fleet_model import FleetModel
 from tests.unit.core.trial.probation_model import ProbationModel
 from tests.unit.core.trial.world import Family
 from trialboot.cluster import cordon
+from trialboot.core import update
 from trialboot.core.gate import armed, turn
 from trialboot.core.record import parse_record, to_json_value
 from trialboot.core.trial.actions import SecureRollback
@@ -27,10 +28,10 @@ from trialboot.core.trial.machine import (
     doubt,
     drill,
     ending,
+    failures,
     guard,
     loader_plan,
     probation,
-    retry_after_cni_change,
     step,
 )
 from trialboot.core.trial.queries import marks
@@ -83,7 +84,8 @@ LAW: Final = (
     booting,
     arming,
     doubt,
-    retry_after_cni_change,
+    failures,
+    update,
     drill,
     ending,
     marks,
@@ -95,11 +97,7 @@ LAW: Final = (
     probation,
 )
 MUTANTS: Final = {mutant.name: mutant for module in LAW for mutant in mutants_of(module)}
-CONDEMNED_ONCE: Final = "isinstance(once, Choice) and is_failed_boot_set(trial, once.boot_set)"
-CURES: Final = (
-    "retry_after_cni_change._is_worth_retrying: "
-    "programs not in failed.programs and 0 < len(failed.programs) < MAX_CNI_RETRIES"
-)
+CONDEMNED_ONCE: Final = "isinstance(once, Choice) and find_failure(trial.condemned, once)"
 WRONG: Final = {
     Family.LIFE: {
         "a human's choice of the known-good condemns the candidate": (
@@ -122,8 +120,8 @@ WRONG: Final = {
             "(desired and trial.running is None) -> not isinstance(event, SnapshotTaken)"
         ),
         "a condemned boot set is tried again": (
-            "arming._on_snapshot_at_rest: trial.hold or is_failed_boot_set(trial, "
-            "wanted.boot_set) -> trial.hold"
+            "arming._on_snapshot_at_rest: trial.hold or find_failure(trial.condemned, "
+            "wanted) -> trial.hold"
         ),
         "what this host cannot try is tried": (
             "arming._on_snapshot_at_rest: obstacles_and_objections(trial, wanted) -> False"
@@ -159,8 +157,8 @@ WRONG: Final = {
         ),
         "our own one-shot is taken for somebody's": (
             "loader_plan.find_foreign_one_shot: as_wanted or is_own_one_shot(trial, once) or "
-            "is_failed_boot_set(trial, once.boot_set) -> as_wanted or is_failed_boot_set(trial,"
-            " once.boot_set)"
+            "find_failure(trial.condemned, once) -> as_wanted or find_failure(trial.condemned,"
+            " once)"
         ),
         "observe mode takes somebody's one-shot back": (
             "loader_plan.with_loader_actions: () if find_foreign_one_shot(before, event) else "
@@ -183,13 +181,12 @@ WRONG: Final = {
     },
     Family.CNI: {
         "a boot set is tried twice with the same programs": (
-            f"{CURES} -> 0 < len(failed.programs) < MAX_CNI_RETRIES"
+            "update.find_changed_dependency: each not in tried -> each in tried"
         ),
         "it is forgotten for which programs a boot set was cured": (
-            "retry_after_cni_change.add_failed_boot_set: (*before, *failed.programs) -> "
-            "(*failed.programs,)"
+            "failures.add_failure: (*same, *failed.blame.depends_on) -> "
+            "(*failed.blame.depends_on,)"
         ),
-        "what fails for another reason is cured": (f"{CURES} -> programs not in failed.programs"),
     },
     Family.FORGETS: {
         "a candidate whose one-shot the firmware has lost is condemned": (
@@ -249,11 +246,11 @@ WRONG: Final = {
     },
     Family.DOUBT: {
         "each doubt is the first": (
-            "doubt.limit_trials: each.fingerprint in repeated or not policy.second_trial -> "
-            "not policy.second_trial"
+            "doubt.limit_trials: replace(failed, in_doubt=False) if is_second else failed -> "
+            "failed"
         ),
         "no pause ever ends": (
-            "doubt.end_pause_if_due: failed is None or failed not in trial.condemned -> True"
+            "doubt.end_pause_if_due: failed is None or not failed.in_doubt -> True"
         ),
     },
     Family.LOST: {

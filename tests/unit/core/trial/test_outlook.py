@@ -3,9 +3,8 @@
 from dataclasses import fields, replace
 
 from tests.unit.core.trial.outlooks import OUTLOOK
-from tests.unit.core.trial.samples import AT, BLIND, GOOD, HERE, NEW, RECOVERED, STEADY, booted
-from trialboot.core.trial.events import CniProgramsAccepted
-from trialboot.core.trial.outlook import make_booted_event, make_event_if_cni_programs_accepted
+from tests.unit.core.trial.samples import AT, GOOD, HERE, booted
+from trialboot.core.trial.outlook import make_booted_event
 
 SEEN = replace(
     OUTLOOK,
@@ -27,12 +26,3 @@ def test_booted_event_copies_all_boot_fields_from_outlook() -> None:
             assert getattr(event, field.name) == getattr(SEEN, field.name), field.name
     plain = replace(SEEN, instead="", unproven="", needed_by="", misled="")
     assert make_booted_event(plain) == booted(GOOD, HERE, pending=True)
-
-
-def test_failed_boot_set_is_retried_only_if_new_cni_programs_load() -> None:
-    accepted = replace(SEEN, taken_with="cilium 2")
-    cured = CniProgramsAccepted(at=AT, fingerprint=NEW.boot_set.fingerprint, programs="cilium 2")
-    assert make_event_if_cni_programs_accepted(accepted, RECOVERED) == cured
-    assert make_event_if_cni_programs_accepted(accepted, STEADY) is None
-    assert make_event_if_cni_programs_accepted(SEEN, RECOVERED) is None
-    assert make_event_if_cni_programs_accepted(replace(accepted, wanted=BLIND), RECOVERED) is None

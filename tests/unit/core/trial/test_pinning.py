@@ -19,6 +19,7 @@ from tests.unit.core.verify.samples import boot_set
 from trialboot.core.errors import LoaderError, VaultError
 from trialboot.core.facts import Unknown
 from trialboot.core.loaders.menu import CANDIDATE, MenuEntry
+from trialboot.core.nextboot.substitution import Substitution
 from trialboot.core.trial.actions import (
     BootOnce,
     Discard,
@@ -30,7 +31,6 @@ from trialboot.core.trial.actions import (
     Unpin,
 )
 from trialboot.core.trial.execution import pinning
-from trialboot.core.trial.failed_firmware import Substitution
 from trialboot.core.trial.outlook import Outlook
 from trialboot.core.trial.state import Decision, Trial
 from trialboot.core.trial.values import Choice, Condemned

@@ -42,7 +42,7 @@ AFTER_PAUSE: Final = "2026-01-02T00:00:00Z"
 LACKS: Final = ("a module is missing",)
 STUCK: Final = ("a one-shot is not cleared",)
 WAITS: Final = ("this node has no contract yet",)
-PROGRAMS: Final = ("old programs", "new programs")
+PROGRAMS: Final = ("old-programs", "new-programs")
 
 
 SETS: Final = {name: boot_set(name) for name in (GOOD, FIRST, SECOND)}
@@ -324,7 +324,7 @@ def bare(decision: Decision) -> Decision:
         story=(),
         judged=None,
         drilled=None,
-        forgiven=tuple(c for c in trial.forgiven if c.in_doubt),
+        forgiven=tuple(c for c in trial.forgiven if c.in_doubt or (c.blame and c.blame.ended_by)),
         forgiven_at="",
         condemned=tuple(condemned),
         allowed=allowed,

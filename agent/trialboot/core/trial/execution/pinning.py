@@ -18,6 +18,7 @@ from trialboot.core.loaders.menu import (
     kept_candidate_fingerprint,
     resolve_next_boot_entry,
 )
+from trialboot.core.nextboot.substitution import Substitution
 from trialboot.core.trial.actions import (
     PIN_ACTIONS,
     Action,
@@ -27,7 +28,6 @@ from trialboot.core.trial.actions import (
     SecureRollback,
     Unpin,
 )
-from trialboot.core.trial.failed_firmware import Substitution
 from trialboot.core.trial.outlook import Outlook
 from trialboot.core.trial.state import Decision, Trial, desired_loader
 from trialboot.core.trial.values import AT_REST, Choice

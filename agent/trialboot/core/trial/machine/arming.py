@@ -5,8 +5,9 @@ from dataclasses import replace
 from trialboot.core.boot_set import BootSet
 from trialboot.core.facts import Unknown
 from trialboot.core.timestamp import Timestamp
+from trialboot.core.trial.blame import describe_new_version, find_failure
 from trialboot.core.trial.events import SnapshotTaken, UnknownForLong
-from trialboot.core.trial.machine import doubt, drill, guard
+from trialboot.core.trial.machine import doubt, drill, failures, guard
 from trialboot.core.trial.machine.hold_expiry import end_hold_if_expired
 from trialboot.core.trial.machine.loader_plan import find_foreign_one_shot, why_one_shot_is_wrong
 from trialboot.core.trial.machine.node_updates import make_node_update_action
@@ -15,7 +16,6 @@ from trialboot.core.trial.state import (
     Decision,
     Trial,
     desired_loader,
-    is_failed_boot_set,
     is_network_drill_active,
     obstacles_and_objections,
     one_shot_for_probation,
@@ -40,6 +40,9 @@ def on_snapshot(trial: Trial, event: SnapshotTaken, policy: Policy) -> Decision:
     # If a guard has ended, the snapshot counts again: `guard.updated_snapshot_if_guard_ended`.
     if not isinstance(pin := trial.pin, Pinned) or desired_loader(trial) != desired_loader(before):
         return Decision(trial=trial)
+    if isinstance(wanted := event.wanted, Choice) and wanted.update:
+        trial = failures.with_missing_blame(trial, {wanted.boot_set.fingerprint: wanted.update})
+        trial = failures.withdraw_ended_failures(trial, event.at, wanted)
     trial = _forget_lost_one_shots(doubt.end_pause_if_due(trial, event, policy), event)
     trial = _on_snapshot_while_pinned(trial, event, pin.known_good)
     if desired_loader(trial) != desired_loader(before):
@@ -142,7 +145,7 @@ def _on_snapshot_at_rest(
             words = "the change that failed is gone from this host"
             trial = with_timeline_entry(without_candidate(trial), event.at, words)
         return trial
-    if trial.hold or is_failed_boot_set(trial, wanted.boot_set):
+    if trial.hold or find_failure(trial.condemned, wanted):
         return replace(trial, refused=None)
     if obstacles_and_objections(trial, wanted):
         return _refuse_boot_set(trial, event.at, wanted)
@@ -173,10 +176,11 @@ def _on_snapshot_while_armed(
         # This can happen to an armed candidate: a module may have come into use since.
         return _refuse_boot_set(disarmed, at, wanted)
     if armed and armed.entry == wanted.entry and armed.boot_set.fingerprint == fingerprint:
-        return trial
+        armed = replace(armed, update=wanted.update or armed.update)
+        return replace(trial, stage=Armed(armed, trial.replaced, alone=bool(trial.alone)))
     if fingerprint == good.fingerprint:
         words = "the change was undone"
-    elif is_failed_boot_set(trial, wanted.boot_set):
+    elif find_failure(trial.condemned, wanted):
         words = "the host is back at a boot set that has failed: not tried again"
     else:
         return _arm_candidate(trial, at, wanted)
@@ -213,4 +217,6 @@ def _arm_candidate(trial: Trial, at: Timestamp, wanted: Choice) -> Trial:
     )
     if first := doubt.first_doubt(trial, wanted.boot_set.fingerprint):
         name += f", for a second trial; the first ended in doubt: {first.why}"
+    elif earlier := failures.find_ended_blame(trial, wanted):
+        name += f", for a new trial with {describe_new_version(earlier.ended_by)}"
     return with_timeline_entry(trial, at, f"armed: {name}")

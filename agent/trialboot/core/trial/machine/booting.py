@@ -80,7 +80,9 @@ def _on_boot_while_armed(trial: Trial, event: Booted, running: Choice) -> Decisi
         words = f"{running.boot_set.release} was booted from the menu: respected, and not on trial"
         return _disarm_candidate(trial, event, words)
     release, digits = running.boot_set.release, short_fingerprint(running.boot_set.fingerprint)
-    trial = replace(trial, stage=Started(Phase.TRIAL, running), lost=None)
+    armed = (x for x in (trial.candidate, trial.replaced) if x and x.boot_set == running.boot_set)
+    candidate = replace(running, update=next((each.update for each in armed), None))
+    trial = replace(trial, stage=Started(Phase.TRIAL, candidate), lost=None)
     trial = with_timeline_entry(trial, event.at, f"trial: {release} has booted ({digits})")
     update = make_node_update_action(trial, event.at, "TrialRunning", f"first boot of {release}")
     return Decision(trial=trial, todo=(update,))
@@ -128,7 +130,10 @@ def _fail_candidate(trial: Trial, event: Booted, how: str, guess: str = "") -> D
     release = _candidate_release(trial)
     cause = doubt.why_end_is_final(trial, event, release)
     why = ": ".join(filter(None, (f"{release} {how}", cause or guess)))
-    return end_trial_as_failed(replace(trial, lost=None), event.at, why, in_doubt=not cause)
+    has_hung = bool(cause) and not doubt.find_crash(event, release)
+    return end_trial_as_failed(
+        replace(trial, lost=None), event.at, why, in_doubt=not cause, may_split=not has_hung
+    )
 
 
 def _on_possibly_lost_one_shot(trial: Trial, event: Booted) -> Decision:

@@ -6,6 +6,7 @@ proven either, so the trial counts as a doubt (ADR 23).
 
 from dataclasses import replace
 
+from trialboot.core.cause import summarize_cause
 from trialboot.core.trial.state import Trial, summarize_verdict_reasons
 from trialboot.core.trial.values import Comparison
 from trialboot.core.verify.verdict import Verdict, broken_subjects
@@ -41,6 +42,24 @@ def with_shared_fault(trial: Trial, verdict: Verdict) -> Trial:
         in_doubt=True,
     )
     return replace(trial, condemned=(*trial.condemned[:-1], shared))
+
+
+def without_shared_errors(trial: Trial, verdict: Verdict) -> Trial:
+    """Drop the kernel's lines from the last failure that the known-good logs too."""
+    shared = verdict.shared_errors
+    if not (shared and trial.condemned):
+        return trial
+    failed = trial.condemned[-1]
+    errors = tuple(line for line in failed.kernel_errors if line not in shared)
+    reasons = tuple(each for each in failed.reasons if not each.endswith(shared))
+    failed = replace(
+        failed,
+        why=summarize_cause(reasons) or "the known-good logs the same error",
+        reasons=reasons,
+        kernel_errors=errors,
+        in_doubt=failed.in_doubt or (failed.rests_on_log and not errors),
+    )
+    return replace(trial, condemned=(*trial.condemned[:-1], failed))
 
 
 def mark_external_faults_resolved(trial: Trial) -> Trial:

@@ -10,6 +10,7 @@ from typing import Final
 
 from trialboot.core.boot_set import Fingerprint
 from trialboot.core.timestamp import NEVER, Timestamp, add_seconds, seconds_between
+from trialboot.core.trial.blame import find_failure
 from trialboot.core.trial.boot_end import BootEnd
 from trialboot.core.trial.events import Booted, SnapshotTaken
 from trialboot.core.trial.policy import Policy
@@ -49,28 +50,38 @@ def why_end_is_final(trial: Trial, event: Booted, release: str) -> str:
 
 
 def first_doubt(trial: Trial, fingerprint: Fingerprint) -> Condemned | None:
-    """Return a boot set's first trial if it ended in doubt, whatever became of the second."""
+    """Return an update's first trial if it ended in doubt, whatever became of the second."""
     doubts = (each for each in (*trial.forgiven, *trial.condemned) if each.in_doubt)
-    return next((each for each in doubts if each.fingerprint == fingerprint), None)
+    return next((each for each in doubts if _is_same_update(trial, each, fingerprint)), None)
+
+
+def _is_same_update(trial: Trial, doubt: Condemned, fingerprint: Fingerprint) -> bool:
+    """Return whether the candidate or failed boot set with a fingerprint repeats a trial."""
+    parts = {each.fingerprint: each.blame.parts for each in trial.condemned if each.blame}
+    if trial.candidate and trial.candidate.update:
+        parts[trial.candidate.boot_set.fingerprint] = trial.candidate.update.parts
+    tried = doubt.blame.parts if doubt.blame else ()
+    return doubt.fingerprint == fingerprint or (bool(tried) and parts.get(fingerprint) == tried)
 
 
 def open_doubts(trial: Trial) -> tuple[Condemned, ...]:
     """Return the doubts that no second trial has decided yet."""
-    final = {each.fingerprint for each in trial.condemned if not each.in_doubt}
+    final = [each.fingerprint for each in trial.condemned if not each.in_doubt]
     doubts = (each for each in (*trial.forgiven, *trial.condemned) if each.in_doubt)
-    return tuple(each for each in doubts if each.fingerprint not in final)
+    return tuple(x for x in doubts if not any(_is_same_update(trial, x, each) for each in final))
 
 
 def limit_trials(trial: Trial, policy: Policy) -> Trial:
-    """Make each doubt final that is its boot set's second, or that the policy does not repeat."""
-    repeated = {each.fingerprint for each in trial.forgiven if each.in_doubt}
-    condemned = tuple(
-        replace(each, in_doubt=False)
-        if each.fingerprint in repeated or not policy.second_trial
-        else each
-        for each in trial.condemned
-    )
-    return replace(trial, condemned=condemned)
+    """Make each doubt final that is its update's second, or that the policy does not repeat."""
+
+    def limit(failed: Condemned) -> Condemned:
+        if not policy.second_trial:
+            blame = failed.blame and replace(failed.blame, may_split=False)
+            return replace(failed, in_doubt=False, blame=blame)
+        is_second = failed.in_doubt and first_doubt(trial, failed.fingerprint) in trial.forgiven
+        return replace(failed, in_doubt=False) if is_second else failed
+
+    return replace(trial, condemned=tuple(map(limit, trial.condemned)))
 
 
 def without_doubts(trial: Trial) -> Trial:
@@ -93,8 +104,8 @@ def end_pause_if_due(trial: Trial, event: SnapshotTaken, policy: Policy) -> Tria
     is_at_rest = trial.phase in AT_REST and trial.running is not None and not trial.wants_reboot
     if not (policy.second_trial and is_at_rest and isinstance(wanted, Choice)):
         return trial
-    failed = first_doubt(trial, wanted.boot_set.fingerprint)
-    if failed is None or failed not in trial.condemned:
+    failed = find_failure(trial.condemned, wanted)
+    if failed is None or not failed.in_doubt:
         return trial
     # A clock that was years ahead in the trial must not make the pause last for years.
     if abs(seconds_between(failed.at, event.at)) < _pause(trial, policy):

@@ -5,10 +5,10 @@ from dataclasses import replace
 from trialboot.core.boot_set import BootSet
 from trialboot.core.timestamp import Timestamp
 from trialboot.core.trial.actions import Discard, Reboot
+from trialboot.core.trial.blame import assign_blame
 from trialboot.core.trial.events import BootPartitionFull, Judgement, KeepFailed
-from trialboot.core.trial.machine import control, doubt, drill, guard
+from trialboot.core.trial.machine import control, doubt, drill, failures, guard
 from trialboot.core.trial.machine.node_updates import make_node_update_action
-from trialboot.core.trial.machine.retry_after_cni_change import add_failed_boot_set
 from trialboot.core.trial.policy import Policy
 from trialboot.core.trial.state import (
     Decision,
@@ -31,7 +31,6 @@ from trialboot.core.trial.state import (
 from trialboot.core.trial.values import (
     AT_REST,
     Armed,
-    Comparison,
     Condemned,
     Pinned,
     Probation,
@@ -40,7 +39,7 @@ from trialboot.core.trial.values import (
     Steady,
     VaultShortage,
 )
-from trialboot.core.verify.verdict import works_without_runtime_setup
+from trialboot.core.verify.verdict import Verdict, works_without_runtime_setup
 from trialboot.core.words import SAME_FAULT, Outcome, Phase
 
 
@@ -134,7 +133,8 @@ def bless_candidate(trial: Trial, at: Timestamp, why: str, policy: Policy) -> De
         return Decision(trial=trial)
     probation = Probation(blessed=proven, since=at) if policy.probation_seconds else None
     pin = Pinned(proven.boot_set, trial.known_good, probation)
-    trial = replace(without_candidate(doubt.without_doubts(trial)), pin=pin)
+    trial = failures.clear_passed_parts(doubt.without_doubts(trial), proven)
+    trial = replace(without_candidate(trial), pin=pin)
     words = f"{proven.boot_set.release} {why}"
     trial = with_timeline_entry(trial, at, f"blessed: {words}")
     update = make_node_update_action(trial, at, "BootProven", words, notice="Normal")
@@ -143,15 +143,13 @@ def bless_candidate(trial: Trial, at: Timestamp, why: str, policy: Policy) -> De
 
 def _roll_back(trial: Trial, event: Judgement) -> Decision:
     words = f"verdict {event.verdict.outcome}: {summarize_verdict_reasons(event.verdict)}"
-    reasons = (*event.verdict.reasons, *event.verdict.evidence)
     decision = end_trial_as_failed(
         trial,
         event.at,
         words,
-        reasons,
-        event.verdict.refused_programs,
-        comparison=control.start_comparison_with_known_good(event.verdict),
+        event.verdict,
         in_doubt=doubt.is_doubtful(event.verdict),
+        may_split=True,
     )
     return with_reboot(decision, words)
 
@@ -165,11 +163,10 @@ def end_trial_as_failed(
     trial: Trial,
     at: Timestamp,
     why: str,
-    reasons: tuple[str, ...] = (),
-    refused_programs: str = "",
+    verdict: Verdict | None = None,
     *,
-    comparison: Comparison | None = None,
     in_doubt: bool = False,
+    may_split: bool = False,
 ) -> Decision:
     """End a trial, and record that its boot set has failed."""
     candidate = trial.candidate
@@ -179,18 +176,30 @@ def end_trial_as_failed(
             release=candidate.boot_set.release,
             why=why,
             at=at,
-            reasons=reasons,
-            programs=(refused_programs,) if refused_programs else (),
-            comparison=comparison,
             in_doubt=in_doubt,
         )
-        trial = add_failed_boot_set(trial, failed)
+        failed = _with_findings(failed, verdict) if verdict else failed
+        if candidate.update:
+            blame = assign_blame(failed, candidate.update, verdict, may_split=may_split)
+            failed = replace(failed, blame=blame)
+        trial = failures.add_failure(trial, failed, candidate)
     trial = replace(trial, stage=Started(Phase.CONDEMNED, candidate))
     trial = with_timeline_entry(trial, at, f"failed: {why}")
     update = make_node_update_action(
         trial, at, "TrialFailed", _prefix_with_kernel_release(trial, why)
     )
     return Decision(trial=trial, todo=(update,))
+
+
+def _with_findings(failed: Condemned, verdict: Verdict) -> Condemned:
+    return replace(
+        failed,
+        reasons=(*verdict.reasons, *verdict.evidence),
+        programs=(verdict.refused_programs,) if verdict.refused_programs else (),
+        comparison=control.start_comparison_with_known_good(verdict),
+        kernel_errors=verdict.kernel_errors,
+        rests_on_log=verdict.rests_on_log,
+    )
 
 
 def _prefix_with_kernel_release(trial: Trial, why: str) -> str:
@@ -204,6 +213,7 @@ def _on_verdict_after_rollback(trial: Trial, event: Judgement) -> Decision:
     if running is None or not is_known_good(trial, running):
         # The failed candidate still runs: the reboot is under way, or has failed.
         return Decision(trial=trial)
+    trial = control.without_shared_errors(trial, event.verdict)
     match event.verdict.outcome:
         case Outcome.SOUND:
             return mark_recovered(trial, event.at, running.boot_set, "has passed its checks")

@@ -20,6 +20,7 @@ from trialboot.core.trial.actions import (
     SecureRollback,
     Unpin,
 )
+from trialboot.core.trial.blame import find_failure
 from trialboot.core.trial.events import (
     Blessed,
     Booted,
@@ -73,7 +74,7 @@ def find_foreign_one_shot(trial: Trial, event: Event) -> Choice | None:
     wanted = event.wanted if isinstance(event, SnapshotTaken) else None
     as_wanted = isinstance(wanted, Choice) and is_same_entry_or_boot_set(once, wanted)
     as_wanted &= one_shot_for_probation(trial) is None
-    ours = as_wanted or is_own_one_shot(trial, once) or is_failed_boot_set(trial, once.boot_set)
+    ours = as_wanted or is_own_one_shot(trial, once) or find_failure(trial.condemned, once)
     return None if ours else once
 
 
@@ -84,7 +85,7 @@ def why_one_shot_is_wrong(trial: Trial, event: Event) -> str:
     if not isinstance(event, SnapshotTaken) or (desired and trial.running is None):
         return ""
     once = event.once
-    if isinstance(once, Choice) and is_failed_boot_set(trial, once.boot_set):
+    if isinstance(once, Choice) and find_failure(trial.condemned, once):
         return (
             f"a one-shot led to {once.boot_set.release}, which has failed here: deleted "
             "(«trialboot retry» first)"

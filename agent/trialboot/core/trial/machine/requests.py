@@ -32,6 +32,7 @@ from trialboot.core.trial.machine.ending import (
     mark_recovered,
     with_reboot,
 )
+from trialboot.core.trial.machine.failures import withdraw_failure
 from trialboot.core.trial.machine.node_updates import make_node_update_action
 from trialboot.core.trial.policy import Policy
 from trialboot.core.trial.state import (
@@ -84,6 +85,8 @@ def _why_rollback_or_bless_refused(trial: Trial, event: RolledBack | Blessed) ->
 
 def on_retry_request(trial: Trial, event: Retried) -> Decision:
     """Forgive all failures, doubts and crashes, and withdraw what was reported to the fleet."""
+    if event.only:
+        return Decision(trial=withdraw_failure(trial, event.at, event.only))
     waits = trial.phase in {Phase.RECOVERED, Phase.STRANDED}
     probation = trial.probation and replace(trial.probation, crashes=0, abrupt_ends=0, cause="")
     trial = replace(with_probation(trial, probation), forgiven_at=event.at)

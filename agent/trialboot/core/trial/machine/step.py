@@ -29,8 +29,8 @@ Rollback:
 Which boot sets are tried:
 
 - A boot set that has failed with proof is not armed again. After a doubt it is, once (see
-  `doubt`), so each candidate causes at most two rollbacks. Exception: if its kernel refused
-  programs of the CNI, it is tried once more when the CNI has others that this kernel accepts.
+  `doubt`), so each candidate causes at most two rollbacks. Neither is another one with all its
+  suspects, until something changes that the failure depended on (see `core/trial/blame.py`).
 - A boot set that fails a pre-check is not tried, unless the operator allows that boot set.
 - A boot set that the host cannot try at all is not tried, whatever the operator allows.
 
@@ -55,7 +55,6 @@ None sets the boot loader: `state.desired_loader` derives that, and `loader_plan
 - `ending`: a verdict has arrived, or the vault has failed or needs too much space.
 - `probation`: what the end of the last boot means for a new known-good, and a recall.
 - `guard`: whether the previous known-good is the default during a probation.
-- `retry_after_cni_change`: a failed boot set accepts the CNI's current programs.
 - `drill`: a drill is requested or called off.
 - `requests`: the operator's other commands.
 """
@@ -71,7 +70,6 @@ from trialboot.core.trial.events import (
     Blessed,
     Booted,
     BootPartitionFull,
-    CniProgramsAccepted,
     Damaged,
     DrillCalledOff,
     DrillWanted,
@@ -87,7 +85,7 @@ from trialboot.core.trial.events import (
     SnapshotTaken,
     UnknownForLong,
 )
-from trialboot.core.trial.machine import doubt, drill, probation, requests
+from trialboot.core.trial.machine import doubt, drill, failures, probation, requests
 from trialboot.core.trial.machine.arming import on_next_boot_unknown_too_long, on_snapshot
 from trialboot.core.trial.machine.booting import on_boot
 from trialboot.core.trial.machine.ending import (
@@ -96,7 +94,6 @@ from trialboot.core.trial.machine.ending import (
     on_verdict,
 )
 from trialboot.core.trial.machine.loader_plan import with_loader_actions
-from trialboot.core.trial.machine.retry_after_cni_change import on_cni_programs_accepted
 from trialboot.core.trial.policy import Policy
 from trialboot.core.trial.state import Decision, Trial, desired_loader, with_timeline_entry
 from trialboot.core.words import Phase
@@ -135,6 +132,9 @@ def step(trial: Trial, event: Event, policy: Policy) -> Decision:
     policy = replace(policy, armed=False) if trial.report_only else policy
     decision = _dispatch_event(trial, event, policy)
     after = doubt.limit_trials(decision.trial, policy)
+    if trial.probation and not after.probation:  # it may have been recalled, or rolled back
+        blessed = trial.probation.blessed
+        after = failures.with_missing_blame(after, {blessed.boot_set.fingerprint: blessed.update})
     if trial.phase is not after.phase and (trial.phase, after.phase) not in LEGAL:
         raise IllegalMoveError(f"{trial.phase} to {after.phase}")
     for action in decision.todo:
@@ -165,8 +165,6 @@ def _dispatch_event(trial: Trial, event: Event, policy: Policy) -> Decision:  # 
             return _on_known_good_damaged(trial, event, policy)
         case BootPartitionFull():
             return on_boot_partition_full(trial, event, policy)
-        case CniProgramsAccepted():
-            return on_cni_programs_accepted(trial, event, policy)
         case Recalled():
             return probation.on_recall(trial, event, policy)
         case DrillWanted():

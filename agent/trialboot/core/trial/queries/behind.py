@@ -7,6 +7,7 @@ from typing import ClassVar
 from trialboot.core.facts import Unknown
 from trialboot.core.language import Word
 from trialboot.core.timestamp import Timestamp
+from trialboot.core.trial.blame import find_failure
 from trialboot.core.trial.outlook import Outlook
 from trialboot.core.trial.state import Trial
 from trialboot.core.trial.values import Choice
@@ -86,10 +87,9 @@ def _list_waits(trial: Trial, wanted: Choice, no_permission: str) -> Iterator[tu
         yield Wait.TRIAL, "a trial is under way"
     if trial.hold:
         yield Wait.HOLD, f"the operator holds it: {trial.hold.why}"
-    for failed in trial.condemned:
-        if failed.fingerprint == wanted.boot_set.fingerprint:
-            final = Wait.RECALLED if failed.recalled and not failed.in_soak else Wait.FAILED
-            yield Wait.DOUBT if failed.in_doubt else final, failed.why
+    if failed := find_failure(trial.condemned, wanted):
+        final = Wait.RECALLED if failed.recalled and not failed.in_soak else Wait.FAILED
+        yield Wait.DOUBT if failed.in_doubt else final, failed.why
     if trial.refused:
         yield from ((Wait.OBSTACLE, why) for why in trial.refused.obstacles)
         yield from ((Wait.REFUSED, why) for why in trial.refused.objections)

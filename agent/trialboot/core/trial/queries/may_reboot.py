@@ -10,6 +10,7 @@ from dataclasses import replace
 
 from trialboot.core.facts import Unknown
 from trialboot.core.packages.half_installed import HalfInstalled, list_half_installed_packages
+from trialboot.core.trial.blame import find_failure
 from trialboot.core.trial.machine.drill import CUT_OFF
 from trialboot.core.trial.outlook import Outlook
 from trialboot.core.trial.queries.next_reboot import why_change_held_back
@@ -176,6 +177,5 @@ def _is_change_on_hold_or_failed(trial: Trial, outlook: Outlook) -> bool:
 
 def _failed_boot_set_obstacles(trial: Trial, wanted: Choice) -> Iterator[str]:
     """Yield a reason if the wanted boot set failed here. Without a pin it would boot again."""
-    for failed in trial.condemned:
-        if failed.fingerprint == wanted.boot_set.fingerprint:
-            yield f"the next boot loads {failed.release}, which failed its trial: {failed.why}"
+    if failed := find_failure(trial.condemned, wanted):
+        yield f"the next boot loads {failed.release}, which failed its trial: {failed.why}"

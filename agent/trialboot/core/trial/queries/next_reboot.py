@@ -11,6 +11,7 @@ from typing import Final
 from trialboot.core.boot_set import BootSet
 from trialboot.core.facts import Unknown
 from trialboot.core.nextboot.change import Kind
+from trialboot.core.trial.blame import find_failure
 from trialboot.core.trial.outlook import Outlook
 from trialboot.core.trial.state import Trial
 from trialboot.core.trial.values import Choice
@@ -72,7 +73,7 @@ def _why_change_not_armed(trial: Trial, outlook: Outlook, good: BootSet) -> str:
     if trial.refused:
         why = "this host cannot try" if trial.refused.obstacles else "a pre-check speaks against"
         return f"{why} {trial.refused.release}"
-    return _PHASES.get(trial.phase) or _why_boot_set_not_retried(trial, outlook.wanted.boot_set)
+    return _PHASES.get(trial.phase) or _why_boot_set_not_retried(trial, outlook.wanted)
 
 
 def _is_arming_overdue(trial: Trial, outlook: Outlook, good: BootSet) -> bool:
@@ -89,9 +90,9 @@ def _is_arming_overdue(trial: Trial, outlook: Outlook, good: BootSet) -> bool:
     return bool(changes) and isinstance(wanted, Choice) and wanted.boot_set != good
 
 
-def _why_boot_set_not_retried(trial: Trial, wanted: BootSet) -> str:
+def _why_boot_set_not_retried(trial: Trial, choice: Choice) -> str:
     """Return why a boot set gets no further trial by itself; empty if it has had none."""
-    failed = next((c for c in trial.condemned if c.fingerprint == wanted.fingerprint), None)
+    failed, wanted = find_failure(trial.condemned, choice), choice.boot_set
     if failed is None:
         return ""
     if failed.recalled and not failed.in_soak:

@@ -8,6 +8,10 @@ from trialboot.core.gate.board import Board, Candidate, Rules
 from trialboot.core.gate.entries import Entry, Failed, Passed, Proven, Rejected, Soaking, Trying
 from trialboot.core.nextboot.firmware_parts import has_other_version, select_firmware_parts
 from trialboot.core.timestamp import Timestamp, seconds_between
+from trialboot.features.fleet.rules.suspects import (
+    has_cni_changed_since,
+    list_reports_on_same_split,
+)
 
 DAY: Final = 86400.0
 RECENT_DAYS: Final = 2
@@ -44,12 +48,14 @@ def gather_evidence(
     alike = (each for each in successes if each.candidate.like == candidate.like)
     proven = tuple(each for each in alike if seconds_between(each.at, now) >= late)
     has_worked = any(not each.idle for each in proven)
+    split = list_reports_on_same_split(reports, node, candidate)
     against = tuple(
         each
         for each in reports
         if (each.node != node or count_doubts(each))
         and (not has_worked or is_same_cohort(each, candidate))
         and _applies_to(each, candidate, is_gone=each.node in board.nodes.gone)
+        and each not in split
         and not _is_explained_by_firmware(board, each, candidate)
         and not is_firmware_due_alone(board, each, candidate)
     )
@@ -61,13 +67,16 @@ def _applies_to(report: Entry, candidate: Candidate, *, is_gone: bool) -> bool:
 
     It is not if the candidate replaces that change's kernel. Whether an added kernel deserves a
     trial is left to the reporting node (`Rejected.unless`), as long as there is one. So is
-    whether mended firmware does.
+    whether mended firmware does, or another CNI.
     """
     unless = report.unless if isinstance(report, Rejected) else ()
     if unless and {*unless} <= {*candidate.parts}:
         return False
     tried, wanted = find_kernel_part(report.candidate), find_kernel_part(candidate)
-    if is_gone and has_other_version(candidate.parts, report.candidate.parts):
+    if is_gone and (
+        has_other_version(candidate.parts, report.candidate.parts)
+        or has_cni_changed_since(report, candidate)
+    ):
         return False
     return not wanted or tried == wanted or not (tried or (is_gone and report.candidate.parts))
 

@@ -7,7 +7,7 @@ from trialboot.core.gate.board import ENOUGH, Board
 from trialboot.core.gate.entries import Entry, Failed, Proven
 from trialboot.core.nextboot.firmware_parts import select_firmware_parts
 from trialboot.core.timestamp import Timestamp
-from trialboot.core.trial.failed_firmware import FirmwareFailure, make_failure
+from trialboot.core.trial.held_firmware import FirmwareFailure
 from trialboot.features.fleet.rules.budget import is_silent
 from trialboot.features.fleet.rules.evidence import (
     count_distinct_nodes,
@@ -48,11 +48,9 @@ def list_firmware_failures(board: Board, node: str, now: Timestamp) -> tuple[Fir
 def _describe_failure(
     board: Board, report: Entry, reports: Sequence[Entry], now: Timestamp
 ) -> FirmwareFailure:
-    failure = make_failure(
-        select_firmware_parts(report.candidate.parts),
-        (report.why,),
-        is_alone=is_only_firmware(report.candidate),
-        is_final=is_final_failure(report),
+    failure = FirmwareFailure(
+        parts=select_firmware_parts(report.candidate.parts),
+        is_proven=is_final_failure(report) and is_only_firmware(report.candidate),
         release="".join(find_kernel_part(report.candidate).split()[1:2]),
     )
     same = [each for each in reports if {*failure.parts} <= {*each.candidate.parts}]

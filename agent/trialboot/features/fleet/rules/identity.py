@@ -4,20 +4,17 @@ A fingerprint is unsuitable, because it covers the initrd and the modules that e
 itself, and the UUID of its root file system.
 """
 
-import hashlib
 import re
-from collections.abc import Iterable, Iterator, Mapping
+from collections.abc import Iterable, Mapping
 from typing import Final
 
-from trialboot.core.command_line import find_removed_arguments
 from trialboot.core.facts import Package, Unknown
-from trialboot.core.masking import mask_secrets
 from trialboot.core.nextboot.change import Change
 from trialboot.core.nextboot.facts import Driver, Interface
-from trialboot.core.nextboot.firmware_parts import name_changed_microcode, name_used_firmware
+from trialboot.core.nextboot.firmware_parts import name_changed_microcode
+from trialboot.core.nextboot.parts import name_parts_by_kind, short_digest
 from trialboot.core.nextboot.snapshot import BootDetail
 from trialboot.core.verify.learned.contract import CniPromise, Contract
-from trialboot.core.words import SHOWN_DIGITS
 from trialboot.features.fleet.rules.messages import json_size, replace_unprintable
 
 MAX_OF_A_KIND: Final = 12
@@ -34,8 +31,6 @@ ROOM: Final[Mapping[str, int]] = {
 _DISK_OR_GPU: Final = re.compile(r"pci:(v\w{8}d\w{8})sv\w{8}sd\w{8}bc(01|03|12)sc(\w\w)", re.ASCII)
 """The modalias of a storage controller, a display controller or an accelerator."""
 _NVME: Final = ("01", "08")
-_FOREIGN: Final = ("updates/", "extra/", "weak-updates/")
-"""Folders of a module tree whose modules do not come with the kernel."""
 _MAKES_INITRDS: Final = re.compile(
     r"firmware-.*|linux-firmware.*|.*-microcode|microcode_ctl|initramfs-tools.*|dracut.*"
     r"|udev|systemd(-udev)?|kmod|mdadm|lvm2|cryptsetup(-.*)?|busybox(-.*)?|klibc-utils|libklibc"
@@ -56,12 +51,7 @@ def identify_changed_parts(
     """
     if before.boot_set.fingerprint == after.boot_set.fingerprint:
         return ()
-    kinds = {
-        "kernel": _identify_kernel_changes(before, after),
-        "firmware": name_used_firmware(after, rows),
-        "module": _identify_module_changes(before, after),
-        "argument": _identify_cmdline_changes(before, after),
-    }
+    kinds = name_parts_by_kind(before, after, rows)
     parts = sorted(
         part
         for kind, found in kinds.items()
@@ -91,7 +81,7 @@ def compute_cohort_id(
         return ""
     found = () if isinstance(interfaces, Unknown) else interfaces
     cni = contract.cni if contract else CniPromise()
-    return _short_digest(
+    return short_digest(
         (
             f"machine {machine}",
             f"label {label}",
@@ -110,7 +100,7 @@ def compute_hardware_id(processor: str | Unknown, devices: Iterable[Driver] | Un
     aliases = () if isinstance(devices, Unknown) else (device.alias for device in devices)
     found = filter(None, map(_DISK_OR_GPU.match, aliases))
     models = {"nvme" if match.group(2, 3) == _NVME else match[1] for match in found}
-    return _short_digest(("" if isinstance(processor, Unknown) else processor, *sorted(models)))
+    return short_digest(("" if isinstance(processor, Unknown) else processor, *sorted(models)))
 
 
 # --- what differs -------------------------------------------------------------------------------
@@ -120,60 +110,11 @@ def _collapse_to_digest_if_oversized(kind: str, found: Iterable[str]) -> list[st
     parts = sorted({replace_unprintable(part) for part in found})
     if len(parts) <= MAX_OF_A_KIND and sum(map(json_size, parts)) <= ROOM[kind]:
         return parts
-    return [f"{kind} x{len(parts)} {_short_digest(parts)}"]
-
-
-def _short_digest(texts: Iterable[str]) -> str:
-    return hashlib.sha256("\n".join(texts).encode("utf-8", "replace")).hexdigest()[:SHOWN_DIGITS]
-
-
-def _identify_kernel_changes(before: BootDetail, after: BootDetail) -> list[str]:
-    """Name the kernel by its banner: an image that the host has signed has another hash."""
-    old, new = before.boot_set, after.boot_set
-    is_same_build = bool(after.build) and before.build == after.build
-    if old.kernel == new.kernel or (old.release == new.release and is_same_build):
-        return []
-    return [f"kernel {new.release} {after.build or new.kernel[:SHOWN_DIGITS]}"]
-
-
-def _identify_module_changes(before: BootDetail, after: BootDetail) -> list[str]:
-    """Name changed out-of-tree modules in use, and module files that were added or removed."""
-    old, new = _out_of_tree_modules(before), _out_of_tree_modules(after)
-    changed = [f"module {name} {new[name]}" for name in new if old.get(name) != new[name]]
-    gone = [f"no module {name}" for name in old.keys() - new.keys()]
-    is_same_kernel = before.boot_set.release == after.boot_set.release
-    if is_same_kernel and before.modules.names != after.modules.names:
-        changed.append(f"modules {after.boot_set.release} {_short_digest(after.modules.names)}")
-    return [*changed, *gone]
-
-
-def _out_of_tree_modules(boot: BootDetail) -> Mapping[str, str]:
-    """Map each module in use that does not come with the kernel's package to its version."""
-    return {
-        file.name: file.version or file.srcversion
-        for file in boot.modules.used
-        if file.path.startswith(_FOREIGN)
-    }
-
-
-def _identify_cmdline_changes(before: BootDetail, after: BootDetail) -> list[str]:
-    """Name the added and removed kernel arguments. The others differ from host to host."""
-    old, new = ({*_public_words(boot.boot_set.command_line)} for boot in (before, after))
-    return [*(f"argument {word}" for word in new - old), *(f"no argument {w}" for w in old - new)]
-
-
-def _public_words(command_line: str) -> Iterator[str]:
-    """Yield the words of a command line. Two digits of a hash tell a secret from its successor."""
-    for argument in find_removed_arguments(command_line, ""):
-        masked = mask_secrets(argument)
-        if masked == argument:
-            yield from argument.split()
-        else:
-            yield f"{masked} #{_short_digest([argument])[:2]}"
+    return [f"{kind} x{len(parts)} {short_digest(parts)}"]
 
 
 def _identify_initrd_change(after: BootDetail, packages: Iterable[Package] | Unknown) -> str:
     """Name the locally built initrd by the packages from which it is built."""
     known = () if isinstance(packages, Unknown) else packages
     makers = sorted({f"{p.name} {p.version}" for p in known if _MAKES_INITRDS.fullmatch(p.name)})
-    return f"initrd {replace_unprintable(after.boot_set.release)} {_short_digest(makers)}"
+    return f"initrd {replace_unprintable(after.boot_set.release)} {short_digest(makers)}"

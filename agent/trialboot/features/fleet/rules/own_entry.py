@@ -49,6 +49,7 @@ from trialboot.features.fleet.rules.recall import (
     own_report_on_non_trial_reboot,
 )
 from trialboot.features.fleet.rules.soak import SoakObservation, is_watched
+from trialboot.features.fleet.rules.suspects import is_being_split, is_report_withdrawn
 from trialboot.features.fleet.rules.trial_report import LEAVE_LASTS as LEAVE_LASTS  # noqa: PLC0414  part of this interface
 from trialboot.features.fleet.rules.trial_report import (
     build_failure_report,
@@ -117,7 +118,8 @@ def build_own_entry(board: Board, this: ThisNode, *, now: Timestamp) -> Entry | 
     said = [
         # Such a failure stays whole, so that other nodes keep its firmware out of their kernel.
         each
-        if waits and is_firmware_due_alone(board, each, waits)
+        if waits
+        and (is_firmware_due_alone(board, each, waits) or is_being_split(each, waits, trial))
         else narrow_failure_to_allow_candidate(each, waits)
         for each in board.reports_by(node)
         if not is_report_on_non_trial_reboot(each)
@@ -134,7 +136,9 @@ def build_own_entry(board: Board, this: ThisNode, *, now: Timestamp) -> Entry | 
         result = None
     due = (
         reserved or _pending_reboot_request(said, trial, now),
-        result and narrow_failure_to_allow_candidate(result, waits),
+        result
+        if not result or is_being_split(result, waits, trial)
+        else narrow_failure_to_allow_candidate(result, waits),
         this.refused,
     )
     named = (replace(entry, node=node) for entry in due if entry)
@@ -363,7 +367,7 @@ def _supersedes_report(new: Entry, before: Entry) -> bool:
 
 def _is_failure_withdrawn(bad: Entry, trial: Trial) -> bool:
     """Return whether a failure is withdrawn: forgiven, or its boot set is armed or sound."""
-    if trial.forgiven_at and bad.at <= trial.forgiven_at:
+    if (trial.forgiven_at and bad.at <= trial.forgiven_at) or is_report_withdrawn(bad, trial):
         return True
     is_sound = trial.judged is not None and trial.judged.outcome is Outcome.SOUND
     well = (

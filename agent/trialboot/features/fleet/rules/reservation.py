@@ -14,7 +14,7 @@ from trialboot.core.gate.armed import candidate_if_armed, time_when_candidate_wa
 from trialboot.core.gate.board import Permission
 from trialboot.core.timestamp import NEVER, Timestamp, seconds_between
 from trialboot.core.trial.machine.doubt import first_doubt
-from trialboot.core.trial.state import Trial
+from trialboot.core.trial.state import Trial, is_permission_spent
 from trialboot.core.trial.values import Choice
 from trialboot.core.words import IN_VAIN, Answer, Phase
 
@@ -46,7 +46,7 @@ class Reservation:
 def reservation_for_this_boot(stored: Reservation | None, trial: Trial) -> Reservation | None:
     """Return a stored reservation as it stands in the trial's boot; None if it is obsolete."""
     candidate = trial.candidate if trial.phase is Phase.ARMED else None
-    if stored is None or candidate is None or stored.at < trial.forgiven_at:
+    if stored is None or candidate is None or is_permission_spent(trial, stored.at):
         return None
     if stored.fingerprint != candidate.boot_set.fingerprint:
         return None

@@ -18,11 +18,12 @@ from trialboot.core.gate.armed import candidate_if_armed, time_when_candidate_wa
 from trialboot.core.masking import mask_json
 from trialboot.core.plain_text import shorten
 from trialboot.core.timestamp import NEVER, Timestamp, parse_rfc3339_time
+from trialboot.core.trial.blame import find_failure
 from trialboot.core.trial.machine.probation import why_crashes_block_fleet
 from trialboot.core.trial.outlook import Outlook
 from trialboot.core.trial.queries.behind import Behind
 from trialboot.core.trial.queries.next_reboot import why_change_held_back
-from trialboot.core.trial.state import Trial, is_exempt_from_permission, is_failed_boot_set
+from trialboot.core.trial.state import Trial, is_exempt_from_permission
 from trialboot.core.trial.values import AT_REST, Choice
 from trialboot.core.words import Phase, phase_display_name, short_fingerprint
 
@@ -109,8 +110,7 @@ def build_node_summary(
         and outlook.wanted.boot_set == change.boot_set
     ):
         summary = replace(summary, parts=outlook.parts, like=outlook.like)
-    if is_failed_boot_set(trial, change.boot_set):
-        failed = {each.fingerprint: each for each in trial.condemned}[change.boot_set.fingerprint]
+    if failed := find_failure(trial.condemned, change):
         return replace(
             summary, failure=shorten(failed.why, _LONGEST_REASON), in_doubt=failed.in_doubt
         )

@@ -20,7 +20,7 @@ from trialboot.core.gate.entries import (
 from trialboot.core.timestamp import NEVER, Timestamp, seconds_between
 from trialboot.core.trial.machine.doubt import first_doubt
 from trialboot.core.trial.machine.probation import why_crashes_block_fleet
-from trialboot.core.trial.state import Trial, summarize_verdict_reasons
+from trialboot.core.trial.state import Trial, is_permission_spent, summarize_verdict_reasons
 from trialboot.core.trial.values import Condemned
 from trialboot.core.verify.verdict import Verdict
 from trialboot.core.words import Control, Outcome, Phase, short_fingerprint
@@ -31,6 +31,7 @@ from trialboot.features.fleet.rules.soak import (
     is_watched,
     watch_success,
 )
+from trialboot.features.fleet.rules.suspects import limit_report_to_suspects
 
 LEAVE_LASTS: Final = 600.0
 """Seconds from a permission to its boot, after which the reboot counts as called off."""
@@ -89,7 +90,7 @@ def _time_of_earlier_doubt(before: Entry | None, trial: Trial) -> Timestamp:
 
 
 def build_failure_report(trial: Trial, failed: Condemned, entry: Entry) -> Entry | None:
-    """Return the report of a failed trial; None after the operator's recall.
+    """Return the report of a failed trial; None if it is recalled, or another one explains it.
 
     A node that repeats no trial (`boot.second_trial`) reports a fault that may lie elsewhere as
     `trying`, and only while it lasts.
@@ -104,7 +105,7 @@ def build_failure_report(trial: Trial, failed: Condemned, entry: Entry) -> Entry
     if failed.control in {Control.DOUBTED, Control.ELSEWHERE} and not doubts:
         return about.as_kind(Undecided) if failed.is_shared else about.as_kind(Trying)
     is_last = failed in trial.condemned[-1:]
-    return about.as_kind(
+    report = about.as_kind(
         Failed,
         shared=failed.is_shared,
         doubts=doubts,
@@ -113,6 +114,7 @@ def build_failure_report(trial: Trial, failed: Condemned, entry: Entry) -> Entry
         unwell=is_last
         and (trial.phase is Phase.CONDEMNED or is_returning_from_soak(trial, failed)),
     )
+    return limit_report_to_suspects(report, failed, trial)
 
 
 def is_returning_from_soak(trial: Trial, failed: Condemned) -> bool:
@@ -148,7 +150,7 @@ def _is_permitted_trial_in_progress(trial: Trial, claim: Claim, now: Timestamp) 
     candidate = candidate_if_armed(trial)
     if candidate is None or candidate.boot_set.fingerprint != claim.fingerprint:
         return trial.phase is Phase.TRIAL
-    if claim.at < trial.forgiven_at:  # «retry» has armed it again: that permission is spent
+    if is_permission_spent(trial, claim.at):
         return False
     doubt = first_doubt(trial, claim.fingerprint)
     if doubt and trial.running and claim.at <= doubt.at:  # that of the first trial is spent too

@@ -41,7 +41,6 @@ def proofs(count, *parts, like="ice"):
         (ALONE, [(True, "")]),
         (says("a", Said.WORSE, 0, "initrd 1 ab", CPU), [(True, "")]),
         (BOTH, [(False, "2")]),
-        (altered(BOTH, why='the kernel reports: "ice" is bad'), [(True, "2")]),
         (altered(ALONE, doubts=1), [(False, "")]),
         (says("a", Said.TRYING, 0, CPU), [(False, "")]),
         (says("a", Said.TRYING, 599, CPU), []),

@@ -1,0 +1,198 @@
+"""Names the parts in which two boot sets differ, by values that survive unrelated updates.
+
+A fingerprint changes with each file, even with firmware for a device that this host lacks.
+"""
+
+import hashlib
+from collections.abc import Iterable, Iterator, Mapping, Sequence
+from typing import Final
+
+from trialboot.core.command_line import find_removed_arguments
+from trialboot.core.facts import Unknown
+from trialboot.core.masking import mask_secrets
+from trialboot.core.nextboot.change import Change
+from trialboot.core.nextboot.facts import Module
+from trialboot.core.nextboot.firmware_changes import index_firmware_files, list_requests_by_driver
+from trialboot.core.nextboot.firmware_files import requested_name
+from trialboot.core.nextboot.firmware_parts import (
+    FIRMWARE,
+    GONE,
+    name_changed_microcode,
+    name_used_firmware,
+    part_subject,
+)
+from trialboot.core.nextboot.snapshot import BootDetail
+from trialboot.core.update import Dependency, FirmwareRequest, Update
+from trialboot.core.words import SHOWN_DIGITS
+
+_FOREIGN: Final = ("updates/", "extra/", "weak-updates/", "ubuntu/dkms/")
+"""Folders of a module tree whose modules do not come with the kernel."""
+
+
+def describe_update(
+    before: BootDetail,
+    after: BootDetail,
+    rows: Iterable[Change],
+    loaded: tuple[Module, ...] | Unknown,
+    dependencies: Iterable[str],
+) -> Update:
+    """Return the update from one boot set to another; `rows` are the changes between them."""
+    parts = name_changed_parts(before, after, rows)
+    requests = _list_requests(before, after, parts, loaded) if parts else ()
+    return Update(parts=parts, requests=tuple(requests), dependencies=tuple(dependencies))
+
+
+def name_changed_parts(
+    before: BootDetail, after: BootDetail, rows: Iterable[Change]
+) -> tuple[str, ...]:
+    """Name all changed parts, sorted. A rebuilt initrd is a part only if there is no other."""
+    old, new = before.boot_set, after.boot_set
+    parts = [part for found in name_parts_by_kind(before, after, rows).values() for part in found]
+    parts += name_changed_microcode(before, after)
+    if old.devicetree != new.devicetree:
+        parts.append(f"devicetree {new.devicetree[:SHOWN_DIGITS] or GONE}")
+    if old.kernel == new.kernel and old.modules != new.modules:
+        parts.append(f"modules {new.release} {new.modules[:SHOWN_DIGITS]}")
+    if not parts and old.initrd != new.initrd:
+        parts.append(f"initrd {new.release} {new.initrd[:SHOWN_DIGITS]}")
+    return tuple(sorted(parts))
+
+
+def name_parts_by_kind(
+    before: BootDetail, after: BootDetail, rows: Iterable[Change]
+) -> dict[str, list[str]]:
+    """Name the parts outside the initrd that are equal on all hosts with the same packages."""
+    return {
+        "kernel": _name_kernel_changes(before, after),
+        "firmware": name_used_firmware(after, rows),
+        "module": _name_module_changes(before, after),
+        "argument": _name_cmdline_changes(before, after),
+    }
+
+
+def name_dependencies(
+    own: BootDetail, loaded: tuple[Module, ...] | Unknown, images: Iterable[tuple[str, str]]
+) -> Iterator[str]:
+    """Yield the present dependencies of the host's `own` entry; `images` are those of the CNI."""
+    for agent, image in images:  # runtimes differ in how they write all before the digest
+        yield f"{Dependency.CNI} {agent} {short_digest([image.rpartition('@')[2]])}"
+    files, index = own.boot_set, index_firmware_files(own)
+    yield f"{Dependency.KERNEL} {short_digest((files.kernel, files.modules, own.initrd_damage))}"
+    yield name_initrd(own)
+    for driver, asked in list_requests_by_driver(own, loaded).items():
+        names = (name for each in asked for name in index.expand_name(each))
+        yield f"{Dependency.DRIVER} {driver} {short_digest(map(index.find_content, names))}"
+
+
+def name_initrd(own: BootDetail) -> str:
+    """Name the initrd of the host's own entry as a dependency."""
+    return f"{Dependency.INITRD} {short_digest([own.boot_set.initrd])}"
+
+
+def short_digest(texts: Iterable[str]) -> str:
+    """Return the first digits of a hash over some texts."""
+    return hashlib.sha256("\n".join(texts).encode("utf-8", "replace")).hexdigest()[:SHOWN_DIGITS]
+
+
+def _name_kernel_changes(before: BootDetail, after: BootDetail) -> list[str]:
+    """Name the kernel by its banner: an image that the host has signed has another hash."""
+    old, new = before.boot_set, after.boot_set
+    is_same_build = bool(after.build) and before.build == after.build
+    if old.kernel == new.kernel or (old.release == new.release and is_same_build):
+        return []
+    return [f"kernel {new.release} {after.build or new.kernel[:SHOWN_DIGITS]}"]
+
+
+def _name_module_changes(before: BootDetail, after: BootDetail) -> list[str]:
+    """Name changed out-of-tree modules in use, and module files that were added or removed."""
+    old, new = _out_of_tree_modules(before), _out_of_tree_modules(after)
+    changed = [f"module {name} {new[name]}" for name in new if old.get(name) != new[name]]
+    gone = [f"no module {name}" for name in old.keys() - new.keys()]
+    is_same_kernel = before.boot_set.release == after.boot_set.release
+    if is_same_kernel and before.modules.names != after.modules.names:
+        changed.append(f"modules {after.boot_set.release} {short_digest(after.modules.names)}")
+    return [*changed, *gone]
+
+
+def _out_of_tree_modules(boot: BootDetail) -> Mapping[str, str]:
+    """Map each module in use that does not come with the kernel's package to its version."""
+    return {
+        file.name: file.version or file.srcversion
+        for file in boot.modules.used
+        if file.path.startswith(_FOREIGN)
+    }
+
+
+def _name_cmdline_changes(before: BootDetail, after: BootDetail) -> list[str]:
+    """Name the added and removed kernel arguments. The others differ from host to host."""
+    old, new = ({*_public_words(boot.boot_set.command_line)} for boot in (before, after))
+    return [*(f"argument {word}" for word in new - old), *(f"no argument {w}" for w in old - new)]
+
+
+def _public_words(command_line: str) -> Iterator[str]:
+    """Yield the words of a command line. Two digits of a hash tell a secret from its successor."""
+    for argument in find_removed_arguments(command_line, ""):
+        masked = mask_secrets(argument)
+        if masked == argument:
+            yield from argument.split()
+        else:
+            yield f"{masked} #{short_digest([argument])[:2]}"
+
+
+# --- the names that drivers ask for -------------------------------------------------------------
+
+
+def _list_requests(
+    before: BootDetail,
+    after: BootDetail,
+    parts: Sequence[str],
+    loaded: tuple[Module, ...] | Unknown,
+) -> Iterable[FirmwareRequest]:
+    indexes = old, new = index_firmware_files(before), index_firmware_files(after)
+    by_path = {part_subject(part): part for part in parts if part.startswith(FIRMWARE)}
+    known, asked = (
+        {name for names in list_requests_by_driver(boot, loaded).values() for name in names}
+        for boot in (before, after)
+    )
+    # Without the list of loaded modules a file is still found by its own name.
+    found = {each.name: each for each in list_requests_by_path(parts)}
+    for pattern in sorted(asked):
+        for name in sorted({*old.expand_name(pattern), *new.expand_name(pattern)}):
+            paths = {path for index in indexes for path in index.resolve_firmware_name(name)}
+            changed = tuple(sorted(by_path[path] for path in paths if path in by_path))
+            is_installed = bool(new.resolve_firmware_name(name))
+            if changed or (is_installed and pattern not in known):
+                found[name] = FirmwareRequest(name=name, parts=changed, is_installed=is_installed)
+    return found.values()
+
+
+def list_requests_by_path(parts: Iterable[str]) -> tuple[FirmwareRequest, ...]:
+    """Return the requests that lead to changed files without a link."""
+    found: dict[str, list[str]] = {}
+    for part in (each for each in parts if each.startswith(FIRMWARE)):
+        found.setdefault(requested_name(part_subject(part)), []).append(part)
+    return tuple(
+        FirmwareRequest(
+            name=name,
+            parts=tuple(same),
+            is_installed=not all(each.endswith(GONE) for each in same),
+        )
+        for name, same in found.items()
+    )
+
+
+def find_needed_files(
+    before: BootDetail, after: BootDetail, loaded: tuple[Module, ...] | Unknown
+) -> Iterator[str]:
+    """Yield the new files that a new version of a driver may not work without."""
+    known, old, new = (
+        list_requests_by_driver(before, loaded),
+        *map(index_firmware_files, (before, after)),
+    )
+    for driver, names in list_requests_by_driver(after, loaded).items():
+        lacking = [name for name in names if not old.resolve_firmware_name(name)]
+        asked = known.get(driver, ())
+        has_lost_fallback = names != asked and len(lacking) == len(names)
+        for name in lacking:
+            if has_lost_fallback or name not in asked:
+                yield from new.resolve_firmware_name(name)

@@ -1,0 +1,167 @@
+"""Decides what a failure is blamed on, which updates it stops, and when it ends (ADR 29).
+
+The suspects are the parts that the trial changed, or only the files that the kernel has named. No
+boot set with all of them is tried, until something changes that the failure depended on.
+"""
+
+import re
+from collections.abc import Iterable, Iterator, Sequence
+from typing import Final
+
+from trialboot.core.cause import KERNEL_REPORTS
+from trialboot.core.differences import names_word
+from trialboot.core.nextboot.firmware_parts import select_firmware_parts
+from trialboot.core.trial.values import Blame, Choice, Condemned
+from trialboot.core.update import Dependency, FirmwareRequest, Update, find_changed_dependency
+from trialboot.core.verify.check_name import CheckName
+from trialboot.core.verify.firmware_failures import is_missing_file
+from trialboot.core.verify.verdict import CheckAnswer, Verdict
+
+_BELOW_THE_CNI: Final = frozenset(
+    {CheckName.DEVICES, CheckName.GATEWAY, CheckName.KERNEL, CheckName.MOUNTS, CheckName.RAIDS}
+)
+"""If one of these checks fails, the host itself is broken, and the CNI's faults are symptoms."""
+_BESIDE_THE_CNI: Final = frozenset({CheckName.RESOURCES, CheckName.SERVICES})
+"""A broken CNI can fail these checks, but not only these."""
+_CODE: Final = ("kernel ", "module", "no module ", "devicetree ")
+"""The parts that may work in another build of the kernel, or with other firmware."""
+_UNUSABLE_INITRD: Final = re.compile(r"Unable to mount root fs|No working init found")
+"""The kernel's panics if it finds nothing to run in the initrd."""
+
+
+def assign_blame(
+    failed: Condemned, update: Update, verdict: Verdict | None = None, *, may_split: bool = False
+) -> Blame:
+    """Return what the failure of an update is blamed on; `verdict` is what has ended it."""
+    errors = list_kernel_errors(failed)
+    named = tuple(each for each in update.requests if _find_lines(each.name, errors))
+    firmware = select_firmware_parts(update.parts)
+    return Blame(
+        parts=update.parts,
+        named=named,
+        # No firmware takes part in the verifier's decision.
+        cleared=firmware if failed.programs and firmware != update.parts else (),
+        depends_on=tuple(_select_dependencies(failed, update.dependencies, verdict)),
+        may_split=may_split,
+    )
+
+
+def list_kernel_errors(failed: Condemned) -> tuple[str, ...]:
+    """Return the kernel's lines that count against a boot. 0.6.0 has only quoted them."""
+    quotes = (each for each in failed.reasons if each.startswith(KERNEL_REPORTS))
+    return failed.kernel_errors or tuple(each.removeprefix(KERNEL_REPORTS) for each in quotes)
+
+
+def _find_lines(name: str, lines: Iterable[str]) -> list[str]:
+    return [line for line in lines if names_word(line, name)]
+
+
+def _is_missing_from_initrd(request: FirmwareRequest, errors: Iterable[str]) -> bool:
+    """Return whether the kernel has not found an installed file, and so never saw its content."""
+    return request.is_installed and any(map(is_missing_file, _find_lines(request.name, errors)))
+
+
+def _select_dependencies(
+    failed: Condemned, present: Sequence[str], verdict: Verdict | None
+) -> Iterator[str]:
+    checks = verdict.checks if verdict else ()
+    faults = {each.name: each.reasons for each in checks if each.answer is CheckAnswer.FAIL}
+    errors = list_kernel_errors(failed)
+    is_beside = bool(faults) and _BESIDE_THE_CNI.issuperset(faults)
+    if failed.programs or (verdict and _BELOW_THE_CNI.isdisjoint(faults) and not is_beside):
+        yield from Dependency.CNI.select(present)
+    yield from (f"{Dependency.PROGRAMS} {each}" for each in failed.programs)
+    yield from Dependency.KERNEL.select(present)
+    yield from Dependency.INITRD.select(present)
+    lines = (*errors, *faults.get(CheckName.DEVICES, ()))
+    yield from (x for x in Dependency.DRIVER.select(present) if _find_lines(x.split()[1], lines))
+
+
+# --- what it stops ------------------------------------------------------------------------------
+
+
+def list_suspects(failed: Condemned, others: Iterable[Condemned] = ()) -> frozenset[str]:
+    """Return the parts that may have caused a failure; none if they are not known.
+
+    If some of its parts have failed without the rest, in one of the `others`, that explains it.
+    """
+    blame = failed.blame
+    if blame is None:
+        return frozenset()
+    errors = list_kernel_errors(failed)
+    named = frozenset(
+        part
+        for request in blame.named
+        if _find_lines(request.name, errors) and not _is_missing_from_initrd(request, errors)
+        for part in request.parts
+    )
+    parts = frozenset(blame.parts)
+    causes = (list_suspects(each) for each in others if each != failed and each.is_conclusive)
+    explained = next((each for each in causes if each and each < parts), None)
+    return named.difference(blame.cleared) or explained or parts.difference(blame.cleared)
+
+
+def find_failure(failures: Sequence[Condemned], choice: Choice) -> Condemned | None:
+    """Return the newest of these failures that stops a boot set; None if none does."""
+    return next((each for each in reversed(failures) if applies_to(each, choice)), None)
+
+
+def applies_to(failed: Condemned, choice: Choice) -> bool:
+    """Return whether a failure stops a boot set. An inconclusive one stops only its own update."""
+    if failed.fingerprint == choice.boot_set.fingerprint:
+        return True
+    if not (failed.blame and choice.update and (suspects := list_suspects(failed))):
+        return False
+    if failed.is_conclusive:
+        return suspects.issubset(choice.update.parts)
+    return failed.blame.parts == choice.update.parts
+
+
+# --- when it ends -------------------------------------------------------------------------------
+
+
+def list_dependencies(failed: Condemned, others: Sequence[Condemned] = ()) -> tuple[str, ...]:
+    """Return what a failure depends on, by its present suspects and the kernel's lines."""
+    if failed.blame is None:
+        return ()
+    tried, errors = failed.blame.depends_on, list_kernel_errors(failed)
+    found: list[str] = []
+    if not _is_firmware_to_blame(failed, others):
+        found += (*Dependency.CNI.select(tried), *Dependency.PROGRAMS.select(tried))
+    if any(part.startswith(_CODE) for part in list_suspects(failed, others)):
+        drivers = Dependency.DRIVER.select(tried)
+        found += Dependency.KERNEL.select(tried)
+        found += (each for each in drivers if _find_lines(each.split()[1], failed.reasons))
+    lacks_file = any(_is_missing_from_initrd(each, errors) for each in failed.blame.named)
+    if lacks_file or _UNUSABLE_INITRD.search(failed.why):
+        found += Dependency.INITRD.select(tried)
+    return tuple(found)
+
+
+def _is_firmware_to_blame(failed: Condemned, others: Iterable[Condemned]) -> bool:
+    suspects = list_suspects(failed, others)
+    return 0 < len(suspects) == len(select_firmware_parts(suspects))
+
+
+def find_what_ends(failed: Condemned, others: Sequence[Condemned], wanted: Choice) -> str:
+    """Return the changed dependency that ends a failure; empty while it stands.
+
+    All but the CNI belong to a boot set: the files of a later kernel end no failure of this one.
+    """
+    present = wanted.update.dependencies if wanted.update else ()
+    if not (applies_to(failed, wanted) or _is_firmware_to_blame(failed, others)):
+        present = Dependency.CNI.select(present)
+    return find_changed_dependency(list_dependencies(failed, others), present)
+
+
+def describe_new_version(dependency: str) -> str:
+    """Return what another version of a dependency is called on screens."""
+    kind, name, *_ = *dependency.split(), ""
+    words: dict[str, str] = {
+        Dependency.CNI: f"another image of {name}",
+        Dependency.PROGRAMS: "other eBPF programs of the CNI that pass a rehearsal",
+        Dependency.KERNEL: "other files of this kernel or its modules",
+        Dependency.INITRD: "a rebuilt initrd",
+        Dependency.DRIVER: f"other firmware for {name}",
+    }
+    return words.get(kind, f"another {kind}")

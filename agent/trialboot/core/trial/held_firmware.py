@@ -1,0 +1,93 @@
+"""Chooses the installed firmware and microcode that a trial does without (ADR 27, ADR 29).
+
+Suspects are held back if their failure would otherwise stop the whole update. Under a weaker
+suspicion they stay out of the next kernel's trial only, and then get a trial of their own.
+"""
+
+from collections.abc import Collection, Iterator
+from dataclasses import dataclass
+from typing import Final
+
+from trialboot.core.boot_set import BootSet
+from trialboot.core.nextboot.firmware_parts import (
+    FIRMWARE,
+    has_other_version,
+    is_merged_part,
+    select_firmware_parts,
+)
+from trialboot.core.trial.blame import list_suspects
+from trialboot.core.trial.machine.doubt import open_doubts
+from trialboot.core.trial.state import Trial
+
+THIS_NODE: Final = "this node"
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class FirmwareFailure:
+    """The firmware and microcode among the suspects of a failure, here or on the board."""
+
+    parts: tuple[str, ...]
+    is_proven: bool
+    """The failure is conclusive, and stops the installed update unless they are held back."""
+    release: str
+    """The kernel that it has failed with; empty if another node kept its kernel."""
+    node: str = THIS_NODE
+    works_on: tuple[str, ...] = ()
+    """The cohorts for which it does not count, because they have proven that firmware."""
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class InstalledFirmware:
+    """The parts in which the host's own entry differs from the known-good."""
+
+    changed: frozenset[str]
+    used: frozenset[str]
+    """Those that this host loads."""
+    needed: frozenset[str] = frozenset()
+    """New files that the new kernel's drivers ask for. They are never hidden."""
+    on_board: frozenset[str] = frozenset()
+    """All parts of the change, as the fleet names them."""
+    cohort: str = ""
+
+
+def list_own_failures(trial: Trial, installed: Collection[str]) -> Iterator[FirmwareFailure]:
+    """Yield this node's failures that suspect firmware; `installed` are the update's parts."""
+    for failed in dict.fromkeys((*trial.condemned, *open_doubts(trial))):
+        suspects = list_suspects(failed, trial.condemned)
+        firmware = select_firmware_parts(sorted(suspects))
+        if firmware and failed.blame and not failed.is_shared:
+            rest = suspects.difference(firmware, installed if failed.blame.may_split else ())
+            is_proven = failed.is_conclusive and not rest
+            yield FirmwareFailure(parts=firmware, is_proven=is_proven, release=failed.release)
+
+
+def choose_parts_to_hold(
+    failures: Collection[FirmwareFailure],
+    installed: InstalledFirmware,
+    good: BootSet,
+    own: BootSet,
+) -> dict[str, str]:
+    """Return the parts of the host's `own` boot set to hold back, and where each has failed."""
+    chosen: dict[str, str] = {}
+    # A mere suspicion gives no second trial to a kernel that has failed here with those parts.
+    here = (each for each in failures if (each.node, each.release) == (THIS_NODE, own.release))
+    tried = {part for each in here for part in each.parts}
+    for failure in failures:
+        parts = _find_installed_parts(failure, installed) - installed.needed
+        if not failure.is_proven:
+            is_later = own.release not in {good.release, failure.release}
+            parts = parts - tried if is_later else set()
+        chosen = dict.fromkeys(parts, failure.node) | chosen
+    return dict(sorted(chosen.items()))
+
+
+def _find_installed_parts(failure: FirmwareFailure, installed: InstalledFirmware) -> set[str]:
+    parts = {*failure.parts}
+    if failure.node == THIS_NODE:
+        return parts if parts <= installed.changed else set()
+    is_mended = has_other_version(installed.changed | installed.on_board, parts)
+    if is_mended or installed.cohort in failure.works_on:
+        return set()
+    if any(map(is_merged_part, parts & installed.on_board)):
+        parts.update(part for part in installed.used if part.startswith(FIRMWARE))
+    return parts & installed.used

@@ -1,0 +1,117 @@
+"""Adds, narrows and withdraws the failures of a trial, by the rules of `blame`."""
+
+from collections.abc import Collection, Mapping
+from dataclasses import replace
+from typing import Final
+
+from trialboot.core.boot_set import Fingerprint
+from trialboot.core.timestamp import Timestamp
+from trialboot.core.trial import blame
+from trialboot.core.trial.state import (
+    Trial,
+    list_withdrawn_failures,
+    with_timeline_entry,
+    without_candidate,
+)
+from trialboot.core.trial.values import AT_REST, Blame, Choice, Condemned
+from trialboot.core.update import Dependency, Update, dependency_name
+from trialboot.core.words import Phase
+
+MAX_WITHDRAWN: Final = 8
+
+
+def add_failure(trial: Trial, failed: Condemned, candidate: Choice) -> Trial:
+    """Add a failure, with the versions of its dependencies that have had their trial before.
+
+    So a CNI that changes back and forth causes no further trials.
+    """
+    if failed.blame and (earlier := find_ended_blame(trial, candidate)):
+        names = {*map(dependency_name, failed.blame.depends_on)}
+        before = (*earlier.depends_on, earlier.ended_by)
+        same = (each for each in before if dependency_name(each) in names)
+        tried = tuple(dict.fromkeys((*same, *failed.blame.depends_on)))
+        # Without its driver's new firmware, the update has failed already.
+        may_split = failed.blame.may_split and not Dependency.DRIVER.select([earlier.ended_by])
+        failed = replace(
+            failed, blame=replace(failed.blame, depends_on=tried, may_split=may_split)
+        )
+    return replace(trial, condemned=(*trial.condemned, failed))
+
+
+def find_ended_blame(trial: Trial, candidate: Choice) -> Blame | None:
+    """Return the blame for an update's last failure, if a changed dependency has ended that."""
+    failed = blame.find_failure(list_withdrawn_failures(trial), candidate)
+    return failed.blame if failed and failed.blame and failed.blame.ended_by else None
+
+
+def with_missing_blame(trial: Trial, updates: Mapping[Fingerprint, Update | None]) -> Trial:
+    """Assign the blame for failures whose update was not known, such as an older release's."""
+    condemned = tuple(
+        replace(each, blame=blame.assign_blame(each, update))
+        if each.blame is None and (update := updates.get(each.fingerprint))
+        else each
+        for each in trial.condemned
+    )
+    return trial if condemned == trial.condemned else replace(trial, condemned=condemned)
+
+
+def clear_passed_parts(trial: Trial, passed: Choice) -> Trial:
+    """Record in each failure which of its parts have passed a trial since."""
+    parts = {*passed.update.parts} if passed.update else set()
+
+    def clear(failed: Condemned) -> Condemned:
+        if failed.blame is None:
+            return failed
+        cleared = parts.intersection(failed.blame.parts).union(failed.blame.cleared)
+        return replace(failed, blame=replace(failed.blame, cleared=tuple(sorted(cleared))))
+
+    return replace(trial, condemned=tuple(map(clear, trial.condemned)))
+
+
+def withdraw_ended_failures(trial: Trial, at: Timestamp, wanted: Choice) -> Trial:
+    """Withdraw each failure of which a dependency has changed, once its rollback is over."""
+    if trial.phase not in AT_REST or trial.running is None or trial.wants_reboot:
+        return trial
+    failures = trial.condemned
+    for failed in (*failures, *(each for each in trial.forgiven if each.in_doubt)):
+        if changed := blame.find_what_ends(failed, failures, wanted):
+            trial = _withdraw(trial, at, (failed,), changed)
+    return trial
+
+
+def withdraw_failure(trial: Trial, at: Timestamp, fingerprint: str) -> Trial:
+    """Withdraw the failure of one boot set, and those of earlier trials of the same update."""
+    failures = trial.condemned
+    failed = next((each for each in failures if each.fingerprint == fingerprint), None)
+    if failed is None:
+        return trial
+    suspects = blame.list_suspects(failed, failures)
+    same = [
+        each
+        for each in (*(each for each in trial.forgiven if each.in_doubt), *failures)
+        if each.fingerprint == fingerprint
+        or (suspects and blame.list_suspects(each, failures) == suspects)
+    ]
+    return _withdraw(trial, at, same)
+
+
+def _withdraw(
+    trial: Trial, at: Timestamp, ended: Collection[Condemned], changed: str = ""
+) -> Trial:
+    """Withdraw failures because of a `changed` dependency, or else for the operator."""
+    is_last = any(each in ended for each in trial.condemned[-1:])
+    if is_last and trial.phase in {Phase.RECOVERED, Phase.STRANDED}:
+        trial = without_candidate(trial)
+    doubts = (each for each in trial.forgiven if each.in_doubt and each not in ended)
+    marked = (
+        replace(each, in_doubt=False, blame=each.blame and replace(each.blame, ended_by=changed))
+        for each in ended
+    )
+    withdrawn = (*list_withdrawn_failures(trial), *marked)
+    why = f"with {blame.describe_new_version(changed)}" if changed else "with the accepted losses"
+    trial = replace(
+        trial,
+        condemned=tuple(each for each in trial.condemned if each not in ended),
+        forgiven=(*doubts, *withdrawn[-MAX_WITHDRAWN:]),
+    )
+    return with_timeline_entry(trial, at, f"{withdrawn[-1].release} may be tried again {why}")

@@ -1,0 +1,177 @@
+"""Derives the boot set to try from the host's own entry.
+
+It has an earlier version of firmware that is held back, and the installed version of all other
+firmware, also where the initrd is stale. So a trial loads exactly what it would accept.
+"""
+
+from collections.abc import Callable, Collection
+from dataclasses import dataclass, field, replace
+
+from trialboot.core.boot_set import BootSet
+from trialboot.core.candidate import Candidate
+from trialboot.core.facts import EntryId, Unknown
+from trialboot.core.file_tree import hash_file_tree
+from trialboot.core.nextboot import firmware_parts, substitution
+from trialboot.core.nextboot.change import Change
+from trialboot.core.nextboot.facts import Module
+from trialboot.core.nextboot.firmware_changes import firmware_changes, list_requests_by_driver
+from trialboot.core.nextboot.initrd_copies import (
+    BootFirmware,
+    find_loaded_firmware,
+    find_stale_paths,
+)
+from trialboot.core.nextboot.parts import find_needed_files, name_changed_parts, name_initrd
+from trialboot.core.nextboot.snapshot import BootDetail
+from trialboot.core.nextboot.substitution import Substitution
+from trialboot.core.trial.held_firmware import (
+    THIS_NODE,
+    FirmwareFailure,
+    InstalledFirmware,
+    choose_parts_to_hold,
+    list_own_failures,
+)
+from trialboot.core.trial.state import Trial, is_failed_boot_set
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class FirmwareFacts:
+    """What a snapshot has read. The functions are costly, and called only if needed."""
+
+    entry: EntryId
+    own: BootFirmware
+    good: BootFirmware
+    loaded: tuple[Module, ...] | Unknown
+    elsewhere: tuple[FirmwareFailure, ...]
+    read_previous: Callable[[], BootFirmware | None]
+    identify: Callable[[BootDetail, BootDetail, tuple[Change, ...]], Candidate | None]
+    hash_initrds: Callable[[Substitution, BootDetail], str | Unknown]
+    """Returns the identity of a plan's initrds, or why this host cannot boot them."""
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class WantedBoot:
+    """The boot set to try."""
+
+    base: BootDetail
+    """The known-good, with the firmware that it really loads."""
+    detail: BootDetail
+    plan: Substitution | None = None
+    """How it differs from the host's own entry; or would, without the `obstacle`."""
+    obstacle: str = ""
+    held: dict[str, str] = field(default_factory=dict)
+    """The installed parts that must not boot, and where each has failed."""
+
+
+def derive_wanted_boot(trial: Trial, facts: FirmwareFacts) -> WantedBoot:
+    """Return what to try for the host's own entry."""
+    base, own = _as_loaded(facts, facts.good), facts.own.detail
+    source, (held, is_all) = facts.good, _choose(trial, facts, base)
+    if _has_accepted_failed_firmware(facts) and (previous := facts.read_previous()):
+        earlier = _choose(trial, facts, _as_loaded(facts, previous))[0]
+        if earlier.keys() > held.keys():
+            source, held = previous, earlier
+    wanted = replace(_make_boot(facts, base, source, held), held=held)
+    if not held or wanted.detail.boot_set == base.boot_set:
+        return wanted
+    if not (is_all and _differs_only_in_firmware(base.boot_set, own.boot_set)):
+        return wanted
+    # No trial is made only to do without them: their failure or the board stops the whole update.
+    # But an initrd that was rebuilt after this node's failure is an update of its own.
+    whole = _make_boot(facts, base, source, ())
+    last = (
+        trial.candidate
+        if trial.candidate and is_failed_boot_set(trial, trial.candidate.boot_set)
+        else None
+    )
+    tried = last.update.dependencies if last and last.update else ()
+    is_tried = name_initrd(own) in tried or is_failed_boot_set(trial, whole.detail.boot_set)
+    is_rebuilt = THIS_NODE in held.values() and not is_tried
+    return wanted if is_rebuilt else replace(whole, held=held)
+
+
+def _as_loaded(facts: FirmwareFacts, kept: BootFirmware) -> BootDetail:
+    drivers = list_requests_by_driver(kept.detail, facts.loaded)
+    return find_loaded_firmware(kept, facts.own, drivers).detail
+
+
+def _choose(trial: Trial, facts: FirmwareFacts, base: BootDetail) -> tuple[dict[str, str], bool]:
+    """Return the parts to hold back, and whether they are all the changed firmware in use."""
+    if not (trial.condemned or trial.forgiven or facts.elsewhere):
+        return {}, False
+    own = facts.own.detail
+    rows = tuple(firmware_changes(base, own, facts.loaded))
+    parts = name_changed_parts(base, own, rows)
+    used = frozenset(firmware_parts.select_firmware_parts(parts))
+    needed = find_needed_files(base, own, facts.loaded)
+    installed = InstalledFirmware(
+        changed=used.union(firmware_parts.name_firmware_files(own, (x.subject for x in rows))),
+        used=used,
+        needed=frozenset(firmware_parts.name_firmware_files(own, needed)),
+    )
+    if facts.elsewhere and (change := facts.identify(base, own, rows)):
+        installed = replace(installed, on_board=frozenset(change.parts), cohort=change.like)
+    failures = (*list_own_failures(trial, parts), *facts.elsewhere)
+    held = choose_parts_to_hold(failures, installed, facts.good.detail.boot_set, own.boot_set)
+    return held, used <= held.keys()
+
+
+def _has_accepted_failed_firmware(facts: FirmwareFacts) -> bool:
+    """Return whether a new kernel would share the blame for firmware that the known-good has.
+
+    Firmware that fails in some boots only can pass here before it fails on another node.
+    """
+    good = facts.good.detail
+    failed = {part for each in facts.elsewhere if each.is_proven for part in each.parts}
+    if not failed or good.boot_set.release == facts.own.detail.boot_set.release:
+        return False
+    files = firmware_parts.name_firmware_files(good, map(firmware_parts.part_subject, failed))
+    return not failed.isdisjoint((*files, f"{firmware_parts.MICROCODE}{good.microcode_revision}"))
+
+
+def _differs_only_in_firmware(good: BootSet, other: BootSet) -> bool:
+    return replace(other, firmware=good.firmware, initrd=good.initrd) == good
+
+
+def _make_boot(
+    facts: FirmwareFacts, base: BootDetail, source: BootFirmware, held: Collection[str]
+) -> WantedBoot:
+    """Return the host's own entry with the `held` parts as in `source`, and no stale copy."""
+    detail, plan = _make_plan(facts, source, held)
+    if not (held or plan.linked):
+        return WantedBoot(base=base, detail=detail)
+    initrds = facts.hash_initrds(plan, source.detail)
+    if isinstance(initrds, Unknown):
+        # Files that the trial does not load are no part of it: a later initrd brings them.
+        drivers = list_requests_by_driver(detail, facts.loaded)
+        detail = find_loaded_firmware(facts.own, facts.good, drivers).detail
+        return WantedBoot(base=base, detail=detail, plan=plan, obstacle=initrds.why)
+    boot_set = replace(detail.boot_set, initrd=initrds, firmware=hash_file_tree(detail.firmware))
+    return WantedBoot(base=base, detail=replace(detail, boot_set=boot_set), plan=plan)
+
+
+def _make_plan(
+    facts: FirmwareFacts, source: BootFirmware, held: Collection[str]
+) -> tuple[BootDetail, Substitution]:
+    own, old = facts.own, source.detail
+    named = (part for part in held if part.startswith(firmware_parts.FIRMWARE))
+    files = tuple(map(firmware_parts.part_subject, named))
+    plan = Substitution(entry=facts.entry, source=old.boot_set, files=files)
+    if files:
+        kept = find_loaded_firmware(source, own, list_requests_by_driver(old, facts.loaded))
+        tree = substitution.substitute_files(own.detail.firmware, kept.detail.firmware, {*files})
+        own = replace(own, detail=replace(own.detail, firmware=tree))
+        plan = replace(
+            plan,
+            linked=substitution.find_linked_paths(tree, files),
+            from_initrd=tuple(pair for pair in kept.from_initrd.items() if pair[0] in files),
+        )
+    detail = own.detail
+    if len(files) < len(held):
+        plan = replace(
+            plan, microcode=(*firmware_parts.find_changed_microcode_files(old, detail),)
+        )
+        detail = replace(
+            detail, microcode=old.microcode, microcode_revision=old.microcode_revision
+        )
+    stale = find_stale_paths(own, facts.good, list_requests_by_driver(detail, facts.loaded))
+    return detail, replace(plan, linked=tuple(sorted(stale.difference(files).union(plan.linked))))

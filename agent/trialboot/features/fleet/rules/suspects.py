@@ -1,0 +1,80 @@
+"""Carries a node's record of a failure to the board: its suspects, its CNI and its withdrawal."""
+
+from collections.abc import Iterable
+from dataclasses import replace
+
+from trialboot.core.candidate import Candidate
+from trialboot.core.gate.entries import Entry, Failed, Rejected
+from trialboot.core.nextboot.firmware_parts import (
+    FIRMWARE,
+    has_other_version,
+    is_merged_part,
+    select_firmware_parts,
+)
+from trialboot.core.trial.blame import list_dependencies, list_suspects
+from trialboot.core.trial.state import Trial, list_withdrawn_failures
+from trialboot.core.trial.values import Condemned
+from trialboot.core.update import Dependency, dependency_name, find_changed_dependency
+from trialboot.core.words import short_fingerprint
+
+
+def limit_report_to_suspects(report: Failed, failed: Condemned, trial: Trial) -> Failed | None:
+    """Return a report without the parts that its failure has cleared; None if none is left."""
+    suspects = list_suspects(failed, trial.condemned)
+    if not (failed.blame and suspects):
+        return report
+    cleared = {*failed.blame.parts} - suspects
+    if not any(part.startswith(FIRMWARE) for part in suspects):
+        cleared.update(filter(is_merged_part, report.candidate.parts))
+    # The second trial after a doubt repeats the whole update.
+    parts = tuple(
+        x for x in report.candidate.parts if x not in cleared or not failed.is_conclusive
+    )
+    images = Dependency.CNI.select(list_dependencies(failed, trial.condemned))
+    newest = sorted({dependency_name(each): each for each in images}.values())
+    candidate = replace(report.candidate, parts=parts)
+    return replace(report, candidate=candidate, depends_on=tuple(newest)) if parts else None
+
+
+def is_report_withdrawn(report: Entry, trial: Trial) -> bool:
+    """Return whether this node has withdrawn the failure behind one of its reports."""
+    return any(
+        short_fingerprint(each.fingerprint) == report.boot_set and report.at <= each.at
+        for each in list_withdrawn_failures(trial)
+    )
+
+
+def has_cni_changed_since(report: Entry, candidate: Candidate) -> bool:
+    """Return whether a failure depended on another CNI than the asking node has."""
+    tried = report.depends_on if isinstance(report, Rejected) else ()
+    return bool(find_changed_dependency(tried, candidate.cni))
+
+
+def is_being_split(report: Entry, wanted: Candidate | None, trial: Trial) -> bool:
+    """Return whether this node is to try its failed update without the firmware.
+
+    The report stays whole until then, so that no other node runs that risk.
+    """
+    failures = (each for each in trial.condemned if each.blame and each.blame.may_split)
+    is_own = any(short_fingerprint(each.fingerprint) == report.boot_set for each in failures)
+    return is_own and wanted is not None and _lacks_only_firmware(wanted, report)
+
+
+def list_reports_on_same_split(
+    reports: Iterable[Entry], node: str, candidate: Candidate
+) -> list[Entry]:
+    """Return the failures that a node's trial without firmware would explain, like its own.
+
+    They do not stop it, or two such nodes would wait for each other.
+    """
+    alike = [each for each in reports if _lacks_only_firmware(candidate, each)]
+    return alike if any(each.node == node for each in alike) else []
+
+
+def _lacks_only_firmware(candidate: Candidate, report: Entry) -> bool:
+    if not isinstance(report, Failed):
+        return False
+    lacked = {*report.candidate.parts}.difference(candidate.parts)
+    is_shared = len(lacked) < len(report.candidate.parts)
+    is_mended = has_other_version(candidate.parts, lacked)
+    return is_shared and not is_mended and 0 < len(lacked) == len(select_firmware_parts(lacked))

@@ -1,0 +1,40 @@
+"""Reads which firmware the boot sets had that failed under 0.6.0, which stored that apart."""
+
+from dataclasses import dataclass
+from typing import Final
+
+from trialboot.core.boot_set import Fingerprint
+from trialboot.core.nextboot.parts import list_requests_by_path
+from trialboot.core.places import STATE
+from trialboot.core.trial.machine.failures import with_missing_blame
+from trialboot.core.trial.state import Trial
+from trialboot.core.update import Update
+from trialboot.host.door import Host
+from trialboot.host.records import Record
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class BroughtFirmware:
+    """The firmware in use and the microcode in which a boot set differed from the known-good."""
+
+    fingerprint: Fingerprint
+    parts: tuple[str, ...]
+    is_alone: bool
+    """Kernel, modules and arguments were those of the known-good."""
+
+
+BROUGHT: Final = Record(f"{STATE}/brought-firmware.json", tuple[BroughtFirmware, ...])
+"""It is no longer written."""
+
+
+def with_released_blame(host: Host, trial: Trial) -> Trial:
+    """Return a trial whose old failures have their suspects, so that those stay held back."""
+    stored = BROUGHT.load(host) if trial.condemned else None
+    updates = {
+        each.fingerprint: Update(
+            parts=each.parts if each.is_alone else (*each.parts, "other parts"),
+            requests=list_requests_by_path(each.parts),
+        )
+        for each in (stored if isinstance(stored, tuple) else ())
+    }
+    return with_missing_blame(trial, updates)

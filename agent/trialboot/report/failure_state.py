@@ -1,0 +1,67 @@
+"""Converts the record of a failure to its part of the state."""
+
+from typing import Final
+
+from trialboot.core.nextboot.firmware_parts import name_file_or_microcode, select_firmware_parts
+from trialboot.core.nextboot.sentence import format_truncated_name_list
+from trialboot.core.trial import blame
+from trialboot.core.trial.outlook import Outlook
+from trialboot.core.trial.state import Trial
+from trialboot.core.trial.values import Choice, Condemned
+from trialboot.core.update import MAX_VERSIONS, Dependency, dependency_name
+from trialboot.report.state_types import FailureJson
+
+MAX_SUSPECTS: Final = 32
+
+
+def failure_to_json(failed: Condemned, trial: Trial, outlook: Outlook | None) -> FailureJson:
+    """Return a failure with its suspects, and with what would end it."""
+    wanted = outlook.wanted if outlook else None
+    suspects = sorted(blame.list_suspects(failed, trial.condemned))
+    dependencies = blame.list_dependencies(failed, trial.condemned)
+    return {
+        "fingerprint": failed.fingerprint,
+        "release": failed.release,
+        "why": failed.why,
+        "at": failed.at,
+        "reasons": list(failed.reasons),
+        "programs": list(failed.programs),
+        "control": str(failed.control) if failed.control else None,
+        "recalled": failed.recalled and not failed.in_soak,
+        "in_soak": failed.in_soak,
+        "in_doubt": failed.in_doubt,
+        "suspects": suspects[-MAX_SUSPECTS:],
+        "depends_on": list(dependencies),
+        "ends_with": [*_describe_other_versions(suspects), *_describe_dependencies(dependencies)],
+        "applies": isinstance(wanted, Choice) and blame.applies_to(failed, wanted),
+    }
+
+
+def _describe_other_versions(suspects: list[str]) -> list[str]:
+    firmware = select_firmware_parts(suspects)
+    ends = [_describe_other_version(part) for part in suspects if part not in firmware]
+    if firmware:
+        names = format_truncated_name_list([*map(name_file_or_microcode, firmware)])
+        ends.append(f"another version of {names}")
+    return [*dict.fromkeys(ends)]
+
+
+def _describe_other_version(part: str) -> str:
+    match part.split(" ", 2):
+        case ["argument", name, *_]:
+            return f"the removal of the argument {name}"
+        case ["no", kind, name]:
+            return f"the return of the {kind} {name}"
+        case ["module", name, *_]:
+            return f"another version of the module {name}"
+        case ["modules", *_]:
+            return "other modules"
+        case _:
+            return f"another {part.partition(' ')[0]}"
+
+
+def _describe_dependencies(dependencies: tuple[str, ...]) -> list[str]:
+    """Leave out the kernel's own files, on which each failure of a kernel depends."""
+    names = [*map(dependency_name, dependencies)]
+    open_names = (each for each in dict.fromkeys(names) if names.count(each) < MAX_VERSIONS)
+    return [blame.describe_new_version(each) for each in open_names if each != Dependency.KERNEL]

@@ -1,0 +1,195 @@
+"""What a failure is blamed on, which updates it stops, and what ends it."""
+
+from dataclasses import replace
+
+import pytest
+
+from tests.unit.core.trial.samples import (
+    AT,
+    DEFAULTS,
+    GOOD,
+    IN_DOUBT,
+    RETRY,
+    SOUND,
+    STEADY,
+    WORSE,
+    booted,
+    end_of,
+    judged,
+    seen,
+)
+from tests.unit.core.trial.updates import (
+    CPU,
+    GPU,
+    KERNEL,
+    NIC,
+    after,
+    failing,
+    logged,
+    passes,
+    rolled_back,
+    started,
+    update,
+)
+from trialboot.core.cause import KERNEL_REPORTS
+from trialboot.core.timestamp import add_seconds
+from trialboot.core.trial.blame import find_failure, list_suspects
+from trialboot.core.trial.boot_end import Ending
+from trialboot.core.trial.events import Recalled, Retried, RolledBack
+from trialboot.core.trial.machine.doubt import open_doubts
+from trialboot.core.trial.machine.step import step
+from trialboot.core.update import MAX_VERSIONS, FirmwareRequest
+from trialboot.core.words import Phase
+
+BAD, ABSENT = 'ice: "ice.pkg" has wrong size', "ice: load for ice.pkg failed with error -2"
+NEW, ALL = update(KERNEL), update(KERNEL, NIC, GPU, CPU)
+REFUSED = replace(WORSE, refused_programs="1")
+
+
+def is_tried(trial, wanted):
+    return after(trial, seen(wanted)).phase is Phase.ARMED
+
+
+def suspects(trial):
+    return list_suspects(trial.condemned[0], trial.condemned)
+
+
+@pytest.mark.parametrize(
+    ("verdict", "expected"),
+    [
+        (WORSE, {KERNEL, NIC, GPU, CPU}),
+        (logged(BAD), {NIC}),
+        (replace(WORSE, evidence=(f"{KERNEL_REPORTS}{BAD}",)), {NIC}),
+        (logged("ice: nice.pkg is bad"), {KERNEL, NIC, GPU, CPU}),
+        (logged(ABSENT, BAD), {KERNEL, NIC, GPU, CPU}),
+        (REFUSED, {KERNEL}),
+    ],
+)
+def test_suspects_are_the_changed_parts_or_the_named_file(verdict, expected):
+    assert suspects(rolled_back(ALL, verdict)) == expected
+
+
+def test_missing_file_accuses_its_removal():
+    gone = FirmwareRequest(name="ice.pkg", parts=(NIC,), is_installed=False)
+    wanted = replace(ALL, update=replace(ALL.update, requests=(gone,)))
+    assert suspects(rolled_back(wanted, logged(ABSENT))) == {NIC}
+
+
+def test_failure_stops_each_boot_set_with_all_its_suspects():
+    trial = rolled_back(update(KERNEL, "argument a"))
+    assert not is_tried(trial, update(KERNEL, "argument a", GPU, initrd=2))
+    assert is_tried(trial, NEW)
+    assert not is_tried(after(trial, seen(NEW)), update(KERNEL, "argument a", initrd=2))
+
+
+@pytest.mark.parametrize(
+    ("part", "verdict", "cures"),
+    [
+        (KERNEL, failing("agents", "resources"), {"cni", "kernel"}),
+        (KERNEL, failing("resources"), {"kernel"}),
+        (KERNEL, failing("agents", "gateway"), {"kernel"}),
+        (KERNEL, failing("agents", "devices"), {"kernel", "driver"}),
+        (KERNEL, logged(ABSENT), {"kernel", "driver", "initrd"}),
+        (KERNEL, REFUSED, {"cni", "kernel", "programs"}),
+        ("argument a", failing("agents"), {"cni"}),
+        (NIC, failing("agents"), set()),
+        (NIC, logged(ABSENT), {"initrd"}),
+    ],
+)
+def test_failure_ends_only_with_what_its_checks_depended_on(part, verdict, cures):
+    trial, kinds = (
+        rolled_back(update(part), verdict),
+        ("cni", "kernel", "driver", "initrd", "programs"),
+    )
+    assert {kind for kind in kinds if is_tried(trial, update(part, **{kind: 2}))} == cures
+
+
+@pytest.mark.parametrize(
+    ("panic", "needs_initrd"), [("Fatal exception", False), ("VFS: Unable to mount root fs", True)]
+)
+def test_panic_earns_nothing_from_another_cni(panic, needs_initrd):
+    end = replace(end_of(NEW, Ending.PANIC), lines=(f"Kernel panic - not syncing: {panic}",))
+    boot = replace(booted(GOOD), ends=(end,))
+    trial = after(STEADY, seen(NEW), boot, judged(SOUND, boot.boot))
+    assert trial.condemned[0].blame.may_split
+    assert not is_tried(trial, update(KERNEL, cni=2))
+    assert is_tried(trial, update(KERNEL, initrd=2)) is needs_initrd
+
+
+def test_each_image_earns_one_trial_up_to_a_limit_that_retry_lifts():
+    trial = STEADY
+    for image in range(MAX_VERSIONS):
+        trial = rolled_back(update(KERNEL, cni=image), trial=trial)
+        assert not any(is_tried(trial, update(KERNEL, cni=old)) for old in range(image + 1))
+    assert trial.story[0].text.endswith("for a new trial with another image of cilium")
+    assert not is_tried(trial, update(KERNEL, cni=99))
+    assert is_tried(rolled_back(NEW, trial=after(trial, RETRY)), update(KERNEL, cni=99))
+
+
+def test_image_that_came_while_armed_counts_as_tried_and_sets_no_one_shot():
+    decision = step(after(STEADY, seen(NEW)), seen(update(KERNEL, cni=2)), DEFAULTS)
+    assert decision.todo == ()
+    assert "cni cilium 2" in decision.trial.candidate.update.dependencies
+
+
+def test_nothing_is_withdrawn_during_the_rollback_or_for_a_later_kernels_files():
+    trial = started(NEW)
+    assert after(trial, judged(WORSE, trial.boot), seen(update(KERNEL, cni=2))).condemned
+    assert after(rolled_back(NEW), seen(update("kernel 3", kernel=2))).condemned
+    assert not after(rolled_back(NEW), seen(update("kernel 3", cni=2))).condemned
+
+
+def test_trial_without_the_firmware_tells_which_part_it_was():
+    trial = rolled_back(update(KERNEL, NIC))
+    assert suspects(passes(NEW, trial)) == {NIC}
+    assert suspects(rolled_back(NEW, trial=trial)) == {KERNEL}
+    assert suspects(rolled_back(NEW, IN_DOUBT, trial)) == {KERNEL, NIC}
+    assert suspects(rolled_back(NEW, trial=rolled_back(ALL, logged(BAD)))) == {NIC}
+
+
+def test_update_is_not_split_after_a_hang_a_persons_word_or_against_the_settings():
+    trial = started(ALL)
+    failures = [
+        after(trial, replace(booted(GOOD), silent_seconds=9999)),
+        after(trial, RolledBack(at=AT, boot=trial.boot, why="slow")),
+        after(passes(ALL), Recalled(at=AT, fingerprint=ALL.boot_set.fingerprint, why="slow")),
+        step(trial, judged(WORSE, trial.boot), replace(DEFAULTS, second_trial=False)).trial,
+        rolled_back(update(KERNEL, NIC, driver=2), trial=rolled_back(NEW, failing("devices"))),
+    ]
+    assert [each.condemned[0].blame.may_split for each in failures] == [False] * 5
+
+
+def test_unrelated_files_give_a_doubt_no_third_trial():
+    trial, rebuilt = rolled_back(NEW, IN_DOUBT), update(KERNEL, initrd=2)
+    assert not is_tried(trial, rebuilt)
+    assert is_tried(trial, ALL)
+    trial = after(trial, replace(seen(rebuilt), at=add_seconds(AT, 86400)))
+    assert not open_doubts(after(trial, seen(update(KERNEL, cni=2))))
+    trial = rolled_back(rebuilt, IN_DOUBT, trial)
+    assert (trial.condemned[0].in_doubt, open_doubts(trial)) == (False, ())
+
+
+@pytest.mark.parametrize("rests_on_log", [True, False])
+def test_line_that_the_known_good_logs_too_names_nothing(rests_on_log):
+    verdict = replace(logged(BAD), rests_on_log=rests_on_log)
+    trial = rolled_back(ALL, verdict, control=replace(SOUND, shared_errors=(BAD,)))
+    (failed,) = trial.condemned
+    assert (failed.in_doubt, failed.why) == (rests_on_log, "gateway")
+    assert suspects(trial) == {*ALL.update.parts}
+
+
+def test_accept_withdraws_the_trials_of_one_update_only():
+    trial = rolled_back(NEW, trial=rolled_back(ALL, trial=rolled_back(update("kernel 1"))))
+    assert after(trial, Retried(at=AT, only="another")) == trial
+    accepted = after(trial, Retried(at=AT, only=NEW.boot_set.fingerprint))
+    assert (accepted.condemned, accepted.forgiven_at) == (trial.condemned[:1], "")
+    assert accepted.phase is Phase.STEADY
+
+
+def test_failure_of_an_older_release_gets_its_suspects_from_a_snapshot():
+    trial = rolled_back(replace(NEW, update=None), REFUSED)
+    assert not find_failure(trial.condemned, ALL)
+    assert passes(ALL, trial).condemned == trial.condemned
+    trial = after(trial, seen(NEW))
+    assert not is_tried(trial, ALL)
+    assert is_tried(trial, update(KERNEL, cni=2))

@@ -1,0 +1,78 @@
+"""What the board shows of a node's failure, and when other nodes may try that update again."""
+
+from dataclasses import replace
+
+import pytest
+
+from tests.unit.core.trial.samples import AT, IN_DOUBT, WORSE, seen
+from tests.unit.core.trial.updates import KERNEL, NIC, after, logged, passes, rolled_back, update
+from tests.unit.features.fleet.rules.samples import at, board
+from trialboot.core.candidate import Candidate
+from trialboot.core.gate.board import NodeFacts
+from trialboot.core.gate.entries import Trying
+from trialboot.core.record import to_json_value
+from trialboot.core.trial.events import Retried
+from trialboot.core.words import Answer
+from trialboot.features.fleet.rules.decision import decide_permission
+from trialboot.features.fleet.rules.messages import parse_board, serialize_entry
+from trialboot.features.fleet.rules.own_entry import ThisNode, build_own_entry
+from trialboot.features.fleet.rules.trial_report import build_failure_report
+
+NEW, BOTH, MERGED = update(KERNEL), update(KERNEL, NIC), "firmware x20 ab"
+ALONE = Candidate(parts=(KERNEL,), like="ice", cni=("cni cilium 1",))
+
+
+def report(trial, *parts, number=0):
+    failed = trial.condemned[number]
+    candidate = replace(ALONE, parts=parts or failed.blame.parts)
+    return build_failure_report(trial, failed, Trying(node="a", at=AT, candidate=candidate))
+
+
+def entry_after(before, trial):
+    this = ThisNode(node="a", trial=trial, claim=None, wanted=ALONE)
+    return build_own_entry(board(before), this, now=at(600))
+
+
+def answer(found, node, candidate=ALONE):
+    return decide_permission(found, node, candidate, now=at(600)).answer
+
+
+@pytest.mark.parametrize(
+    ("verdict", "parts"),
+    [
+        (WORSE, (MERGED, KERNEL)),
+        (logged("ice.pkg is bad"), (MERGED,)),
+        (replace(WORSE, refused_programs="1"), (KERNEL,)),
+        (replace(IN_DOUBT, refused_programs="1"), (MERGED, KERNEL)),
+    ],
+)
+def test_report_names_the_suspects(verdict, parts):
+    assert report(rolled_back(BOTH, verdict), MERGED, KERNEL).candidate.parts == parts
+
+
+def test_only_nodes_where_it_has_failed_try_the_kernel_without_the_firmware():
+    trial = after(rolled_back(BOTH), seen(NEW))
+    whole = report(trial)
+    assert entry_after(whole, trial) == whole
+    found = board(whole, replace(whole, node="b"))
+    assert [answer(found, node) for node in "abc"] == [Answer.GO, Answer.GO, Answer.FAILED]
+    assert entry_after(whole, passes(NEW, trial)).candidate.parts == (NIC,)
+    assert entry_after(whole, rolled_back(NEW, trial=trial)).candidate.parts == (KERNEL,)
+    assert report(rolled_back(NEW, trial=trial), NIC) is None
+
+
+def test_accept_and_another_cni_withdraw_one_report():
+    trial = rolled_back(NEW, trial=rolled_back(update("kernel 1"), logged("oops")))
+    earlier = report(trial)
+    entry = replace(report(trial, number=1), earlier=(earlier,))
+    for event in (Retried(at=AT, only=NEW.boot_set.fingerprint), seen(update("x", cni=2))):
+        assert entry_after(entry, after(trial, event)) == earlier
+
+
+def test_failure_of_a_deleted_node_ends_with_the_cni_of_the_asking_one():
+    found = board(*parse_board({"node.a": serialize_entry(report(rolled_back(NEW)))}, "1").entries)
+    gone = replace(found, nodes=NodeFacts(gone=frozenset("a")))
+    upgraded = replace(ALONE, cni=("cni cilium 2",))
+    assert answer(gone, "b") is answer(found, "b", upgraded) is Answer.FAILED
+    assert answer(gone, "b", upgraded) is Answer.GO
+    assert "cni" not in to_json_value(upgraded)
