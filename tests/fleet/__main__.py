@@ -16,9 +16,9 @@ from typing import Final
 from tests.fleet import table
 from tests.fleet.agenda import DAY, HOUR, MINUTE
 from tests.fleet.cluster import Story, play
+from tests.fleet.ordinary import OrdinaryWorld, draw_ordinary_layout, play_world, summarize_results
 from tests.fleet.rebooters import Rebooter
 from tests.fleet.traffic import describe_traffic
-from tests.fleet.worlds import World, check_world, draw_layout
 from tests.fleet.year import PERIOD, STRAY, Year, draw_plans
 
 _AWAY: Final = ((2.0, 14.0), (30.0, 34.0))
@@ -90,17 +90,18 @@ def _print_years(pool: Executor, count: int) -> bool:
 
 def _print_worlds(pool: Executor, count: int) -> bool:
     """Print each broken law; return whether there is one. A tenth more have a late fault."""
-    total = 0
+    has_failed = False
     for is_late, seeds in ((False, range(count)), (True, range(count // 10))):
-        broken = 0
-        for seed, laws in enumerate(pool.map(partial(check_world, is_late=is_late), seeds)):
-            broken += bool(laws)
-            for law in laws:
+        results = []
+        for seed, result in enumerate(pool.map(partial(play_world, is_late=is_late), seeds)):
+            results.append(result)
+            for law in result.laws:
+                has_failed = True
                 print(f"world {seed}{' --late' * is_late}: {law}", flush=True)
         when = "after the soak" if is_late else "in trial or soak"
-        print(f"faults {when}: {broken} of {len(seeds)} simulated worlds break a law", flush=True)
-        total += broken
-    return bool(total)
+        print(f"{len(seeds)} simulated worlds with faults {when}")
+        print(*summarize_results(results), "", sep="\n", flush=True)
+    return has_failed
 
 
 def _print_trace(nodes: int, rebooter: Rebooter, seed: int, kernel: int) -> None:
@@ -130,8 +131,8 @@ def main() -> int:
         print(describe_traffic(asked.nodes))
         return 0
     if asked.part == "world":
-        played = World(draw_layout(asked.seed, is_late=asked.late))
-        laws = played.find_broken_laws()
+        played = OrdinaryWorld(draw_ordinary_layout(asked.seed, is_late=asked.late))
+        laws = played.play().laws
         print(played.trace(), played.layout, *laws, sep="\n")
         return int(bool(laws))
     if asked.part == "trace":

@@ -7,6 +7,7 @@ from typing import Final, TypeAlias
 from tests.fleet.agenda import DAY, HOUR, MINUTE
 from tests.fleet.faults import Fault
 from tests.fleet.site import Host, Site
+from tests.fleet.troubles import release_badly
 
 Accident: TypeAlias = Callable[[Site, Host], None]
 _IN_TRIAL, _IN_SOAK = 45.0, 12 * MINUTE
@@ -73,7 +74,7 @@ ACCIDENTS: Final[Mapping[str, Accident]] = {
     **OF_A_HOST,
     "API server is 15 minutes late": _delay_api_server,
     "DaemonSet's backend is down for an hour": _on_all(Fault.BACKEND_DOWN, HOUR),
-    "bad deployment": _on_all(Fault.BAD_DEPLOYMENT, DAY),
+    "bad deployment": lambda site, _: release_badly(site),
     "power fails three times": _flap_power,
 }
 FIREWALL: Final = "firewall drops pings"

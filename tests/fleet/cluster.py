@@ -44,8 +44,7 @@ class Story:
     nodes: int = 200
     servers: int = 0
     """How many of them belong to the control plane."""
-    load: int = 1
-    """As in `Host`."""
+    has_load: bool = True
     cohorts: int = 1
     is_silent: bool = False
     """Who boots the bad update is never heard of again."""
@@ -113,8 +112,8 @@ class Rollout(Site):
         for number in range(story.nodes):
             like = f"cohort {number % story.cohorts}"
             self.add_host(
-                self.updates[0], like, is_server=number < story.servers
-            ).load = story.load
+                self.updates[0], like, is_server=number < story.servers, has_load=story.has_load
+            )
         self.on_boot = self._plan_crash
         self.on_change.append(self._watch)
 
@@ -190,7 +189,7 @@ class Cluster(Rollout):
         assert not any((story.liars, story.away, story.recalled_after)), "only played in memory"
         self._keys, self._server, self._folder = keys, server, folder
         self.machines: dict[str, Machine] = {}
-        super().__init__(replace(story, load=0))
+        super().__init__(replace(story, has_load=False))
         self.on_change.append(self._store_learned)
 
     def _store_learned(self, host: Host | None) -> None:

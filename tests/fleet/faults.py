@@ -29,15 +29,18 @@ class Fault(str, Enum):
     DNS_DRAINED = "the only DNS pod waits for the uncordon"
     LOCKUP = "a soft lockup"
     DEAD_DISK = "a RAID member is gone"
-    BAD_DEPLOYMENT = "one application crashes"
     LOST_DRIVER = "a device has no driver"
     APPS_CRASH = "all applications crash"
+    ONE_APP = "one application crashes"
+    VOLUMES = "no volume attaches"
     PANIC = "the kernel panics while it starts"
     KILLS = "the node never comes back"
 
 
 UNDER_CORDON: Final = frozenset({Fault.NEEDS_DRAINED, Fault.EXITS_DRAINED, Fault.DNS_DRAINED})
 OF_DAEMONSET: Final = UNDER_CORDON | {Fault.BUILD, Fault.PULL, Fault.BACKEND_DOWN}
+OF_SOME_PODS: Final = frozenset({Fault.ONE_APP, Fault.VOLUMES})
+OF_APPLICATIONS: Final = OF_SOME_PODS | {Fault.APPS_CRASH}
 LONG_AGO: Final = Timestamp("2025-12-01T00:00:00Z")
 _SOFT_LOCKUP: Final = 14
 """The bit of the kernel's taint."""
@@ -81,11 +84,13 @@ def ping(scene: Scene) -> tuple[Ping, ...]:
 
 
 @cache
-def view_of(scene: Scene, bound_at: Timestamp = LONG_AGO) -> ClusterView:
-    """Return the API server's view: two DaemonSets and, with load, six applications."""
+def view_of(scene: Scene) -> ClusterView:
+    """Return what a verification sees: two DaemonSets, and one pod that stands for all load."""
     pods = [_pod("proxy", in_host_network=True), _agent(scene.faults)]
     if scene.has_load:
-        pods += [_application(number, scene.faults, bound_at) for number in range(6)]
+        app = _pod("app", "")
+        crashing = down(app, "CrashLoopBackOff", last_end="Error")
+        pods.append(crashing if Fault.APPS_CRASH in scene.faults else app)
     dns = DNS
     if Fault.DNS_DRAINED in scene.faults:
         dns = replace(DNS, backends=())
@@ -111,11 +116,3 @@ def _agent(faults: frozenset[Fault]) -> NodePod:
     if Fault.EXITS_DRAINED in faults:
         return down(agent, "CrashLoopBackOff", last_end="Error")
     return unready(agent) if faults & OF_DAEMONSET else agent
-
-
-def _application(number: int, faults: frozenset[Fault], bound_at: Timestamp) -> NodePod:
-    one = replace(_pod(f"app-{number}", ""), has_volumes=number < 2, bound_at=bound_at)
-    is_bad = number == 5 and Fault.BAD_DEPLOYMENT in faults
-    if is_bad or Fault.APPS_CRASH in faults:
-        one = down(one, "CrashLoopBackOff", last_end="Error")
-    return replace(one, revision="r2") if is_bad else one

@@ -4,7 +4,7 @@ It skips the polls of a node that has nothing under way, until something happens
 asks it. `test_cluster.py` compares it with `Machine`, which runs the workers and skips nothing.
 """
 
-from collections.abc import Callable, Hashable
+from collections.abc import Callable, Hashable, Iterable
 from dataclasses import dataclass, field, replace
 from functools import partial
 from typing import Final
@@ -26,10 +26,12 @@ from trialboot.core.gate.board import (
     NodeFacts,
     Permission,
 )
-from trialboot.core.gate.entries import Entry, Failed, Proven, Soaking
+from trialboot.core.gate.entries import ControlReport, Entry, Failed, Proven, Soaking
 from trialboot.core.timestamp import Timestamp, add_seconds, seconds_between
 from trialboot.core.trial.node import DesiredState
 from trialboot.core.trial.values import AT_REST, Choice
+from trialboot.core.verify.cluster.usual_work import KnownWork, list_results, update_known_work
+from trialboot.core.verify.sample.cluster_view import ClusterView
 from trialboot.core.words import Answer, Said
 from trialboot.daemon.fleet import FIRST_PAUSE
 from trialboot.features.fleet.rules import poll_times
@@ -53,17 +55,20 @@ from trialboot.features.fleet.rules.poll_times import (
     LocalFleetState,
     do_others_wait,
 )
+from trialboot.features.fleet.rules.pruning import find_obsolete_entries
 from trialboot.features.fleet.rules.recall import (
     make_recall_event,
     why_recall_impossible,
 )
 from trialboot.features.fleet.rules.settings import SHIPPED
 from trialboot.features.fleet.rules.soak import SoakObservation
+from trialboot.features.fleet.rules.soak_checks import SoakBaseline, add_passed_applications
 from trialboot.features.fleet.rules.steps import (
     decide_poll,
     decide_shutdown,
     decide_unanswered_shutdown,
     describe_this_node,
+    has_soaked,
     must_request_reboot,
     must_reserve_turn,
 )
@@ -91,6 +96,8 @@ class Api:
     """Until when a «no» to one node is given to all like it, unless the board changes."""
     unmoved: set[Hashable] = field(default_factory=set)
     """The kinds of waiting nodes that have nothing to write on the board as it is."""
+    members: dict["Member", None] = field(default_factory=dict)
+    """The nodes that are up."""
 
     def write(self, node: str, entry: Entry | None) -> bool:
         """Store a node's entry; return whether it has changed."""
@@ -98,6 +105,7 @@ class Api:
             return False
         text = serialize_entry(entry) if entry else ""
         self.sizes[node] = len(text)
+        before = _list_digests(self.board.reports_by(node))
         own = parse_board({entry_key(node): text}, "").entries if entry else ()
         others = (one for one in self.board.entries if one.node != node)
         entries = tuple(sorted((*others, *own), key=lambda one: one.node))
@@ -107,6 +115,9 @@ class Api:
         self.on_write(node, text)
         for member in self.idle:
             member.resume_polls()
+        if news := before ^ _list_digests(self.board.reports_by(node)):
+            for member in self.members:
+                member.hear_of(news)
         return True
 
     def read(self, this: ThisNode, now: Timestamp) -> Board:
@@ -117,11 +128,27 @@ class Api:
         if this.is_control_plane:
             unready = tuple(sorted(name for name in self.servers if not self.ready.get(name)))
             nodes = replace(nodes, servers=self.servers, unready=unready)
+        for name in find_obsolete_entries(replace(self.board, nodes=nodes), now):
+            self.write(name, None)
         return replace(self.board, nodes=nodes)
 
     def count_days(self, seconds: float) -> None:
         for member in [one for one, due in self.counting.items() if due <= seconds]:
             member.poll()
+
+
+def _is_pending(report: Entry) -> bool:
+    return report.said in {Said.TRYING, Said.NEXT} and not isinstance(report, ControlReport)
+
+
+def _list_digests(reports: Iterable[Entry]) -> set[tuple[str, str]]:
+    """Return what reports say about applications: each key with each application's digest."""
+    return {
+        ("failed" if isinstance(report, Failed) else key, value[:8])
+        for report in reports
+        for key in ("failing", "blamed", "worked", "broken")
+        for value in getattr(report, key, ())
+    }
 
 
 class Member(Node):
@@ -142,6 +169,8 @@ class Member(Node):
         self._api = api
         self._is_server = is_server
         self._observe = observe
+        self.work = KnownWork()
+        self.baseline: SoakBaseline | None = None
         self._membership = Membership()
         self._last: Looked | None = None
         self._reservation: reserving.Reservation | None = None
@@ -149,6 +178,8 @@ class Member(Node):
         """The trial and the work that the last poll has seen."""
         self._is_open = False
         """It has a report on the board that time or other nodes may change."""
+        self._has_news = False
+        """Its next poll must be played, because of what is known about some application."""
         self._timer = 0
         self._skips_every = 0.0
         """Seconds between the polls that are being skipped."""
@@ -167,10 +198,12 @@ class Member(Node):
     def _start_daemon(self) -> None:
         self.asked: Asked | None = None
         self._has_flag = False
+        self._api.members[self] = None
         self._not_before = self._stirred = self._agenda.seconds
 
     def hangs(self) -> None:
         self._timer += 1
+        self._api.members.pop(self, None)
         self._api.idle.pop(self, None)
         self._api.counting.pop(self, None)
 
@@ -197,7 +230,7 @@ class Member(Node):
     def _kind(self) -> Hashable:
         """Return a value that nodes share if the board cannot tell them apart."""
         is_special = self._reservation or self.trial.wants_reboot or self._is_open
-        return self.name if is_special else (self._candidate(), self._is_server)
+        return self.name if is_special or self._is_server else (self._candidate(),)
 
     def _candidate(self) -> Candidate | None:
         return wanted_boot_set_as_fleet_candidate(self.outlook) if self.outlook else None
@@ -211,6 +244,25 @@ class Member(Node):
             skipped = seconds_between(at, self._agenda.timestamp()) // pause * pause
             self._membership = replace(self._membership, looked_at=add_seconds(at, skipped))
         self._schedule()
+
+    def learns(self, view: ClusterView | None) -> None:
+        """Remember its applications; `view` is None while it is out of service."""
+        given_up = {one.fingerprint for one in self.trial.condemned if one.recalled}
+        before, running = self.work, self.running.boot_set.fingerprint
+        self.work = update_known_work(before, view, running, given_up, self._agenda.timestamp())
+        new = list_results(before.usual).items() ^ list_results(self.work.usual).items()
+        asked = {digest for _, digest in _list_digests(self._api.board.reports)} if new else ()
+        if any(digest in asked or not works for digest, works in new):
+            self._has_news = True
+            self.wake()
+
+    def hear_of(self, news: set[tuple[str, str]]) -> None:
+        """Play the next poll, if a soak has failed or the news is about a known application."""
+        known = {*list_results(self.work.usual), *list_results(self.work.earlier)}
+        known |= {digest for _, digest in _list_digests(self._api.board.reports_by(self.name))}
+        if any(key == "failed" or digest in known for key, digest in news):
+            self._has_news = True
+            self.wake()
 
     def resume_polls(self) -> None:
         """Poll at the product's pace again, because the board has changed."""
@@ -238,6 +290,7 @@ class Member(Node):
             last=self._last,
             share=0.5,
             reservation=reserving.reservation_for_this_boot(self._reservation, self.trial),
+            has_failing_application=self.work.has_failing_application,
         )
 
     @property
@@ -257,10 +310,11 @@ class Member(Node):
     def _on_timer(self, timer: int) -> None:
         if timer != self._timer:
             return
-        if self._polled != (self.trial, self._observe(), self._api.board.rules):
-            has_news = self._polled[1:2] != (self._observe(),) or not candidate_if_armed(
-                self.trial
-            )
+        seen = self._observe()
+        if self._has_news or (seen.failing and self._soak_left() > 0):
+            self.poll()
+        elif self._polled != (self.trial, seen, self._api.board.rules):
+            has_news = self._polled[1:2] != (seen,) or not candidate_if_armed(self.trial)
             if has_news or self._kind() not in self._api.unmoved:
                 self.poll()
         elif self._is_waiting_for_news():
@@ -279,7 +333,7 @@ class Member(Node):
             return True
         board = self._api.board
         return self in self._api.idle and all(
-            one.said not in {Said.TRYING, Said.NEXT}
+            not _is_pending(one)
             and not (is_waiting_for_work(one) and find_following_trial(board, one))
             for one in board.reports_by(self.name)
         )
@@ -325,7 +379,9 @@ class Member(Node):
         uptime = self._agenda.seconds - self.started
         was_missed = reserving.has_reboot_skipped_candidate(self.trial, now, uptime)
         calls = must_request_reboot(this, held, was_missed=was_missed) and not self._has_flag
-        this = replace(this, must_call=calls, observed=seen)
+        this = replace(this, must_call=calls, observed=seen, work=self.work, ends=self._ends)
+        if self.baseline and has_soaked(self._api.board, this, now):
+            self.baseline = add_passed_applications(self.baseline, seen)
         decide = partial(
             decide_poll, self._api.read(this, now), this, held, boot=self.boot, clock=now, now=now
         )
@@ -343,6 +399,7 @@ class Member(Node):
             self._stirred = self._agenda.seconds
         elif candidate_if_armed(self.trial) and (kind := self._kind()) != self.name:
             self._api.unmoved.add(kind)
+        self._has_news = False
         self._note_open_reports()
         return found.asked
 
@@ -351,9 +408,7 @@ class Member(Node):
         reports = api.board.reports_by(self.name)
         last = next((one for one in reports if claim and one.candidate == claim.candidate), None)
         self._is_open = isinstance(last, Failed) or any(
-            isinstance(one, Soaking)
-            or is_waiting_for_work(one)
-            or one.said in {Said.TRYING, Said.NEXT}
+            isinstance(one, Soaking) or is_waiting_for_work(one) or _is_pending(one)
             for one in reports
         )
         api.idle.pop(self, None)

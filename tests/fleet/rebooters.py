@@ -23,6 +23,7 @@ NIGHT: Final = 14 * HOUR
 """The first 02:00: the clock starts on a Thursday at noon."""
 SUNDAY: Final = NIGHT + 2 * DAY
 WINDOW: Final = 5 * HOUR
+_OPERATOR_COMES: Final = 4 * HOUR
 
 
 class Rebooter(Word):
@@ -115,7 +116,8 @@ class Kured:
         self._period = parse_duration(self._values["period"]) or HOUR
         self._lock: Host | None = None
         self._locked_at = 0.0
-        self._has_rebooted = False
+        self._blocked: set[Host] = set()
+        self._rebooted: set[Host] = set()
         self._alerting: set[Host] = set()
         self._broken_since: dict[Host, float] = {}
         self._returning_since: dict[Host, float] = {}
@@ -132,7 +134,7 @@ class Kured:
         if host:
             self._alerting.add(host)
             self._scrape(host)
-        if host and host is self._lock and self._has_rebooted:
+        if host and host in self._rebooted:
             self._resume(host)
         self._pause = 10 * MINUTE
         self._ask_in(MINUTE)
@@ -174,14 +176,19 @@ class Kured:
         """End the wait of the init container if the trial is over, and give the lock back."""
         site = self._site
         if host.is_up and host.node.trial.phase in AT_REST:
-            self._has_rebooted = False
+            self._rebooted.discard(host)
+            if host is not self._lock:  # it has expired, so kured does not know the cordon
+                why = "in a blocked drain" if host in self._blocked else "while its node hung"
+                site.excuses.add(f"kured's lock expired {why}; a person lifted its cordon")
+                site.uncordon(host)
+                return
             site.uncordon(host)
             site.soon(30, 90, partial(self._unlock, self._locked_at))
 
     def _unlock(self, locked_at: float) -> None:
-        """Release the lock, or let it expire. Nobody then uncordons its node."""
+        """Release the lock, or let it expire."""
         if self._lock and self._locked_at == locked_at:
-            self._lock, self._has_rebooted = None, False
+            self._lock = None
             self._on_change(None)
 
     def _ask_in(self, seconds: float) -> None:
@@ -202,26 +209,55 @@ class Kured:
             return
         first = site.random.randrange(len(hosts))
         reserve = "--no-reserve" not in self._values["rebootSentinelCommand"]
-        ready = (one for one in (*hosts[first:], *hosts[:first]) if one.is_at_rest)
+        ready = (
+            one
+            for one in (*hosts[first:], *hosts[:first])
+            if one.is_at_rest and not one.is_drained
+        )
         host = next((one for one in ready if one.node.may_reboot(reserve=reserve)), None)
         is_open = not self._has_window or (site.agenda.seconds - SUNDAY) % WEEK < WINDOW
         if host and is_open and not self._is_paused():
             self._lock, self._locked_at = host, site.agenda.seconds
             lasts = parse_duration(self._values.get("lockTtl", "")) or inf
             site.agenda.after(lasts, partial(self._unlock, self._locked_at))
-            site.drain(host)
-            site.soon(MINUTE, 5 * MINUTE + self._period, partial(self._reboot, host))
+            self._blocked.discard(host)
+            self._drain(host, self._locked_at)
         else:
             self._ask_in(self._pause)
             is_recent = site.agenda.seconds - site.updates[-1].at < 2 * DAY
             self._pause = min(3 * self._pause, HOUR if is_open and is_recent else 12 * HOUR)
+
+    def _drain(self, host: Host, since: float) -> None:
+        """Drain a host, for as long as that takes. One that rolls back deletes its dead pods."""
+        site = self._site
+        waited = site.agenda.seconds - since
+        if waited and host.node.trial.wants_reboot:
+            for pod in [pod for pod in host.pods if pod.state]:
+                site.scheduler.evict(pod)
+        if waited >= _OPERATOR_COMES and self._is_rollback_blocked(host):
+            site.excuses.add("a person freed a rollback from a healthy pod's disruption budget")
+            for pod in [*host.pods]:
+                site.scheduler.evict(pod)
+        site.drain(host)
+        if host.pods:
+            if not waited:
+                self._blocked.add(host)
+                site.note(host.name, f"cannot evict {host.pods[0].app.name}")
+            pause = min(6 * HOUR, max(5 * MINUTE, waited / 2))
+            site.agenda.after(pause, partial(self._drain, host, since))
+        else:
+            site.soon(MINUTE, 5 * MINUTE + self._period, partial(self._reboot, host))
+
+    def _is_rollback_blocked(self, drained: Host) -> bool:
+        """Return whether a drain hangs, and TrialbootRollbackOverdue calls for a person."""
+        return bool(drained.pods) and drained in self._returning_since
 
     def _reboot(self, host: Host) -> None:
         """Run the reboot command. If it fails, kured starts anew, and undoes its cordon."""
         asks = "kured reserve" in self._values.get("rebootCommand", "")
         if host.is_at_rest and (not asks or host.node.may_reboot(reserve=True)):
             self._site.reboot_at_rest(host)
-        self._has_rebooted = True
+        self._rebooted.add(host)
         self._resume(host)
 
     def _is_paused(self) -> bool:

@@ -2,21 +2,24 @@
 
 import random
 from collections.abc import Callable
-from dataclasses import dataclass, field
+from dataclasses import dataclass, field, replace
 from functools import partial
 from math import ceil, inf
 from typing import Final
 
 from tests.fleet import verdicts
 from tests.fleet.agenda import DAY, HOUR, MINUTE, Agenda
-from tests.fleet.faults import UNDER_CORDON, Fault, Scene
+from tests.fleet.faults import OF_SOME_PODS, UNDER_CORDON, Fault, Scene
 from tests.fleet.member import Api, Member
 from tests.fleet.node import Node
+from tests.fleet.pods import TOLERATION, App, Pod, Scheduler, list_settled_pods, view_of_pods
 from tests.unit.core.trial.samples import choice
 from trialboot.core.trial.boot_end import Ending
 from trialboot.core.trial.values import AT_REST, Choice
+from trialboot.core.verify.cluster.usual_work import START_SECONDS
 from trialboot.core.words import Outcome, Phase
 from trialboot.features.fleet.rules.soak import SoakObservation
+from trialboot.features.fleet.rules.soak_checks import SoakBaseline, check_workloads_during_soak
 
 REPEAT: Final = 10 * MINUTE
 """Seconds between two verifications. Only those after a change are played."""
@@ -63,9 +66,12 @@ class Host:
     """The last two kernels that came up."""
     is_up: bool = False
     is_drained: bool = False
-    load: int = 1
-    """How many pods of each application it has."""
-    loaded_at: float = -DAY
+    pool: str = ""
+    pods: list[Pod] = field(default_factory=list)
+    has_load: bool = True
+    """As its last verification was told."""
+    observed: tuple[object, SoakObservation] | None = None
+    """The last observation of its soak, after what it was made from."""
     epoch: int = 0
     """Grows when it goes down, which cancels what it was about to do."""
     is_verifying: bool = False
@@ -101,7 +107,9 @@ class Site:
         """How often a server was rebooted while another was not back."""
         self.log: list[tuple[float, str, str]] = []
         self._trying: set[Host] = set()
-        self._pending_load = 0
+        self.scheduler = Scheduler(self)
+        self.excuses: set[str] = set()
+        """What has happened that no law counts, although an operator would notice it."""
         self._count = 0
 
     def soon(self, least: float, most: float, call: Callable[[], object]) -> None:
@@ -144,13 +152,17 @@ class Site:
 
     # --- hosts and updates ----------------------------------------------------------------------
 
-    def add_host(self, image: Update, like: str, *, is_server: bool = False) -> Host:
+    def add_host(
+        self, image: Update, like: str, *, is_server: bool = False, has_load: bool = True
+    ) -> Host:
         self._count += 1
         name = f"worker-{self._count}"
         host = Host(name=name, is_server=is_server, runs=image, proven=image)
         go_back = partial(self.in_this_boot, host, 1, partial(self.reboot, host))
         host.node = self.make_node(host, like, go_back)
         self.hosts.append(host)
+        if has_load:
+            self.deploy_usual_load(host)
         self.servers += [host] if is_server else []
         self.agenda.after(0, partial(self._come_up, host, self._unpack(host, image)))
         return host
@@ -169,15 +181,15 @@ class Site:
     def replace_host(self, host: Host, image: Update) -> None:
         """Delete a host and its Node, as a controller does, and start a new one."""
         self.note(host.name, "is deleted")
-        self.drain(host)
         self.hang(host)
         self._trying.discard(host)
         self.hosts.remove(host)
         self.servers = [server for server in self.servers if server is not host]
         self._publish_nodes(host)
         self.changed(host)
-        new = self.add_host(image, host.node.like, is_server=host.is_server)
-        new.load = 0
+        new = self.add_host(image, host.node.like, is_server=host.is_server, has_load=False)
+        new.pool = host.pool
+        self.scheduler.move_to_replacement(host, new)
         self.agenda.after(HOUR, partial(self.install, new))
 
     def release(self, update: Update, spread: float) -> None:
@@ -197,6 +209,9 @@ class Site:
 
     def _unpack(self, host: Host, update: Update) -> Choice:
         wanted = choice(f"{update.number}-{host.name}")  # each host builds its own initrd
+        wanted = replace(
+            wanted, boot_set=replace(wanted.boot_set, release=f"6.12.{update.number}")
+        )
         host.menu[wanted.entry] = update
         host.node.installs(wanted, update.parts)
         return wanted
@@ -224,6 +239,7 @@ class Site:
         host.is_up = host.is_verifying = False
         host.epoch += 1
         host.faults.pop(Fault.LOCKUP, None)
+        self.in_this_boot(host, TOLERATION, partial(self.scheduler.leave_dead_host, host))
         self.agenda.after(_NOT_READY_AFTER, partial(self._publish_nodes, host))
         self.changed(host)
 
@@ -256,6 +272,9 @@ class Site:
         host.is_up, host.judged_on = True, (previous if host.runs is last else last, host.runs)
         self._publish_nodes(host)
         host.node.starts(boots)
+        for pod in host.pods:
+            pod.started = self.agenda.seconds
+        self._place_pods()
         self.on_boot(host)
         self.changed(host)
         self.in_this_boot(host, 30, partial(self._verify, host))
@@ -270,11 +289,11 @@ class Site:
     def scene(self, host: Host) -> Scene:
         now, is_cordoned = self.agenda.seconds, not host.is_in_service
         faults = {fault for fault, end in host.faults.items() if end > now}
-        faults |= {host.runs.fault} if host.runs.fault else set()
+        faults |= {host.runs.fault} - OF_SOME_PODS if host.runs.fault else set()
         return Scene(
             faults=frozenset(faults if is_cordoned else faults - UNDER_CORDON),
             is_cordoned=is_cordoned,
-            has_load=host.load > 0,
+            has_load=bool(host.pods),
             has_peers=len(self.hosts) > 1,
         )
 
@@ -306,6 +325,7 @@ class Site:
     def _judge(self, host: Host, found: verdicts.Verified, scene: Scene) -> None:
         node, verdict, before = host.node, found.verdict, host.node.trial
         host.is_verifying, host.learned = False, found.learned
+        self._learn_work(host)
         node.is_judged(verdict)
         phase, is_sound = node.trial.phase, verdict.outcome is Outcome.SOUND
         if phase is not before.phase or not (is_sound or before.judged == verdict):
@@ -314,6 +334,8 @@ class Site:
             self._trying.discard(host)
             host.proven = host.runs
             self._place_pods()
+            if before.phase not in AT_REST:
+                self.in_this_boot(host, REPEAT, partial(self._learn_work, host))
         self.changed(host)
         uptime = self.agenda.seconds - node.started
         is_pausing = any(one.in_doubt and one.in_soak for one in node.trial.condemned[-1:])
@@ -326,39 +348,61 @@ class Site:
     # --- pods -----------------------------------------------------------------------------------
 
     def drain(self, host: Host) -> None:
-        """Cordon a host, and move its applications to the emptiest ones. They do not return."""
-        self._pending_load += host.load
-        host.is_drained, host.load = True, 0
-        self._place_pods()
+        """Cordon a host, and evict the pods that may go."""
+        host.is_drained = True
+        self.scheduler.drain(host)
 
     def uncordon(self, host: Host) -> None:
         host.is_drained = False
         self._place_pods()
         self._stir(host)
 
-    def redeploy(self) -> None:
-        """Spread the applications evenly again, as new versions of them do."""
-        for host in self.hosts:
-            if host.load > 1:
-                self._pending_load += host.load - 1
-                host.load = 1
-        self._place_pods()
+    def deploy_usual_load(self, host: Host) -> None:
+        """Give a new host three applications with one pod each, one of them with a volume."""
+        for number in range(3):
+            self.scheduler.deploy(App(f"{host.name}-{number}", has_volume=not number), [host])
+
+    def release_an_application(self) -> None:
+        self.scheduler.release(self.random.choice(self.scheduler.apps))
 
     def _place_pods(self) -> None:
-        while self._pending_load:
-            emptiest = sorted(self.hosts, key=lambda one: one.load)
-            host = next((one for one in emptiest if one.is_in_service), None)
-            if host is None:
-                return
-            self._pending_load -= 1
-            host.load += 1
-            if host.load == 1:
-                host.loaded_at = self.agenda.seconds
+        self.scheduler.place()
+
+    def on_pods_changed(self, host: Host) -> None:
+        if host.has_load != bool(host.pods):
+            host.has_load = bool(host.pods)
+            if host.pods:
                 self._stir(host)
-                self.in_this_boot(host, 5 * MINUTE + 1, host.node.wake)  # they have started
+        if host.is_in_service:
+            host.node.wake()
+            self.in_this_boot(host, START_SECONDS + 1, host.node.wake)
+            self.in_this_boot(host, REPEAT, partial(self._learn_work, host))
+        self.changed(host)
+
+    def _learn_work(self, host: Host) -> None:
+        """Remember a host's applications, as each verification does."""
+        node, pods = host.node, list_settled_pods(host, self.agenda.seconds)
+        if isinstance(node, Member):
+            node.learns(view_of_pods(pods) if host.is_in_service else None)
 
     def _observe_soak(self, host: Host) -> SoakObservation:
-        minutes = 0 if self.agenda.seconds - host.loaded_at < 5 * MINUTE else 5
-        return verdicts.observe_soak(
-            host.learned, self.scene(host), minutes, self.api.board.rules.soak
+        """Judge a soak as `judge_soak` does, but with the applications' records in memory."""
+        node, soak = host.node, self.api.board.rules.soak
+        seen = verdicts.observe_soak(host.learned, self.scene(host), soak)
+        claim = node.membership.claim
+        if seen.out_of_service or claim is None:
+            return seen
+        if node.baseline is None or node.baseline.fingerprint != claim.fingerprint:
+            node.baseline = SoakBaseline(fingerprint=claim.fingerprint)
+        pods, usual = (
+            list_settled_pods(host, self.agenda.seconds),
+            node.work.before(claim.fingerprint),
         )
+        inputs = (pods, usual, node.baseline, seen)
+        if host.observed is None or host.observed[0] != inputs:
+            now = self.agenda.timestamp()
+            found = check_workloads_during_soak(
+                view_of_pods(pods), node.baseline, usual=usual, ignored=(), soak=soak, now=now
+            )
+            host.observed = inputs, replace(found, trouble=seen.trouble)
+        return host.observed[1]

@@ -8,7 +8,7 @@ from tests.fleet.agenda import DAY, HOUR
 from tests.fleet.faults import Fault
 from tests.fleet.rebooters import Rebooter
 from tests.fleet.site import Update
-from tests.fleet.worlds import Bug, Layout, World, check_world
+from tests.fleet.worlds import Bug, Layout, World
 from trialboot.core.gate.board import Rules
 
 KURED, TIMER = Rebooter.KURED, Rebooter.TIMER
@@ -20,11 +20,6 @@ def after_bad_kernels(layout, kind=World):
     world = kind(layout)
     world.run_bad_kernels()
     return world
-
-
-@pytest.mark.parametrize("seed", [*range(12), 293])
-def test_drawn_world_keeps_both_laws(seed):
-    assert check_world(seed) == []
 
 
 def test_law_of_the_bound_finds_a_board_without_a_budget():

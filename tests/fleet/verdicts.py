@@ -20,7 +20,6 @@ from tests.unit.core.trial.samples import GOOD, NEW, OTHER
 from trialboot.config import Config, VerifyConfig
 from trialboot.core import places
 from trialboot.core.facts import ApiServer, BootId, Unknown
-from trialboot.core.timestamp import add_seconds
 from trialboot.core.trial.execution.reboot_cordon import desired_state_before_trial
 from trialboot.core.trial.state import Decision, Trial
 from trialboot.core.trial.values import AT_REST, Condemned
@@ -211,12 +210,12 @@ class _Verification:
 
 
 @cache
-def observe_soak(learned: Learned, scene: Scene, minutes: float, soak: float) -> SoakObservation:
-    """Return what the soak's checks say of a node whose applications came so many minutes ago."""
+def observe_soak(learned: Learned, scene: Scene, soak: float) -> SoakObservation:
+    """Return what the soak's checks say of a node itself, and of its DaemonSets."""
     with TemporaryDirectory(dir=MEMORY) as folder:
         host = folder_host(Path(folder))
         for name, text in learned:
             write(host.root, f"{places.STATE}/{name}", text)
         now = host.timestamp()
-        view = view_of(scene, add_seconds(now, -60 * minutes))
+        view = view_of(scene)
         return judge_soak(host, view, NEW.boot_set.fingerprint, soak=soak, now=now)

@@ -6,6 +6,7 @@ hangs is replaced within an hour, or reset when the good kernel comes.
 """
 
 import random
+from collections import Counter
 from collections.abc import Callable
 from dataclasses import dataclass, replace
 from functools import partial
@@ -13,7 +14,7 @@ from typing import Final
 
 from tests.fleet import accidents, rebooters
 from tests.fleet.agenda import DAY, HOUR, MINUTE, WEEK
-from tests.fleet.faults import Fault
+from tests.fleet.faults import OF_APPLICATIONS, Fault
 from tests.fleet.rebooters import Rebooter
 from tests.fleet.site import Host, Site, Update
 from trialboot.core.gate.board import Rules
@@ -63,11 +64,15 @@ class Layout:
     is_zone_a_kind: bool = False
     zone_lag: float = 0.0
     """Seconds by which the zone installs later."""
+    pool: int = 0
+    """The last hosts, which run one application only."""
     replaces: bool = False
     bad_kernels: int = 1
     period: float = WEEK
     accident: str = ""
     """What the good kernel's first trial meets."""
+    has_keys: bool = True
+    """The board has `budget` and `servers_wait`."""
     seed: int = 1
 
     @property
@@ -108,24 +113,33 @@ class World(Site):
     def __init__(self, layout: Layout) -> None:
         super().__init__(layout.seed)
         self.layout = layout
+        if not layout.has_keys:
+            self.api.board = replace(self.api.board, rules=Rules())
         self.hit: list[Host] = []
         """The host of each boot that has shown the bug."""
-        self.most_broken = self.most_servers_dead = 0
+        self.most_exposed = self.most_broken = self.most_servers_dead = 0
         self._broken: set[Host] = set()
         self._dead: set[Host] = set()
+        self._resets: Counter[Host] = Counter()
+        """Those since its last trial."""
+        self.most_resets = 0
         self._accident = layout.accident
         self._dice = random.Random(f"bug {layout.seed}")  # noqa: S311  it is no secret
         first = layout.nodes - layout.zone
         for number in range(layout.nodes):
             is_apart = layout.is_zone_a_kind and number >= first
             like = "zone" if is_apart else f"kind {number % layout.kinds}"
-            self.add_host(self.updates[0], like, is_server=number < layout.servers)
+            self.add_host(self.updates[0], like, is_server=number < layout.servers, has_load=False)
+        self.deploy_applications()
         self._zone = set(self.hosts[first:])
         self.agenda.run_for(HOUR)
         self.on_trial, self.on_boot = self._begin_trial, self._plan_end
         self.on_change.append(self._measure)
         rebooters.start(layout.rebooter, self)
-        self.agenda.every(9 * DAY, 5 * DAY, self.redeploy)
+
+    def deploy_applications(self) -> None:
+        for host in self.hosts:
+            self.deploy_usual_load(host)
 
     def run_bad_kernels(self) -> None:
         for number in range(self.layout.bad_kernels):
@@ -143,9 +157,7 @@ class World(Site):
         weeks = 6 + self.layout.nodes if self.layout.rebooter in rebooters.WITH_WINDOW else 3
         lacking = []
         for _ in range(7 * weeks):
-            for host in sorted(self._dead, key=lambda one: one.name):
-                self._reset_by_hand(host)
-            self.agenda.run_for(DAY)
+            self.run_day_with_resets()
             lacking = [
                 host.name
                 for host in self.hosts
@@ -154,6 +166,11 @@ class World(Site):
             if not lacking:
                 break
         return lacking
+
+    def run_day_with_resets(self) -> None:
+        for host in sorted(self._dead, key=lambda one: one.name):
+            self._reset_by_hand(host)
+        self.agenda.run_for(DAY)
 
     def install(self, host: Host) -> None:
         wait = self.updates[-1].at + self.layout.zone_lag - self.agenda.seconds
@@ -183,6 +200,7 @@ class World(Site):
 
     def _begin_trial(self, host: Host) -> None:
         bug, shows = self.layout.bug, self.shows_bug(host)
+        self._resets[host] = 0
         host.runs.fault = bug.fault if shows else None
         host.runs.ends_after = bug.after if shows else 0.0
         if host.runs.fault:
@@ -214,10 +232,9 @@ class World(Site):
         self._measure(None)
 
     def _reset_by_hand(self, host: Host) -> None:
-        """Reset a host that hangs, and lift kured's cordon. Replace one that keeps hanging."""
-        if self.hit[-2:] == [host, host] or self.hit.count(host) > self.layout.bad_kernels + 1:
-            self.replace_host(host, self.updates[0])
-            return
+        """Reset a host that hangs, and lift kured's cordon."""
+        self._resets[host] += 1
+        self.most_resets = max(self.most_resets, self._resets[host])
         self._dead.discard(host)
         host.is_drained = False
         self._restart(host, host.node.panics(Ending.UNKNOWN))
@@ -226,8 +243,11 @@ class World(Site):
         """Count the hosts that are down or faulty. Applications fail only where there are some."""
         if host and host.is_at_rest and not host.runs.fault:
             self._broken.discard(host)
-        needs_load = self.layout.bug.fault is Fault.APPS_CRASH
-        broken = sum(one.load > 0 or not needs_load for one in self._broken)
+        broken = len(self._broken)
+        self.most_exposed = max(self.most_exposed, broken)
+        if self.layout.bug.fault in OF_APPLICATIONS:
+            hit = (p for one in self._broken for p in one.pods if p.kernel_trouble)
+            broken = len({pod.host for pod in hit if not pod.own_trouble})
         if broken > self.most_broken:
             self.note("cluster", f"{broken} broken at once")
             self.most_broken = broken
@@ -240,12 +260,16 @@ class World(Site):
         self.run_bad_kernels()
         if lacking := self.run_good_kernel():
             laws.append(f"progress: the good kernel does not reach {', '.join(lacking[:3])}")
-        if self.most_broken > layout.budget and not bug.is_late:
+        if self.most_broken > layout.budget and bug.is_late:
+            self.excuses.add("a fault after the soak broke more nodes than the budget")
+        elif self.most_broken > layout.budget:
             laws.append(f"bound: {self.most_broken} broken at once, of {layout.budget} allowed")
-        if self.most_servers_dead > 1 and bug.chance == 1 and not bug.only_in_zone:
+        if self.most_servers_dead > 1 and not layout.has_keys:
+            self.excuses.add("a board without its keys lost the quorum")
+        elif self.most_servers_dead > 1 and bug.is_late and (bug.chance < 1 or bug.only_in_zone):
+            self.excuses.add("a late hang that spares some nodes lost the quorum")
+        elif self.most_servers_dead > 1:
             laws.append(f"quorum: {self.most_servers_dead} servers hang at once")
+        if self.most_resets > 2 and not bug.is_late:
+            laws.append(f"resets: a host needs {self.most_resets} to leave a kernel that hangs")
         return laws
-
-
-def check_world(seed: int, *, is_late: bool = False) -> list[str]:
-    return World(draw_layout(seed, is_late=is_late)).find_broken_laws()

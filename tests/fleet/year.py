@@ -94,7 +94,7 @@ class Year(Site):
         self.agenda.run_for(HOUR)
         rebooters.start(rebooter, self)
         self.agenda.every(6 * HOUR, 0, self._watch_alerts)
-        self.agenda.every(9 * DAY, 5 * DAY, self.redeploy)
+        self.agenda.every(3 * DAY, 2 * DAY, self.release_an_application)
 
     def run(self, plans: Sequence[Plan], stray: float = 0.0) -> Report:
         """Release the updates in turn, and wait for the last one."""
@@ -186,8 +186,6 @@ class Year(Site):
 def behind_alert_after() -> float:
     """Return the seconds from which TrialbootNodeBehind fires, by the shipped rule."""
     rules = (rebooters.PACKAGING / "prometheus/trialboot.rules.yml").read_text()
-    found = re.search(
-        r"alert: TrialbootNodeBehind.*?> (\d+) \* 86400.*?for: (\d+)h", rules, re.DOTALL
-    )
+    found = re.search(r"alert: TrialbootNodeBehind.*?> (\d+) \* 86400 \+ (\d+)", rules, re.DOTALL)
     assert found
-    return int(found[1]) * DAY + int(found[2]) * HOUR
+    return int(found[1]) * DAY + int(found[2])

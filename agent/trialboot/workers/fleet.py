@@ -58,6 +58,7 @@ from trialboot.features.fleet.rules.spacing import decide_spacing
 from trialboot.features.fleet.rules.steps import (
     decide_poll,
     describe_this_node,
+    has_soaked,
     must_observe_work,
     must_request_reboot,
     must_reserve_turn,
@@ -76,6 +77,7 @@ from trialboot.features.fleet.stored_state import (
 from trialboot.host.door import Host
 from trialboot.host.output import print_error
 from trialboot.host.record_repair import repair_record
+from trialboot.verify.work_store import load_known_work
 from trialboot.workers import service
 from trialboot.writers import reboot_flag
 from trialboot.writers.fleet_firmware import save_fleet_firmware_failures
@@ -181,7 +183,7 @@ def _read_local_node_state(host: Host, config: Config, api: Api, trial: Trial) -
     if is_control_plane is None or _has_new_reason_to_reboot(host, trial):
         is_control_plane = has_control_plane_role(api, node)
     wanted = read_change_for_armed_candidate(host, armed) if armed else Unknown("nothing is armed")
-    return describe_this_node(
+    this = describe_this_node(
         node,
         read_local_fleet_state(host, trial, outlook if isinstance(outlook, Outlook) else None),
         host.timestamp(),
@@ -190,6 +192,8 @@ def _read_local_node_state(host: Host, config: Config, api: Api, trial: Trial) -
         late=config.fleet.late_seconds,
         second_trial=config.boot.second_trial,
     )
+    ends = boot_records.load_boot_ends(host)
+    return replace(this, work=load_known_work(host), ends=ends.ends if ends else ())
 
 
 def _has_new_reason_to_reboot(host: Host, trial: Trial) -> bool:
@@ -205,7 +209,8 @@ def _with_node_health_if_soaking(host: Host, api: Api, board: Board, member: Thi
     if claim is None or not must_observe_work(board, member, now):
         return member
     view = read_node_and_pods(api, member.node, host.boot_id())
-    observed = judge_soak(host, view, claim.fingerprint, soak=board.rules.soak, now=now)
+    soak, is_over = board.rules.soak, has_soaked(board, member, now)
+    observed = judge_soak(host, view, claim.fingerprint, soak=soak, now=now, has_soaked=is_over)
     return replace(member, observed=observed)
 
 

@@ -22,7 +22,14 @@ from tests.unit.report.states import (
 )
 from trialboot.core.boot_set import Fingerprint
 from trialboot.core.facts import BootId, EntryId, ProgramSize, Unknown
-from trialboot.core.gate.entries import Proven, RehearsalFailed, Requested, Stalled
+from trialboot.core.gate.entries import (
+    CONTROL,
+    ControlReport,
+    Proven,
+    RehearsalFailed,
+    Requested,
+    Stalled,
+)
 from trialboot.core.packages.change import PackageChange
 from trialboot.core.packages.transaction import Transaction
 from trialboot.core.trial.boot_end import BootEnd, Crashes, Ending, Ends
@@ -59,6 +66,8 @@ REHEARSALS: Final = {
 ENTRIES: Final = (
     replace(FAILED, shared=True, doubts=1, retries=True, local=True, unwell=True),
     FAILED.as_kind(Stalled, boot="b", relapsed=True, doubted=AT),
+    FAILED.as_kind(Stalled, boot="b", since=AT, failing=("a",), blamed=("a",)),
+    FAILED.as_kind(ControlReport, candidate=CONTROL, worked=("a",), broken=("b",)),
     FAILED.as_kind(Requested, volunteers=True, control_plane=True),
     FAILED.as_kind(Proven, idle=True, rechecked=True, days=1),
     FAILED.as_kind(RehearsalFailed),

@@ -12,16 +12,18 @@ from tests.unit.core.verify.cluster_views import pod, unready, view
 from tests.unit.core.verify.nodes import FLANNEL
 from tests.unit.core.verify.stories import promise
 from tests.unit.features.fleet.rules.applications import FALL, apps, broken
-from tests.unit.features.fleet.rules.samples import at
+from tests.unit.features.fleet.rules.samples import NEW, at, board
 from trialboot.core.trial.events import Judgement
 from trialboot.core.trial.state import Decision
+from trialboot.core.verify.cluster.usual_work import KnownWork
 from trialboot.core.verify.sample.cluster_view import ClusterView
 from trialboot.core.verify.verdict import Verdict
 from trialboot.core.words import Outcome, Phase
+from trialboot.features.fleet.rules.control_group import compare_with_control_group
 from trialboot.features.fleet.rules.soak import SoakObservation
 from trialboot.features.fleet.soak import judge_soak
 from trialboot.host.door import Host
-from trialboot.verify.work_store import KnownWork, load_known_work, remember_work
+from trialboot.verify.work_store import load_known_work, remember_work
 from trialboot.writers.contracts import CONTRACTS
 from trialboot.writers.store import trial_records
 
@@ -39,7 +41,8 @@ def verify(host: Host, kernel: str, seen: ClusterView, **changes: object) -> Non
 
 
 def soak(host: Host, kernel: str, seen: ClusterView) -> SoakObservation:
-    return judge_soak(host, seen, choice(kernel).boot_set.fingerprint, soak=1800, now=at(50))
+    found = judge_soak(host, seen, choice(kernel).boot_set.fingerprint, soak=1800, now=at(50))
+    return compare_with_control_group(board(), NEW, replace(found, working=()))
 
 
 def test_soak_compares_with_the_work_before_the_drain(host: Host) -> None:
@@ -54,6 +57,14 @@ def test_soak_compares_with_the_work_before_the_drain(host: Host) -> None:
         )
         verify(host, "new", failing)
     assert soak(host, "new", usual) == SoakObservation()
+
+
+@pytest.mark.parametrize(("has_soaked", "names"), [(False, "a, b"), (True, "b")])
+def test_application_has_passed_once_it_works_after_the_soak(host, has_soaked, names):
+    verify(host, "old", view(*apps("ab")))
+    new = choice("new").boot_set.fingerprint
+    judge_soak(host, view(*apps("a")), new, soak=1800, now=at(50), has_soaked=has_soaked)
+    assert soak(host, "new", view(*broken("ab"))).trouble == f"{FALL}{names}"
 
 
 def test_soak_does_not_use_the_baseline_of_an_earlier_change(host: Host) -> None:

@@ -9,7 +9,11 @@ from trialboot.core.timestamp import Timestamp
 from trialboot.core.verify.learned.contract import Amendments, Contract, apply_amendments
 from trialboot.core.verify.sample.cluster_view import ClusterView
 from trialboot.features.fleet.rules.soak import SoakObservation
-from trialboot.features.fleet.rules.soak_checks import SoakBaseline, check_workloads_during_soak
+from trialboot.features.fleet.rules.soak_checks import (
+    SoakBaseline,
+    add_passed_applications,
+    check_workloads_during_soak,
+)
 from trialboot.host.door import Host
 from trialboot.host.records import Record
 from trialboot.verify.amendments import read_contract_amendments
@@ -20,21 +24,34 @@ _BASELINE: Final = Record(f"{STATE}/soak.json", SoakBaseline)
 
 
 def judge_soak(
-    host: Host, view: ClusterView, fingerprint: Fingerprint, *, soak: float, now: Timestamp
+    host: Host,
+    view: ClusterView,
+    fingerprint: Fingerprint,
+    *,
+    soak: float,
+    now: Timestamp,
+    has_soaked: bool = False,
 ) -> SoakObservation:
-    """Return what a view means for the soak of a boot set. Raises `StoreError`."""
+    """Return what a view means for the soak of a boot set. Raises `StoreError`.
+
+    With `has_soaked`, the applications that work are remembered as having passed.
+    """
     try:
         ignored = read_contract_amendments(host).ignore
     except ConfigError:  # the verification reports it
         ignored = ()
-    return check_workloads_during_soak(
+    baseline = _load_or_create_baseline(host, fingerprint, ignored)
+    seen = check_workloads_during_soak(
         view,
-        _load_or_create_baseline(host, fingerprint, ignored),
+        baseline,
         usual=load_known_work(host).before(fingerprint),
         ignored=ignored,
         soak=soak,
         now=now,
     )
+    if has_soaked and (after := add_passed_applications(baseline, seen)) != baseline:
+        _BASELINE.save(host, after)
+    return seen
 
 
 def _load_or_create_baseline(

@@ -17,6 +17,7 @@ from trialboot.features.fleet.rules.poll_times import LocalFleetState, jitter_fr
 from trialboot.features.fleet.rules.reservation import Reservation, reservation_for_this_boot
 from trialboot.host.door import Host
 from trialboot.host.records import Record
+from trialboot.verify.work_store import load_known_work
 from trialboot.writers.store import boot_records, fleet_records
 
 LOOKED: Final = Record(f"{places.STATE}/looked.json", Looked)
@@ -37,6 +38,7 @@ def read_local_fleet_state(host: Host, trial: Trial, outlook: Outlook | None) ->
         last=last if isinstance(last, Looked) else None,
         share=jitter_fraction(_read_machine_or_boot_id(host)),
         reservation=read_reservation(host, trial),
+        has_failing_application=load_known_work(host).has_failing_application,
     )
 
 

@@ -200,3 +200,13 @@ def test_rollback_waits_until_running_boot_set_is_known() -> None:
     assert step(trial, seen(once=None), POLICY).todo == ()
     known = events.Booted(at=AT, boot=trial.boot, running=NEW, once_pending=False)
     assert todo_of(step(trial, known, POLICY)) == "cordon, SecureRollback old, Reboot b++"
+
+
+@pytest.mark.parametrize(("seconds", "begins_again"), [(7 * 86400 - 1, False), (7 * 86400, True)])
+def test_probation_that_runs_out_while_the_host_hangs_begins_again(seconds, begins_again):
+    found = add_seconds(AT, seconds)
+    trial = step(after(GUARDED, Ending.UNKNOWN, at=found), seen(at=found), POLICY).trial
+    assert (trial.probation.since, trial.probation.abrupt_ends) == (
+        found if begins_again else AT,
+        1,
+    )

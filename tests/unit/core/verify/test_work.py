@@ -28,7 +28,14 @@ from trialboot.core.verify.cluster.cluster_checks import (
     mark_pods_and_resources_as_awaited,
     update_left_to_soak,
 )
-from trialboot.core.verify.cluster.usual_work import Application, UsualWork, learn_usual_work
+from trialboot.core.verify.cluster.usual_work import (
+    Application,
+    KnownWork,
+    UsualWork,
+    learn_usual_work,
+    list_results,
+    update_known_work,
+)
 from trialboot.core.verify.learned.cluster_promises import Workload
 from trialboot.core.verify.learned.contract import (
     Amendments,
@@ -580,8 +587,12 @@ WORKING = Application(name="shop", revisions=("r1",), works=True, has_volumes=Fa
         ((replace(SHOP, restarted_at=add_seconds(NOW, -599)),), (replace(WORKING, works=False),)),
         ((replace(SHOP, restarted_at=add_seconds(NOW, -600)),), (WORKING,)),
         (
-            (unready(SHOP), replace(YOUNG, revision="r2", has_volumes=True)),
-            (replace(WORKING, revisions=("r1", "r2"), has_volumes=True),),
+            (unready(SHOP), replace(YOUNG, has_volumes=True)),
+            (replace(WORKING, has_volumes=True),),
+        ),
+        (
+            (SHOP, unready(replace(SHOP, revision="r2"))),
+            (WORKING, replace(WORKING, revisions=("r2",), works=False)),
         ),
     ],
 )
@@ -601,3 +612,26 @@ def test_empty_node_remembers_its_applications_for_thirty_days() -> None:
     assert learn_usual_work(view(SHOP), last, before) == UsualWork(
         at=last, applications=(WORKING,)
     )
+
+
+def test_digest_of_an_application_is_the_same_in_each_release() -> None:
+    assert list_results(learn_usual_work(view(SHOP), NOW)) == {"393cf127": True}
+    assert list_results(None) == {}
+
+
+def test_empty_node_forgets_which_revision_has_failed() -> None:
+    after = learn_usual_work(view(), NOW, learn_usual_work(view(unready(SHOP)), NOW))
+    assert after.applications == (replace(WORKING, revisions=(), works=False),)
+    assert not KnownWork(usual=after).has_failing_application
+
+
+def test_work_is_learned_in_service_and_kept_apart_from_that_of_the_boot_set_before() -> None:
+    failing = view(unready(SHOP), replace(SHOP, application="other"))
+    old = update_known_work(KnownWork(), view(SHOP), "old", (), NOW)
+    new = update_known_work(old, failing, "new", (), NOW)
+    assert (old.before("new"), new.before("new")) == (learn_usual_work(view(SHOP), NOW),) * 2
+    assert [one.has_failing_application for one in (KnownWork(), old, new)] == [False, False, True]
+    assert update_known_work(new, failing, "new", (), NOW) == new
+    for unusable in (None, replace(failing, is_cordoned=True)):
+        assert update_known_work(old, unusable, "new", (), NOW) == old
+    assert update_known_work(new, failing, "new", {"new"}, NOW) == replace(new, usual=old.usual)

@@ -12,12 +12,16 @@ from tests.fakes.apiserver import ApiServer
 from tests.fakes.folder import NOON, folder_host, write
 from tests.fakes.pki import PKI
 from tests.unit.core.trial.outlooks import OUTLOOK
+from tests.unit.core.verify.cluster_views import view
+from tests.unit.features.fleet.rules.applications import app, seen
 from tests.unit.features.fleet.rules.nodes import BLESSED, CLAIM, WAITING
 from tests.unit.features.fleet.rules.samples import NEW, says
 from trialboot.cluster.view import parse_pods_that_should_run
 from trialboot.core.errors import ClusterAwayError
 from trialboot.core.gate.board import Asked, Membership
 from trialboot.core.gate.entries import Entry, Soaking
+from trialboot.core.trial.boot_end import BootEnd, Ending, Ends
+from trialboot.core.trial.events import Judgement
 from trialboot.core.trial.state import Decision, Trial
 from trialboot.core.verify.learned.cluster_promises import Resource
 from trialboot.core.verify.learned.contract import Contract
@@ -27,6 +31,7 @@ from trialboot.features.fleet.rules.quorum import new_quorum_turn
 from trialboot.features.fleet.stored_state import read_last_fleet_answer, read_reservation
 from trialboot.host import records
 from trialboot.host.door import Host
+from trialboot.verify.work_store import remember_work
 from trialboot.workers import ask_fleet as ask_worker
 from trialboot.workers import fleet as poll_worker
 from trialboot.writers.contracts import CONTRACTS
@@ -112,6 +117,26 @@ def test_lost_gpu_blocks_soak_even_after_contract_is_relearned(soaking: Node) ->
     assert why_unconfirmed(soaking.poll(30)) == f"0 of {GPU} are allocatable, 1 before"
     write(soaking.root, "/etc/trialboot/contract.toml", f'ignore = ["resource: {GPU}"]\n')
     assert why_unconfirmed(soaking.poll(31)) is None
+
+
+def test_reset_in_the_soak_gives_the_update_up_at_the_first_poll(soaking: Node) -> None:
+    begun, release = soaking.poll(0), BLESSED.known_good.release
+    soaking.has(replace(BLESSED, boot="next"), Membership(seen=True, claim=CLAIM))
+    write(soaking.root, "/proc/sys/kernel/random/boot_id", "next\n")
+    reset = BootEnd(boot="b", found_in="next", at=begun.at, release=release, how=Ending.UNKNOWN)
+    boot_records.ENDS.save(soaking.at(10), Ends(boot="next", ends=(reset,)))
+    soaking.poll(10)
+    assert "a hang or a power cut" in read_last_fleet_answer(soaking.at(10)).recall.trouble
+
+
+def test_waiting_node_reports_what_its_verification_has_seen(control_plane: Node) -> None:
+    pods, host = view(app("db")), control_plane.at(0)
+    sound = Judgement(boot=WAITING.boot, at=host.timestamp(), verdict=BLESSED.judged)
+    remember_work(host, sound, pods)
+    asking = replace(says("other", Said.SOUND), failing=seen(pods).working)
+    control_plane.server.add_board({"node.other": serialize_entry(asking)})
+    (answer,) = control_plane.poll(0).worked
+    assert answer.startswith(asking.failing)
 
 
 def test_parsed_pod_has_application_name_start_time_and_volume_flag() -> None:

@@ -151,6 +151,8 @@ def _count_abrupt_ends(
         return trial
     if not probation.abrupt_ends:
         probation = _with_crash_baseline(probation, trial, event.ends, policy)
+    if seconds_between(probation.since, event.at) >= policy.probation_seconds:
+        probation = replace(probation, since=event.at)  # its time has run out while the host hung
     crashes = [end for end in ends if end.is_crash]
     probation = replace(
         probation,

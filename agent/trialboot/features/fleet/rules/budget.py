@@ -63,6 +63,11 @@ def find_nodes_at_risk(board: Board, candidate: Candidate, now: Timestamp) -> di
     return found
 
 
+def is_at_risk_without_load(board: Board, report: Entry, now: Timestamp) -> bool:
+    """Return whether a node that has passed its soak still counts, because it had no load."""
+    return _find_exposure(board, report, report.candidate, now) is Exposure.IDLE
+
+
 def describe_nodes_at_risk(users: Mapping[str, Exposure], most: int = 3) -> str:
     """Return the first nodes at risk with their reasons, the most urgent first."""
     names = sorted(users, key=lambda name: ([*Exposure].index(users[name]), name))
@@ -75,7 +80,7 @@ def _find_exposure(
 ) -> Exposure | None:
     exposure: Exposure | None
     match report:
-        case Stalled() if report.days >= RECENT_DAYS:
+        case Stalled() if report.days >= RECENT_DAYS and not report.blamed:
             exposure = None
         case Trying() | Soaking() if is_silent(board, report, now):
             exposure = Exposure.SILENT
@@ -103,7 +108,8 @@ def _find_exposure_after_soak(
     if report.unwell or report.node in board.nodes.down:
         lasts = shares_part(report, candidate.parts) or _is_recent(report, now)
         exposure = Exposure.SILENT if report.node in board.nodes.down else Exposure.UNWELL
-        return exposure if lasts and count_days(report, now) < RECENT_DAYS else None
+        is_suspect = report.why or count_days(report, now) < RECENT_DAYS
+        return exposure if lasts and is_suspect else None
     if not is_confirmed_success(report, board.rules, now):
         return Exposure.SOAKING
     return Exposure.IDLE if report.idle and _lacks_work(board, report, candidate, now) else None

@@ -26,6 +26,7 @@ from trialboot.core.gate.entries import (
 )
 from trialboot.core.timestamp import NEVER, Timestamp, seconds_between
 from trialboot.core.words import Answer
+from trialboot.features.fleet.rules.bad_soak import BAD_SOAK_LASTS
 from trialboot.features.fleet.rules.budget import (
     Exposure,
     budget_size,
@@ -47,7 +48,8 @@ from trialboot.features.fleet.rules.evidence import (
     shares_part,
 )
 from trialboot.features.fleet.rules.failures import PAUSE, find_doubts, find_failures, will_retry
-from trialboot.features.fleet.rules.quorum import find_node_awaited_by_majority, why_quorum_waits
+from trialboot.features.fleet.rules.majority import wait_for_majority_of_servers
+from trialboot.features.fleet.rules.quorum import why_quorum_waits
 from trialboot.features.fleet.rules.recall import find_cures
 from trialboot.features.fleet.rules.settings import find_recalled_change_part
 from trialboot.features.fleet.rules.waits import FleetWait
@@ -207,7 +209,7 @@ def _describe_failure(entry: Entry, node: str) -> str:
 
 def _hold_for_silent_and_unwell_nodes(asked: _Question) -> Iterator[Permission]:
     others = [each for each in asked.evidence.against if each.node != asked.node]
-    stalled = [each for each in others if isinstance(each, Stalled)]
+    stalled = [each for each in others if _is_unwell_in_soak(each, asked.board.rules)]
     if count_distinct_nodes(stalled) >= asked.failure_limit:
         yield _wait_for_node(asked, stalled[0])
     for each in others:
@@ -215,6 +217,13 @@ def _hold_for_silent_and_unwell_nodes(asked: _Question) -> Iterator[Permission]:
             yield _wait_for_node(asked, each)
     if asked.board.rules.budget and (cures := find_cures(asked.board, asked.node, asked.now)):
         yield FleetWait.REQUESTED.answer(cures[0].node)
+
+
+def _is_unwell_in_soak(report: Entry, rules: Rules) -> bool:
+    """Return whether a node's work holds its change. A mere risk does so without a budget."""
+    if isinstance(report, Proven):
+        return rules.budget is None and report.unwell and bool(report.why)
+    return isinstance(report, Stalled) or (isinstance(report, Soaking) and bool(report.blamed))
 
 
 def _wait_for_node(asked: _Question, other: Entry) -> Permission:
@@ -230,7 +239,7 @@ def _wait_for_node(asked: _Question, other: Entry) -> Permission:
             wait = FleetWait.FAULT
         case _ if is_overdue:
             wait = FleetWait.SILENT
-        case Proven(idle=True):
+        case Proven(idle=True, why=""):
             wait = FleetWait.RECHECK
         case _:
             wait = FleetWait.STALLED if other.why else FleetWait.SOAK
@@ -279,9 +288,14 @@ def _start_singly(asked: _Question) -> Iterator[Permission]:
 
 
 def _finish_own_soak(asked: _Question) -> Iterator[Permission]:
-    """Hold firmware that was kept apart from a kernel, or each would share the other's blame."""
-    for own in asked.board.reports_by(asked.node) if is_only_firmware(asked.candidate) else ():
-        if isinstance(own, Soaking) and not own.why:
+    """Hold an update that would share the blame of the one that soaks here, or be excused by it.
+
+    That is firmware which was kept apart from a kernel, and any update while a rollback is near.
+    """
+    longest = asked.board.rules.soak + 2 * BAD_SOAK_LASTS
+    for own in (each for each in asked.board.reports_by(asked.node) if isinstance(each, Soaking)):
+        may_roll_back = own.blamed and seconds_between(own.at, asked.now) < longest
+        if may_roll_back or (is_only_firmware(asked.candidate) and not own.why):
             yield _wait_for_node(asked, own)
 
 
@@ -345,8 +359,9 @@ def _keep_majority_of_servers(asked: _Question) -> Iterator[Permission]:
     cohorts = {each.candidate.network_cohort for each in evidence.successes}
     if worker and not (is_chosen or asked.candidate.network_cohort in cohorts):
         yield FleetWait.WORKER_FIRST.answer(worker.node)
-    if awaited := find_node_awaited_by_majority(board, asked.node, asked.candidate, asked.now):
-        yield FleetWait.MAJORITY.answer(awaited)
+    yield from wait_for_majority_of_servers(
+        board, asked.node, asked.candidate, asked.now, is_chosen=is_chosen
+    )
 
 
 def find_waiting_worker_node(

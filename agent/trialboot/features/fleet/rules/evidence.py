@@ -137,6 +137,11 @@ def count_doubts(report: Entry) -> int:
     return report.doubts if isinstance(report, Trying | Failed) else 0
 
 
+def list_blamed(report: Entry) -> tuple[str, ...]:
+    """Return the digests of the applications that a report holds against its change."""
+    return report.blamed if isinstance(report, Passed | Failed) else ()
+
+
 def reports_for_change_parts(board: Board, parts: Sequence[str]) -> tuple[Entry, ...]:
     """Return the reports of all nodes on these parts; a deleted node's turn as a doubt."""
     return tuple(

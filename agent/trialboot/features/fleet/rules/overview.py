@@ -22,8 +22,10 @@ from trialboot.core.timestamp import NEVER, Timestamp, add_seconds, seconds_betw
 from trialboot.core.trial.execution.reboot_cordon import AHEAD, OBSERVING
 from trialboot.core.trial.node import TRIAL_BEGINS
 from trialboot.core.words import Answer, Phase, Said
+from trialboot.features.fleet.rules.bad_soak import BAD_SOAK_LASTS
 from trialboot.features.fleet.rules.budget import OVERDUE, find_nodes_at_risk
 from trialboot.features.fleet.rules.cluster_nodes import ClusterNode
+from trialboot.features.fleet.rules.control_group import is_control_report
 from trialboot.features.fleet.rules.decision import (
     decide_permission,
     is_named_first,
@@ -37,7 +39,7 @@ from trialboot.features.fleet.rules.evidence import (
 )
 from trialboot.features.fleet.rules.messages import NOTE
 from trialboot.features.fleet.rules.quorum import is_quorum_turn
-from trialboot.features.fleet.rules.recall import BAD_SOAK_LASTS, is_report_on_non_trial_reboot
+from trialboot.features.fleet.rules.recall import is_report_on_non_trial_reboot
 from trialboot.features.fleet.rules.settings import find_recalled_change_part
 from trialboot.features.fleet.rules.soak_trouble import describe_soak_trouble
 from trialboot.features.fleet.rules.summary import NodeSummary
@@ -201,7 +203,8 @@ def find_unmatched_settings(found: Sequence[NodeRolloutStatus], board: Board) ->
 
 
 def _is_about_change(report: Entry) -> bool:
-    return not is_report_on_non_trial_reboot(report) and not is_quorum_turn(report)
+    others = (is_report_on_non_trial_reboot, is_quorum_turn, is_control_report)
+    return not any(is_other(report) for is_other in others)
 
 
 def _derive_node_status(

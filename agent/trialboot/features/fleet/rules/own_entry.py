@@ -6,19 +6,22 @@ successes last.
 """
 
 from collections.abc import Iterable, Iterator, Sequence
-from dataclasses import dataclass, replace
+from dataclasses import dataclass, field, replace
+from functools import lru_cache
 from typing import Final
 
 from trialboot.core.facts import Unknown
 from trialboot.core.gate.armed import candidate_if_armed, wanted_boot_set_as_fleet_candidate
 from trialboot.core.gate.board import ENOUGH, Board, Candidate, Claim, Gate
 from trialboot.core.gate.entries import (
+    ControlReport,
     Entry,
     Failed,
     Passed,
     Proven,
     RehearsalFailed,
     Rejected,
+    Requested,
     Soaking,
     Stalled,
     Trying,
@@ -26,10 +29,12 @@ from trialboot.core.gate.entries import (
 )
 from trialboot.core.nextboot.objection import objection_for_change
 from trialboot.core.timestamp import NEVER, Timestamp
+from trialboot.core.trial.boot_end import BootEnd
 from trialboot.core.trial.machine.doubt import open_doubts
 from trialboot.core.trial.machine.probation import why_crashes_block_fleet
 from trialboot.core.trial.outlook import Outlook
 from trialboot.core.trial.state import Trial
+from trialboot.core.verify.cluster.usual_work import KnownWork
 from trialboot.core.words import Outcome, Phase, Said, short_fingerprint
 from trialboot.features.fleet.rules.decision import is_unexpired_reboot_request
 from trialboot.features.fleet.rules.evidence import (
@@ -41,6 +46,7 @@ from trialboot.features.fleet.rules.evidence import (
     is_confirmed_success,
     is_firmware_due_alone,
     is_waiting_for_work,
+    list_blamed,
 )
 from trialboot.features.fleet.rules.messages import MAX_BYTES, serialize_entry
 from trialboot.features.fleet.rules.quorum import is_quorum_turn, new_quorum_turn
@@ -48,7 +54,12 @@ from trialboot.features.fleet.rules.recall import (
     is_report_on_non_trial_reboot,
     own_report_on_non_trial_reboot,
 )
-from trialboot.features.fleet.rules.soak import SoakObservation, is_watched
+from trialboot.features.fleet.rules.soak import (
+    SoakObservation,
+    is_watched,
+    restart_age_after_reset,
+    stop_watching,
+)
 from trialboot.features.fleet.rules.suspects import is_being_split, is_report_withdrawn
 from trialboot.features.fleet.rules.trial_report import LEAVE_LASTS as LEAVE_LASTS  # noqa: PLC0414  part of this interface
 from trialboot.features.fleet.rules.trial_report import (
@@ -102,6 +113,15 @@ class ThisNode:
     """The setting `boot.second_trial`."""
     last: Entry | None = None
     """As `Looked.entry`."""
+    work: KnownWork = field(default_factory=KnownWork)
+    ends: tuple[BootEnd, ...] = ()
+    """How its last boots have ended."""
+
+    @property
+    def reset(self) -> BootEnd | None:
+        """The end without a shutdown that has led to this boot; None if there was none."""
+        found = (end for end in self.ends if end.found_in == self.trial.boot and end.is_abrupt)
+        return next(found, None)
 
 
 def build_own_entry(board: Board, this: ThisNode, *, now: Timestamp) -> Entry | None:
@@ -134,6 +154,11 @@ def build_own_entry(board: Board, this: ThisNode, *, now: Timestamp) -> Entry | 
     )
     if result and reserved and result.boot_set == reserved.boot_set:
         result = None
+    if isinstance(result, Passed):
+        result = restart_age_after_reset(result, this.reset)
+    elif isinstance(result, Failed):  # the trial's record does not have the digests
+        before = (list_blamed(each) for each in said if each.boot_set == result.boot_set)
+        result = replace(result, blamed=next(before, ()))
     due = (
         reserved or _pending_reboot_request(said, trial, now),
         result
@@ -185,8 +210,12 @@ def build_entry_for_permitted_trial(board: Board, this: ThisNode, claim: Claim) 
         else []
     )
     turn = [new_quorum_turn(this.node, this.trial, claim.at)] if this.is_control_plane else []
+    answers = (each for each in board.reports_by(this.node) if isinstance(each, ControlReport))
     return merge_reports_into_entry(
-        entry, *turn, *select_still_valid_reports(before, (entry,), board, this.trial, claim.at)
+        entry,
+        *turn,
+        *answers,
+        *select_still_valid_reports(before, (entry,), board, this.trial, claim.at),
     )
 
 
@@ -243,7 +272,7 @@ def _is_spare_success(board: Board, own: Proven, now: Timestamp) -> bool:
 
 def _pending_reboot_request(said: Iterable[Entry], trial: Trial, now: Timestamp) -> Entry | None:
     """Return the node's reboot request, as long as its candidate waits; None without one."""
-    call = next((each for each in said if each.said is Said.NEXT), None)
+    call = next((each for each in said if isinstance(each, Requested)), None)
     lasts = call and trial.phase is Phase.ARMED and is_unexpired_reboot_request(call, now)
     return call if lasts else None
 
@@ -308,12 +337,15 @@ def merge_reports_into_entry(*said: Entry) -> Entry | None:
     return replace(first, earlier=tuple(earlier))
 
 
+@lru_cache(256)  # one poll joins the same reports several times
 def _size(report: Entry) -> int:
     return len(serialize_entry(report).encode())
 
 
 def _report_sort_key(report: Entry) -> int:
     """Return a report's place in its entry. A fault from elsewhere must not hide a failure."""
+    if isinstance(report, ControlReport):
+        return len(_ORDER) + 1
     if is_quorum_turn(report):
         return len(_ORDER)
     is_elsewhere = isinstance(report, Undecided)
@@ -338,7 +370,7 @@ def select_still_valid_reports(
         elif isinstance(each, Proven):
             has_room = board.size <= CROWDED and not _is_spare_success(board, each, now)
             if has_room and is_confirmed_success(each, board.rules, now):
-                yield replace(each, rechecked=each.idle, unwell=False)  # it is no longer watched
+                yield stop_watching(each)
         elif isinstance(each, Rejected) and not _is_failure_withdrawn(each, trial):
             yield replace(each, retries=False, unwell=False) if isinstance(each, Failed) else each
 

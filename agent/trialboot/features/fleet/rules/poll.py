@@ -16,6 +16,7 @@ from trialboot.core.timestamp import Timestamp, seconds_between
 from trialboot.core.trial.state import Trial
 from trialboot.core.words import Answer
 from trialboot.features.fleet.rules.budget import OVERDUE
+from trialboot.features.fleet.rules.control_group import build_control_report, is_control_report
 from trialboot.features.fleet.rules.decision import decide_permission, find_waiting_worker_node
 from trialboot.features.fleet.rules.evidence import (
     gather_evidence,
@@ -120,15 +121,30 @@ def decide_entry_and_permission(board: Board, this: ThisNode, *, now: Timestamp)
     """Return the entry that a node must write, and whether a reboot would try its candidate."""
     result = _decide_candidate_permission(board, this, now)
     turn, report = decide_non_trial_reboot_permission(
-        board, this.node, this.trial, now, control_plane=bool(this.is_control_plane)
+        _with_own_failures(board, this, result.entry),
+        this.node,
+        this.trial,
+        now,
+        control_plane=bool(this.is_control_plane),
     )
     entry = (
         _with_report_replaced(result.entry, report, is_report_on_non_trial_reboot)
         if report
         else result.entry
     )
+    if answers := build_control_report(board, this, now):
+        entry = _with_report_replaced(entry, answers, is_control_report)
     result = replace(result, entry=entry, return_turn=turn)
     return _with_quorum_turn(result, board, this, now) if this.is_control_plane else result
+
+
+def _with_own_failures(board: Board, this: ThisNode, entry: Entry | None) -> Board:
+    """Return the board with a node's new reports, but its turn for a rollback as it was."""
+    if not this.trial.wants_reboot:
+        return board
+    turn = next(filter(is_report_on_non_trial_reboot, board.reports_by(this.node)), None)
+    entry = _with_report_replaced(entry, turn, is_report_on_non_trial_reboot)
+    return board.with_entry(this.node, entry)
 
 
 def _with_quorum_turn(

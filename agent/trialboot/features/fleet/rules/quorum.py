@@ -7,23 +7,15 @@ of its own, and gives it back itself. To the others, only the deletion of its No
 from typing import Final
 
 from trialboot.core.facts import Unknown
-from trialboot.core.gate.board import Board, Candidate
-from trialboot.core.gate.entries import QUORUM, Entry, Passed, QuorumTurn, Trying
+from trialboot.core.gate.board import Board
+from trialboot.core.gate.entries import QUORUM, Entry, QuorumTurn
 from trialboot.core.timestamp import Timestamp, seconds_between
 from trialboot.core.trial.state import Trial
 from trialboot.core.trial.values import AT_REST
 from trialboot.core.words import Outcome
-from trialboot.features.fleet.rules.evidence import (
-    DAY,
-    count_days,
-    count_distinct_nodes,
-    select_living_successes,
-    shares_part,
-)
 from trialboot.features.fleet.rules.reservation import RESERVATION_LASTS
 from trialboot.features.fleet.rules.soak import boot_digest
 from trialboot.features.fleet.rules.waits import FleetWait
-from trialboot.features.fleet.rules.without_budget import MAX_DAYS
 
 UNUSED_TURN_LASTS: Final = 180.0
 """Seconds for which an uncordoned node that has no change to try keeps the turn after a yes."""
@@ -50,42 +42,6 @@ def why_quorum_waits(board: Board, node: str) -> str:
             return FleetWait.SERVER_UNKNOWN.describe(report.node, servers.why)
     down = [name for name in board.nodes.unready if name != node]
     return FleetWait.SERVER_UNREADY.describe(down[0]) if down else ""
-
-
-def find_node_awaited_by_majority(
-    board: Board, node: str, candidate: Candidate, now: Timestamp
-) -> str:
-    """Return the node on which a change must run longer before this server gets it; or empty.
-
-    A minority of the servers may run changes that are younger than `servers_wait`. So may the only
-    one that could show what a change does.
-    """
-    wait = board.rules.servers_wait
-    if not wait:
-        return ""
-    others = (each for each in board.reports_by_others(node) if each.node not in board.nodes.gone)
-    running = [each for each in others if isinstance(each, Trying | Passed)]
-    # Where nobody can see that a node is Ready, its own daily word is needed.
-    days = 0 if board.nodes.count else min(wait // DAY, MAX_DAYS)
-    aged = {
-        part
-        for each in select_living_successes(board, running, now)
-        if seconds_between(each.at, now) >= wait and count_days(each, now) >= days
-        for part in each.candidate.parts
-    }
-    young = [part for part in candidate.parts if part not in aged]
-    servers = () if isinstance(board.nodes.servers, Unknown) else board.nodes.servers
-    exposed = [
-        each
-        for each in running
-        if each.node in servers
-        and not aged.issuperset(each.candidate.parts)
-        and (shares_part(each, young) or seconds_between(each.at, now) < wait)
-    ]
-    if not young or 2 * (count_distinct_nodes(exposed) + 1) < len(servers):
-        return ""
-    awaited = [each for each in running if shares_part(each, young)] or exposed
-    return min(awaited, key=lambda each: each.at).node if awaited else ""
 
 
 def new_quorum_turn(node: str, trial: Trial, now: Timestamp) -> Entry:

@@ -17,12 +17,13 @@ from trialboot.core.gate.board import (
     Recall,
     Rules,
 )
-from trialboot.core.gate.entries import RETURN, Entry, Failed, Returned, Returning, Stalled, Trying
+from trialboot.core.gate.entries import RETURN, Entry, Failed, Returned, Returning
 from trialboot.core.timestamp import Timestamp, seconds_between
 from trialboot.core.trial.events import Recalled
 from trialboot.core.trial.machine.probation import why_cannot_recall_now
 from trialboot.core.trial.state import Trial
-from trialboot.core.words import Answer, Outcome, Said, short_fingerprint
+from trialboot.core.words import Answer, Outcome, Said
+from trialboot.features.fleet.rules.bad_soak import find_expected_follower
 from trialboot.features.fleet.rules.evidence import count_distinct_nodes
 from trialboot.features.fleet.rules.quorum import why_quorum_waits
 from trialboot.features.fleet.rules.settings import find_recalled_change_part, matches_recall
@@ -33,8 +34,6 @@ TURN_LASTS: Final = 26 * 3600.0
 """Seconds for which the others wait for a node's return: it may be rebooted only at night."""
 RETURN_COUNTS: Final = 7 * 86400.0
 """Seconds for which a finished return lets more nodes go at once."""
-BAD_SOAK_LASTS: Final = 1800.0
-"""Seconds of trouble after which a soaking node goes back; one more soak if that is less."""
 
 
 def find_recall_of_known_good(rules: Rules, trial: Trial, claim: Claim | None) -> Recall | None:
@@ -45,37 +44,6 @@ def find_recall_of_known_good(rules: Rules, trial: Trial, claim: Claim | None) -
     tried = claim.candidate.parts if claim and claim.fingerprint == good.fingerprint else ()
     part = find_recalled_change_part(rules, (f"kernel {good.release}", *tried))
     return Recall(fingerprint=good.fingerprint, part=part) if part else None
-
-
-def find_bad_soak(
-    board: Board, node: str, trial: Trial, now: Timestamp, *, second_trial: bool
-) -> Recall | None:
-    """Return why a node whose soak stays bad goes back; None if it stays.
-
-    Trouble that comes after real work on the change, or a verdict that is only unsure, is too
-    little to blame it. Crashes are left to the probation.
-    """
-    good, soak, verdict = trial.known_good, board.rules.soak, trial.judged
-    if not (good and soak and verdict) or verdict.outcome is Outcome.UNSURE:
-        return None
-    for own in board.reports_by(node):
-        lasted = seconds_between(own.at, now)
-        match own:
-            case Stalled(relapsed=False):
-                lasted, is_first = lasted - soak, not own.doubted
-            case Trying() if own.why and verdict.outcome is Outcome.WORSE:
-                is_first = not own.doubted
-            case Failed() if verdict.outcome is Outcome.WORSE:
-                is_first = own.doubts == 1
-            case _:
-                continue
-        is_current = own.boot_set == short_fingerprint(good.fingerprint)
-        if is_current and lasted >= min(soak, BAD_SOAK_LASTS):
-            in_doubt = is_first and second_trial
-            return Recall(
-                fingerprint=good.fingerprint, part="", trouble=own.why, in_doubt=in_doubt
-            )
-    return None
 
 
 def make_recall_event(recall: Recall, now: Timestamp) -> Recalled:
@@ -139,14 +107,31 @@ def decide_non_trial_reboot_permission(
     target = Candidate(parts=(f"{RETURN}{trial.known_good.release}",), like="")
     is_worse = trial.judged is not None and trial.judged.outcome is Outcome.WORSE
     unwell = is_worse or any(is_returning_from_soak(trial, each) for each in trial.condemned[-1:])
-    if (
-        not unwell
-        and board.rules.gate is not Gate.OPEN
-        and (cures := find_cures(board, node, now))
-    ):
-        return FleetWait.REQUESTED.answer(cures[0].node), None
+    is_open = board.rules.gate is Gate.OPEN
+    if not is_open and (first := _find_node_to_return_first(board, node, now, unwell=unwell)):
+        return FleetWait.REQUESTED.answer(first), None
     wanted = Returning(node=node, at=now, candidate=target, unwell=unwell)
     return _decide_return_turn(board, wanted, control_plane=control_plane)
+
+
+def _find_node_to_return_first(board: Board, node: str, now: Timestamp, *, unwell: bool) -> str:
+    """Return the node whose rollback comes before this one's; or empty.
+
+    Healthy nodes go last. Nodes with broken applications let those go first that would get them.
+    """
+    cures = [each.node for each in find_cures(board, node, now)]
+    if not unwell:
+        return next(iter(cures), "")
+    own = _find_failure_of_applications(board, node)
+    if own is None:
+        return ""
+    followers = (name for name in cures if not _find_failure_of_applications(board, name))
+    return next(followers, "") or find_expected_follower(board, own, now)
+
+
+def _find_failure_of_applications(board: Board, node: str) -> Failed | None:
+    failures = (each for each in board.reports_by(node) if isinstance(each, Failed))
+    return next((each for each in failures if each.unwell and each.blamed), None)
 
 
 def find_cures(board: Board, node: str, now: Timestamp) -> list[Entry]:
@@ -179,6 +164,8 @@ def _decide_return_turn(
         if wanted.unwell
         else [each for each in others if each.said is Said.NEXT]
     )
+    if wanted.unwell and not _find_failure_of_applications(board, node):  # those wait for this one
+        going = [each for each in going if not _find_failure_of_applications(board, each.node)]
     back = count_distinct_nodes(
         e for e in others if e.said is Said.SOUND and e.candidate == target
     )

@@ -6,11 +6,12 @@ confirms nothing, so its silence holds the fleet. After its confirmation a node 
 
 from dataclasses import dataclass, replace
 from hashlib import sha256
-from typing import Final
+from typing import Final, TypeVar
 
 from trialboot.core.gate.board import Board, Rules
 from trialboot.core.gate.entries import Passed, Proven, Soaking, Stalled
 from trialboot.core.timestamp import Timestamp, add_seconds, seconds_between
+from trialboot.core.trial.boot_end import BootEnd
 from trialboot.core.trial.state import Trial, is_known_good
 from trialboot.core.words import Outcome, short_fingerprint
 from trialboot.features.fleet.rules.evidence import (
@@ -23,6 +24,20 @@ from trialboot.features.fleet.rules.without_budget import MAX_DAYS
 
 WATCH_LASTS: Final = 15 * DAY
 """Seconds for which a success can be taken back. They cover two weekly reboot windows."""
+_Report = TypeVar("_Report", bound=Passed)
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class FailingApplication:
+    """An application that has no working pod on this node."""
+
+    name: str
+    digest: str
+    worked_before: bool = False
+    """The same revision has worked on this node without the update."""
+    has_other_cause: bool = False
+    """It lacks its image or its configuration, or it had passed the soak here."""
+    awaits_volume: bool = False
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -35,6 +50,13 @@ class SoakObservation:
     """What does not run here that should. It delays the confirmation while it lasts."""
     missing_work: str = ""
     """Which of the node's usual work was not seen; empty if all was, or it never had any."""
+    working: tuple[str, ...] = ()
+    """The digests of the applications that work."""
+    failing: tuple[FailingApplication, ...] = ()
+    blamed: tuple[str, ...] = ()
+    """As in `Passed`. `compare_with_control_group` sets it, and `risk`."""
+    risk: str = ""
+    """Which applications the update may have broken. They keep the node at risk."""
 
 
 def advance_soak(
@@ -42,16 +64,17 @@ def advance_soak(
 ) -> Passed:
     """Return a success after one more poll of its soak; `seen` is None if nothing was observed."""
     if not rules.soak:
-        return report.as_kind(Proven, why="", idle=False)
+        return report.as_kind(Proven, why="", idle=False, failing=(), blamed=())
     why = _why_change_not_running(trial) or (seen.out_of_service if seen else "")
     if seen is None or (why and isinstance(report, Stalled)):  # a drain does not end a trouble
         return report
     if why:
         at = report.at if isinstance(report, Soaking) and not report.boot else now
-        return report.as_kind(Soaking, boot="", at=at, why=why, days=0)
+        return report.as_kind(Soaking, boot="", at=at, why=why, days=0, blamed=())
     boot = boot_digest(trial)
     if report.boot != boot:
-        return report.as_kind(Soaking, boot=boot, at=now, why="", days=0)
+        return report.as_kind(Soaking, boot=boot, at=now, why="", days=0, blamed=())
+    report = _with_failing_applications(report, seen)
     if seconds_between(report.at, now) < rules.soak:
         return report.as_kind(Soaking, why="")
     return _end_soak(report, trial, seen, add_seconds(now, -rules.soak))
@@ -64,8 +87,27 @@ def _end_soak(
     why = seen.trouble if _is_sound(trial) else "its last verdict is not sound"
     at = report.at if bool(why) == isinstance(report, Stalled) else one_soak_ago
     if why:
-        return report.as_kind(Stalled, at=at, why=why)
-    return report.as_kind(Proven, at=at, why="", idle=bool(seen.missing_work), days=0)
+        relapsed = isinstance(report, Stalled) and report.relapsed and not seen.blamed
+        return report.as_kind(Stalled, at=at, why=why, relapsed=relapsed)
+    return report.as_kind(
+        Proven, at=at, why=seen.risk, unwell=bool(seen.risk), idle=bool(seen.missing_work), days=0
+    )
+
+
+def _with_failing_applications(report: _Report, seen: SoakObservation) -> _Report:
+    failing = tuple(sorted(one.digest for one in seen.failing))
+    return replace(report, failing=failing, blamed=seen.blamed)
+
+
+def stop_watching(report: Proven) -> Proven:
+    """Return a success without what only a node that still watches it could withdraw."""
+    return replace(report, rechecked=report.idle, unwell=False, why="", failing=())
+
+
+def restart_age_after_reset(report: Passed, reset: BootEnd | None) -> Passed:
+    """Return a success that is no older than the node's last reset, which may have been a hang."""
+    is_older = reset is not None and (report.since or report.at) < reset.at
+    return replace(report, since=reset.at) if reset and is_older else report
 
 
 def is_watched(report: Passed, rules: Rules, now: Timestamp) -> bool:
@@ -80,20 +122,26 @@ def watch_success(
     """Return a confirmed success after one more poll.
 
     Trouble takes it back until that is over. An idle one soaks again once its load has come.
+    Either way it keeps its age.
     """
     if not is_watched(report, board.rules, now):
-        return replace(report, rechecked=report.idle, unwell=False)
+        return stop_watching(report)
     if seen is None or _why_change_not_running(trial):
         return report
+    report, since = _with_failing_applications(report, seen), report.since or report.at
     if seen.trouble:
+        relapsed = not (report.idle or seen.blamed)
         at, boot = add_seconds(now, -board.rules.soak), boot_digest(trial)
         return report.as_kind(
-            Stalled, at=at, boot=boot, why=seen.trouble, relapsed=not report.idle
+            Stalled, at=at, boot=boot, since=since, why=seen.trouble, relapsed=relapsed
         )
     if report.idle and not (seen.missing_work or seen.out_of_service):
-        return report.as_kind(Soaking, at=now, boot=boot_digest(trial), days=0)
+        return report.as_kind(
+            Soaking, at=now, since=since, boot=boot_digest(trial), why="", days=0
+        )
     is_worse = trial.judged is not None and trial.judged.outcome is Outcome.WORSE
-    report = replace(report, unwell=is_worse and report.days < RECENT_DAYS)
+    unwell = bool(seen.risk) or (is_worse and report.days < RECENT_DAYS)
+    report = replace(report, unwell=unwell, why=seen.risk)
     if is_waiting_for_work(report):
         report = replace(report, rechecked=_has_drain_passed_by(board, report, seen, now))
     resets = trial.probation.abrupt_ends if trial.probation else 0  # one may be a power cut

@@ -6,11 +6,17 @@ from trialboot.core.candidate import Candidate
 from trialboot.core.facts import BootId, Unknown
 from trialboot.core.gate.armed import candidate_if_armed, time_when_candidate_was_armed
 from trialboot.core.gate.board import Asked, Board, Claim, Permission
-from trialboot.core.gate.entries import Entry
-from trialboot.core.timestamp import NEVER, Timestamp
+from trialboot.core.gate.entries import Entry, Passed
+from trialboot.core.timestamp import NEVER, Timestamp, seconds_between
 from trialboot.core.trial.state import Trial, is_exempt_from_permission
 from trialboot.core.trial.values import Choice
 from trialboot.core.words import Answer
+from trialboot.features.fleet.rules.bad_soak import (
+    find_bad_soak,
+    find_bad_soak_to_follow,
+    find_interrupted_soak,
+)
+from trialboot.features.fleet.rules.control_group import compare_with_control_group
 from trialboot.features.fleet.rules.decision import grant_by_operator_override
 from trialboot.features.fleet.rules.evidence import reports_for_change_parts
 from trialboot.features.fleet.rules.own_entry import (
@@ -25,7 +31,7 @@ from trialboot.features.fleet.rules.poll import (
     decide_entry_and_permission,
 )
 from trialboot.features.fleet.rules.poll_times import LocalFleetState
-from trialboot.features.fleet.rules.recall import find_bad_soak, find_recall_of_known_good
+from trialboot.features.fleet.rules.recall import find_recall_of_known_good
 from trialboot.features.fleet.rules.reservation import (
     RESERVED,
     Reservation,
@@ -98,6 +104,13 @@ def must_observe_work(board: Board, this: ThisNode, now: Timestamp) -> bool:
     return is_soaking(after, this.node, this.claim, now)
 
 
+def has_soaked(board: Board, this: ThisNode, now: Timestamp) -> bool:
+    """Return whether this node has run its last update in service for the time of a soak."""
+    own = (e for e in board.reports_by(this.node) if isinstance(e, Passed) and e.boot)
+    last = (each for each in own if this.claim and each.candidate == this.claim.candidate)
+    return any(seconds_between(each.at, now) >= board.rules.soak for each in last)
+
+
 def decide_poll(
     board: Board,
     this: ThisNode,
@@ -110,6 +123,14 @@ def decide_poll(
 ) -> PollResult:
     """Decide a poll. With `renews` it reserves the turn. `now` is the API server's time."""
     trial, armed = this.trial, candidate_if_armed(this.trial)
+    interrupted = find_interrupted_soak(
+        board, this.node, trial, this.reset, second_trial=this.second_trial
+    )
+    if interrupted:  # its report stays, so that each poll finds this until the daemon has acted
+        this = replace(this, observed=None)
+    elif this.claim and this.observed:
+        seen = compare_with_control_group(board, this.claim.candidate, this.observed)
+        this = replace(this, observed=seen)
     found = decide_entry_and_permission(board, this, now=now)
     if renews or this.reserved:
         reserved = clock if renews else this.reserved
@@ -118,8 +139,11 @@ def decide_poll(
         found = decide_entry_and_permission(board, this, now=now)
     settled, subject = board.with_entry(this.node, found.entry), _select_subject(this)
     has_turn = renews and this.is_control_plane and not found.quorum_waits
-    recall = find_recall_of_known_good(board.rules, trial, this.claim) or find_bad_soak(
-        settled, this.node, trial, now, second_trial=this.second_trial
+    recall = (
+        find_recall_of_known_good(board.rules, trial, this.claim)
+        or interrupted
+        or find_bad_soak(settled, this.node, trial, now, second_trial=this.second_trial)
+        or find_bad_soak_to_follow(settled, this.node, trial, this.observed, now)
     )
     asked = Asked(
         at=clock,

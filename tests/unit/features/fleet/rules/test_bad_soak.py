@@ -8,21 +8,24 @@ from tests.unit.core.trial import samples as trials
 from tests.unit.features.fleet.rules.nodes import BLESSED, CRASHED, NOT_SURE, RECALLED, this_node
 from tests.unit.features.fleet.rules.own_entries import BROKEN, SOUND, TRYING, mine
 from tests.unit.features.fleet.rules.samples import NEW, at, board
-from trialboot.core.gate.entries import Stalled
+from trialboot.core.gate.entries import Failed, Soaking, Stalled
+from trialboot.core.trial.boot_end import BootEnd, Ending
 from trialboot.core.trial.events import SnapshotTaken
 from trialboot.core.trial.machine.step import step
+from trialboot.core.trial.state import without_previous
 from trialboot.core.words import Said
+from trialboot.features.fleet.rules.bad_soak import find_bad_soak
 from trialboot.features.fleet.rules.decision import decide_permission
 from trialboot.features.fleet.rules.messages import parse_board
 from trialboot.features.fleet.rules.own_entry import build_own_entry
 from trialboot.features.fleet.rules.poll import decide_entry_and_permission
 from trialboot.features.fleet.rules.recall import (
     decide_non_trial_reboot_permission,
-    find_bad_soak,
     make_recall_event,
 )
 from trialboot.features.fleet.rules.settings import SHIPPED
-from trialboot.features.fleet.rules.soak import boot_digest
+from trialboot.features.fleet.rules.soak import SoakObservation, boot_digest
+from trialboot.features.fleet.rules.steps import decide_poll
 
 POLICY = replace(trials.ARMED, second_trial=True)
 STALLED = SOUND.as_kind(Stalled, boot=boot_digest(BLESSED), why="pods crash")
@@ -93,3 +96,94 @@ def test_broken_node_goes_back_before_healthy_ones_reboot_and_after_other_broken
         decide_permission(shipped, "d", NEW, now=at(90)),
     )
     assert {each.why for each in answers} == {"b is to be rebooted first"}
+
+
+def poll(this, minute, *entries):
+    now = at(minute)
+    return decide_poll(board(*entries), this, None, renews=False, boot="b", clock=now, now=now)
+
+
+# --- a reset in the soak ------------------------------------------------------------------------
+
+BEFORE = SOUND.as_kind(Soaking, boot="earlier")
+RESET = BootEnd(
+    boot="earlier",
+    found_in=BLESSED.boot,
+    at=at(79),
+    release=BLESSED.known_good.release,
+    how=Ending.UNKNOWN,
+)
+LATE = replace(RESET, at=at(80))
+RESETS = {
+    "soon": (BEFORE, RESET, True),
+    "after a long silence": (BEFORE, LATE, False),
+    "in the second trial": (replace(BEFORE, doubted=at(1)), RESET, False),
+    "before its first poll": (TRYING, LATE, False),
+    "while it was cordoned": (replace(BEFORE, boot="", why="cordoned"), LATE, True),
+    "before it was cordoned": (replace(BEFORE, boot="", at=at(80)), RESET, None),
+    "before this soak": (replace(BEFORE, boot=STALLED.boot), RESET, None),
+    "after the soak": (replace(SOUND, boot="earlier"), RESET, None),
+    "in a relapse": (replace(STALLED, boot="earlier", relapsed=True), RESET, None),
+    "a reboot": (BEFORE, replace(RESET, how=Ending.ORDERLY), None),
+    "a panic is left to the probation": (BEFORE, replace(RESET, how=Ending.PANIC), None),
+    "of another kernel": (BEFORE, replace(RESET, release="other"), None),
+    "of an older boot": (BEFORE, replace(RESET, found_in="earlier"), None),
+}
+
+
+@pytest.mark.parametrize(("own", "end", "in_doubt"), RESETS.values(), ids=RESETS)
+def test_whether_a_reset_ends_the_soak_and_in_doubt(own, end, in_doubt):
+    recall = poll(this_node(BLESSED, ends=(end,)), 81, own).asked.recall
+    assert (recall and recall.in_doubt) is in_doubt
+
+
+def test_reset_is_found_at_each_poll_unless_there_is_no_fallback():
+    this = this_node(BLESSED, ends=(RESET,), observed=SoakObservation())
+    assert poll(this, 82, poll(this, 81, BEFORE).entry).asked.recall
+    found = poll(replace(this, trial=without_previous(BLESSED)), 81, BEFORE)
+    assert (found.asked.recall, found.entry.at) == (None, at(81))
+
+
+def test_reset_after_the_soak_restarts_the_age_of_a_success():
+    assert poll(this_node(BLESSED, ends=(RESET,)), 81, SOUND).entry.since == RESET.at
+
+
+# --- the node without load ----------------------------------------------------------------------
+
+EMPTY = SoakObservation(missing_work="no application runs here")
+IDLE = replace(SOUND, boot=STALLED.boot, idle=True)
+OTHER = Failed(node="a", at=at(80), candidate=NEW, doubts=1, unwell=True, blamed=("db",))
+LOADED = replace(SOUND, node="c")
+FOLLOWERS = {
+    "it has soaked without load": ([IDLE, OTHER], True),
+    "it still soaks": ([IDLE.as_kind(Soaking, at=at(90)), OTHER], True),
+    "it has begun in spite of that": ([IDLE.as_kind(Soaking, at=at(100)), OTHER], False),
+    "the other is back": ([IDLE, replace(OTHER, unwell=False)], False),
+    "no application has failed": ([IDLE, replace(OTHER, blamed=())], False),
+    "in its second trial": ([replace(IDLE, doubted=at(1)), OTHER], False),
+    "after a final failure": ([replace(IDLE, doubted=at(1)), replace(OTHER, doubts=0)], True),
+    "it is not at risk": ([replace(IDLE, rechecked=True), OTHER, LOADED], False),
+    "another update": ([IDLE, replace(OTHER, candidate=replace(NEW, parts=("x",)))], False),
+    "another node group": (
+        [IDLE, LOADED, replace(OTHER, candidate=replace(NEW, like="x"))],
+        False,
+    ),
+}
+
+
+@pytest.mark.parametrize(("entries", "follows"), FOLLOWERS.values(), ids=FOLLOWERS)
+def test_whether_a_node_without_load_goes_back_with_a_broken_one(entries, follows):
+    assert bool(poll(this_node(BLESSED, observed=EMPTY), 101, *entries).asked.recall) is follows
+    assert not poll(this_node(BLESSED, observed=SoakObservation()), 101, *entries).asked.recall
+
+
+def test_broken_node_is_drained_after_the_one_that_would_get_its_pods():
+    this, idle = this_node(leave(STALLED)), replace(IDLE, node="b")
+    first = poll(this, 80, replace(STALLED, blamed=("db",)), LOADED, idle)
+    assert first.asked.return_turn.why == "b is to be rebooted first"
+    assert poll(this, 80, first.entry, LOADED).asked.return_turn.is_granted
+    impatient = poll(this, 100, first.entry, idle)
+    assert impatient.asked.return_turn.is_granted, "an older release never follows"
+    follower = poll(replace(this, node="b"), 101, impatient.entry, idle)
+    assert follower.asked.return_turn.is_granted
+    assert not poll(this, 102, impatient.entry, follower.entry).asked.return_turn.is_granted

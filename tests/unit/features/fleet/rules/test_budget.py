@@ -208,6 +208,8 @@ def test_nodes_that_an_autoscaler_took_in_their_soak_stop_a_proven_change_for_a_
 
 
 AGED = proven("w", at=YESTERDAY)
+MISSED = replace(AGED, node="v", candidate=OLD)
+HAD = replace(MISSED, node="x")
 MAJORITIES = {
     "one of three": ([proven("w")], {}, GO),
     "two of three": ([proven("a")], {}, WAIT),
@@ -220,6 +222,16 @@ MAJORITIES = {
     "the other has another young change": ([proven("a", candidate=OLD)], {}, WAIT),
     "the only server follows a worker": ([proven("w")], {"servers": "x"}, WAIT),
     "or nobody": ([], {"servers": "x"}, GO),
+    "load has made it soak again": ([proven("a", since=YESTERDAY)], {}, GO),
+    "it was reset since": ([proven("a"), replace(AGED, since=at(0))], {}, WAIT),
+    "the only server has missed an update": ([proven("w"), MISSED], {"servers": "x"}, GO),
+    "it has not": ([proven("w"), MISSED, HAD], {"servers": "x"}, WAIT),
+    "a majority waits although it has missed one": ([proven("a"), MISSED], {}, WAIT),
+    "it was the last minority": ([HAD], {}, WAIT),
+    "but is named first": ([HAD], {"first": "x"}, GO),
+    "but needs a fix": ([replace(HAD, unwell=True)], {}, GO),
+    "but no other server comes": ([replace(HAD, at=LONG_AGO)], {}, GO),
+    "only one server is behind": ([HAD, replace(HAD, node="a")], {}, GO),
     "a shorter wait": ([proven("a")], {"servers_wait": "10h"}, GO),
     "an urgent fix": ([proven("a")], {"gate": "open"}, GO),
 }

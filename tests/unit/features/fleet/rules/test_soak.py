@@ -216,7 +216,7 @@ def test_third_node_waits_until_the_first_has_seen_the_drain_of_the_second() -> 
 
 
 def test_idle_node_soaks_again_when_load_comes() -> None:
-    assert poll(IDLE, 70) == replace(BEGUN, at=at(70))
+    assert poll(IDLE, 70) == replace(BEGUN, at=at(70), since=IDLE.at)
     assert poll(IDLE, 70, trial=replace(BLESSED, judged=trials.WORSE)).said is Said.WORSE
 
 
@@ -224,7 +224,7 @@ def test_idle_node_soaks_again_when_load_comes() -> None:
 def test_trouble_takes_a_success_back_and_holds_all_until_it_ends(entry: Entry) -> None:
     back, proofs = poll(entry, 70, STUCK), [says(str(n), Said.SOUND) for n in range(16)]
     assert why_third(back, *proofs) == FleetWait.STALLED.describe("me", STUCK.trouble)
-    assert poll(back, 80) == replace(CONFIRMED, at=at(50))
+    assert poll(back, 80) == replace(CONFIRMED, at=at(50), since=entry.at)
 
 
 def test_board_without_budget_keeps_the_released_pace() -> None:

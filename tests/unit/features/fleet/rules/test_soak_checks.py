@@ -1,6 +1,7 @@
 """What keeps a soaking node from confirming its success, and what does not."""
 
 from dataclasses import replace
+from functools import partial
 
 import pytest
 
@@ -18,7 +19,10 @@ from tests.unit.features.fleet.rules.applications import (
 from tests.unit.features.fleet.rules.samples import at
 from trialboot.core.verify.sample.cluster_view import NodePod, PodContainer
 from trialboot.features.fleet.rules.soak import SoakObservation
-from trialboot.features.fleet.rules.soak_checks import check_workloads_during_soak
+from trialboot.features.fleet.rules.soak_checks import (
+    add_passed_applications,
+    check_workloads_during_soak,
+)
 
 
 def stuck(name: str, *, volumes: bool = True, minute: int = 20) -> NodePod:
@@ -59,56 +63,48 @@ def test_daemonset_that_the_trial_has_left_to_the_soak_is_judged() -> None:
 
 
 FALLS = {
-    "all crash": (RUNNING, broken("abcdef"), f"{FALL}a, b, c"),
-    "the past is not known": (None, broken("xy"), f"{FALL}x, y"),
-    "half hang": (RUNNING, (*apps("ab"), *apps("xy", is_ready=False)), f"{FALL}x, y"),
-    "the only one before was failing": (broken("a"), (app("a"), *broken("xy")), f"{FALL}x, y"),
-    "most were failing before": (
-        (app("a"), *broken("bcde")),
-        (app("a"), *broken("xyz")),
-        f"{FALL}x, y, z",
-    ),
-    "they keep restarting": (RUNNING, apps("ab", restarted_at=at(45)), f"{FALL}a, b"),
-    "one release that ran here": (RUNNING, broken("ab", release="shop"), f"{FALL}a, b"),
-    "one release that the runtime refuses": (
-        (),
-        tuple(map(refused, apps("xy", release="shop"))),
-        f"{FALL}x, y",
-    ),
-    "no sandbox": ((), (refused(app("x")), stuck("y", volumes=False), app("a")), f"{FALL}x, y"),
-    "a minority gets no volume": ((), (stuck("db"), stuck("q"), *RUNNING), f"{NO_VOLUMES}db, q"),
+    "all crash": (apps("abcd"), broken("abcd"), f"{FALL}a, b, c"),
+    "the only one": (apps("a"), broken("a"), f"{FALL}a"),
+    "others excuse nothing": (RUNNING, (*broken("a"), *apps("bcxyz")), f"{FALL}a"),
+    "it keeps restarting": (RUNNING, apps("a", restarted_at=at(45)), f"{FALL}a"),
+    "the runtime refuses it": (RUNNING, (refused(app("a")),), f"{FALL}a"),
+    "no sandbox": (RUNNING, (stuck("a", volumes=False),), f"{FALL}a"),
+    "no volume": (RUNNING, (stuck("b"), *broken("a")), f"{NO_VOLUMES}b"),
+    "an init container runs": (RUNNING, (after_init(stuck("a"), INIT),), f"{FALL}a"),
     "an init container ran in the boot before": (
-        (),
-        (after_init(stuck("db"), replace(INIT, last_end="Completed")), stuck("q")),
-        f"{NO_VOLUMES}db, q",
+        RUNNING,
+        (after_init(stuck("a"), replace(INIT, last_end="Completed")),),
+        f"{NO_VOLUMES}a",
     ),
 }
 
 
 @pytest.mark.parametrize(("past", "pods", "words"), FALLS.values(), ids=FALLS)
-def test_clear_fall_names_the_applications(past: Pods | None, pods: Pods, words: str) -> None:
+def test_application_that_worked_before_is_blamed(
+    past: Pods | None, pods: Pods, words: str
+) -> None:
     assert seen(view(*pods, gpus=2), past=past).trouble == words
 
 
 HARMLESS = {
-    "one application": ((), (stuck("db"), replace(stuck("db"), name="ns/db-2"))),
-    "one has just come": ((), (stuck("db"), stuck("queue", minute=47))),
-    "a replica runs": ((), (stuck("db"), stuck("a"), app("a"))),
-    "an init container runs": ((), (stuck("db"), after_init(stuck("queue"), INIT), *RUNNING)),
-    "a minority": (RUNNING, (*broken("xy"), *RUNNING)),
-    "a bad deployment of known applications": (RUNNING, broken("abc", revision="r2")),
-    "a bad release on an empty node": (RUNNING, broken("xyz", release="shop")),
-    "broken before": ((stuck("db"), stuck("q"), *RUNNING), (stuck("db"), stuck("q"))),
-    "as many were broken before": ((*apps("ab"), *broken("cd")), (*apps("ab"), *broken("xy"))),
-    "more were broken before": ((app("a"), *broken("bcde")), (app("a"), *broken("xy"))),
-    "a minority, and none worked before": (broken("d"), (*broken("xy"), *RUNNING)),
+    "the past is not known": (None, broken("xy")),
+    "they have never worked": (RUNNING, (*broken("xyz"), stuck("db"), stuck("q"))),
+    "it has just come": (RUNNING, (stuck("a", minute=47),)),
+    "a replica runs": (RUNNING, (stuck("a"), app("a"))),
+    "a bad release": (RUNNING, broken("abc", revision="r2")),
+    "it began beside the old revision": (
+        (app("a"), *broken("a", revision="r2")),
+        broken("a", revision="r2"),
+    ),
+    "broken before": ((stuck("db"), *RUNNING), (stuck("db"),)),
     "they have recovered": (RUNNING, apps("abc", restarted_at=at(40))),
 }
 
 
 @pytest.mark.parametrize(("past", "pods"), HARMLESS.values(), ids=HARMLESS)
 def test_faults_of_applications_hold_nothing(past: Pods, pods: Pods) -> None:
-    assert seen(view(*pods, gpus=2), past=past).trouble == ""
+    found = seen(view(*pods, gpus=2), past=past)
+    assert (found.trouble, found.risk) == ("", "")
 
 
 @pytest.mark.parametrize(
@@ -118,9 +114,7 @@ def test_faults_of_applications_hold_nothing(past: Pods, pods: Pods) -> None:
         (None, (), "no application runs here"),
         (None, apps("x"), ""),
         (RUNNING, (AGENT, app("x", minute=47), *broken("y")), "no application runs here"),
-        (RUNNING, apps("x"), "few applications run here"),
-        (apps("abcd"), apps("xy"), ""),
-        (apps("abcdefghij"), apps("xyz"), ""),
+        (RUNNING, apps("x"), ""),
         (
             apps("d", has_volumes=True),
             (*RUNNING, stuck("e")),
@@ -130,19 +124,24 @@ def test_faults_of_applications_hold_nothing(past: Pods, pods: Pods) -> None:
     ],
 )
 def test_soak_says_which_usual_work_is_missing(past: Pods | None, pods: Pods, words: str) -> None:
-    assert seen(view(*pods, gpus=2), past=past) == SoakObservation(missing_work=words)
+    assert seen(view(*pods, gpus=2), past=past).missing_work == words
 
 
 def test_short_soak_gives_pods_half_of_its_time_to_start() -> None:
-    found = view(AGENT, stuck("db", minute=49), stuck("q", minute=49), gpus=2)
-    troubles = [
-        check_workloads_during_soak(found, BASELINE, ignored=(), soak=soak, now=at(50)).trouble
-        for soak in (100, 1800)
-    ]
-    assert troubles == [f"{NO_VOLUMES}db, q", ""]
+    check = partial(check_workloads_during_soak, view(stuck("db", minute=49)), BASELINE)
+    assert [len(check(ignored=(), soak=s, now=at(50)).failing) for s in (100, 1800)] == [1, 0]
 
 
-def test_pods_of_one_release_count_apart_only_if_none_was_started() -> None:
-    never = tuple(replace(stuck(name, volumes=False), release="shop") for name in "xy")
-    assert seen(view(AGENT, *never, gpus=2)).trouble == f"{FALL}x, y"
-    assert seen(view(AGENT, *never, *broken("xy", release="shop"), gpus=2)).trouble == ""
+def test_application_without_its_image_only_keeps_the_node_at_risk() -> None:
+    found = seen(view(down(app("a"), "ImagePullBackOff"), gpus=2), past=RUNNING)
+    assert (found.trouble, found.risk) == ("", f"{FALL}a")
+
+
+def test_failure_of_an_application_that_has_passed_may_have_another_cause() -> None:
+    working = seen(view(app("a")))
+    baseline = add_passed_applications(BASELINE, working)
+    assert add_passed_applications(baseline, working) == baseline
+    found = check_workloads_during_soak(
+        view(*broken("ab")), baseline, ignored=(), soak=1800, now=at(50)
+    )
+    assert [one.has_other_cause for one in found.failing] == [True, False]

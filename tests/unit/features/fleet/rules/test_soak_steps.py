@@ -51,11 +51,16 @@ WATCHES = {
         replace(CONFIRMED, days=2),
         REBOOTED,
         STUCK,
-        altered(BEGUN_AGAIN, at=at(70), why="stuck", days=2, relapsed=True),
+        altered(BEGUN_AGAIN, at=at(70), why="stuck", days=2, relapsed=True, since=at(20)),
     ),
     "not on another kernel": (CONFIRMED, replace(REBOOTED, running=trials.GOOD), STUCK, CONFIRMED),
     "nor if it never soaked": (SOUND, BLESSED, STUCK, SOUND),
-    "load arrives": (replace(CONFIRMED, idle=True, rechecked=True), REBOOTED, WELL, BEGUN_AGAIN),
+    "load arrives": (
+        replace(CONFIRMED, idle=True, rechecked=True),
+        REBOOTED,
+        WELL,
+        replace(BEGUN_AGAIN, since=at(20)),
+    ),
 }
 
 

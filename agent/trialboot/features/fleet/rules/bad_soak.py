@@ -1,0 +1,126 @@
+"""Decides when a node gives an update up because of a soak, and who rolls back first.
+
+The drain of a broken node moves its pods to the emptiest node, which is usually the one that got
+the update after it. So a node without load rolls back too, and does so first.
+"""
+
+from typing import Final
+
+from trialboot.core.gate.board import Board, Recall
+from trialboot.core.gate.entries import Entry, Failed, Passed, Soaking, Stalled, Trying
+from trialboot.core.timestamp import Timestamp, seconds_between
+from trialboot.core.trial.boot_end import BootEnd
+from trialboot.core.trial.machine.doubt import HANG_SECONDS
+from trialboot.core.trial.state import Trial, usable_previous_known_good
+from trialboot.core.words import Outcome, short_fingerprint
+from trialboot.features.fleet.rules.budget import is_at_risk_without_load
+from trialboot.features.fleet.rules.evidence import gather_evidence, shares_part
+from trialboot.features.fleet.rules.soak import SoakObservation, boot_digest
+
+BAD_SOAK_LASTS: Final = 1800.0
+"""Seconds of trouble after which a soaking node goes back; one more soak if that is less."""
+FOLLOWER_WAIT: Final = 1200.0
+"""Seconds in which a node without load is expected to ask for its rollback: two of its polls."""
+
+
+def find_bad_soak(
+    board: Board, node: str, trial: Trial, now: Timestamp, *, second_trial: bool
+) -> Recall | None:
+    """Return why a node whose soak stays bad goes back; None if it stays.
+
+    Trouble with what had worked on the change, or a verdict that is only unsure, is too little to
+    blame it. Crashes are left to the probation.
+    """
+    good, soak, verdict = trial.known_good, board.rules.soak, trial.judged
+    if not (good and soak and verdict) or verdict.outcome is Outcome.UNSURE:
+        return None
+    own = _find_report_on_known_good(board, node, trial)
+    match own:
+        case Stalled(relapsed=False):
+            begins, is_first = soak, not own.doubted
+        case Trying() if own.why and verdict.outcome is Outcome.WORSE:
+            begins, is_first = 0.0, not own.doubted
+        case Failed() if verdict.outcome is Outcome.WORSE:
+            begins, is_first = 0.0, own.doubts == 1
+        case _:
+            return None
+    if seconds_between(own.at, now) - begins < min(soak, BAD_SOAK_LASTS):
+        return None
+    in_doubt = is_first and second_trial
+    return Recall(fingerprint=good.fingerprint, part="", trouble=own.why, in_doubt=in_doubt)
+
+
+def find_interrupted_soak(
+    board: Board, node: str, trial: Trial, reset: BootEnd | None, *, second_trial: bool
+) -> Recall | None:
+    """Return why a node that was reset in its soak goes back; None if it was not.
+
+    It gives the update up at once, because it may soon hang again. As in a trial, a long silence
+    before the reset is conclusive, and a short one may be a power cut.
+    """
+    good, soak = trial.known_good, board.rules.soak
+    if not (good and soak and reset and usable_previous_known_good(trial)) or reset.is_crash:
+        return None
+    own = _find_report_on_known_good(board, node, trial)
+    if not isinstance(own, Trying | Soaking) or (isinstance(own, Stalled) and own.relapsed):
+        return None
+    boot = own.boot if isinstance(own, Soaking) else ""
+    is_earlier = boot != boot_digest(trial) if boot else own.at < reset.at
+    if not is_earlier or reset.release != good.release:
+        return None
+    has_hung = not own.why and seconds_between(own.at, reset.at) >= soak + HANG_SECONDS
+    cause = "it probably hung" if has_hung else "a hang or a power cut"
+    return Recall(
+        fingerprint=good.fingerprint,
+        part="",
+        trouble=f"the node went down without a shutdown: {cause}",
+        in_doubt=second_trial and not (has_hung or own.doubted),
+    )
+
+
+def find_bad_soak_to_follow(
+    board: Board, node: str, trial: Trial, seen: SoakObservation | None, now: Timestamp
+) -> Recall | None:
+    """Return why a node without load goes back with a broken one; None if it stays."""
+    good, own = trial.known_good, _find_report_on_known_good(board, node, trial)
+    if not (good and own and seen and seen.missing_work):
+        return None
+    for other in board.reports_by_others(node):
+        if isinstance(other, Failed) and _may_follow(board, own, other, now):
+            why = f"applications fail on {other.node}, whose drain would move them here"
+            return Recall(fingerprint=good.fingerprint, part="", trouble=why, in_doubt=True)
+    return None
+
+
+def find_expected_follower(board: Board, own: Failed, now: Timestamp) -> str:
+    """Return a node that may be about to ask for its rollback before a broken one; or empty."""
+    if seconds_between(own.at, now) >= min(FOLLOWER_WAIT, 2 * board.rules.soak):
+        return ""
+    for other in board.reports_by_others(own.node):
+        has_followed = isinstance(other, Failed) and other.unwell and not other.blamed
+        if has_followed or _may_follow(board, other, own, now):
+            return other.node
+    return ""
+
+
+def _may_follow(board: Board, report: Entry, broken: Failed, now: Timestamp) -> bool:
+    """Return whether a node goes back with a broken one, provided that it has no load.
+
+    A second trial is not given up for another node's first, because that would be final.
+    """
+    if not (broken.unwell and broken.blamed and isinstance(report, Passed)) or report.blamed:
+        return False
+    if not shares_part(broken, report.candidate.parts) or (report.doubted and broken.doubts == 1):
+        return False
+    # A soak that began after the failure had permission in spite of it.
+    if seconds_between(broken.at, report.since or report.at) >= FOLLOWER_WAIT:
+        return False
+    if not (isinstance(report, Soaking) or is_at_risk_without_load(board, report, now)):
+        return False
+    against = gather_evidence(board, report.node, report.candidate, now).against
+    return any(each.node == broken.node for each in against)
+
+
+def _find_report_on_known_good(board: Board, node: str, trial: Trial) -> Entry | None:
+    digits = trial.known_good and short_fingerprint(trial.known_good.fingerprint)
+    return next((each for each in board.reports_by(node) if each.boot_set == digits), None)

@@ -1,0 +1,123 @@
+"""Compares the applications that fail under an update with how they fare without it.
+
+A node with the update lists the digests of its failing applications on the board. The nodes that
+have run the same revisions without the update, the control group, answer with a `ControlReport`.
+So no node reads another's pods, and a healthy cluster writes nothing.
+"""
+
+from collections.abc import Iterator
+from dataclasses import replace
+from hashlib import sha256
+from typing import Final
+
+from trialboot.core.candidate import Candidate
+from trialboot.core.gate.board import Board
+from trialboot.core.gate.entries import CONTROL, ControlReport, Entry, Failed, Passed
+from trialboot.core.timestamp import Timestamp
+from trialboot.core.verify.cluster.usual_work import list_results
+from trialboot.features.fleet.rules.evidence import find_kernel_part, list_blamed, shares_part
+from trialboot.features.fleet.rules.own_entry import ThisNode
+from trialboot.features.fleet.rules.soak import FailingApplication, SoakObservation
+
+MAX_FAILING: Final = 16
+MAX_ANSWERS: Final = 32
+"""The most digests in a list of a soak's report, and of a `ControlReport`: entries are small."""
+_MAX_NAMES: Final = 3
+
+
+def compare_with_control_group(
+    board: Board, candidate: Candidate, seen: SoakObservation
+) -> SoakObservation:
+    """Return an observation with what its failing applications say about the update.
+
+    One that has worked without the update is blamed on it. If its failure has another possible
+    cause, it only keeps the node at risk. One that has never worked says nothing.
+    """
+    if not seen.failing:
+        return seen
+    worked, broken = _collect_answers(board)
+    # The node that gave an answer may have forgotten it since, or be gone.
+    known = {d for e in board.reports if shares_part(e, candidate.parts) for d in list_blamed(e)}
+    update = _digest_update(candidate)
+    worse = [
+        one
+        for one in seen.failing
+        if one.worked_before or one.digest in known or one.digest + update in worked
+    ]
+    blamed = [one for one in worse if not (one.has_other_cause or one.digest + update in broken)]
+    return replace(
+        seen,
+        trouble=seen.trouble or _describe_failures(blamed),
+        risk=_describe_failures(worse),
+        # Their order must not depend on `broken`, or an answer would displace its own question.
+        failing=tuple(sorted(seen.failing, key=lambda one: one not in worse)[:MAX_FAILING]),
+        blamed=tuple(sorted(one.digest for one in blamed[:MAX_FAILING])),
+    )
+
+
+def build_control_report(board: Board, this: ThisNode, now: Timestamp) -> ControlReport | None:
+    """Return this node's answers, except those that others have given; None without any."""
+    results = dict(_list_answers(board, this))
+    if not results:
+        return None
+    given_worked, given_broken = _collect_answers(board.with_entry(this.node, None))
+    worked = sorted({key for key, works in results.items() if works} - given_worked)
+    broken = sorted({key for key, works in results.items() if not works} - given_broken)
+    report = ControlReport(
+        node=this.node,
+        at=next((e.at for e in board.reports_by(this.node) if is_control_report(e)), now),
+        candidate=CONTROL,
+        worked=tuple(worked[:MAX_ANSWERS]),
+        broken=tuple(broken[:MAX_ANSWERS]),
+    )
+    return report if worked or broken else None
+
+
+def is_control_report(report: Entry) -> bool:
+    """Return whether a report holds a node's answers, and is about no update of its own."""
+    return isinstance(report, ControlReport)
+
+
+def _list_answers(board: Board, this: ThisNode) -> Iterator[tuple[str, bool]]:
+    """Yield the key of each question that this node can answer, and whether it has worked."""
+    for report in board.reports_by_others(this.node):
+        if isinstance(report, Passed) and report.failing:
+            results = _list_results_without(board, this, report)
+            update = _digest_update(report.candidate)
+            yield from ((one + update, results[one]) for one in report.failing if one in results)
+
+
+def _list_results_without(board: Board, this: ThisNode, report: Entry) -> dict[str, bool]:
+    """Return how applications fared here at a time when the node surely lacked an update."""
+    work, trial = this.work, this.trial
+    if this.claim and shares_part(report, this.claim.candidate.parts):
+        return list_results(work.before(this.claim.fingerprint))
+    results = list_results(work.usual)
+    for own in board.reports_by(this.node):  # two kernels with one bug must not excuse each other
+        if isinstance(own, Passed) or (isinstance(own, Failed) and own.unwell):
+            results = {one: works for one, works in results.items() if one not in own.blamed}
+    kernel = find_kernel_part(report.candidate).split()[1:2]
+    boot_sets = (trial.running and trial.running.boot_set, trial.known_good, trial.previous)
+    if kernel and trial.running and all(one.release not in kernel for one in boot_sets if one):
+        return {one: True for one, works in list_results(work.earlier).items() if works} | results
+    awaits_it = isinstance(this.wanted, Candidate) and shares_part(report, this.wanted.parts)
+    return results if awaits_it else {}
+
+
+def _collect_answers(board: Board) -> tuple[set[str], set[str]]:
+    """Return the keys that any node reports as `worked`, and as `broken`."""
+    reports = [each for each in board.reports if isinstance(each, ControlReport)]
+    return {key for e in reports for key in e.worked}, {key for e in reports for key in e.broken}
+
+
+def _digest_update(candidate: Candidate) -> str:
+    return sha256("\n".join(sorted(candidate.parts)).encode(errors="replace")).hexdigest()[:4]
+
+
+def _describe_failures(applications: list[FailingApplication]) -> str:
+    """Name the first applications. A count would change the node's entry with each further one."""
+    unmounted = [one for one in applications if one.awaits_volume]
+    names = ", ".join([*{one.name: None for one in unmounted or applications}][:_MAX_NAMES])
+    if unmounted:
+        return f"pods with volumes do not start: {names}"
+    return names and f"applications are not ready, or keep restarting: {names}"

@@ -1,0 +1,99 @@
+"""Keeps a young update off the majority of the control plane, so that a late hang spares etcd.
+
+An update is young until it has run for `servers_wait` on a node that is still well. If each window
+brings a newer one, that never happens in time, so the servers take turns at being the minority.
+"""
+
+from collections.abc import Collection, Iterator, Sequence
+from typing import Final
+
+from trialboot.core.facts import Unknown
+from trialboot.core.gate.board import Board, Candidate, Permission
+from trialboot.core.gate.entries import Passed, Proven, Trying
+from trialboot.core.timestamp import NEVER, Timestamp, seconds_between
+from trialboot.features.fleet.rules.evidence import (
+    DAY,
+    count_days,
+    count_distinct_nodes,
+    select_living_successes,
+    shares_part,
+)
+from trialboot.features.fleet.rules.waits import FleetWait
+from trialboot.features.fleet.rules.without_budget import MAX_DAYS
+
+YIELD_LASTS: Final = 15 * DAY
+"""Seconds after its own update for which a server lets others go first: two weekly windows."""
+_FEWEST_WITH_MINORITY: Final = 3
+
+
+def wait_for_majority_of_servers(
+    board: Board, node: str, candidate: Candidate, now: Timestamp, *, is_chosen: bool
+) -> Iterator[Permission]:
+    """Yield why a server must not get an update yet. One that `is_chosen` yields to no other.
+
+    A minority of the servers may run young updates. So may the only one that could show what an
+    update does.
+    """
+    wait = board.rules.servers_wait
+    if not wait:
+        return
+    others = (each for each in board.reports_by_others(node) if each.node not in board.nodes.gone)
+    running = [each for each in others if isinstance(each, Trying | Passed)]
+    successes = select_living_successes(board, running, now)
+    old = [each for each in successes if _has_run_for(wait, board, each, now)]
+    aged = {part for each in old for part in each.candidate.parts}
+    young = [part for part in candidate.parts if part not in aged]
+    servers = () if isinstance(board.nodes.servers, Unknown) else board.nodes.servers
+    passed = (each for each in board.reports_by(node) if isinstance(each, Passed))
+    own = max(passed, key=lambda each: each.at, default=None)
+    has_no_minority = 0 < len(servers) < _FEWEST_WITH_MINORITY
+    if not young or (has_no_minority and _has_missed_update(own, old, candidate)):
+        return
+    exposed = [
+        each
+        for each in running
+        if each.node in servers
+        and not aged.issuperset(each.candidate.parts)
+        and (shares_part(each, young) or seconds_between(_running_since(each), now) < wait)
+    ]
+    awaited = [each for each in running if shares_part(each, young)] or exposed
+    if awaited and 2 * (count_distinct_nodes(exposed) + 1) >= len(servers):
+        yield FleetWait.MAJORITY.answer(min(awaited, key=_running_since).node)
+    if not is_chosen and (behind := _find_server_behind(own, running, servers, now)):
+        yield FleetWait.SERVER_BEHIND.answer(behind)
+
+
+def _running_since(report: Trying | Passed) -> Timestamp:
+    return (isinstance(report, Passed) and report.since) or report.at
+
+
+def _has_run_for(seconds: float, board: Board, success: Proven, now: Timestamp) -> bool:
+    """Return whether a success is so old. If Nodes cannot be listed, it must have said so."""
+    since = _running_since(success)
+    reported = count_days(success, now) + seconds_between(since, success.at) / DAY
+    is_alive = bool(board.nodes.count) or reported >= min(seconds // DAY, MAX_DAYS)
+    return is_alive and seconds_between(since, now) >= seconds
+
+
+def _has_missed_update(own: Passed | None, old: Sequence[Proven], candidate: Candidate) -> bool:
+    """Return whether a server has waited for an update that this one has replaced."""
+    had = {*candidate.parts, *(own.candidate.parts if own else ())}
+    later = (each for each in old if _running_since(each) > (own.at if own else NEVER))
+    return any(not had.issuperset(each.candidate.parts) for each in later)
+
+
+def _find_server_behind(
+    own: Passed | None,
+    running: Sequence[Trying | Passed],
+    servers: Collection[str],
+    now: Timestamp,
+) -> str:
+    """Return a server without an update since this one's, if only a minority has got that."""
+    if not isinstance(own, Proven) or own.unwell:
+        return ""
+    since = _running_since(own)
+    same = {own.node, *(e.node for e in running if shares_part(e, own.candidate.parts))}
+    if seconds_between(since, now) >= YIELD_LASTS or 2 * len(same & {*servers}) >= len(servers):
+        return ""
+    later = {each.node for each in running if _running_since(each) > since}
+    return min({*servers} - same - later, default="")

@@ -1,0 +1,190 @@
+"""The applications of a simulated cluster. A pod goes to the emptiest node, and stays there."""
+
+from __future__ import annotations
+
+from collections.abc import Iterable
+from dataclasses import dataclass, field, replace
+from functools import lru_cache
+from math import inf
+from typing import TYPE_CHECKING, Final
+
+from tests.fleet.agenda import MINUTE
+from tests.fleet.faults import LONG_AGO, Fault, _pod
+from tests.unit.core.verify.cluster_views import down, view
+from trialboot.core.verify.cluster.usual_work import START_SECONDS
+from trialboot.core.verify.sample.cluster_view import ClusterView, NodePod
+
+if TYPE_CHECKING:
+    from tests.fleet.site import Host, Site
+
+CRASHES, UNMOUNTED = "CrashLoopBackOff", "ContainerCreating"
+NO_IMAGE, NO_SECRET = "ImagePullBackOff", "CreateContainerConfigError"
+TOLERATION: Final = 6 * MINUTE
+"""Seconds after which pods without a volume leave a node that is down."""
+
+
+@dataclass(eq=False)
+class App:
+    """A Deployment or a StatefulSet."""
+
+    name: str
+    pool: str = ""
+    has_volume: bool = False
+    has_budget: bool = False
+    """A PodDisruptionBudget allows one unavailable pod."""
+    is_sensitive: bool = False
+    """`Fault.ONE_APP` breaks it."""
+    database: App | None = None
+    """It fails while that has no working pod."""
+    revision: int = 1
+    trouble: str = ""
+    breaks_from: float = inf
+    """Each pod that starts after this time has `trouble`."""
+    pods: list[Pod] = field(default_factory=list)
+
+
+@dataclass(eq=False)
+class Pod:
+    app: App
+    revision: int = 1
+    home: Host | None = None
+    """The only node that it can use, because its data is there."""
+    trouble: str = ""
+    """Why its revision works nowhere."""
+    host: Host | None = None
+    bound: float = -inf
+    started: float = 0.0
+
+    @property
+    def kernel_trouble(self) -> str:
+        """How the kernel of its node breaks it; empty if it does not."""
+        fault = self.host.runs.fault if self.host else None
+        if fault is Fault.VOLUMES:
+            return UNMOUNTED * self.app.has_volume
+        is_hit = fault is Fault.APPS_CRASH or (fault is Fault.ONE_APP and self.app.is_sensitive)
+        return CRASHES * is_hit
+
+    @property
+    def own_trouble(self) -> str:
+        return self.trouble or self.app.trouble * (self.started >= self.app.breaks_from)
+
+    @property
+    def state(self) -> str:
+        """The kubelet's reason why it does not run. It outlasts a move of its database."""
+        database = self.app.database
+        is_cut_off = database is not None and all(pod.state for pod in database.pods)
+        return self.kernel_trouble or self.own_trouble or CRASHES * is_cut_off
+
+    @property
+    def is_healthy(self) -> bool:
+        return self.host is not None and self.host.is_up and not self.state
+
+
+class Scheduler:
+    """Places and evicts the pods of a site, and tells it whose pods have changed."""
+
+    def __init__(self, site: Site) -> None:
+        self._site = site
+        self.apps: list[App] = []
+        self._pending: list[Pod] = []
+        self._shown: dict[Host, tuple[tuple[Pod, str], ...]] = {}
+
+    def deploy(self, app: App, hosts: Iterable[Host], *, is_local: bool = False) -> App:
+        """Add an application that has long had a pod on each of these hosts."""
+        self.apps.append(app)
+        for host in hosts:
+            app.pods.append(Pod(app, home=host if is_local else None, host=host))
+            host.pods.append(app.pods[-1])
+        return app
+
+    def release(self, app: App) -> None:
+        """Replace the pods of an application with those of a new revision that works."""
+        app.revision, app.breaks_from = app.revision + 1, inf
+        for pod in app.pods:
+            pod.revision = app.revision
+            self.evict(pod)
+        self.place()
+
+    def add_broken_pod(self, app: App, trouble: str) -> Pod:
+        """Begin a rolling update to a revision that never works. The old pods keep serving."""
+        app.revision += 1
+        self._pending.append(pod := Pod(app, app.revision, trouble=trouble))
+        self.place()
+        return pod
+
+    def delete(self, pod: Pod) -> None:
+        self.evict(pod)
+        self._pending.remove(pod)
+        self.place()
+
+    def evict(self, pod: Pod) -> None:
+        if pod.host:
+            pod.host.pods.remove(pod)
+            pod.host = None
+            self._pending.append(pod)
+
+    def drain(self, host: Host) -> None:
+        """Evict the pods that their disruption budgets allow, with the default policy."""
+        for pod in [*host.pods]:
+            others = (one for one in pod.app.pods if one is not pod)
+            is_pending = pod.state not in {"", CRASHES}
+            if not pod.app.has_budget or is_pending or all(one.is_healthy for one in others):
+                self.evict(pod)
+                self._bind_pending()
+        self.place()
+
+    def leave_dead_host(self, host: Host) -> None:
+        if host.is_up:
+            return
+        for pod in [pod for pod in host.pods if not pod.app.has_volume]:
+            self.evict(pod)
+        self.place()
+
+    def move_to_replacement(self, old: Host, new: Host) -> None:
+        for pod in [*old.pods]:
+            self.evict(pod)
+        for pod in self._pending:
+            pod.home = new if pod.home is old else pod.home
+        self.place()
+
+    def place(self) -> None:
+        """Bind the pending pods, and report each host on which a pod or its state is new."""
+        self._bind_pending()
+        for host in self._site.hosts:
+            shown = tuple((pod, f"{pod.revision}{pod.state}") for pod in host.pods)
+            if shown != self._shown.get(host, ()):
+                self._shown[host] = shown
+                self._site.on_pods_changed(host)
+
+    def _bind_pending(self) -> None:
+        site = self._site
+        free = [one for one in site.hosts if one.is_in_service] if self._pending else []
+        for pod in [*self._pending]:
+            fit = [one for one in free if one.pool == pod.app.pool and pod.home in {None, one}]
+            if fit:
+                pod.host = min(fit, key=lambda one: (len(one.pods), site.random.random()))
+                pod.bound = pod.started = site.agenda.seconds
+                pod.host.pods.append(pod)
+                self._pending.remove(pod)
+
+
+Shown = tuple[tuple[str, int, bool, str], ...]
+"""The name, revision, use of a volume and state of each pod that has had its time to start."""
+
+
+def list_settled_pods(host: Host, seconds: float) -> Shown:
+    settled = (pod for pod in host.pods if seconds - pod.bound >= START_SECONDS)
+    return tuple((pod.app.name, pod.revision, pod.app.has_volume, pod.state) for pod in settled)
+
+
+@lru_cache(4096)
+def view_of_pods(pods: Shown) -> ClusterView:
+    return view(*(_show(*pod) for pod in pods))
+
+
+@lru_cache(4096)
+def _show(name: str, revision: int, has_volume: bool, state: str) -> NodePod:
+    pod = replace(
+        _pod(name, ""), revision=f"r{revision}", has_volumes=has_volume, bound_at=LONG_AGO
+    )
+    return down(pod, state, 'secret "key" not found' * (state == NO_SECRET)) if state else pod

@@ -1,0 +1,51 @@
+"""What goes wrong with applications on any kernel. Their owners repair them in their own time."""
+
+from collections.abc import Callable, Mapping
+from functools import partial
+from math import inf
+from typing import Final
+
+from tests.fleet.agenda import DAY, HOUR, MINUTE
+from tests.fleet.pods import CRASHES, NO_IMAGE, NO_SECRET, App
+from tests.fleet.site import Site
+
+
+def release_badly(site: Site) -> None:
+    """Give up to three Deployments a revision that never works, until that is undone."""
+    dice, scheduler = site.random, site.scheduler
+    apps = [app for app in scheduler.apps if not app.has_volume]
+    trouble, lasts = dice.choice((CRASHES, NO_IMAGE)), dice.choice((HOUR, 4 * HOUR, 2 * DAY))
+    for app in dice.sample(apps, min(len(apps), dice.randint(1, 3))):
+        site.agenda.after(lasts, partial(scheduler.delete, scheduler.add_broken_pod(app, trouble)))
+
+
+def break_at_next_restart(trouble: str, site: Site) -> None:
+    """Let an application run on, but fail in each pod that starts, until it is repaired."""
+    app = site.random.choice(site.scheduler.apps)
+    app.trouble, app.breaks_from = trouble, site.agenda.seconds
+    site.agenda.after(site.random.choice((4 * HOUR, DAY, 3 * DAY)), partial(_repair, site, app))
+
+
+def stop_database(site: Site) -> None:
+    """Stop the database, and with it the applications that need it."""
+    database = next(app for app in site.scheduler.apps if app.name == "db")
+    database.trouble, database.breaks_from = CRASHES, -inf
+    site.scheduler.place()
+    lasts = site.random.choice((20 * MINUTE, HOUR, 3 * HOUR))
+    site.agenda.after(lasts, partial(_repair, site, database))
+
+
+def _repair(site: Site, app: App) -> None:
+    """Repair an application from outside, so that its revision stays."""
+    app.breaks_from = inf
+    site.scheduler.place()
+
+
+TROUBLES: Final[Mapping[str, tuple[float, Callable[[Site], None]]]] = {
+    "bad release": (1 / 2, release_badly),
+    "database outage": (1 / 8, stop_database),
+    "restart finds no image": (1 / 24, partial(break_at_next_restart, NO_IMAGE)),
+    "restart finds no Secret": (1 / 24, partial(break_at_next_restart, NO_SECRET)),
+    "restart crashes": (1 / 24, partial(break_at_next_restart, CRASHES)),
+}
+"""Each with the assumed chance that it begins while one rollout is under way."""
