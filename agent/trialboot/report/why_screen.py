@@ -148,6 +148,8 @@ def build_why_screen(
                 f"{_describe_how_trial_ended(earlier['release'], earlier)} («trialboot history»)",
             )
         )
+        if earlier.get("applies") and (ends := describe_what_ends_failure(earlier)):
+            rows.append(("", f"it is tried again {ends}"))
     rows += [
         *rows_on_why_change_is_not_tried(state, verbose=verbose),
         *trouble_rows(state, verbose=verbose),

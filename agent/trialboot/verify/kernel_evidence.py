@@ -11,13 +11,13 @@ from trialboot.core.nextboot.change import Change
 from trialboot.core.timestamp import Timestamp, seconds_between
 from trialboot.core.trial.events import Judgement
 from trialboot.core.trial.outlook import Outlook
-from trialboot.core.trial.state import Trial
+from trialboot.core.trial.state import Trial, is_known_good
 from trialboot.core.trial.values import Choice
 from trialboot.core.verify.kernel_errors import KernelEvidence
 from trialboot.core.verify.learned.contract import Contract
 from trialboot.core.verify.sample.facts import empty_if_unknown
 from trialboot.core.verify.usual_errors import limit_errors, select_new_errors
-from trialboot.core.words import Outcome
+from trialboot.core.words import Outcome, Phase
 from trialboot.host.bind_mounts import MODULES
 from trialboot.host.door import Host
 from trialboot.host.records import Record
@@ -70,11 +70,15 @@ def read_kernel_evidence(host: Host, contract: Contract | None) -> KernelEvidenc
         _read_changes(host, trial) if lines else (),
         key=lambda one: not (is_new_kernel(one) or any(names_change(x, one) for x in lines)),
     )
+    is_back = (
+        trial.phase is Phase.CONDEMNED and trial.running and is_known_good(trial, trial.running)
+    )
     return KernelEvidence(
         errors=errors,
         usual=usual,
         changes=tuple(changes[:_MAX_CHANGES]),
         built_in=_select_built_in(host, contract.modules) if contract else (),
+        of_failed_trial=trial.condemned[-1].kernel_errors if is_back and trial.condemned else (),
     )
 
 

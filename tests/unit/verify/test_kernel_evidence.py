@@ -3,11 +3,13 @@
 from dataclasses import replace
 from pathlib import Path
 
+import pytest
+
 from tests.unit.core.changed import BAD_FILE
 from tests.unit.core.trial.samples import GOOD
 from tests.unit.report.shown import why
 from tests.unit.report.states import state
-from tests.unit.verify.simulated_node import DEAD_UPLINK, WELL, learned
+from tests.unit.verify.simulated_node import DEAD_UPLINK, WELL, Moment, learned
 from trialboot.core.verify.learned.contract import Amendments
 from trialboot.features.bundle.replay import replay_bundle
 
@@ -61,3 +63,18 @@ def test_rollback_forgets_no_error_of_the_known_good(tmp_path: Path) -> None:
     node.verify()
     node.boot()
     assert node.verify(BAD).kernel_errors == ()
+
+
+@pytest.mark.parametrize("tried", [BAD, DEAD_GPU], ids=["lost link", "dead device"])
+def test_error_that_the_known_good_logs_after_the_rollback_is_withdrawn(
+    tmp_path: Path, tried: Moment
+) -> None:
+    node, noisy = learned(tmp_path), replace(WELL, kernel_errors=tried.kernel_errors)
+    node.boot()
+    node.verify(tried)
+    node.boot(GOOD)
+    node.verify(noisy)
+    assert (node.trial.phase, node.trial.condemned[-1].in_doubt) == ("recovered", True)
+    assert "cause the kernel reports" not in " ".join(why(state(node.trial)))
+    node.boot()
+    assert node.verify(noisy).outcome == "sound"
