@@ -1,5 +1,6 @@
 """Reports that the daemon is not running and, except during a shutdown, how to start it."""
 
+from pathlib import Path
 from typing import Final
 
 from trialboot.core.errors import ConfigError
@@ -28,7 +29,19 @@ def is_daemon_down(host: Host) -> bool:
     systemd deletes the control group of a service that has ended.
     """
     slices = [place for place in _SLICES if host.exists(place)]
-    return bool(slices) and not any(host.exists(f"{place}/trialbootd.service") for place in slices)
+    if not slices or any(host.exists(f"{place}/trialbootd.service") for place in slices):
+        return False
+    return not any(_contains_daemon(host.path(place).parent) for place in slices)
+
+
+def _contains_daemon(group: Path) -> bool:
+    """Return whether the daemon is in this slice or below it: a drop-in may set `Slice=`."""
+    try:
+        return (group / "trialbootd.service").exists() or any(
+            map(_contains_daemon, group.glob("*.slice"))
+        )
+    except OSError:  # the slice of a pod has just gone
+        return False
 
 
 def describe_daemon_down(host: Host, since: str = "trialbootd does not run") -> str:
