@@ -1,12 +1,13 @@
 """Replaces and removes files so that a power cut leaves none half-written, and measures room."""
 
+import fcntl
 import os
 from collections.abc import Callable, Iterator
-from contextlib import contextmanager, suppress
+from contextlib import ExitStack, contextmanager, suppress
 from pathlib import Path
 from typing import TypeAlias, TypeVar
 
-from trialboot.core.errors import TrialbootError
+from trialboot.core.errors import StoreError, TrialbootError
 
 Place: TypeAlias = str | bytes | Path
 _T = TypeVar("_T")
@@ -42,7 +43,7 @@ def add_filename_to_oserror(path: Path) -> Iterator[None]:
 @contextmanager
 def open_fd(path: Place, flags: int = os.O_RDONLY) -> Iterator[int]:
     """Open a file and yield its close-on-exec descriptor. Raises `OSError`."""
-    descriptor = os.open(path, flags | os.O_CLOEXEC)
+    descriptor = os.open(path, flags | os.O_CLOEXEC, 0o600)
     try:
         yield descriptor
     finally:
@@ -54,23 +55,51 @@ def write_durably(path: Path, content: bytes, *, mode: int | None = 0o600) -> No
 
     Writes a draft in the same folder, syncs it, renames it, syncs the folder. This holds on disks
     that honour flushes. Raises `OSError`; the old file is intact unless only the final sync
-    failed. Pass `mode=None` on vfat, which has no modes.
+    failed. Pass `mode=None` on vfat, which has no modes. Writers of one file take turns.
     """
     draft = _temp_file_path(path)
-    try:
-        flags = os.O_WRONLY | os.O_CREAT | os.O_TRUNC | os.O_CLOEXEC
-        descriptor = os.open(draft, flags, 0o600 if mode is None else mode)
-        with add_filename_to_oserror(path), os.fdopen(descriptor, "wb") as file:
-            if mode is not None:
-                os.fchmod(file.fileno(), mode)
-            file.write(content)
-            file.flush()
-            os.fsync(file.fileno())
-        draft.replace(path)
-    except OSError:
-        draft.unlink(missing_ok=True)
-        raise
+    with add_filename_to_oserror(path), _lock_draft(draft):
+        try:
+            with draft.open("wb") as file:
+                if mode is not None:
+                    os.fchmod(file.fileno(), mode)
+                file.write(content)
+                file.flush()
+                os.fsync(file.fileno())
+            draft.replace(path)
+        except OSError:
+            draft.unlink(missing_ok=True)
+            raise
     sync_folder(path.parent)
+
+
+@contextmanager
+def _lock_draft(draft: Path) -> Iterator[None]:
+    """Create and lock a draft. It is opened read-only, or inotify would report a late write."""
+    while True:
+        with open_fd(draft, os.O_CREAT) as descriptor:
+            fcntl.flock(descriptor, fcntl.LOCK_EX)
+            try:  # the writer before us may have renamed the file that we have opened
+                is_draft = os.path.samestat(os.fstat(descriptor), draft.stat())
+            except FileNotFoundError:
+                continue
+            if is_draft:
+                yield
+                return
+
+
+@contextmanager
+def lock_for_update(path: Path) -> Iterator[None]:
+    """Keep other updates out while a file is read, changed and written. Raises `StoreError`.
+
+    It locks the folder, which needs no room on the disk. So it must not be nested, and is only for
+    folders that no other user can open.
+    """
+    with ExitStack() as stack:
+        with reraise_oserror_as(StoreError, str(path)):
+            path.parent.mkdir(parents=True, exist_ok=True)
+            fcntl.flock(stack.enter_context(open_fd(path.parent, os.O_DIRECTORY)), fcntl.LOCK_EX)
+        yield
 
 
 def remove_durably(path: Path) -> bool:

@@ -27,13 +27,14 @@ def work(host: Host) -> None:
     trial = trial_records.read_trial(host)
     service.save_if_possible(lambda: record_how_earlier_boots_ended(host, trial))
     cache = hash_cache.load(host)
+    loaded = dict(cache)
     links: Links = {}
     try:
         taken = snapshot.take_snapshot(host, cache, links)
         outlook = read_outlook(host, trial, taken, cache, links)
     finally:
         # On a slow disk the unit's time may not be enough; the next run continues from here.
-        service.save_if_possible(lambda: hash_cache.save(host, cache))
+        service.save_if_possible(lambda: hash_cache.save(host, cache, loaded))
     outlook = replace(
         outlook,
         packages=_diff_and_store_package_list(host, taken.packages),

@@ -6,7 +6,7 @@ from typing import Final
 
 from trialboot.core.errors import StoreError
 from trialboot.host.door import Host
-from trialboot.host.files import reraise_oserror_as, write_durably
+from trialboot.host.files import lock_for_update, reraise_oserror_as, write_durably
 from trialboot.host.hashes import Cache
 
 MAX_HASHES: Final = 40_000
@@ -24,12 +24,19 @@ def load(host: Host) -> Cache:
     return cache if is_valid else {}
 
 
-def save(host: Host, cache: Cache) -> None:
-    """Store the newest `MAX_HASHES` hashes. Raises `StoreError`."""
+def save(host: Host, cache: Cache, loaded: Cache | None = None) -> None:
+    """Store the newest `MAX_HASHES` hashes. Raises `StoreError`.
+
+    `loaded` is what `load` had returned: what another process has changed since then is kept.
+    """
+    if loaded is not None and cache == loaded and list(cache) == list(loaded):
+        return
     target = host.path(_CACHE)
-    newest = dict(islice(cache.items(), max(0, len(cache) - MAX_HASHES), None))
-    content = json.dumps(newest).encode()
-    with reraise_oserror_as(StoreError, _CACHE):
-        target.parent.mkdir(parents=True, exist_ok=True)
+    with lock_for_update(target), reraise_oserror_as(StoreError, _CACHE):
+        if loaded is not None and (stored := load(host)) != loaded:
+            deleted = loaded.keys() - (cache.keys() & stored.keys())
+            cache = {key: sha for key, sha in {**stored, **cache}.items() if key not in deleted}
+        newest = dict(islice(cache.items(), max(0, len(cache) - MAX_HASHES), None))
+        content = json.dumps(newest).encode()
         if not target.exists() or target.read_bytes() != content:
             write_durably(target, content)

@@ -2,6 +2,7 @@
 
 import errno
 import os
+from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 
 import pytest
@@ -9,6 +10,7 @@ import pytest
 from tests.unit.loaders.host_folder import PowerCutError, power_for
 from trialboot.core.errors import VaultError
 from trialboot.host.files import (
+    lock_for_update,
     make_folder,
     remove_durably,
     remove_folder_if_empty,
@@ -63,6 +65,31 @@ def test_leftover_temp_file_does_not_block_write(tmp_path: Path) -> None:
     (tmp_path / ".a.draft").write_bytes(b"half of something longer")
     write_durably(tmp_path / "a", b"x")
     assert {path.name: path.read_bytes() for path in tmp_path.iterdir()} == {"a": b"x"}
+
+
+def test_concurrent_writers_neither_fail_nor_tear_the_file(tmp_path: Path) -> None:
+    file, contents = tmp_path / "a", (b"a" * 90_000, b"b" * 50_000, b"c")
+
+    def write_and_read(content: bytes) -> bytes:
+        write_durably(file, content)
+        return file.read_bytes()
+
+    with ThreadPoolExecutor(3) as writers:
+        assert set(writers.map(write_and_read, contents * 30)) <= set(contents)
+    assert list(tmp_path.iterdir()) == [file]
+
+
+def test_concurrent_updates_under_the_lock_are_all_kept(tmp_path: Path) -> None:
+    file = tmp_path / "a"
+    file.touch()
+
+    def append(number: int) -> None:
+        with lock_for_update(file):
+            write_durably(file, file.read_bytes() + bytes([number]))
+
+    with ThreadPoolExecutor(3) as writers:
+        list(writers.map(append, range(60)))
+    assert sorted(file.read_bytes()) == list(range(60))
 
 
 def test_removing_concurrently_deleted_file_succeeds(
