@@ -64,7 +64,7 @@ class Script:
         self._put(state / "delivered.json", json.dumps({"format": 1, "value": value}))
 
     def _put(self, place: Path, text: str) -> None:
-        draft = place.with_name(f".{place.name}.script")
+        draft = place.with_name(f".{place.name}.draft")
         draft.write_text(text, encoding="utf-8")
         draft.replace(place)
 

@@ -49,12 +49,12 @@ from trialboot.core.trial.actions import (
     SecureRollback,
 )
 from trialboot.core.trial.events import BootPartitionFull, Judgement
+from trialboot.core.trial.execution.judging import SHORTEST_PAUSE
 from trialboot.core.trial.node import DesiredState
 from trialboot.core.trial.state import Decision, Trial
 from trialboot.core.trial.values import Condemned
 from trialboot.core.verify.unlearned import Unlearned
 from trialboot.core.words import NOT_LOOKED_AT, Area, Outcome, Phase
-from trialboot.daemon.verifications import SHORTEST_PAUSE
 from trialboot.features.notify import queue
 from trialboot.host import records
 from trialboot.writers.store import boot_records, node_records, request_records, verdict_records
@@ -146,7 +146,7 @@ def test_sound_first_boot_is_kept_and_pinned_as_known_good(machine: Machine) -> 
     assert todo(pinned) == ["Keep good", "PinKnownGood good", "uncordon"]
     assert machine.decision().todo == ()
     units = [call["unit"] for call in machine.calls() if call.get("unit") != RENDER]
-    assert units == [SNAPSHOT, VERIFY, PIN, KEEP_OBJECTS, SNAPSHOT]
+    assert units == [SNAPSHOT, VERIFY, PIN, SNAPSHOT, KEEP_OBJECTS]
 
 
 def test_may_reboot_says_no_until_first_verdict_if_next_boot_differs(machine: Machine) -> None:
@@ -947,7 +947,10 @@ def test_candidate_stays_armed_if_host_rebooted_before_one_shot_was_set(
     """The one-shot could not be set; the known-good was booted; now it can be set."""
     armed = flat_replace(EARNED, phase=Phase.ARMED, candidate=NEW, boot=BootId("boot-before"))
     machine.remembers(Decision(trial=armed, todo=(BootOnce(NEW.entry),)))
-    machine.script(snapshot=[outlook(GOOD, NEW), outlook(GOOD, NEW, once=True)], pin=[{}])
+    machine.script(
+        snapshot=[outlook(GOOD, NEW), outlook(GOOD, NEW, once=True)],
+        pin=[failing("pin", "busy"), {}],
+    )
     machine.runs()
     trial = machine.decision().trial
     assert (trial.phase, trial.condemned) == (Phase.ARMED, ())
@@ -1181,7 +1184,7 @@ def test_status_method_returns_same_json_as_state_file(machine: Machine) -> None
     assert answered == on_disk
 
 
-def test_retry_command_is_applied_after_pending_actions_finish(machine: Machine) -> None:
+def test_retry_command_is_stored_beside_pending_actions(machine: Machine) -> None:
     machine.remembers(Decision(trial=RECOVERED, todo=(ForgetOnce(),)))
     machine.script(snapshot=[outlook(GOOD, NEW)], pin=[failing("pin", "read-only /boot")])
     machine.start()
@@ -1189,11 +1192,19 @@ def test_retry_command_is_applied_after_pending_actions_finish(machine: Machine)
     machine.rests()
     machine.ask("Retry")
     machine.rests()
-    assert machine.state()["condemned"] != []
+    assert (machine.state()["condemned"], machine.decision().todo) == ([], (ForgetOnce(),))
     machine.script(pin=[{}])
     machine.later(301)
     wait_for("the new trial", lambda: machine.state()["phase"] == "armed")
     assert machine.state()["condemned"] == []
+
+
+def test_retry_of_one_boot_set_leaves_other_failures(machine: Machine) -> None:
+    other = replace(MARK, fingerprint=OLDER.boot_set.fingerprint)
+    machine.remembers(Decision(trial=replace(EARNED, condemned=(other, MARK))))
+    machine.runs()
+    machine.ask("RetryOne", MARK.fingerprint)
+    assert machine.decision().trial.condemned == (other,)
 
 
 def test_dbus_status_is_public_but_control_methods_require_root(machine: Machine) -> None:
@@ -1229,7 +1240,7 @@ def send(machine: Machine, member: str) -> subprocess.CompletedProcess[str]:
     )
 
 
-def test_retry_command_during_pin_job_is_applied_after_job_ends(
+def test_retry_command_during_pin_job_is_kept_when_job_ends(
     machine: Machine,
 ) -> None:
     machine.remembers(Decision(trial=Trial(condemned=(MARK,))))

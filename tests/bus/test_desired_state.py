@@ -39,8 +39,7 @@ def test_releasing_a_hold_marks_next_boot_outdated_before_dbus_reply(machine: Ma
     assert machine.state()["next"]["outdated"] == NOT_LOOKED_AT
     assert machine.state()["may_reboot"]["reasons"] == [NOT_LOOKED_AT]
     wait_for("the arming", lambda: machine.state()["phase"] == "armed")
-    machine.rests()
-    assert machine.state()["may_reboot"]["answer"]
+    wait_for("a snapshot from after the request", lambda: machine.state()["may_reboot"]["answer"])
 
 
 def test_hold_expires_at_its_end_time(machine: Machine) -> None:

@@ -7,7 +7,8 @@ from tests.bus.trial_steps import EARNED, on_trial
 from tests.unit.features.notify.queued import waiting
 from trialboot.core.trial.state import Decision
 from trialboot.core.words import Outcome
-from trialboot.daemon.notifications import BEFORE_REBOOT, NOTIFY
+from trialboot.daemon.notifications import NOTIFY
+from trialboot.daemon.reboots import NOTIFY_LIMIT
 
 pytestmark = pytest.mark.bus
 
@@ -34,7 +35,7 @@ def test_hanging_notifier_delays_rollback_only_briefly(node: Machine) -> None:
     node.script(notify=[{"delay": 3600.0}])
     node.start()
     wait_for("the wait for the programs", lambda: len(waiting(node.host)) == 2)
-    node.write("/ahead", str(BEFORE_REBOOT))
+    node.write("/ahead", str(NOTIFY_LIMIT))
     wait_for("the reboot", node.reboots)
 
 

@@ -13,8 +13,8 @@ from trialboot.core.trial.events import Recalled
 from trialboot.core.trial.outlook import Outlook
 from trialboot.core.trial.state import Decision
 from trialboot.daemon.fleet import FleetPollScheduler
-from trialboot.daemon.jobs import DaemonContext
-from trialboot.daemon.loop import Task, Timer
+from trialboot.daemon.loop import DueTime
+from trialboot.daemon.scheduler import DaemonContext, Scheduler
 from trialboot.daemon.state import StatePublisher
 from trialboot.host import records
 from trialboot.host.door import Host
@@ -22,22 +22,7 @@ from trialboot.report.state import StateSources
 from trialboot.workers import fleet as poll_worker
 from trialboot.writers.worker_trouble import Trouble, clear_worker_trouble, worker_trouble_record
 
-
-class _PollTimer(Timer):
-    """The timer of the next look, on the clock of the simulation."""
-
-    def __init__(self, host: Host, agenda: Agenda, act: Task) -> None:
-        super().__init__(host, {}, act)
-        self._agenda = agenda
-
-    def set(self, seconds: float) -> None:
-        super().set(seconds)
-        self._agenda.after(seconds, self._run_if_due)
-
-    def _run_if_due(self) -> None:
-        if self._pending.get(self, inf) <= self._host.monotonic():
-            self.cancel()
-            self.task()
+_JOB = "/job"
 
 
 class Looks:
@@ -59,21 +44,33 @@ class Looks:
         self._on_poll = on_poll
         self._started = agenda.seconds
         self._result = ""
-        self._timer = _PollTimer(host, agenda, self.poll)
-        loop: Any = SimpleNamespace(create_timer=lambda _task: self._timer)
-        publisher = StatePublisher(host, Timer(host, {}, lambda: None), self._view)
-        jobs: Any = SimpleNamespace(start=lambda _unit: self._look())
+        self._wakes_at = inf
+        self._has_ended = False
+        publisher = StatePublisher(host, DueTime(host), self._view)
+        bus: Any = SimpleNamespace(start_unit=self._look, unit_job_path=lambda _unit: "")
+        self._scheduler = Scheduler(host, bus, publisher)
         self._looks = FleetPollScheduler(
-            DaemonContext(host, loop, publisher, jobs), boot, present, recall
+            DaemonContext(host, bus, publisher, self._scheduler), boot, present, recall
         )
 
     def reschedule_if_changed(self) -> None:
         """Set the time of the next look, as the daemon does once it has handled what came."""
         self._looks.reschedule_if_changed()
+        self._sleep()
+
+    def _sleep(self) -> None:
+        if self._wakes_at != self._looks.due.at < inf:
+            self._wakes_at = self._looks.due.at
+            self._agenda.after(self._scheduler.seconds_until_due(), self._wake)
+
+    def _wake(self) -> None:
+        # The sum in the agenda may be rounded down.
+        if not self._has_ended and self._scheduler.seconds_until_due() < 1e-6:
+            self.poll()
 
     def on_worker_ended(self) -> None:
         """End with the daemon, at shutdown."""
-        self._timer.cancel()
+        self._has_ended = True
 
     @property
     def why_no_permission(self) -> str:
@@ -92,13 +89,16 @@ class Looks:
 
     def poll(self) -> None:
         """Poll now, if the scheduler finds that of use."""
-        self._result = ""
-        self._looks.start()
+        self._result, self._wakes_at = "", inf
+        self._looks.due.mark()
+        self._scheduler.run_due_work()
         if self._result:
-            self._looks.on_worker_ended(self._result)
+            self._scheduler.record_job_result(_JOB, self._result)
+            self._scheduler.run_due_work()
             self._on_poll()
+        self._sleep()
 
-    def _look(self) -> bool:
+    def _look(self, _unit: str) -> str:
         """Run the worker, and keep why it failed, as its unit does."""
         self.pass_time()
         clear_worker_trouble(self._host, "fleet")
@@ -110,4 +110,4 @@ class Looks:
             self._result = "failed"
         else:
             self._result = "done"
-        return True
+        return _JOB

@@ -1,10 +1,10 @@
 """trialbootd: the daemon. It holds the trial, starts workers, and waits.
 
-It sleeps until a timer is due, a job of systemd has ended, a package hook has left a note, boot
-files have changed, or somebody calls a method on the bus (`process.Daemon` is that loop). Then it
-starts a worker: a oneshot service that reads the host (`trialboot-snapshot`) or judges the network
-(`trialboot-verify`), and leaves its result in a file. When the worker has ended, the daemon reads
-that file and turns it into an event.
+It sleeps until work is due, a job of systemd has ended, a package hook has left a note, boot
+files have changed, or somebody calls a method on the bus (`process.Daemon` is that loop). Then
+`scheduler` starts a worker: a oneshot service that reads the host (`trialboot-snapshot`) or judges
+the network (`trialboot-verify`), and leaves its result in a file. When the worker has ended, the
+daemon reads that file and turns it into an event.
 
 The daemon itself decides nothing: `step` in core/trial/machine/step.py returns what an event
 changes in the trial, and the actions that follow. This decision is stored in

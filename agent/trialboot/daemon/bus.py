@@ -14,6 +14,7 @@ from dbus.mainloop.glib import DBusGMainLoop
 
 from trialboot.core.errors import HostError, TrialbootError
 from trialboot.core.plain_text import escape_to_single_line
+from trialboot.daemon import journal
 from trialboot.host.door import call_dbus_method
 from trialboot.host.systemd import MANAGER
 from trialboot.host.systemd import NAME as SYSTEMD
@@ -32,7 +33,7 @@ JobDone = Callable[[str, str, str], None]
 
 
 class Triggers(NamedTuple):
-    """What the methods do that are not events of the trial. Each only sets a timer."""
+    """What the methods do that are not events of the trial. Each marks work as due."""
 
     verify: Callable[[], None]
     snapshot: Callable[[], None]
@@ -81,6 +82,11 @@ class Manager(dbus.service.Object):
     def Retry(self, sender: str | None = None) -> None:
         """Allow another trial of boot sets that have failed."""
         self._submit_request_if_root("retry", sender)
+
+    @dbus.service.method(INTERFACE, in_signature="s", sender_keyword="sender")
+    def RetryOne(self, fingerprint: str, sender: str | None = None) -> None:
+        """Allow another trial of one boot set that has failed."""
+        self._submit_request_if_root("retry", sender, fingerprint)
 
     @dbus.service.method(INTERFACE, sender_keyword="sender")
     def Allow(self, sender: str | None = None) -> None:
@@ -277,6 +283,20 @@ class Bus:
         if any(str(unit[_ACTIVE_STATE]) in _UP or unit[_JOB_TYPE] == "start" for unit in units):
             return True
         return bool(_get_manager_property(_LOGIND, "PreparingForShutdown"))
+
+
+def ask_systemd(question: Callable[[], object], what: str, *, otherwise: bool) -> bool:
+    """Return the answer to a question; `otherwise` if systemd does not answer."""
+    try:
+        return bool(question())
+    except HostError as error:
+        journal.log(f"not known whether {what}: {error}")
+        return otherwise
+
+
+def is_going_down(bus: Bus) -> bool:
+    """Return whether the system goes down; False if unknown, so that no verdict is lost."""
+    return ask_systemd(bus.is_system_going_down, "the system goes down", otherwise=False)
 
 
 def _get_manager_property(service: str, name: str) -> Any:

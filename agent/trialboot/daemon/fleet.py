@@ -19,7 +19,8 @@ from trialboot.core.gate.board import Asked
 from trialboot.core.trial.events import Recalled
 from trialboot.core.trial.outlook import Outlook
 from trialboot.core.trial.state import Decision, is_exempt_from_permission
-from trialboot.daemon.jobs import DaemonContext
+from trialboot.daemon.loop import DueTime
+from trialboot.daemon.scheduler import DaemonContext, Worker
 from trialboot.features.fleet.rules.poll_times import (
     RARELY,
     SHORTEST,
@@ -41,8 +42,6 @@ from trialboot.writers.store import fleet_records
 FLEET: Final = "trialboot-fleet.service"
 FIRST_PAUSE: Final = 60.0
 """Minimum seconds between two polls, and the pause before the first retry of a failed one."""
-LONGEST_RUN: Final = 150.0
-"""Seconds to wait for a poll whose end may be missed: a little more than the unit's limit."""
 
 
 class FleetPollScheduler:
@@ -60,8 +59,13 @@ class FleetPollScheduler:
         `recall` tells the trial that its known-good is recalled, and why.
         """
         self._recall = recall
-        self._host, loop, self._publisher, self._jobs = tools
-        self._next = loop.create_timer(self.start)
+        self._host, _, self._publisher, scheduler = tools
+        self.due = DueTime(self._host)
+        scheduler.add_worker(
+            Worker(FLEET, self.due, self._on_worker_ended, is_needed=self._is_poll_needed)
+        )
+        self.on_poll: Callable[[], object] = lambda: None
+        """Called after each poll, before its answer is published."""
         self._boot = boot
         self._present = present
         self._known: tuple[object, ...] = ()
@@ -72,7 +76,7 @@ class FleetPollScheduler:
     # --- when to poll
 
     def reschedule_if_changed(self) -> None:
-        """Reset the timer if the decision, the outlook or the configuration has changed."""
+        """Plan the next poll if the decision, the outlook or the configuration has changed."""
         present = self._present()
         if [*map(id, self._known)] == [*map(id, present)]:
             return
@@ -80,22 +84,16 @@ class FleetPollScheduler:
         self._update_reboot_required_flag()
         self._schedule_next_poll()
 
-    def request_poll(self) -> None:
-        """Poll in the next turn of the loop, if that is of use."""
-        self._next.set(0)
-
-    def start(self) -> None:
-        """Start the worker, because a poll is due or the operator asks for one."""
-        if not self._is_early_poll_useful() and self._seconds_until_poll_or_fallback() != 0:
-            self._schedule_next_poll()
-            return
-        self._not_before = self._host.monotonic() + (
-            LONGEST_RUN if self._jobs.start(FLEET) else SOON
-        )
+    def _is_poll_needed(self) -> bool:
+        """Return whether a poll that is due or requested is of use; if not, plan the next one."""
+        if self._is_early_poll_useful() or self._seconds_until_poll_or_fallback() == 0:
+            return True
         self._schedule_next_poll()
+        return False
 
-    def on_worker_ended(self, result: str) -> None:
-        """Set the timer for the next poll; a failed one is retried with growing pauses."""
+    def _on_worker_ended(self, result: str) -> None:
+        """Plan the next poll; a failed one is retried with growing pauses."""
+        self.on_poll()
         is_member = self._read_local_state().membership.seen or bool(
             self._current_config.fleet.lock
         )
@@ -143,11 +141,8 @@ class FleetPollScheduler:
 
     def _schedule_next_poll(self) -> None:
         wait = self._seconds_until_poll_or_fallback()
-        if wait is None:
-            self._next.cancel()
-        else:
-            earliest = self._not_before - self._host.monotonic()
-            self._next.set(max(wait, earliest))
+        earliest = self._not_before - self._host.monotonic()
+        self.due.plan(None if wait is None else max(wait, earliest))
 
     def _seconds_until_poll_or_fallback(self) -> float | None:
         """Return the seconds until the worker has something to do; None: only after a change.

@@ -16,12 +16,13 @@ from trialboot.core.trial.execution.judging import (
 )
 from trialboot.core.words import Outcome
 from trialboot.daemon import journal
-from trialboot.daemon.bus import Bus
-from trialboot.daemon.jobs import CANCELED, DaemonContext
+from trialboot.daemon.bus import ask_systemd, is_going_down
+from trialboot.daemon.loop import DueTime
+from trialboot.daemon.scheduler import CANCELED, DaemonContext, Worker
 from trialboot.daemon.settings import CurrentConfig
 from trialboot.daemon.snapshots import SnapshotScheduler
 from trialboot.daemon.trial import TrialRunner
-from trialboot.daemon.verifications import VerificationScheduler
+from trialboot.daemon.verifications import VerificationTimes
 from trialboot.writers.store import status_records, verdict_records
 
 BOOT_CHECK: Final = "trialboot-boot-check.service"
@@ -38,27 +39,29 @@ class VerdictHandler:
     def __init__(
         self,
         tools: DaemonContext,
-        bus: Bus,
         snapshots: SnapshotScheduler,
         runner: TrialRunner,
         settings: CurrentConfig,
     ) -> None:
-        self._host, loop, self._publisher, self._jobs = tools
-        self._bus = bus
+        self._host, self._bus, self._publisher, scheduler = tools
         self._snapshots = snapshots
         self._runner = runner
         self._settings = settings
-        self.verifications = VerificationScheduler(
-            self._host,
-            loop,
-            start=self._start_verification,
+        self.verifications = VerificationTimes(self._host, self._first_verification_delay)
+        self.worker = Worker(
+            VERIFY,
+            self.verifications.due,
+            self._on_verification_ended,
             # A package run changes the network. But the first verdict on a boot, and any that can
             # end a trial, do not wait for the run to end, because the node has no pods until then.
             must_wait=lambda: runner.verdict_can_wait and snapshots.has_unsettled_changes,
-            first_delay=self._first_verification_delay,
+            on_start=self._on_verification_started,
         )
-        self.is_running = False
-        """A verification is running, so the current verdict is from an earlier one."""
+        scheduler.add_worker(self.worker)
+        self._keep_objects = DueTime(self._host)
+        scheduler.add_worker(Worker(KEEP_OBJECTS, self._keep_objects, may_be_masked=True))
+        scheduler.reconcilers.append(self._verify_again_once_boot_is_known)
+        runner.node.listeners.append(self._verify_again_if_api_server_is_back)
         self._began_unknown = False
         """The verification may have begun before the running boot set was known."""
         self._cancellations = 0
@@ -68,9 +71,8 @@ class VerdictHandler:
         self._quiet_rounds = 0
         """How many routine verdicts in a row have brought nothing new."""
 
-    def on_verification_ended(self, result: str) -> None:
+    def _on_verification_ended(self, result: str) -> None:
         """Pass on the verdict of a verification, unless it must be repeated."""
-        self.is_running = False
         judgement = self._read_verification_result(result)
         if judgement is None:
             self._discard_judgement_and_reverify(SHORTEST_PAUSE)
@@ -87,8 +89,6 @@ class VerdictHandler:
         if not self._host.exists(status_records.BOOT_DURATION):
             self._store_boot_duration()
         self._runner.process_event(judgement)
-        if self._runner.decision.trial.phase is not trial.phase:
-            self._snapshots.mark_stale()  # the next boot is decided again
         repeat = self._settings.config.verify.repeat_seconds
         self.verifications.record_end(
             seconds_to_next_verification(repeat, verdict_records.UNLEARNED.load(self._host))
@@ -105,20 +105,21 @@ class VerdictHandler:
     def _start_workers_after(self, judgement: Judgement) -> None:
         """Keep the CNI's programs, and look for changes that no hook or watch has reported."""
         if judgement.verdict.outcome is Outcome.SOUND:
-            self._jobs.start(KEEP_OBJECTS, may_be_masked=True)
+            self._keep_objects.mark()
         # A package run delays snapshots, but it may never end. While the running boot set is
         # unknown, a trial may be in progress, and needs the snapshot.
         if (
             not self._snapshots.runs.active_package_manager
             or not self._runner.is_running_boot_set_known
         ):
-            self._snapshots.start()
+            self._snapshots.due.mark()
 
-    def on_api_server_result(self, *, answered: bool) -> None:
+    def _verify_again_if_api_server_is_back(self, result: str) -> None:
         """Verify again if the API server is back, and this boot was not sound without it."""
+        answered = result == "done"
         is_back, self._was_cut_off = answered and self._was_cut_off, not answered
         trial = self._runner.decision.trial
-        if is_back and not self.is_running and needs_recheck_when_api_returns(trial):
+        if is_back and not self.worker.run and needs_recheck_when_api_returns(trial):
             journal.log("the API server answers again: this boot is judged once more")
             self.verifications.request()
 
@@ -126,7 +127,7 @@ class VerdictHandler:
         """Return the judgement, or an unsure one if there is none; None to verify again."""
         record = verdict_records.JUDGEMENT.load(self._host)
         judgement = record if result == "done" and isinstance(record, Judgement) else None
-        if not is_verdict_valid_during_shutdown(judgement) and self._jobs.is_system_going_down():
+        if not is_verdict_valid_during_shutdown(judgement) and is_going_down(self._bus):
             journal.log("the system goes down: what was being verified is not judged")
             return None
         if judgement:
@@ -160,20 +161,22 @@ class VerdictHandler:
         At a shutdown this boot's last verdict takes its place: the CNI's objects are kept by it.
         """
         trial, boot = self._runner.decision.trial, self._runner.boot
-        if trial.judged and trial.boot == boot and self._jobs.is_system_going_down():
+        if trial.judged and trial.boot == boot and is_going_down(self._bus):
             last = Judgement(boot=boot, at=self._host.timestamp(), verdict=trial.judged)
             verdict_records.JUDGEMENT.save(self._host, last)
         else:
             verdict_records.delete_stored_verdict(self._host)
         self.verifications.record_end(pause)
 
-    def _start_verification(self) -> bool:
-        # A verification started by an earlier daemon continues, and may not know what runs.
-        is_running_boot_set_known = self._runner.is_running_boot_set_known
-        self._began_unknown = not is_running_boot_set_known or self._jobs.is_running(VERIFY)
-        self.is_running = self._jobs.start(VERIFY)
+    def _on_verification_started(self) -> None:
+        self._began_unknown = not self._runner.is_running_boot_set_known
+        self.verifications.record_start()
         self._publisher.write_state_file()
-        return self.is_running
+
+    def _verify_again_once_boot_is_known(self) -> None:
+        if self._began_unknown and self._runner.is_running_boot_set_known and not self.worker.run:
+            self._began_unknown = False
+            self.verifications.request()
 
     def _first_verification_delay(self) -> float:
         """Return how many seconds the first verification may wait for system startup to finish.
@@ -182,7 +185,12 @@ class VerdictHandler:
         `minimum_settle_seconds` of uptime. If boot-check is running, startup waits for the
         verdict, so the verification must not wait for startup.
         """
-        if not self._jobs.is_system_starting() or self._jobs.is_running(BOOT_CHECK):
+        bus = self._bus
+        if ask_systemd(
+            lambda: bus.has_startup_finished() or bus.unit_job_path(BOOT_CHECK),
+            "the system has started",
+            otherwise=True,
+        ):
             return 0.0
         times = self._settings.config.verify
         latest = max(times.minimum_settle_seconds - times.settle_seconds, 0.0)

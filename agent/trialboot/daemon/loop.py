@@ -1,61 +1,63 @@
-"""Waits for timers, readable descriptors and signals."""
+"""Waits for due times, readable descriptors and signals."""
 
 import os
 import select
 import signal
 from collections.abc import Callable, Mapping
-from contextlib import suppress
+from math import inf
 from typing import Final
 
 from trialboot.host.door import Host
 
 LONGEST_BURST: Final = 120.0
 
-Task = Callable[[], object]
 
-
-class Timer:
-    """A task of the loop that is due once, at a time that can be changed until then."""
-
-    def __init__(self, host: Host, pending: dict["Timer", float], task: Task) -> None:
-        self._host = host
-        self._pending = pending
-        self.task = task
-        self._burst_began: float | None = None
-
-    @property
-    def is_set(self) -> bool:
-        """Whether it is set, and `Loop.pop_due_timers` has not returned its task yet."""
-        return self in self._pending
-
-    def set(self, seconds: float) -> None:
-        """Set or reset it, to be due after `seconds`."""
-        self._pending[self] = self._host.monotonic() + seconds
-
-    def debounce(self, quiet: float) -> None:
-        """Set it to be due once this has not been called for `quiet` seconds.
-
-        Repeated calls postpone it for `LONGEST_BURST` at most.
-        """
-        now = self._host.monotonic()
-        if self._burst_began is None:
-            self._burst_began = now
-        if now - self._burst_began < LONGEST_BURST:
-            self.set(quiet)
-
-    def cancel(self) -> None:
-        """Unset it, if it is set."""
-        self._pending.pop(self, None)
-        self._burst_began = None
-
-
-class Loop:
-    """Sleeps until the first timer is due or a descriptor is readable; all in one thread."""
+class DueTime:
+    """When a piece of work has to begin: at the earliest mark, or at the planned time."""
 
     def __init__(self, host: Host) -> None:
         self._host = host
-        self._pending: dict[Timer, float] = {}
-        """When each timer is due. A signal handler may add one at any time: iterate a copy."""
+        self.clear()
+
+    def clear(self) -> None:
+        """Forget all times, because the work begins."""
+        self._marked = self._planned = self._burst_began = inf
+
+    @property
+    def at(self) -> float:
+        """The time by `Host.monotonic`; infinite if the work is not wanted."""
+        return min(self._marked, self._planned)
+
+    @property
+    def has_come(self) -> bool:
+        """Whether the work is due now."""
+        return self.at <= self._host.monotonic()
+
+    @property
+    def is_planned(self) -> bool:
+        """Whether it has a planned time."""
+        return self._planned < inf
+
+    def mark(self, seconds: float = 0.0) -> None:
+        """Make the work due after `seconds` at the latest. Nothing postpones a mark."""
+        self._marked = min(self._marked, self._host.monotonic() + seconds)
+
+    def plan(self, seconds: float | None) -> None:
+        """Replace the planned time; None deletes it."""
+        self._planned = inf if seconds is None else self._host.monotonic() + seconds
+
+    def debounce(self, quiet: float) -> None:
+        """Plan it for when calls have paused for `quiet` seconds, or lasted `LONGEST_BURST`."""
+        now = self._host.monotonic()
+        self._burst_began = min(self._burst_began, now) if self.is_planned else now
+        if now - self._burst_began < LONGEST_BURST:
+            self.plan(quiet)
+
+
+class Loop:
+    """Sleeps until a descriptor is readable or a signal arrives; all in one thread."""
+
+    def __init__(self) -> None:
         self._epoll = select.epoll()
         self._calls: dict[int, Callable[[], object]] = {}
         self._pipe: tuple[int, ...] = ()
@@ -66,29 +68,13 @@ class Loop:
         self._calls[descriptor] = call
         self._epoll.register(descriptor, select.EPOLLIN)
 
-    def watch_and_drain(self, descriptor: int, call: Callable[[], object]) -> None:
-        """Like `watch`, for a non-blocking descriptor whose content is irrelevant (inotify)."""
-
-        def discard_and_call() -> None:
-            self.drain_descriptor(descriptor)
-            call()
-
-        self.watch(descriptor, discard_and_call)
-
-    @staticmethod
-    def drain_descriptor(descriptor: int) -> None:
-        """Read and drop all pending data of a drained descriptor, without its callback."""
-        with suppress(BlockingIOError):
-            while os.read(descriptor, 65536):
-                pass
-
     def watch_signals(self, calls: Mapping[signal.Signals, Callable[[], object]]) -> None:
         """Wake up for signals. The calls run between two bytecodes, and may only set a value."""
         self._pipe = reading, writing = os.pipe2(os.O_NONBLOCK | os.O_CLOEXEC)
         signal.set_wakeup_fd(writing)
         for number, call in calls.items():
             signal.signal(number, lambda *_, call=call: call())
-        self.watch_and_drain(reading, lambda: None)
+        self.watch(reading, lambda: os.read(reading, 4096))
 
     def close(self) -> None:
         """Close the loop's own descriptors."""
@@ -96,28 +82,7 @@ class Loop:
         for each in self._pipe:
             os.close(each)
 
-    def create_timer(self, task: Task) -> Timer:
-        """Return a new timer for a task. It is not set yet."""
-        return Timer(self._host, self._pending, task)
-
-    def pop_due_timers(self) -> list[Task]:
-        """Unset the timers that are due; return their tasks, in the order in which they were set.
-
-        A timer that is reset before it is due keeps its place.
-        """
-        now = self._host.monotonic()
-        due = [timer for timer, at in self._pending.copy().items() if at <= now]
-        for timer in due:
-            timer.cancel()
-        return [timer.task for timer in due]
-
-    def wait_for_event_or_timer(self) -> None:
-        """Wait for a descriptor or the next timer; then run the descriptor's callback."""
-        now = self._host.monotonic()
-        waits = [at - now for at in self._pending.copy().values()]
-        self.wait(min(waits) if waits else None)
-
-    def wait(self, seconds: float | None) -> None:
-        """Like `wait_for_event_or_timer`, but for at most `seconds`, and without the timers."""
-        for descriptor, _ in self._epoll.poll(seconds if seconds is None else max(0.0, seconds)):
+    def wait(self, seconds: float) -> None:
+        """Wait for at most `seconds`; run the callbacks of the descriptors that are readable."""
+        for descriptor, _ in self._epoll.poll(seconds):
             self._calls[descriptor]()

@@ -9,21 +9,17 @@ from collections.abc import Callable
 from dataclasses import replace
 from typing import Final
 
-from trialboot.core.errors import HostError, StoreError
+from trialboot.core.errors import StoreError
 from trialboot.core.timestamp import NEVER, Timestamp
 from trialboot.core.trial.execution.reboot_cordon import AFTER_BOOT, desired_state_after_boot
 from trialboot.core.trial.node import DesiredState, merge_with_previous_desired_state
 from trialboot.core.trial.outlook import Outlook
 from trialboot.core.trial.state import Trial
-from trialboot.daemon.jobs import DaemonContext
+from trialboot.daemon.loop import DueTime
+from trialboot.daemon.scheduler import DaemonContext, Worker
 from trialboot.writers.store import node_records
-from trialboot.writers.store.request_records import RETRY_REQUEST
 
 NODE: Final = "trialboot-node.service"
-LIMIT: Final = 20.0
-"""Seconds that a rollback waits for its reason to reach the API server."""
-LONGEST_RUN: Final = 150.0
-"""Seconds to wait for a worker whose end may be missed: a little more than the unit's limit."""
 FIRST_PAUSE, LONGEST_PAUSE = 5.0, 60.0
 """Seconds between two attempts to reach the API server: at first, and at most."""
 SOON, RARELY = 45.0, 3600.0
@@ -40,16 +36,19 @@ class NodeReconciler:
     """Stores the desired state, and schedules the node worker."""
 
     def __init__(self, tools: DaemonContext, is_enabled: Callable[[], bool]) -> None:
-        self._host, loop, self._publisher, self._jobs = tools
-        self._next = loop.create_timer(self.start_worker)
+        self._host, _, self._publisher, scheduler = tools
+        self.worker = Worker(
+            NODE, DueTime(self._host), self._on_worker_ended, is_needed=self._is_worker_needed
+        )
+        scheduler.add_worker(self.worker).due.mark()  # the last daemon may not have delivered all
+        self.listeners: list[Callable[[str], object]] = []
+        """Each gets the result of each run."""
         self._is_enabled = is_enabled
         self._pause = FIRST_PAUSE
         self._is_refused = False
         """The API server refused the last attempt by policy."""
         self._labelled: object = None
         """What the Node's labels depend on."""
-        self._has_news = self._is_running = False
-        """That has changed since the worker was started; the worker has not ended yet."""
         self.seen_at = NEVER
         """When this process last saw the Node object; empty if it has not."""
 
@@ -88,8 +87,8 @@ class NodeReconciler:
         if not self._is_refused:
             self._pause = FIRST_PAUSE
         elif before and (before.reason, before.cordoned) == (desired.reason, desired.cordoned):
-            return  # it would only be refused again, and the timer is already set
-        self.request_worker_run()
+            return  # it would only be refused again, and the next attempt is scheduled
+        self.worker.due.mark()
 
     def update_labels_if_outdated(self, trial: Trial, outlook: Outlook | None) -> None:
         """Start the worker if the Node's labels may be outdated. A new verdict changes none."""
@@ -102,47 +101,19 @@ class NodeReconciler:
     def update_labels(self) -> None:
         """Start the worker for the Node's labels and summary, if this node writes its Node."""
         if self._load_desired_state():
-            self._has_news = True
-            self.request_worker_run()
+            self.worker.due.mark(FIRST_PAUSE if self.worker.run else 0)
 
-    def consume_retry_request(self) -> bool:
-        """Return whether the worker has found a request for a retry, and delete its note."""
-        if not self._host.exists(RETRY_REQUEST):
-            return False
-        RETRY_REQUEST.remove(self._host)
-        return True
-
-    def request_worker_run(self) -> None:
-        """Start the node worker in the next turn of the loop."""
-        self._next.set(0)
-
-    def start_worker(self) -> None:
-        """Start the node worker, which delivers the desired state or checks the Node.
-
-        The desired state of another boot is not delivered.
-        """
+    def _is_worker_needed(self) -> bool:
+        """Return whether this boot has a desired state: that of another one is not delivered."""
         desired = self._load_desired_state()
-        if not self._is_enabled() or not desired or desired.boot != self._host.boot_id():
-            self.seen_at = NEVER
-            self._publisher.clear_trouble("node")
-            return
-        self._next.set(LONGEST_RUN)
-        if (
-            self._is_running
-            and self._has_news
-            and NODE in self._jobs.ended
-            and not self.is_delivery_pending
-        ):
-            return  # the last run's end is handled next, and schedules one for the labels
-        self._has_news &= self._is_running  # a worker that runs already has read the old trial
-        self._is_running = True
-        if not self._jobs.start(NODE):
-            self._is_running = False
-            self._next.set(LONGEST_PAUSE)
+        if self._is_enabled() and desired and desired.boot == self._host.boot_id():
+            return True
+        self.seen_at = NEVER
+        self._publisher.clear_trouble("node")
+        return False
 
-    def on_worker_ended(self, result: str) -> None:
-        """Set the timer for the next attempt or check."""
-        self._is_running = False
+    def _on_worker_ended(self, result: str) -> None:
+        """Schedule the next attempt or check, and inform the listeners."""
         if result == "done":
             self._is_refused = False
             self.seen_at = (
@@ -154,15 +125,15 @@ class NodeReconciler:
         else:
             self._is_refused = self._publisher.was_worker_denied_by_policy("node")
             self._publisher.add_worker_trouble("node", result, None)
-        if (
-            result != "done" or self.is_delivery_pending or self._has_news
-        ):  # or it has changed meanwhile
-            self._next.set(self._pause)
+        if result != "done" or self.is_delivery_pending:
+            self.worker.due.mark(self._pause)
             self._pause = min(2 * self._pause, self._max_retry_delay())
         else:
             self._pause = FIRST_PAUSE
-            self._next.set(self._seconds_to_next_node_check())
+            self.worker.due.mark(self._seconds_to_next_node_check())
         self._publisher.write_state_file()
+        for listener in self.listeners:
+            listener(result)
 
     def _max_retry_delay(self) -> float:
         if self._is_refused:
@@ -179,13 +150,3 @@ class NodeReconciler:
         if isinstance(seen, node_records.Delivered) and (seen.cordoned or seen.ready is False):
             return SOON if self._host.uptime() < AFTER_BOOT else RARELY
         return DAILY
-
-    def deliver_before_reboot(self) -> None:
-        """Deliver a pending desired state before a reboot, within `LIMIT`. Never raises."""
-        if not self.is_delivery_pending:
-            return
-        try:
-            self.on_worker_ended(self._jobs.run(NODE, LIMIT))
-        except HostError as error:
-            self._publisher.set_trouble("node", str(error))
-            self._next.set(LONGEST_PAUSE)

@@ -9,11 +9,12 @@ from dataclasses import replace
 from typing import Final
 
 from trialboot.core import places
-from trialboot.core.errors import StoreError, TrialbootError
+from trialboot.core.errors import StoreError
 from trialboot.core.trial.execution.after_downgrade import is_placeholder_record
 from trialboot.core.trial.execution.observed import ObservedBoot, Would
 from trialboot.core.trial.state import Decision
-from trialboot.daemon.jobs import DaemonContext
+from trialboot.daemon.loop import DueTime
+from trialboot.daemon.scheduler import DaemonContext, Worker
 from trialboot.features.history.history_file import read_package_runs
 from trialboot.features.notify import queue
 from trialboot.features.notify.rules.events import derive_notifications, has_unresolved_problem
@@ -27,8 +28,6 @@ from trialboot.readers.operator_programs import list_notifier_programs
 from trialboot.writers.store import status_records
 
 NOTIFY: Final = "trialboot-notify.service"
-BEFORE_REBOOT: Final = 10.0
-"""Seconds that a rollback waits for the programs."""
 FIRST_PAUSE, LONGEST_PAUSE = 60.0, 14400.0
 """Seconds between two attempts to deliver: at first, and at most."""
 _BACKOFF_FACTOR: Final = 4
@@ -41,8 +40,14 @@ class NotificationScheduler:
 
     def __init__(self, tools: DaemonContext, decision: Decision) -> None:
         """`decision` is the stored one: if no older state is known, events are counted from it."""
-        self._host, loop, self._publisher, self._jobs = tools
-        self._next = loop.create_timer(self.start)
+        self._host, _, self._publisher, scheduler = tools
+        self.worker = Worker(
+            NOTIFY,
+            DueTime(self._host),
+            self._on_worker_ended,
+            is_needed=lambda: queue.has_pending_deliveries(self._host),
+        )
+        scheduler.add_worker(self.worker).due.mark()
         self._pause = FIRST_PAUSE
         known = KNOWN.load(self._host)
         # A record that is restored after a downgrade holds no new events.
@@ -93,19 +98,13 @@ class NotificationScheduler:
                 ),
             )
             self._pause = FIRST_PAUSE
-            self._next.set(0)
+            self.worker.due.mark()
         after = replace(after, alarmed=has_unresolved_problem(before, after, events))
         with suppress(StoreError):  # at worst the next process queues them once more
             KNOWN.save(self._host, after)
         return after
 
-    def start(self) -> None:
-        """Start the worker if any event is still undelivered."""
-        if queue.has_pending_deliveries(self._host):
-            self._next.set(LONGEST_PAUSE)  # its end may be missed
-            self._jobs.start(NOTIFY)
-
-    def on_worker_ended(self, result: str) -> None:
+    def _on_worker_ended(self, result: str) -> None:
         """Start the worker again, after longer and longer pauses, until all is delivered."""
         if result == "done":  # but something may have been queued since
             self._publisher.clear_trouble("notify")
@@ -113,15 +112,6 @@ class NotificationScheduler:
         else:
             self._publisher.add_worker_trouble("notify", result, None)
         if queue.has_pending_deliveries(self._host):
-            self._next.set(self._pause)
+            self.worker.due.mark(self._pause)
             self._pause = min(_BACKOFF_FACTOR * self._pause, LONGEST_PAUSE)
         self._publisher.write_state_file()
-
-    def deliver_before_reboot(self) -> None:
-        """Deliver pending events before a reboot, for a few seconds at most. Never raises."""
-        if not queue.has_pending_deliveries(self._host):
-            return
-        try:
-            self._jobs.run(NOTIFY, BEFORE_REBOOT)
-        except TrialbootError as error:
-            self._publisher.set_trouble("notify", str(error))

@@ -20,6 +20,10 @@ from trialboot.core.trial.policy import Policy
 from trialboot.core.trial.state import Decision, Trial
 
 
+class StillRunningError(Exception):
+    """An effect has started a worker. `perform_remaining_actions` continues after its end."""
+
+
 class Effects(Protocol):
     """The effects on the host, implemented by `TrialRunner`.
 

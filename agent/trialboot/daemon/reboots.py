@@ -1,16 +1,24 @@
 """Reboots into the known-good, once that would interrupt no other work."""
 
 from collections.abc import Callable
+from typing import Final
 
 from trialboot.config import Mode, is_armed
 from trialboot.core.errors import HostError, RebootDelayedError
 from trialboot.core.trial.execution.inhibitors import PATIENCE, why_reboot_inhibited
 from trialboot.core.trial.execution.mode import RebootGate, decide_whether_to_reboot
 from trialboot.daemon import journal
-from trialboot.daemon.jobs import DaemonContext
-from trialboot.daemon.loop import Timer
+from trialboot.daemon.bus import is_going_down
+from trialboot.daemon.loop import DueTime
+from trialboot.daemon.performing import StillRunningError
+from trialboot.daemon.scheduler import DaemonContext, Worker
 from trialboot.daemon.snapshots import SnapshotScheduler
 from trialboot.writers import power
+
+NODE_LIMIT: Final = 20.0
+"""Seconds that a rollback waits for its reason to reach the API server."""
+NOTIFY_LIMIT: Final = 10.0
+"""Seconds that a rollback waits for the operator's programs."""
 
 
 class RollbackRebooter:
@@ -21,45 +29,53 @@ class RollbackRebooter:
         tools: DaemonContext,
         snapshots: SnapshotScheduler,
         mode: Callable[[], Mode],
-        stopping: Callable[[], bool],
         *,
-        prepare: Callable[[], None],
-        reload: Timer,
+        prepare: Callable[[], list[tuple[Worker, float]]],
+        reload: DueTime,
     ) -> None:
-        """`prepare` is called just before the reboot, and may take some seconds.
+        """`prepare` returns the workers that run just before the reboot, with their time limits.
 
-        `reload` is the timer that reads the configuration again.
+        `reload` is when the configuration is read again.
         """
-        self._host, _, self._publisher, self._jobs = tools
+        self._host, self._bus, self._publisher, self._scheduler = tools
         self._snapshots = snapshots
         self._mode = mode
-        self._stopping = stopping
         self._prepare = prepare
+        self._awaited: list[tuple[Worker, float]] = []
+        """The workers that this attempt has started, each with its deadline."""
         self._reload = reload
         self._wanted_since = 0.0
         """When the reboot was first wanted, by `Host.monotonic`; 0 if none is wanted."""
         self.requested = False
         """logind has accepted a reboot."""
 
-    def request(self, why: str) -> None:
-        """Reboot through logind. Always raises `HostError`, except in observe mode.
+    @property
+    def is_reporting(self) -> bool:
+        """Whether the reboot waits for a worker that reports it."""
+        now = self._host.monotonic()
+        is_active = any(worker.is_active and now < until for worker, until in self._awaited)
+        return is_active and not self._scheduler.is_stopping
 
+    def request(self, why: str) -> None:
+        """Reboot through logind. Always raises, except in observe mode.
+
+        The first call of an attempt starts the reports, and raises `StillRunningError`. The second
+        checks everything again, requests the reboot, and raises `HostError`.
         A shutdown can be cancelled, or fail after a delay. So the reboot stays in the decision
         until it has happened. If the system is already shutting down, nothing is requested.
         """
+        awaited, self._awaited = self._awaited, []
         if self._is_cancelled_by_disarm(why):
             return
-        if not self._jobs.is_system_going_down():
-            self._raise_if_reboot_must_wait()
-            journal.log(f"rebooting into the known-good: {why}")
-            self._prepare()
-            if self._is_cancelled_by_disarm(why):
-                return
-            # Check again: a package run may have begun meanwhile, and with `past_locks` nothing
-            # else would stop the reboot.
-            power.request_reboot_from_logind(
-                self._host, past_locks=self._raise_if_reboot_must_wait()
-            )
+        if not is_going_down(self._bus):
+            past_locks = self._raise_if_reboot_must_wait()
+            if not awaited:
+                journal.log(f"rebooting into the known-good: {why}")
+                for worker, limit in self._prepare():
+                    worker.due.mark()
+                    self._awaited.append((worker, self._host.monotonic() + limit))
+                raise StillRunningError
+            power.request_reboot_from_logind(self._host, past_locks=past_locks)
             self.requested = True
             self._publisher.increment_counter("reboots")
         raise HostError("the machine is about to go down for a reboot into the known-good")
@@ -79,7 +95,7 @@ class RollbackRebooter:
     def _is_cancelled_by_disarm(self, why: str) -> bool:
         """Return whether the reboot is called off. Raises `HostError` if it must wait."""
         gate = decide_whether_to_reboot(
-            stopping=self._stopping(),
+            stopping=self._scheduler.is_stopping,
             armed=self._mode() is Mode.ARMED,
             armed_on_disk=is_armed(self._host),
         )
@@ -95,5 +111,5 @@ class RollbackRebooter:
             case RebootGate.STOPPING:
                 raise HostError("trialbootd is being stopped: the next one reboots, if at all")
             case RebootGate.RELOAD:
-                self._reload.set(0)
+                self._reload.mark()
                 raise HostError("not rebooting: the configuration says observe, and is read again")

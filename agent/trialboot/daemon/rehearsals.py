@@ -4,7 +4,8 @@ from collections.abc import Callable
 from typing import Final
 
 from trialboot.core.trial.outlook import Outlook
-from trialboot.daemon.jobs import DaemonContext
+from trialboot.daemon.loop import DueTime
+from trialboot.daemon.scheduler import DaemonContext, Worker
 
 REHEARSE: Final = "trialboot-rehearse.service"
 _PAUSE: Final = 60.0
@@ -16,35 +17,27 @@ _TRY_AGAIN: Final = 3600.0
 class RehearsalScheduler:
     """Schedules the rehearsal worker."""
 
-    def __init__(self, tools: DaemonContext, may_begin: Callable[[], bool]) -> None:
-        """`may_begin` returns whether this boot has its verdict, and no package run is active."""
-        self._host, loop, self._publisher, self._jobs = tools
-        self._next = loop.create_timer(self.start)
-        self._may_begin = may_begin
-        self._not_before = 0.0
-        """The earliest time of the next rehearsal, by `Host.monotonic`."""
+    def __init__(
+        self, tools: DaemonContext, must_wait: Callable[[], bool], snapshot: DueTime
+    ) -> None:
+        """`must_wait` returns whether this boot lacks its verdict, or a package run is active."""
+        self._host, _, self._publisher, scheduler = tools
+        self._due, self._snapshot = DueTime(self._host), snapshot
+        scheduler.add_worker(Worker(REHEARSE, self._due, self._on_worker_ended, must_wait))
 
     def schedule_if_needed(self, outlook: Outlook) -> None:
-        """Set the timer if the kernel of the next boot has not been rehearsed yet."""
+        """Plan a rehearsal if the kernel of the next boot has not had one yet."""
         if not outlook.unrehearsed:
-            self._next.cancel()
+            self._due.plan(None)
             self._publisher.clear_trouble("rehearse", REHEARSE)
-        elif not self._next.is_set:
-            wait = self._not_before - self._host.monotonic()
-            self._next.set(max(_PAUSE, wait))
+        elif not self._due.is_planned:
+            self._due.plan(_PAUSE)
 
-    def start(self) -> None:
-        """Start a rehearsal, or wait for a better moment."""
-        if not self._may_begin():
-            self._next.set(_PAUSE)
-            return
-        self._not_before = self._host.monotonic() + _TRY_AGAIN
-        self._jobs.start(REHEARSE)
-
-    def on_worker_ended(self, result: str) -> None:
-        """Report a failed rehearsal. The next snapshot reads the result of a finished one."""
+    def _on_worker_ended(self, result: str) -> None:
+        """Report a failed rehearsal, and request the snapshot that reads a result."""
+        self._snapshot.mark()
+        self._due.plan(None if result == "done" else _TRY_AGAIN)
         if result == "done":
-            self._not_before = 0.0
             self._publisher.clear_trouble("rehearse")
         else:
             self._publisher.add_worker_trouble("rehearse", result, None)

@@ -5,24 +5,23 @@ was taken meanwhile is not used for decisions. Nor is one that overlaps a run of
 would take a known-good that is still being stored for a damaged one.
 """
 
-import os
-from collections.abc import Iterator
-from contextlib import contextmanager
+from collections.abc import Callable
 from typing import Final
 
 from trialboot.core.errors import HostError, TrialbootError
 from trialboot.core.packages.transaction import Transaction
 from trialboot.core.timestamp import Timestamp
 from trialboot.core.trial.outlook import Outlook
-from trialboot.daemon.jobs import DaemonContext
+from trialboot.daemon.loop import DueTime, Loop
 from trialboot.daemon.package_runs import PackageRuns
+from trialboot.daemon.scheduler import DaemonContext, Worker
 from trialboot.host.inotify import (
     IN_CLOSE_WRITE,
     IN_CREATE,
     IN_DELETE,
     IN_MOVED_FROM,
     IN_MOVED_TO,
-    watch_folders,
+    FolderWatch,
 )
 from trialboot.writers.store import package_records
 
@@ -58,149 +57,102 @@ WATCHED: Final = {
     "/sys/firmware/efi/efivars": _WRITTEN,
 }
 """Folders whose changes request a snapshot, each with its inotify(7) mask."""
-LONGEST_RUN: Final = 330.0
-"""Seconds to wait for a snapshot whose end may be missed: a little more than the unit's limit."""
 TRY_AGAIN: Final = 300.0
-"""Seconds after which a failed read or start is repeated."""
+"""Seconds after which a failed read or snapshot is repeated."""
 
 
 class SnapshotScheduler:
     """Schedules snapshots, and follows the package runs that delay them."""
 
-    def __init__(self, tools: DaemonContext) -> None:
-        self._host, self._loop, self._publisher, self._jobs = tools
-        self._next = self._loop.create_timer(self.start)
-        self._overdue = self._loop.create_timer(self.start)
-        """Due if the end of the running snapshot was missed."""
-        self._notice = self._loop.create_timer(self.start_display_only_snapshot)
-        self._unread_notes = self._loop.create_timer(self.process_hook_notes)
-        self._open_run = self._loop.create_timer(self.process_hook_notes)
-        """Checks whether a package run without an end note is still alive."""
+    def __init__(self, tools: DaemonContext, on_end: Callable[[str], object]) -> None:
+        """`on_end` gets the result of each snapshot's job."""
+        self._host, _, self._publisher, scheduler = tools
+        self.due = DueTime(self._host)
+        self.worker = Worker(SNAPSHOT, self.due, on_end, on_start=self._on_start)
+        scheduler.add_worker(self.worker)
+        self._notes = scheduler.add_task(self.process_hook_notes)
         self.runs = PackageRuns(tools.host, tools.host.boot_id())
-        self._inotify = -1
-        self._ignoring_files = False
-        self._running_until = 0.0
-        self._another = False
-        """One more snapshot was requested while one was being taken."""
-        self._for_notice = False
-        """The running snapshot is only for a notice, and leads to no decision."""
-        self._is_outdated = False
-        """The pin worker has run since the running snapshot began."""
-        self._changed = False
-        """Something has changed since the last snapshot began."""
+        self._watches: list[FolderWatch] = []
+        self._changes = self._changes_at_start = self._changes_decided = 0
+        """How many changes and requests there were: by now, and when certain snapshots began."""
+        self._pause_after_pin = QUIET_AFTER_PACKAGES
+        self._changed_during_pin = False
+        self._wants_notice = self.is_for_notice = False
+        """The next snapshot, or the last one, only shows what a package run has changed."""
         self.disturbed = False
-        """A package run was active while the last snapshot was taken."""
-        self.stale = False
-        """A change or a request has arrived since the last snapshot that led to decisions."""
+        """The last snapshot was taken before a package run had settled."""
+
+    @property
+    def stale(self) -> bool:
+        """Whether a change or a request is newer than the last snapshot that led to decisions."""
+        return self._changes != self._changes_decided
 
     @property
     def has_unsettled_changes(self) -> bool:
-        """Whether a package run is active, or a change has no snapshot yet."""
-        return bool(self.runs.active_package_manager) or self._changed
+        """Whether a package run is active, or the snapshot of a change is about to come."""
+        is_awaited = self.due.is_planned or (self.stale and self.worker.is_active)
+        return bool(self.runs.active_package_manager) or is_awaited
 
-    # --- snapshots
-
-    def start(self) -> None:
-        """Start a snapshot. If one is being taken, it may miss the latest change: repeat it."""
-        if self._is_running():
-            self._another = True
-            return
-        self.disturbed, self._changed = bool(self.runs.active_package_manager), False
-        self._is_outdated = False
-        if self._jobs.start(SNAPSHOT):
-            self._running_until = self._host.monotonic() + LONGEST_RUN
-            self._overdue.set(LONGEST_RUN)
-        else:
-            self.schedule_snapshot_retry()
-
-    def start_display_only_snapshot(self) -> None:
-        """Start a snapshot that only shows what the next boot changes, and decides nothing."""
-        was_running = self._is_running()
-        self.start()
-        if not was_running:
-            self._for_notice = self._is_running()
-
-    def _is_running(self) -> bool:
-        return self._host.monotonic() < self._running_until
-
-    def request(self) -> None:
-        """Start a snapshot in the next turn of the loop."""
-        self._next.set(0)
-
-    def schedule_snapshot_retry(self) -> None:
-        """Start a snapshot after `TRY_AGAIN` seconds, because something has failed."""
-        self._next.set(TRY_AGAIN)
-
-    def repeat_if_outdated(self) -> bool:
-        """If the pin worker has run during the snapshot that has ended, repeat it; return True."""
-        if self._is_outdated:
-            (self._notice if self.record_end() else self._next).set(0)
-        return self._is_outdated
-
-    def record_end(self) -> bool:
-        """Record that a snapshot has ended; return whether it was only for a notice."""
-        self._overdue.cancel()
-        for_notice, self._for_notice = self._for_notice, False
-        self._running_until = 0.0
-        if self._another:
-            self._another = False
-            self.request()
-        return for_notice
+    def _on_start(self) -> None:
+        self._changes_at_start = self._changes
+        self.is_for_notice, self._wants_notice = self._wants_notice, False
+        self.disturbed = self.is_for_notice or bool(self.runs.active_package_manager)
+        if self.is_for_notice:
+            self.due.plan(QUIET_AFTER_PACKAGES)
+        # The pause grows, because a pin worker whose own writes look foreign would cause a loop.
+        longer = min(2 * self._pause_after_pin, TRY_AGAIN)
+        self._pause_after_pin = longer if self._changed_during_pin else QUIET_AFTER_PACKAGES
+        self._changed_during_pin = False
+        for watch in self._watches:
+            watch.renew()
 
     def mark_fresh_unless_changed(self) -> None:
         """Accept the last snapshot as the basis of decisions."""
-        self.stale = self._changed
+        self._changes_decided = self._changes_at_start
 
     def mark_stale(self) -> None:
-        """Publish that the next boot may have changed; a snapshot will show how."""
-        self.stale = True
+        """Record that the next boot may have changed; a snapshot will show how."""
+        self._changes += 1
+
+    def request_after_change(self) -> None:
+        """Publish that the next boot may have changed, and make a snapshot due."""
+        self.mark_stale()
+        self.due.mark()
         self._publisher.write_state_file()
 
     # --- files
 
-    def watch_boot_and_package_files(self) -> None:
+    def watch_boot_and_package_files(self, loop: Loop, pin: Worker) -> None:
         """Watch the notes of package hooks, and the files of packages and boot loaders."""
+        self._notes.mark()
         try:
-            spool = watch_folders({self._host.path(package_records.SPOOL): IN_MOVED_TO})
-            self._loop.watch_and_drain(spool, self.process_hook_notes)
+            spool = FolderWatch(self._host, {package_records.SPOOL: IN_MOVED_TO})
+            files = FolderWatch(self._host, WATCHED)
         except HostError as error:
-            why = f"{error}; package runs are only seen at the next start"
-            self._publisher.set_trouble("spool", why)
-        # Skip, without an error, an automounted partition that cannot be mounted.
-        folders = {
-            self._host.path(path): mask
-            for path, mask in WATCHED.items()
-            if os.path.isdir(self._host.path(path))  # noqa: PTH112  Path.is_dir would raise
-        }
-        try:
-            if folders:
-                self._inotify = watch_folders(folders)
-                self._loop.watch_and_drain(self._inotify, self._request_debounced_snapshot)
-        except HostError as error:
-            why = f"{error}; changes without a package run are seen later"
-            self._publisher.set_trouble("files", why)
-        self._unread_notes.set(0)
+            self._publisher.set_trouble("files", f"{error}; changes are seen later")
+            return
+        self._watches = [spool, files]
+        loop.watch(spool.descriptor, lambda: self._on_spool_event(spool))
+        loop.watch(files.descriptor, lambda: self._on_file_event(files, pin))
 
-    @contextmanager
-    def writing_boot_files(self) -> Iterator[None]:
-        """While we write to /boot ourselves, ignore changed files and outdate any snapshot."""
-        self._ignoring_files = self._is_outdated = True
-        try:
-            yield
-        finally:
-            self._ignoring_files = False
-            if self._inotify >= 0:
-                self._loop.drain_descriptor(self._inotify)
+    def _on_spool_event(self, spool: FolderWatch) -> None:
+        if spool.read_changes():
+            self._notes.mark()
 
-    def _request_debounced_snapshot(self) -> None:
+    def _on_file_event(self, files: FolderWatch, pin: Worker) -> None:
         """Request a snapshot once the files have stopped changing."""
-        if self._ignoring_files or self.runs.active_package_manager:
+        has_changed = files.read_changes(ignore_own=pin.run is not None)
+        if not has_changed or self.runs.active_package_manager:
             return  # a package run requests a snapshot at its end
+        if pin.run:
+            self._changed_during_pin = True
+            self.due.mark(self._pause_after_pin)
+        else:
+            self.due.debounce(QUIET_AFTER_PACKAGES)
         was_stale = self.stale
-        self._changed = self.stale = True
+        self.mark_stale()
         if not was_stale:
             self._publisher.write_state_file()
-        self._next.debounce(QUIET_AFTER_PACKAGES)
 
     # --- package runs
 
@@ -214,24 +166,23 @@ class SnapshotScheduler:
             notes = self.runs.import_hook_notes()
         except (OSError, TrialbootError) as error:
             self._publisher.set_trouble("transactions", str(error))
-            self._unread_notes.set(TRY_AGAIN)
+            self._notes.mark(TRY_AGAIN)
             return
         self._publisher.clear_trouble("transactions")
         ends = sum(note.event == "end" for note in notes)
         self._publisher.increment_counter("transactions", ends)
         if self.runs.active_package_manager:
-            self._open_run.set(CHECK_OPEN_RUN)
+            self._notes.mark(CHECK_OPEN_RUN)
         if not notes and was_running == bool(self.runs.active_package_manager):
             return
-        self.disturbed = self._changed = self.stale = True
-        if self.runs.active_package_manager:
-            self._next.cancel()
-        else:
-            self._next.set(QUIET_AFTER_PACKAGES)
+        self.disturbed = True
+        self.mark_stale()
+        self.due.plan(None if self.runs.active_package_manager else QUIET_AFTER_PACKAGES)
         if ends and self.runs.last_run_affects_boot:
             # The user at the terminal gets the notice at once; decisions wait for the quiet
             # period.
-            self._notice.set(0)
+            self._wants_notice = True
+            self.due.mark()
         self._publisher.write_state_file()
 
     def reconcile_package_journal(self, outlook: Outlook, now: Timestamp) -> Transaction | None:

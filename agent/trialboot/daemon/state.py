@@ -10,7 +10,7 @@ from trialboot.core.facts import Unknown
 from trialboot.core.plain_text import escape_to_single_line, to_printable_json
 from trialboot.core.words import phase_display_name
 from trialboot.daemon import journal
-from trialboot.daemon.loop import Timer
+from trialboot.daemon.loop import DueTime
 from trialboot.host.door import Host
 from trialboot.host.systemd import why_unit_failed
 from trialboot.report import state as report
@@ -38,8 +38,10 @@ def _hash_for_metrics(state: State) -> int:
 class StatePublisher:
     """Writes the state file when something has changed, and requests a new metrics page."""
 
-    def __init__(self, host: Host, render: Timer, view: Callable[[], report.StateSources]) -> None:
-        """`render` is the timer that rewrites the metrics page."""
+    def __init__(
+        self, host: Host, render: DueTime, view: Callable[[], report.StateSources]
+    ) -> None:
+        """`render` is when the metrics page is rewritten."""
         self._host = host
         self._render = render
         self._view = view
@@ -117,7 +119,7 @@ class StatePublisher:
         else:
             rendered, self._rendered = self._rendered, _hash_for_metrics(state)
             if rendered != self._rendered:
-                self._render.set(RENDER_AFTER)
+                self._render.debounce(RENDER_AFTER)
         now = (state["phase"], escape_to_single_line(state["meaning"]))
         if now != self._announced:
             self._announced = now

@@ -1,9 +1,11 @@
 """The trial in the daemon: passes events to the state machine, and performs its decisions.
 
-An action that fails is performed again later.
+Events are decided one at a time, and wait while a worker performs a decision. An action that fails
+is performed again later.
 """
 
-from collections.abc import Callable, Sequence
+from collections import deque
+from collections.abc import Iterator, Sequence
 from contextlib import suppress
 from dataclasses import replace
 from typing import Final, Protocol
@@ -35,9 +37,10 @@ from trialboot.core.trial.execution.order import (
     is_vault_failure,
     may_retry_failed_unpin_later,
 )
-from trialboot.core.trial.machine import doubt, requests
+from trialboot.core.trial.machine import doubt
 from trialboot.core.trial.machine.guard import updated_snapshot_if_guard_ended
 from trialboot.core.trial.machine.hold_expiry import is_hold_expired, seconds_until_expiry_check
+from trialboot.core.trial.machine.step import step
 from trialboot.core.trial.outlook import (
     Outlook,
     make_booted_event,
@@ -45,13 +48,13 @@ from trialboot.core.trial.outlook import (
 from trialboot.core.trial.policy import Policy
 from trialboot.core.trial.queries.counters import counter_to_increment
 from trialboot.core.trial.state import Decision, Trial
-from trialboot.core.words import Phase
 from trialboot.daemon import journal, performing
+from trialboot.daemon.bus import is_going_down
 from trialboot.daemon.clock import ClockWatch, UnknownBootSetTimer
-from trialboot.daemon.jobs import DaemonContext, Jobs
-from trialboot.daemon.loop import Timer
+from trialboot.daemon.loop import DueTime
 from trialboot.daemon.node_object import NodeReconciler
-from trialboot.daemon.reboots import RollbackRebooter
+from trialboot.daemon.reboots import NODE_LIMIT, NOTIFY_LIMIT, RollbackRebooter
+from trialboot.daemon.scheduler import DaemonContext, Worker
 from trialboot.daemon.settings import CurrentConfig
 from trialboot.daemon.snapshots import SnapshotScheduler
 from trialboot.host.door import Host
@@ -69,8 +72,9 @@ DELAYED: Final = 60.0
 """Seconds after which a reboot that waits for other work is tried again."""
 GIVE_BACK_AGAIN: Final = 3600.0
 """Seconds after which giving the boot loader back is retried; each snapshot retries it, too."""
+_POLL: Final = 0.1
+"""Seconds between two checks whether the reports of a rollback are sent."""
 _PIN: Final = "trialboot-pin.service"
-_PIN_LIMIT: Final = 900.0
 _ERRORS: Final = {kind.__name__: kind for kind in (VaultError, NotGivenBackError)}
 """The pin worker's error classes, by name; other names become a `HostError`."""
 _NOT_GIVEN_BACK: Final = (
@@ -80,13 +84,13 @@ _NOT_GIVEN_BACK: Final = (
 
 
 class TrialObserver(Protocol):
-    """Follows the trial, and cannot change or stop it: no method raises."""
+    """Follows the trial, and cannot change or stop it."""
+
+    notifier: Worker
+    """Sends what is pending. A rollback waits for it, for some seconds at most."""
 
     def record_decision(self, decision: Decision, outlook: Outlook | None) -> None:
-        """Handle the current decision, which may be the same as at the last call."""
-
-    def send_pending_notices(self) -> None:
-        """Send what is pending, for some seconds at most: the host reboots next."""
+        """Handle the current decision, which may be the same as at the last call. Never raises."""
 
 
 class TrialRunner:
@@ -100,42 +104,49 @@ class TrialRunner:
         tools: DaemonContext,
         snapshots: SnapshotScheduler,
         settings: CurrentConfig,
-        stopping: Callable[[], bool],
         *,
         observer: TrialObserver,
         decision: Decision,
-        reload: Timer,
+        reload: DueTime,
     ) -> None:
-        """`reload` is the timer that reads the configuration again."""
-        self._host, loop, self._publisher, self._jobs = tools
-        self._retry = loop.create_timer(self.finish_pending_actions)
-        self._unknown_for_long = loop.create_timer(snapshots.start)
-        self._hold_end = loop.create_timer(snapshots.start)
-        self._pause_end = loop.create_timer(snapshots.start)
-        self._give_back = loop.create_timer(snapshots.start)
+        """`reload` is when the configuration is read again."""
+        self._host, self._bus, self._publisher, scheduler = tools
+        self.pin = Worker(
+            _PIN,
+            DueTime(self._host),
+            self._on_pin_ended,
+            is_needed=self._is_pin_needed,
+            on_start=snapshots.worker.outdate_run,
+            is_exclusive=True,
+        )
+        scheduler.add_worker(self.pin)
+        self._retry = scheduler.add_task(self.finish_pending_actions)
+        self._retry.mark()
+        self._resume = scheduler.add_task(self._advance)
+        self._queue: deque[Event | Outlook | None] = deque()
+        """What waits to be decided. None stands for another attempt at the stored decision."""
+        self._event: Event | None = None
+        """What has led to the decision that is being performed; None in a repeated attempt."""
+        self._is_performing = False
+        self._pin_result = ""
+        """How the pin worker has ended for the first actions of the decision, once it has."""
         self._snapshots = snapshots
         self._settings = settings
         self._observer = observer
         self.boot: BootId = tools.host.boot_id()
-        self.decision = decision
+        self.decision = self._published = decision
         self.observed = status_records.load_observed(tools.host)
         self.outlook: Outlook | None = None
         """What the last snapshot has found."""
         self.node = NodeReconciler(tools, lambda: settings.config.node.enabled)
+        self.node.listeners.append(lambda _: observer.record_decision(self.decision, self.outlook))
         self._unknown = UnknownBootSetTimer(tools.host)
         self._clock = ClockWatch(tools.host)
         self._was_damaged = False
         """The last snapshot found the known-good damaged, and another one was requested."""
         self._reboots = RollbackRebooter(
-            tools,
-            snapshots,
-            lambda: self.mode,
-            stopping,
-            prepare=self._send_reports_before_reboot,
-            reload=reload,
+            tools, snapshots, lambda: self.mode, prepare=self._prepare_reports, reload=reload
         )
-        self._armed_late = False
-        """Finishing an older decision has armed a trial, perhaps after a snapshot began."""
         self.set_desired_state, self.reboot = self.node.set_desired_state, self._reboots.request
 
     @property
@@ -154,9 +165,9 @@ class TrialRunner:
         return judging.is_running_boot_set_known(self.decision.trial, self.boot)
 
     @property
-    def probation_seconds(self) -> float:
-        """How long a probation lasts."""
-        return self._settings.config.policy.probation_seconds
+    def is_busy(self) -> bool:
+        """Whether a decision or an event waits for a worker."""
+        return self._is_performing or self.pin.is_active or bool(self._queue)
 
     @property
     def judged_trial(self) -> Trial:
@@ -169,60 +180,28 @@ class TrialRunner:
         trial = self.decision.trial
         if not trial.condemned or self.mode is not Mode.ARMED:
             return NEVER
-        return doubt.second_trial_at(trial, trial.condemned[-1], self._policy)
+        return doubt.second_trial_at(trial, trial.condemned[-1], self.policy)
 
-    def on_node_worker_ended(self, result: str) -> None:
-        """Handle the end of the node worker: the time out of service, a request for a retry."""
-        self.node.on_worker_ended(result)
-        self._observer.record_decision(self.decision, self.outlook)
-        if self.node.consume_retry_request():
-            self.process_event(events.Retried(at=self._host.timestamp()))
-            self._snapshots.mark_stale()
-            self._snapshots.request()
-
-    def why_request_refused(self, event: Event) -> str:
-        """Return why an operator's request cannot be carried out now; empty if it can."""
-        if isinstance(event, events.DrillWanted) and self._snapshots.runs.active_package_manager:
-            return f"a package run is under way ({self._snapshots.runs.active_package_manager})"
-        return requests.why_request_refused(self.decision.trial, event, self._policy)
-
-    def handle_recall(self, event: events.Recalled) -> bool:
-        """Pass on that the board recalls a boot set; return whether that changed anything."""
-        before = self.decision.trial
+    def handle_recall(self, event: events.Recalled) -> None:
+        """Pass on that the board recalls a boot set."""
         if self.is_running_boot_set_known:
             self.process_event(event)
-        if self.decision.trial == before:
-            return False
-        self._snapshots.request()
-        return True
 
     # --- what a snapshot has found
 
-    def handle_running_boot_set(self, outlook: Outlook) -> bool:
-        """Pass on what runs. Return False, and request a snapshot, if this one may be too old.
-
-        A snapshot that began before a late one-shot was set does not show it, and the candidate
-        would count as booted and never come up.
-        """
+    def handle_snapshot(self, outlook: Outlook, *, is_settled: bool) -> None:
+        """Pass on what runs and, if no package run has disturbed it, what would boot next."""
         if is_placeholder_record(self.decision.trial):  # the trial's record may be readable by now
-            self.decision = trial_records.load_or_recover_decision(self._host)
-        self.finish_pending_actions()
-        if self._armed_late:
-            self._armed_late = False
-            self._snapshots.request()
-            return False
+            self.decision = self._published = trial_records.load_or_recover_decision(self._host)
         order = drill.read_drill_order(self._host, self.decision.trial)
         ends = boot_records.load_boot_ends(self._host)
         event = replace(make_booted_event(outlook), ends=ends.ends if ends else ())
         if order:
             event = replace(event, failed_at=order.failed_at, failed=order.failed)
-        self._apply_event(event)
-        if self.is_running_boot_set_known:
-            self.node.init_desired_state(self.decision.trial, outlook.taken_at)
-        return True
+        self.process_event(event, *([outlook] if is_settled else []))
 
-    def handle_wanted_boot_set(self, outlook: Outlook) -> None:
-        """Pass on what would boot next, and whether the known-good is intact."""
+    def _derive_events(self, outlook: Outlook) -> Iterator[Event]:
+        """Yield the events for what would boot next, and whether the known-good is intact."""
         is_as_wanted = outlook.controlled or self._settings.config.mode is Mode.OBSERVE
         why = "armed by the configuration, but its menu is read and not controlled yet: observed"
         self._publisher.set_trouble("loader", "" if is_as_wanted else why)
@@ -232,47 +211,40 @@ class TrialRunner:
         if outlook.damage:
             why = f"it is not whole: {'; '.join(outlook.damage)}"
             self._publisher.set_trouble("known-good", why)
-            damaged = events.Damaged(at=outlook.taken_at, why=outlook.damage)
-            if self.process_event(damaged) and not self._was_damaged:
-                self._snapshots.request()  # to show that the known-good is repaired
-            self._was_damaged = not self._was_damaged
+            yield events.Damaged(at=outlook.taken_at, why=outlook.damage)
         else:
             self._was_damaged = False
             self._publisher.clear_trouble("known-good", "repair")
             if outlook.crowded:
                 # Not while it is damaged: the boot set deleted for room may be the last intact
                 # one.
-                self.process_event(outlook.crowded)
-        seen = events.SnapshotTaken(at=outlook.taken_at, wanted=outlook.wanted, once=outlook.once)
-        seen = replace(
-            seen, clock_is_right=self._clock.is_trustworthy(), crowded=bool(outlook.crowded)
+                yield outlook.crowded
+        yield events.SnapshotTaken(
+            at=outlook.taken_at,
+            wanted=outlook.wanted,
+            once=outlook.once,
+            clock_is_right=self._clock.is_trustworthy(),
+            crowded=bool(outlook.crowded),
         )
-        before = self.decision.trial
-        if self.process_event(seen) and (
-            again := updated_snapshot_if_guard_ended(before, self.decision.trial, seen)
-        ):
-            self.process_event(again)
-        self._report_if_boot_set_stays_unknown(outlook)
-        self._schedule_hold_expiry(outlook.taken_at)
-        if self.second_trial_at > outlook.taken_at:
-            self._pause_end.set(seconds_between(outlook.taken_at, self.second_trial_at) + 1)
+        if self._is_unknown_for_long(outlook):
+            yield events.UnknownForLong(at=outlook.taken_at, once=outlook.once)
 
-    def _report_if_boot_set_stays_unknown(self, outlook: Outlook) -> None:
-        """Pass on that the wanted boot set has been unknown for a day."""
+    def _is_unknown_for_long(self, outlook: Outlook) -> bool:
+        """Return whether the wanted boot set has been unknown for a day; schedule that check."""
         if not isinstance(outlook.wanted, Unknown):
             self._unknown.reset()
-            self._unknown_for_long.cancel()
             if self.mode is Mode.ARMED:
-                self._clear_boot_loader_trouble()  # the wanted boot set can be tried again
-            return
+                self._publisher.clear_trouble("boot loader")  # that boot set can be tried again
+            return False
         left = MAX_UNKNOWN_SECONDS - self._unknown.elapsed_seconds()
         if left > 0:
-            self._unknown_for_long.set(left)
-        else:
-            self.process_event(events.UnknownForLong(at=outlook.taken_at, once=outlook.once))
+            self._snapshots.due.mark(left)
+        return left <= 0
 
-    def _schedule_hold_expiry(self, at: Timestamp) -> None:
-        """Schedule a snapshot for when the hold ends, or the clock may be correct."""
+    def _schedule_next_snapshot(self, at: Timestamp) -> None:
+        """Schedule a snapshot for a second trial, the end of a hold, or a corrected clock."""
+        if self.second_trial_at > at:
+            self._snapshots.due.mark(seconds_between(at, self.second_trial_at) + 1)
         hold = self.decision.trial.hold
         why = ""
         if hold and is_hold_expired(hold, at):
@@ -281,42 +253,138 @@ class TrialRunner:
         self._publisher.set_trouble("hold", why)
         seconds = seconds_until_expiry_check(hold, at) if hold else None
         if seconds is not None:
-            self._hold_end.set(seconds)
-
-    def _clear_boot_loader_trouble(self) -> None:
-        self._publisher.clear_trouble("boot loader")
-        self._give_back.cancel()
+            self._snapshots.due.mark(seconds)
 
     # --- decide, store, perform
 
-    def process_event(self, event: Event) -> bool:
-        """Finish the last decision, then decide and perform what an event changes.
+    def process_event(self, *inputs: Event | Outlook) -> None:
+        """Finish the last decision, then decide and perform what events change.
 
-        Return False, and drop the event, if the last decision cannot be finished or the new one
-        cannot be stored.
+        They are dropped if the last decision cannot be finished, or the new one cannot be stored.
         """
-        self.finish_pending_actions()
-        return self._apply_event(event)
+        self._queue.extend(inputs if self._is_performing else (None, *inputs))
+        self._advance()
 
-    def _apply_event(self, event: Event) -> bool:
+    def finish_pending_actions(self) -> None:
+        """Perform the rest of the last decision, after a power cut or after an action failed."""
+        self.process_event()
+
+    def decide_request(self, event: Event) -> None:
+        """Store what a request changes, and begin to perform it. Raises `StoreError`.
+
+        A request without actions leaves those of an unfinished decision as they are.
+        """
         before = self.decision
-        if self.decision.todo:
-            possible = event_if_it_preempts_decision(self.decision, event, self._policy)
-            if possible is None:
-                return False  # `finish_pending_actions` retries, and a snapshot follows
-            event = possible
-        is_done = self._run_actions_or_schedule_retry(event)
-        self._observe(event)
-        self._publish_decision_change(before)
-        return is_done or self.decision != before
+        decision = step(before.trial, event, self.policy)
+        if decision.todo:
+            self._begin(event)
+            if self.decision is before:
+                raise StoreError("nothing was done: the disk accepts no record")
+        else:
+            self.persist_decision(replace(before, trial=decision.trial))
+            if not self._is_performing:
+                self._event = event
+                self._publish_decision_change()
 
-    def _observe(self, event: Event) -> None:
+    def _is_pin_needed(self) -> bool:
+        if not self._is_performing:  # the run of an earlier daemon has ended
+            self._resume.mark()
+        return self._is_performing
+
+    def _on_pin_ended(self, result: str) -> None:
+        self._pin_result = result
+        self._advance()
+
+    def _advance(self) -> None:
+        """Decide and perform until a worker has to be waited for, or nothing is left."""
+        self._resume.plan(DELAYED)  # in case of a host error
+        while not (self.pin.is_active or self._reboots.is_reporting):
+            if self._is_performing:
+                self._perform(None)
+            elif self._queue:
+                self._begin(self._queue.popleft())
+            else:
+                self._publisher.write_state_file()
+                break
+        self._resume.plan(_POLL if self._reboots.is_reporting else None)
+
+    def _begin(self, item: Event | Outlook | None) -> None:
+        if isinstance(item, Outlook):
+            self._queue.extendleft(reversed(list(self._derive_events(item))))
+            self._snapshots.mark_fresh_unless_changed()
+            return
+        if item is None:
+            if not self.decision.todo:
+                return
+            if self._reboots.requested and is_going_down(self._bus):
+                self._retry.plan(TRY_AGAIN)
+                return
+        elif self.decision.todo:
+            item = event_if_it_preempts_decision(self.decision, item, self.policy)
+            if item is None:
+                return  # a snapshot follows once the decision is finished
+        self._event, self._pin_result = item, ""
+        self._perform(item)
+
+    def _perform(self, event: Event | None) -> None:
+        """Perform what an event changes or, without an event, the rest of the last decision.
+
+        What fails is retried later, unless a boot set cannot be kept: in that case the trial goes
+        back to what is pinned.
+        """
+        self._is_performing = False
+        try:
+            if event:
+                performing.decide_and_perform(self.decision.trial, event, self.policy, self)
+            else:
+                performing.perform_remaining_actions(self.decision, self)
+        except performing.StillRunningError:
+            self._is_performing = True
+            return
+        except OSError as error:
+            self._schedule_retry(error)
+        except TrialbootError as error:
+            is_first = not isinstance(self._event, events.KeepFailed)
+            if is_first and is_vault_failure(self.decision, error):
+                self._publisher.set_trouble("vault", str(error))
+                self._event = self._build_vault_failure_event(error)
+                self._perform(self._event)
+                return
+            self._schedule_retry(error)
+        else:
+            self._follow_finished_decision()
+        self._publish_decision_change()
+
+    def _follow_finished_decision(self) -> None:
+        """Clear the troubles of a decision that is performed, and schedule what follows it."""
+        event, before, trial = self._event, self._published.trial, self.decision.trial
+        self._publisher.clear_trouble("decision")
+        if not isinstance(event, events.KeepFailed) and (trial.pinned or not self.policy.armed):
+            self._publisher.clear_trouble("vault")
+        if event is None:
+            # A snapshot from before a late one-shot does not show it, so the candidate would count
+            # as booted and never come up.
+            self._queue = deque(
+                x for x in self._queue if not isinstance(x, events.Booted | Outlook)
+            )
+            self._snapshots.mark_stale()
+            self._snapshots.due.mark()
+        elif isinstance(event, events.Damaged):
+            if not self._was_damaged:
+                self._snapshots.due.mark()  # to show that the known-good is repaired
+            self._was_damaged = not self._was_damaged
+        elif isinstance(event, events.SnapshotTaken):
+            self._schedule_next_snapshot(event.at)
+            if again := updated_snapshot_if_guard_ended(before, trial, event):
+                self._queue.appendleft(again)
+
+    def _observe(self, event: Event | None) -> None:
         """Record what a boot or a verdict would have meant to an armed node."""
         observed, trial, outlook = self.observed, self.decision.trial, self.outlook
         if isinstance(event, events.Judgement):
-            observed = observe_verdict(observed, trial, event, self._policy)
+            observed = observe_verdict(observed, trial, event, self.policy)
         elif isinstance(event, events.Booted) and outlook:
-            observed = observe_boot(observed, trial, event, outlook.wanted, self._policy)
+            observed = observe_boot(observed, trial, event, outlook.wanted, self.policy)
             observed = replace(observed, entry=outlook.good_entry)
         if observed != self.observed:
             # The verify worker reads the record, so only what is stored counts.
@@ -325,46 +393,9 @@ class TrialRunner:
                 self.observed = observed
 
     @property
-    def _policy(self) -> Policy:
+    def policy(self) -> Policy:
+        """The settings of the state machine, with the mode in force."""
         return replace(self._settings.config.policy, armed=self.mode is Mode.ARMED)
-
-    def finish_pending_actions(self) -> None:
-        """Perform the rest of the last decision, after a power cut or after an action failed."""
-        if not self.decision.todo:
-            return
-        if self._reboots.requested and self._jobs.is_system_going_down():
-            self._retry.set(TRY_AGAIN)
-            return
-        before = self.decision
-        if self._run_actions_or_schedule_retry(None):
-            self._armed_late = self.decision.trial.phase is Phase.ARMED
-            self._snapshots.request()
-        self._publish_decision_change(before)
-
-    def _run_actions_or_schedule_retry(self, event: Event | None) -> bool:
-        """Perform what an event changes or, without an event, the rest of the last decision.
-
-        Return False if not all of it could be performed. It is then retried later, unless a boot
-        set cannot be kept: in that case the trial goes back to what is pinned.
-        """
-        try:
-            if event is None:
-                self.decision = performing.perform_remaining_actions(self.decision, self)
-            else:
-                self._decide_and_perform(event)
-        except TrialbootError as error:
-            if not is_vault_failure(self.decision, error):
-                return self._schedule_retry(error)
-            self._publisher.set_trouble("vault", str(error))
-            try:
-                self._decide_and_perform(self._build_vault_failure_event(error))
-            except TrialbootError as second:
-                self._schedule_retry(second)
-            return False
-        self._publisher.clear_trouble("decision")
-        if self.decision.trial.pinned or self.mode is Mode.OBSERVE:
-            self._publisher.clear_trouble("vault")
-        return True
 
     def _build_vault_failure_event(self, error: TrialbootError) -> events.KeepFailed:
         """Return the event, with the free space that a new attempt needs."""
@@ -375,27 +406,28 @@ class TrialRunner:
         enough = free_bytes(self._host.path(error.place)) + error.lacks
         return replace(event, place=error.place, enough=enough)
 
-    def _schedule_retry(self, error: TrialbootError) -> bool:
+    def _schedule_retry(self, error: Exception) -> None:
         # A record that could not be stored is a trouble until one can be.
         source = "record" if isinstance(error, StoreError) else "decision"
         pause = DELAYED if isinstance(error, RebootDelayedError) else TRY_AGAIN
         self._publisher.set_trouble(source, f"{error}; tried again every {pause:.0f} s")
-        self._retry.set(pause)
-        return False
+        self._retry.plan(pause)
 
-    def _decide_and_perform(self, event: Event) -> None:
-        self.decision = performing.decide_and_perform(
-            self.decision.trial, event, self._policy, self
-        )
-
-    def _publish_decision_change(self, before: Decision) -> None:
-        trial = self.decision.trial
+    def _publish_decision_change(self) -> None:
+        event, before, trial = self._event, self._published, self.decision.trial
+        self._published = self.decision
+        self._observe(event)
+        if isinstance(event, events.Booted) and self.is_running_boot_set_known:
+            self.node.init_desired_state(trial, event.at)
+        if isinstance(event, events.Recalled) and trial != before.trial:
+            self._snapshots.due.mark()
         self._observer.record_decision(self.decision, self.outlook)
-        if before.trial.phase is not trial.phase:
-            journal.log_phase(before.trial, trial)
         self.node.update_labels_if_outdated(trial, self.outlook)
         self._publisher.increment_counter(counter_to_increment(before, self.decision))
-        self._publisher.write_state_file()
+        if before.trial.phase is not trial.phase:
+            journal.log_phase(before.trial, trial)
+            if isinstance(event, events.Judgement):
+                self._snapshots.mark_stale()  # the next boot is decided again
 
     # --- effects: called by `performing`
 
@@ -404,56 +436,63 @@ class TrialRunner:
         trial_records.save_decision(self._host, decision)
         drill.save_drill_order(self._host, decision.trial)
         self._publisher.clear_trouble("record")
-        self.decision = decision
+        self._replace_decision(decision)
 
     def persist_decision_for_this_boot(self, decision: Decision) -> None:
         """Store a decision for this boot only."""
         why = "the disk accepts no record: this trial is kept in memory"
         self._publisher.set_trouble("record", why)
         trial_records.save_decision_until_reboot(self._host, decision)
+        self._replace_decision(decision)
+
+    def _replace_decision(self, decision: Decision) -> None:
+        if decision.todo != self.decision.todo:
+            self._pin_result = ""
         self.decision = decision
 
     def perform_pin_actions(self, actions: Sequence[Action]) -> None:
-        """Run the pin worker, which reads these actions from the stored decision."""
-        kinds, armed = {type(action) for action in actions}, self.mode is Mode.ARMED
-        if not may_run_pin_worker(actions, armed=armed):
+        """Request the pin worker, which reads the stored decision; or use its result."""
+        if self._pin_result:
+            self._use_pin_result(actions)
+        elif may_run_pin_worker(actions, armed=self.policy.armed):
+            # If the worker cannot even start, an old reason must not be mistaken for the new one.
+            clear_worker_trouble(self._host, "pin")
+            self.pin.due.mark()
+            raise performing.StillRunningError
+        else:  # after the next snapshot, a loader that is recorded as pinned is given back
             journal.log("not pinning, because the operator chose to observe meanwhile")
             if rest := keep_one_shot_deletion_if_skipped(self.decision, len(actions)):
                 self.persist_decision(rest)
                 self.perform_pin_actions(rest.todo[:1])
-            return  # after the next snapshot, a loader that is recorded as pinned is given back
-        with self._snapshots.writing_boot_files():
-            error = _run_pin_worker(self._host, self._jobs)
-        if error is None:
-            self._clear_boot_loader_trouble()
+
+    def _use_pin_result(self, actions: Sequence[Action]) -> None:
+        kinds, armed = {type(action) for action in actions}, self.policy.armed
+        if self._pin_result == "done":
+            self._publisher.clear_trouble("boot loader")
             if BootOnce in kinds:
                 power.mask_kexec_units(self._host)
             return
+        error, self._pin_result = _read_pin_error(self._host, self._pin_result), ""
         once_pending = self.outlook is None or self.outlook.once_pending
         if may_retry_failed_unpin_later(actions, armed=armed, once_pending=once_pending):
             error = NotGivenBackError(str(error))
         if isinstance(error, NotGivenBackError):
             self._publisher.set_trouble("boot loader", f"{_NOT_GIVEN_BACK}: {error}")
-            self._give_back.set(GIVE_BACK_AGAIN)
+            self._snapshots.due.mark(GIVE_BACK_AGAIN)
         if Repair in kinds:
             why = f"{error}; tried again with the next snapshot"
             self._publisher.set_trouble("repair", why)
         raise error
 
-    def _send_reports_before_reboot(self) -> None:
-        """Notify the cluster and the observer, for some seconds at most."""
-        self.node.deliver_before_reboot()
+    def _prepare_reports(self) -> list[tuple[Worker, float]]:
+        """Return the workers that tell the cluster and the observer of a rollback, with limits."""
         self._observer.record_decision(self.decision, self.outlook)
-        self._observer.send_pending_notices()
+        node = [(self.node.worker, NODE_LIMIT)] if self.node.is_delivery_pending else []
+        return [*node, (self._observer.notifier, NOTIFY_LIMIT)]
 
 
-def _run_pin_worker(host: Host, jobs: Jobs) -> TrialbootError | None:
-    """Run the pin worker to its end; return its error, or None."""
-    # If the worker cannot even start, an old reason must not be mistaken for the new one.
-    clear_worker_trouble(host, "pin")
-    result = jobs.run(_PIN, _PIN_LIMIT)
-    if result == "done":
-        return None
+def _read_pin_error(host: Host, result: str) -> TrialbootError:
+    """Return why the pin worker has failed."""
     trouble = worker_trouble_record("pin").load(host)
     if not isinstance(trouble, Trouble):
         return HostError(f"{_PIN} ended: {result}")

@@ -17,6 +17,7 @@ from trialboot.core.facts import Unknown
 from trialboot.core.loaders.efi import LoadOption, parse_boot_variable_name, parse_load_option
 from trialboot.host.door import Host
 from trialboot.host.files import open_fd
+from trialboot.host.own_writes import announce_write
 
 VARIABLES: Final = "/sys/firmware/efi/efivars"
 GLOBAL: Final = "8be4df61-93ca-11d2-aa0d-00e098032b8c"
@@ -48,7 +49,7 @@ def write(host: Host, name: str, value: bytes, vendor: str = GLOBAL) -> None:
     if before == content:
         return
     try:
-        with _temporarily_clear_immutable_flag(str(path)):
+        with announce_write(host, path), _temporarily_clear_immutable_flag(str(path)):
             _write_in_one_syscall(path, content)
     except OSError:
         if before is None:
@@ -62,7 +63,11 @@ def write(host: Host, name: str, value: bytes, vendor: str = GLOBAL) -> None:
 def remove(host: Host, name: str, vendor: str = GLOBAL) -> None:
     """Remove a variable, if it exists."""
     path = host.path(_variable_path(name, vendor))
-    with suppress(FileNotFoundError), _temporarily_clear_immutable_flag(str(path)):
+    with (
+        suppress(FileNotFoundError),
+        announce_write(host, path),
+        _temporarily_clear_immutable_flag(str(path)),
+    ):
         path.unlink()
     if path.exists():
         raise OSError(errno.EIO, f"the firmware did not delete {name}")

@@ -11,6 +11,7 @@ TESTS = (
             "judging",
             "reboots",
             "records",
+            "requests",
             "runner_pins",
             "runner_snapshots",
             "settings",

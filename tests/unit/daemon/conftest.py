@@ -1,9 +1,9 @@
 """Fixtures for the tests that run the daemon's parts in this process."""
 
 import logging
-from collections.abc import Callable, Iterator
+from collections.abc import Callable
+from functools import partial
 from pathlib import Path
-from typing import Any
 
 import pytest
 
@@ -11,15 +11,7 @@ from tests.unit.daemon.rig import Rig
 
 
 @pytest.fixture
-def start(tmp_path: Path, caplog: pytest.LogCaptureFixture) -> Iterator[Callable[..., Rig]]:
+def start(tmp_path: Path, caplog: pytest.LogCaptureFixture) -> Callable[..., Rig]:
     """Return a function that starts a `Rig`. Its journal is `caplog`."""
     caplog.set_level(logging.INFO, "trialboot")
-    rigs: list[Rig] = []
-
-    def make(*arguments: Any, **options: Any) -> Rig:
-        rigs.append(Rig(tmp_path, *arguments, **options))
-        return rigs[-1]
-
-    yield make
-    for rig in rigs:
-        rig.loop.close()
+    return partial(Rig, tmp_path)

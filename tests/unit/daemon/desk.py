@@ -3,14 +3,14 @@
 from __future__ import annotations
 
 from pathlib import Path
-from types import SimpleNamespace
+from typing import Any
 
 from tests.fakes.folder import NOON, Clock, folder_host, write
 from trialboot.core.errors import HostError, TrialbootError
 from trialboot.core.timestamp import to_timestamp
 from trialboot.core.trial.state import Trial
-from trialboot.daemon.jobs import DaemonContext
-from trialboot.daemon.loop import Loop
+from trialboot.daemon.loop import DueTime
+from trialboot.daemon.scheduler import DaemonContext, Scheduler
 from trialboot.daemon.state import StatePublisher
 from trialboot.host import records
 from trialboot.report.state import StateSources
@@ -18,11 +18,9 @@ from trialboot.writers.worker_trouble import Trouble, clear_worker_trouble, work
 
 
 class Desk:
-    """Starts one worker, which does its whole `work` at once."""
+    """Plays systemd for one worker, which does its whole `work` at once."""
 
     worker = ""
-    longest_run = 0.0
-    """Seconds for which a reboot waits for it."""
 
     def __init__(self, root: Path) -> None:
         self.clock = Clock()
@@ -30,7 +28,8 @@ class Desk:
         self.starts: list[float] = []
         self.error: TrialbootError | None = None
         """Why the worker fails."""
-        self.refuses_jobs = False
+        self.refuses_jobs = self.loses_signals = False
+        self.job = ""
         self.write("/proc/sys/kernel/random/boot_id", "b\n")
         self.write("/proc/uptime", "10.00 0.00\n")
         self.begins()
@@ -41,29 +40,20 @@ class Desk:
     def begins(self) -> DaemonContext:
         """Start the daemon, as after an upgrade."""
         view = StateSources(at=to_timestamp(NOON), mode="armed", trial=Trial(), outlook=None)
-        self.loop = Loop(self.host)
-        self.publisher = StatePublisher(
-            self.host, self.loop.create_timer(lambda: None), lambda: view
-        )
-        self.ended: dict[str, str] = {}
-        jobs = SimpleNamespace(
-            ended=self.ended,
-            start=lambda _unit: self.start(),
-            run=lambda _unit, limit: self.run(limit),
-        )
-        return DaemonContext(self.host, self.loop, self.publisher, jobs)
+        self.publisher = StatePublisher(self.host, DueTime(self.host), lambda: view)
+        bus: Any = self
+        self.scheduler = Scheduler(self.host, bus, self.publisher)
+        return DaemonContext(self.host, bus, self.publisher, self.scheduler)
 
-    def start(self) -> bool:
-        if not self.refuses_jobs:
-            self.end(self.run(self.longest_run))
-        return not self.refuses_jobs
-
-    def run(self, limit: float) -> str:
-        assert limit == self.longest_run
+    def start_unit(self, _unit: str) -> str:
         if self.refuses_jobs:
             raise HostError("systemd does not answer")
         self.starts.append(self.clock.seconds)
-        return self.result()
+        self.job = f"/{len(self.starts)}"
+        return self.job
+
+    def unit_job_path(self, _unit: str) -> str:
+        return self.job
 
     def result(self) -> str:
         """Have the worker run, and give how its job has ended."""
@@ -79,13 +69,22 @@ class Desk:
         """Do what the worker does if nothing fails."""
 
     def end(self, result: str) -> None:
-        """Pass on how the worker has ended."""
+        """End the worker's job."""
+        job, self.job = self.job, ""
+        if not self.loses_signals:
+            self.scheduler.record_job_result(job, result)
+        self.scheduler.run_due_work()
+
+    def turn(self) -> None:
+        """Run what is due."""
+        self.scheduler.run_due_work()
+        if self.job:
+            self.end(self.result())
 
     def later(self, seconds: float) -> int:
         """Let time pass, second by second, and return how often the worker was started."""
         before, end = len(self.starts), self.clock.seconds + seconds
         while self.clock.seconds < end:
             self.clock.sleep(1)
-            for task in self.loop.pop_due_timers():
-                task()
+            self.turn()
         return len(self.starts) - before

@@ -13,12 +13,14 @@ from trialboot.core import places
 from trialboot.core.errors import HostError, TrialbootError
 from trialboot.core.facts import Unknown
 from trialboot.core.trial.actions import Action
+from trialboot.core.trial.events import Event
 from trialboot.core.trial.outlook import Outlook
 from trialboot.core.trial.state import Decision, Trial
 from trialboot.core.trial.values import Choice
-from trialboot.daemon.jobs import DaemonContext, Jobs
 from trialboot.daemon.judging import VerdictHandler
-from trialboot.daemon.loop import Loop
+from trialboot.daemon.loop import DueTime
+from trialboot.daemon.requests import RequestHandler
+from trialboot.daemon.scheduler import DaemonContext, Scheduler, Worker
 from trialboot.daemon.settings import CurrentConfig
 from trialboot.daemon.snapshots import SnapshotScheduler
 from trialboot.daemon.state import StatePublisher
@@ -39,9 +41,9 @@ class FakeBus:
     def __init__(self) -> None:
         self.started: list[str] = []
         self.workers: dict[str, Callable[[], str]] = {}
-        """What a unit does while the daemon waits for it; each returns the result of its job."""
+        """What a unit does; each returns the result of its job. Any other unit keeps running."""
         self.running: set[str] = set()
-        """The units that somebody else has started."""
+        """The units that have a job."""
         self.masked: set[str] = set()
         self.leaving = self.starting = False
         self.is_synchronised = True
@@ -49,7 +51,6 @@ class FakeBus:
         self.locks: list[tuple[object, ...]] = []
         self.reboots: list[int] = []
         """The flags of each request."""
-        self._queued: list[str] = []
 
     def watch_jobs(self, done: Callable[[str, str, str], None]) -> None:
         self._done = done
@@ -58,17 +59,20 @@ class FakeBus:
         if _short(unit) in self.masked:
             raise HostError(f"Unit {unit} is masked.")
         self.started.append(_short(unit))
-        if _short(unit) in self.workers:
-            self._queued.append(unit)
+        self.running.add(_short(unit))
         return f"/{unit}"
 
+    def end(self, worker: str, result: str = "done") -> None:
+        self.running.remove(worker)
+        unit = f"trialboot-{worker}.service"
+        self._done(f"/{unit}", unit, result)
+
     def dispatch_messages(self) -> None:
-        queued, self._queued = self._queued, []
-        for unit in queued:
-            self._done(f"/{unit}", unit, self.workers[_short(unit)]())
+        for worker in sorted(self.running & self.workers.keys()):
+            self.end(worker, self.workers[worker]())
 
     def unit_job_path(self, unit: str) -> str:
-        return "/foreign" if _short(unit) in self.running else ""
+        return f"/{unit}" if _short(unit) in self.running else ""
 
     def is_system_going_down(self) -> bool:
         return self.leaving
@@ -104,6 +108,8 @@ def _short(unit: str) -> str:
 class Recorder:
     """An `Observer` that remembers its calls."""
 
+    notifier: Worker
+
     def __init__(self) -> None:
         self.decisions: list[Decision] = []
         self.flushed: list[Decision] = []
@@ -113,9 +119,10 @@ class Recorder:
     def record_decision(self, decision: Decision, _outlook: Outlook | None) -> None:
         self.decisions.append(decision)
 
-    def send_pending_notices(self) -> None:
+    def flush(self) -> str:
         self.flushed.extend(self.decisions[-1:])
         self.during_flush()
+        return "done"
 
 
 class Rig:
@@ -127,34 +134,43 @@ class Rig:
         self.host = host = folder_host(
             root, now=self.clock.now, monotonic=self.clock.monotonic, call=self.bus.call
         )
-        self.stopping = False
         self.pinned: list[str] = []
         """What the pin worker has found to do at each of its runs."""
         self.pin_errors: list[TrialbootError] = []
         """Why its next runs fail."""
-        self.bus.workers.update(pin=self._pin, node=lambda: "done")
+        self.bus.workers.update(pin=self._pin, notify=self.observer.flush)
+        self.bus.workers |= dict.fromkeys(("node", "snapshot", "keep-objects"), lambda: "done")
         write(root, "/proc/sys/kernel/random/boot_id", f"{HERE}\n")
         self.set_uptime(100)
         self.configure(mode)
         decision = Decision(trial=trial, todo=todo)
         trial_records.save_decision(host, decision)
-        self.loop = loop = Loop(host)
-        self.publisher = StatePublisher(host, loop.create_timer(lambda: None), self._view)
+        self.start_daemon()
+
+    def start_daemon(self) -> None:
+        """Build the parts of a new daemon from what is on disk."""
+        host = self.host
+        self.publisher = StatePublisher(host, DueTime(host), self._view)
         self.settings = CurrentConfig(host, self.publisher)
         bus: Any = self.bus
-        tools = DaemonContext(host, loop, self.publisher, Jobs(host, bus, loop, self.publisher))
-        tools.jobs.start_collecting_results()
-        self.snapshots = SnapshotScheduler(tools)
+        self.scheduler = scheduler = Scheduler(host, bus, self.publisher)
+        bus.watch_jobs(lambda job, _unit, result: scheduler.record_job_result(job, result))
+        tools = DaemonContext(host, bus, self.publisher, scheduler)
+        self.snapshot_results: list[str] = []
+        self.snapshots = SnapshotScheduler(tools, self.snapshot_results.append)
+        self.observer.notifier = scheduler.add_worker(
+            Worker("trialboot-notify.service", DueTime(host))
+        )
         self.runner = TrialRunner(
             tools,
             self.snapshots,
             self.settings,
-            lambda: self.stopping,
             observer=self.observer,
-            decision=decision,
-            reload=loop.create_timer(self.reload),
+            decision=self.stored,
+            reload=scheduler.add_task(self.reload),
         )
-        self.judging = VerdictHandler(tools, bus, self.snapshots, self.runner, self.settings)
+        self.requests = RequestHandler(tools, self.runner, self.snapshots)
+        self.judging = VerdictHandler(tools, self.snapshots, self.runner, self.settings)
 
     def _view(self) -> StateSources:
         return StateSources(
@@ -162,7 +178,7 @@ class Rig:
             mode=str(self.runner.mode),
             trial=self.trial,
             outlook=None,
-            verifying=self.judging.is_running,
+            verifying=self.judging.worker.run is not None,
         )
 
     def _pin(self) -> str:
@@ -209,18 +225,35 @@ class Rig:
     def repair_disk(self) -> None:
         self.host.path(f"{places.STATE}/decision.json").rmdir()
 
+    def settle(self) -> None:
+        """Run what is due, and the scripted workers, until nothing is due within half a second."""
+        for _ in range(300):
+            self.scheduler.run_due_work()
+            self.bus.dispatch_messages()
+            if (seconds := self.scheduler.seconds_until_due()) > 0.5:
+                return
+            self.clock.sleep(seconds)
+        raise AssertionError(f"the daemon does not come to rest: {self.bus.started}")
+
+    def process(self, *inputs: Event | Outlook) -> None:
+        """Have the stored decision finished, and then these decided and performed."""
+        self.runner.process_event(*inputs)
+        self.settle()
+
+    def identify(self, outlook: Outlook) -> None:
+        """Pass on only what a snapshot says of the running boot."""
+        self.runner.handle_snapshot(outlook, is_settled=False)
+        self.settle()
+
     def later(self, seconds: float = 0.0) -> list[str]:
         """Let time pass, run what is due then, and return the units started since the last call.
 
-        A snapshot ends at once, without a result. The node worker is left out.
+        A snapshot ends at once, without a result. The workers that only report are left out.
         """
         self.clock.sleep(seconds)
-        for task in self.loop.pop_due_timers():
-            task()
+        self.settle()
         started, self.bus.started = self.bus.started, []
-        if "snapshot" in started:
-            self.snapshots.record_end()
-        return [unit for unit in started if unit != "node"]
+        return [unit for unit in started if unit not in {"node", "notify"}]
 
     def starts_after(self, seconds: float, unit: str) -> bool:
         """Return whether a unit is started after so many seconds, and not a second earlier."""

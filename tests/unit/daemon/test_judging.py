@@ -24,21 +24,22 @@ from trialboot.core.trial.execution.judging import SHORTEST_PAUSE
 from trialboot.core.verify.unlearned import Unlearned
 from trialboot.core.verify.verdict import Verdict
 from trialboot.core.words import Outcome, Phase
-from trialboot.daemon.jobs import CANCELED
+from trialboot.daemon.scheduler import CANCELED
 from trialboot.writers.store import status_records, verdict_records
 
 TIMES = VerifyConfig()
 
 
 def begin(rig: Rig) -> None:
-    rig.judging.verifications.start()
+    rig.judging.verifications.request()
     assert rig.later() == ["verify"]
 
 
 def end(rig: Rig, verdict: Verdict | None, result: str = "done") -> None:
     if verdict:
         verdict_records.JUDGEMENT.save(rig.host, judged(verdict))
-    rig.judging.on_verification_ended(result)
+    rig.bus.end("verify", result)
+    rig.settle()
 
 
 def verify(rig: Rig, verdict: Verdict | None, result: str = "done") -> None:
@@ -58,7 +59,7 @@ def test_sound_verdict_blesses_candidate_and_stores_cni_programs(start, caplog) 
     rig = start(TRYING)
     verify(rig, SOUND)
     assert (rig.trial.known_good, rig.snapshots.stale) == (NEW.boot_set, True)
-    assert rig.later() == ["pin", "keep-objects", "snapshot"]
+    assert rig.later() == ["pin", "snapshot", "keep-objects"]
     assert "verdict sound: because sound" in caplog.messages
     assert rig.starts_after(TIMES.repeat_seconds, "verify")
 
@@ -85,7 +86,7 @@ def next_round(rig: Rig, verdict: Verdict = SOUND) -> list[str]:
 
 def test_quiet_node_takes_a_snapshot_after_every_third_verdict(start) -> None:
     rig = resting(start)
-    assert [next_round(rig) for _ in range(6)] == 2 * [[], [], ["keep-objects", "snapshot"]]
+    assert [next_round(rig) for _ in range(6)] == 2 * [[], [], ["snapshot", "keep-objects"]]
 
 
 def test_each_request_trouble_or_new_verdict_is_followed_by_a_snapshot(start) -> None:
@@ -122,7 +123,7 @@ def test_package_run_delays_a_repeated_verification_only_at_rest(start, trial, s
     rig = start(replace(trial, judged=UNSURE))
     rig.begin_package_run()
     rig.snapshots.process_hook_notes()
-    rig.judging.verifications.start()
+    rig.judging.verifications.request()
     assert rig.later() == started
 
 
@@ -207,7 +208,8 @@ def test_only_a_shutdown_leaves_the_last_verdict_stored(start, leaving) -> None:
     rig = start(TRYING)
     verify(rig, SOUND)
     rig.bus.leaving = leaving
-    rig.judging.on_verification_ended("canceled")
+    rig.later()
+    verify(rig, None, CANCELED)
     stored = verdict_records.JUDGEMENT.load(rig.host)
     assert (stored and stored.verdict) == (SOUND if leaving else None)
 
@@ -237,7 +239,7 @@ def test_sound_verdict_during_shutdown_blesses_candidate(start) -> None:
 def test_verification_from_before_the_trial_is_repeated_at_once(start, caplog) -> None:
     rig = start(replace(WAITING, boot=LATER))
     begin(rig)
-    rig.runner.handle_running_boot_set(outlook_of(NEW, NEW))
+    rig.identify(outlook_of(NEW, NEW))
     end(rig, SOUND)
     assert (rig.trial.phase, verdict_records.JUDGEMENT.load(rig.host)) == (Phase.TRIAL, None)
     assert rig.later() == ["verify"]
@@ -247,11 +249,25 @@ def test_verification_from_before_the_trial_is_repeated_at_once(start, caplog) -
 def test_verification_started_by_previous_daemon_is_repeated(start) -> None:
     rig = start(TRYING)
     rig.bus.running = {"verify"}
-    verify(rig, SOUND)
+    rig.judging.verifications.request()
+    assert rig.later() == []
+    end(rig, SOUND)
     assert (rig.trial.phase, rig.later()) == (Phase.TRIAL, ["verify"])
 
 
 # --- when it starts
+
+
+def end_node_worker(rig: Rig, *, answered: bool) -> None:
+    rig.runner.node.worker.on_end("done" if answered else "failed")
+
+
+def test_verification_at_rest_is_repeated_once_the_running_boot_set_is_known(start) -> None:
+    rig = start(replace(STEADY, boot=LATER))
+    verify(rig, SOUND)
+    assert "verify" not in rig.later()
+    rig.identify(outlook_of(GOOD, GOOD))
+    assert rig.later() == ["verify"]
 
 
 @pytest.mark.parametrize(
@@ -268,7 +284,7 @@ def test_unsound_boot_is_verified_again_when_the_api_server_is_back(
 ) -> None:
     rig = start(replace(STEADY, judged=verdict))
     for answered in answers:
-        rig.judging.on_api_server_result(answered=answered)
+        end_node_worker(rig, answered=answered)
     assert ("the API server answers again" in caplog.text) is is_repeated
     assert rig.later() == (["verify"] if is_repeated else [])
 
@@ -277,7 +293,7 @@ def test_running_verification_is_not_repeated_when_the_api_server_is_back(start)
     rig = start(replace(STEADY, judged=WORSE))
     begin(rig)
     for answered in (False, True):
-        rig.judging.on_api_server_result(answered=answered)
+        end_node_worker(rig, answered=answered)
     rig.later()
     end(rig, WORSE)
     assert "verify" not in rig.later()
@@ -287,7 +303,7 @@ def test_first_verification_waits_for_startup_without_delaying_verdict(start) ->
     rig = start(STEADY)
     rig.bus.starting = True
     rig.set_uptime(5)
-    rig.judging.verifications.start_first_verification()
+    rig.judging.verifications.request_first()
     assert rig.starts_after(TIMES.minimum_settle_seconds - TIMES.settle_seconds - 5, "verify")
 
 
@@ -298,5 +314,5 @@ def test_first_verification_is_immediate_if_startup_is_done_or_boot_check_runs(
     rig = start(STEADY)
     rig.bus.starting, rig.bus.running = starting, running
     rig.set_uptime(5)
-    rig.judging.verifications.start_first_verification()
+    rig.judging.verifications.request_first()
     assert rig.later() == ["verify"]

@@ -15,15 +15,11 @@ from trialboot.core.trial.state import Trial
 from trialboot.daemon.node_object import (
     DAILY,
     FIRST_PAUSE,
-    LIMIT,
-    LONGEST_RUN,
-    NODE,
     SOON,
     NodeReconciler,
 )
-from trialboot.host import records
+from trialboot.daemon.scheduler import AGAIN
 from trialboot.writers.store import node_records
-from trialboot.writers.store.request_records import RETRY_REQUEST
 
 HOUR = 3600
 AT = "2026-01-01T00:00:00Z"
@@ -36,14 +32,13 @@ FREE = DesiredState(
 
 
 class NodeDesk(Desk):
-    worker, longest_run = "node", LIMIT
+    worker = "node"
 
     def begins(self) -> None:
         self.enabled = self.ready = True
         self.cordoned = False
         """By somebody else."""
         self.node = NodeReconciler(super().begins(), lambda: self.enabled)
-        self.end = self.node.on_worker_ended
 
     def boots(self, uptime: float) -> None:
         self.write("/proc/uptime", f"{uptime:.2f} 0.00\n")
@@ -73,27 +68,13 @@ def test_node_is_polled_frequently_while_cordon_is_desired(desk: NodeDesk, uptim
     assert desk.later(4 * SOON) == 4
 
 
-@pytest.mark.parametrize(("desired", "at_once"), [(FREE, 0), (CORDON, 1)])
-def test_only_a_new_desired_state_starts_the_worker_before_its_last_end_is_handled(
-    desk: NodeDesk, desired: DesiredState, at_once: int
-) -> None:
-    desk.end = lambda result: desk.ended.update({NODE: result})
-    desk.node.set_desired_state(FREE)
-    desk.later(1)
-    desk.node.set_desired_state(desired)
-    desk.node.update_labels()
-    assert desk.later(1) == at_once
-    desk.node.on_worker_ended(desk.ended.pop(NODE))
-    assert desk.later(FIRST_PAUSE) == 1
-
-
 def test_polling_resumes_after_daemon_restart_and_slows_after_uncordon(
     desk: NodeDesk,
 ) -> None:
     desk.node.set_desired_state(CORDON)
     desk.later(1)
     desk.begins()
-    desk.node.start_worker()
+    desk.turn()
     assert desk.later(2 * SOON) == 2
     desk.node.set_desired_state(FREE)
     assert desk.later(1) == 1
@@ -102,11 +83,11 @@ def test_polling_resumes_after_daemon_restart_and_slows_after_uncordon(
 
 def test_polling_continues_if_worker_exit_is_missed(desk: NodeDesk) -> None:
     """While systemd starts itself anew (daemon-reexec), it is not heard on the bus."""
-    desk.end = lambda _result: None
+    desk.loses_signals = True
     desk.node.set_desired_state(CORDON)
     assert desk.later(1) == 1
-    desk.end = desk.node.on_worker_ended
-    assert desk.later(LONGEST_RUN + 3 * SOON) == 4
+    desk.loses_signals = False
+    assert desk.later(AGAIN + 1 + 3 * SOON) == 4
 
 
 def test_uncordoned_node_is_polled_once_a_day(desk: NodeDesk) -> None:
@@ -130,20 +111,12 @@ def test_labels_are_updated_on_phase_change_but_not_on_verdict(desk: NodeDesk) -
 
 
 def test_phase_change_during_worker_run_triggers_another_label_update(desk: NodeDesk) -> None:
-    """systemd merges the second start into the job that has read the old trial."""
-    desk.end = lambda _result: None
+    """The running worker has read the old trial."""
     desk.node.set_desired_state(FREE)
-    desk.later(1)
+    desk.scheduler.run_due_work()
     desk.node.update_labels_if_outdated(WAITING, None)
-    desk.later(1)
-    desk.end = desk.node.on_worker_ended
-    desk.node.on_worker_ended("done")
+    desk.turn()
     assert desk.later(HOUR) == 1
-
-
-def test_retry_request_is_consumed_once(desk: NodeDesk) -> None:
-    records.save(desk.host, RETRY_REQUEST, AT)
-    assert [desk.node.consume_retry_request() for _ in range(2)] == [True, False]
 
 
 def test_node_cordoned_by_someone_else_is_polled_until_uncordoned(desk: NodeDesk) -> None:
@@ -167,7 +140,7 @@ def test_not_ready_node_is_polled_until_ready(desk: NodeDesk) -> None:
 
 def test_desired_state_from_another_boot_is_not_delivered(desk: NodeDesk) -> None:
     node_records.save_desired_state(desk.host, replace(FREE, boot="a"))
-    desk.node.start_worker()
+    desk.turn()
     assert desk.later(2 * DAILY) == 0
 
 
@@ -258,34 +231,10 @@ def test_desired_state_changed_during_worker_run_is_sent_without_error(
     desk.node.set_desired_state(CORDON)
     desk.later(1)
     node_records.save_desired_state(desk.host, FREE)
-    desk.node.on_worker_ended("done")
+    desk.node.worker.on_end("done")
     assert caplog.messages == []
     assert desk.later(10) == 1
     assert node_records.is_desired_state_delivered(desk.host)
-
-
-def test_polling_continues_if_node_was_updated_for_reboot_that_never_happens(
-    desk: NodeDesk,
-) -> None:
-    desk.node.set_desired_state(CORDON)
-    desk.loop.pop_due_timers()  # the reboot comes before the next turn of the loop
-    desk.node.deliver_before_reboot()
-    assert len(desk.starts) == 1
-    desk.node.deliver_before_reboot()
-    assert len(desk.starts) == 1, "all is delivered"
-    assert desk.later(2 * SOON) == 2
-
-
-def test_node_update_before_reboot_does_not_block_if_systemd_is_unresponsive(
-    desk: NodeDesk,
-) -> None:
-    desk.node.set_desired_state(CORDON)
-    desk.refuses_jobs = True
-    desk.node.deliver_before_reboot()
-    assert desk.publisher.trouble_lines == ("node: systemd does not answer",)
-    assert desk.later(2 * SOON) == 0
-    desk.refuses_jobs = False
-    assert desk.later(SOON) == 1
 
 
 def test_disabling_node_integration_stops_polling_and_clears_error(desk: NodeDesk) -> None:

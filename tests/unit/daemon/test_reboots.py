@@ -9,7 +9,9 @@ from trialboot.core.errors import HostError, RebootDelayedError
 from trialboot.core.trial.actions import Reboot, SecureRollback
 from trialboot.core.trial.execution.inhibitors import PATIENCE
 from trialboot.core.trial.machine.node_updates import make_node_update_action
+from trialboot.daemon.reboots import NODE_LIMIT, NOTIFY_LIMIT
 from trialboot.daemon.trial import DELAYED, TRY_AGAIN
+from trialboot.writers.store import node_records
 
 ROLLBACK = (SecureRollback(GOOD.boot_set), Reboot("verdict worse", HERE))
 CHECK_LOCKS, SKIP_LOCKS = 1, 16
@@ -21,8 +23,8 @@ def test_after_worse_verdict_daemon_checks_known_good_then_notifies_then_reboots
 ) -> None:
     rig = start(TRYING)
     rig.observer.during_flush = lambda: rig.bus.started.append(f"{rig.bus.reboots} so far")
-    rig.runner.process_event(judged(WORSE))
-    assert rig.bus.started == ["pin", "node", "[] so far"]
+    rig.process(judged(WORSE))
+    assert rig.bus.started[:4] == ["pin", "notify", "node", "[] so far"]
     assert rig.observer.flushed == [rig.stored]
     assert rig.bus.reboots == [CHECK_LOCKS]
     assert rig.publisher.counters == {"reboots": 1, "condemned": 1}
@@ -31,7 +33,7 @@ def test_after_worse_verdict_daemon_checks_known_good_then_notifies_then_reboots
 
 def test_cancelled_reboot_is_retried_after_rechecking_known_good(start) -> None:
     rig = start(LEAVING, *ROLLBACK)
-    rig.runner.finish_pending_actions()
+    rig.process()
     assert (rig.later(), rig.stored.todo) == (["pin"], ROLLBACK)
     rig.bus.leaving = True
     assert rig.later(TRY_AGAIN) == []
@@ -43,14 +45,14 @@ def test_cancelled_reboot_is_retried_after_rechecking_known_good(start) -> None:
 def test_rollback_during_shutdown_checks_known_good_but_requests_no_reboot(start) -> None:
     rig = start(LEAVING, *ROLLBACK)
     rig.bus.leaving = True
-    rig.runner.finish_pending_actions()
+    rig.process()
     assert (rig.later(), rig.bus.reboots, rig.stored.todo) == (["pin"], [], ROLLBACK)
 
 
 def test_disarming_during_reboot_preparation_blocks_reboot(start) -> None:
     rig = start(LEAVING, *ROLLBACK)
     rig.observer.during_flush = lambda: rig.configure("observe")
-    rig.runner.finish_pending_actions()
+    rig.process()
     assert rig.bus.reboots == []
     assert "the configuration says observe" in rig.troubles["decision"]
     rig.later()
@@ -62,21 +64,21 @@ def test_disarming_during_reboot_preparation_blocks_reboot(start) -> None:
 def test_reload_to_observe_mode_during_preparation_cancels_reboot(start) -> None:
     rig = start(LEAVING, *ROLLBACK)
     rig.observer.during_flush = lambda: rig.switch_to("observe")
-    rig.runner.finish_pending_actions()
+    rig.process()
     assert (rig.bus.reboots, rig.stored.todo) == ([], ())
 
 
 def test_sigterm_during_reboot_preparation_keeps_reboot_pending(start) -> None:
     rig = start(LEAVING, *ROLLBACK)
-    rig.observer.during_flush = lambda: setattr(rig, "stopping", True)
-    rig.runner.finish_pending_actions()
+    rig.observer.during_flush = lambda: setattr(rig.scheduler, "is_stopping", True)
+    rig.process()
     assert (rig.bus.reboots, rig.stored.todo) == ([], ROLLBACK)
     assert "trialbootd is being stopped" in rig.troubles["decision"]
 
 
 def test_pending_reboot_is_dropped_in_observe_mode(start, caplog) -> None:
     rig = start(LEAVING, *ROLLBACK, mode="observe")
-    rig.runner.finish_pending_actions()
+    rig.process()
     assert (rig.pinned, rig.bus.reboots, rig.stored.todo) == ([], [], ())
     assert rig.observer.flushed == []
     assert "not rebooting, because the operator chose to observe" in caplog.text
@@ -85,21 +87,21 @@ def test_pending_reboot_is_dropped_in_observe_mode(start, caplog) -> None:
 def test_broken_configuration_does_not_stop_a_rollback(start) -> None:
     rig = start(LEAVING, *ROLLBACK)
     rig.switch_to("neither")
-    rig.runner.finish_pending_actions()
+    rig.process()
     assert rig.bus.reboots == [CHECK_LOCKS]
 
 
 def test_rollback_does_not_reboot_if_known_good_is_not_confirmed_as_default(start) -> None:
     rig = start(LEAVING, *ROLLBACK)
     rig.pin_errors = [HostError("the default is another entry")]
-    rig.runner.finish_pending_actions()
+    rig.process()
     assert (rig.bus.reboots, rig.stored.todo) == ([], ROLLBACK)
 
 
 def test_inhibitor_lock_delays_the_reboot_until_the_timeout(start) -> None:
     rig = start(LEAVING, make_node_update_action(LEAVING, AT, "TrialFailed", "worse"), *ROLLBACK)
     rig.bus.locks = [BACKUP]
-    rig.runner.finish_pending_actions()
+    rig.process()
     assert rig.later() == ["pin"]
     assert "backup (process 42) blocks it" in rig.troubles["decision"]
     assert rig.starts_after(DELAYED, "pin")
@@ -124,7 +126,7 @@ def test_timeout_for_inhibitor_locks_starts_again_after_cancelled_reboot(start) 
 def test_package_run_delays_reboot_even_before_its_hook_notes_are_processed(start) -> None:
     rig = start(LEAVING, *ROLLBACK)
     rig.begin_package_run()
-    rig.runner.finish_pending_actions()
+    rig.process()
     assert rig.bus.reboots == []
     assert "a package run is under way (apt)" in rig.troubles["decision"]
 
@@ -132,14 +134,38 @@ def test_package_run_delays_reboot_even_before_its_hook_notes_are_processed(star
 def test_package_run_started_during_preparation_delays_reboot(start) -> None:
     rig = start(LEAVING, *ROLLBACK)
     rig.observer.during_flush = rig.begin_package_run
-    rig.runner.finish_pending_actions()
+    rig.process()
     assert (rig.bus.reboots, rig.stored.todo) == ([], ROLLBACK)
 
 
 def test_broken_disk_does_not_stop_a_rollback(start) -> None:
     rig = start(TRYING)
     rig.break_disk()
-    rig.runner.process_event(judged(WORSE))
+    rig.process(judged(WORSE))
     assert rig.bus.reboots == [CHECK_LOCKS]
     assert rig.pinned == [f"SecureRollback good, Reboot {HERE}"]
     assert rig.troubles["record"] == "the disk accepts no record: this trial is kept in memory"
+
+
+@pytest.mark.parametrize(("worker", "limit"), [("node", NODE_LIMIT), ("notify", NOTIFY_LIMIT)])
+@pytest.mark.parametrize("stops", [False, True])
+def test_hanging_report_delays_the_reboot_until_its_limit(start, worker, limit, stops) -> None:
+    rig = start(TRYING)
+    del rig.bus.workers[worker]
+    rig.scheduler.reconcilers.append(
+        lambda: setattr(rig.scheduler, "is_stopping", stops and worker in rig.bus.running)
+    )
+    began = rig.clock.seconds
+    rig.process(judged(WORSE))
+    assert rig.bus.reboots == ([] if stops else [CHECK_LOCKS])
+    assert round(rig.clock.seconds - began) == (0 if stops else limit)
+
+
+def test_reboot_does_not_wait_for_a_node_object_that_is_up_to_date(start) -> None:
+    rig = start(LEAVING, *ROLLBACK)
+    node_records.NO_CLUSTER.save(rig.host, AT)
+    rig.runner.set_desired_state(make_node_update_action(LEAVING, AT, "TrialFailed", "").desired)
+    del rig.bus.workers["node"]
+    began = rig.clock.seconds
+    rig.settle()
+    assert (rig.bus.reboots, round(rig.clock.seconds - began)) == ([CHECK_LOCKS], 0)

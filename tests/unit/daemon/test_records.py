@@ -29,7 +29,7 @@ BEHIND = Behind(since=AT, release="6.1-new", reason=Wait.FLEET, why="wait")
 
 def test_snapshot_follows_the_pause(start) -> None:
     rig = start(PAUSED)
-    rig.runner.handle_wanted_boot_set(UPDATED)
+    rig.process(UPDATED)
     assert rig.runner.second_trial_at == "2026-01-01T01:00:00Z"
     assert rig.starts_after(3601, "snapshot")
     rig.switch_to("observe")
@@ -38,7 +38,7 @@ def test_snapshot_follows_the_pause(start) -> None:
 
 def test_final_failure_has_no_pause(start) -> None:
     rig = start(RECOVERED)
-    rig.runner.handle_wanted_boot_set(UPDATED)
+    rig.process(UPDATED)
     assert (rig.runner.second_trial_at, rig.later(86400)) == ("", [])
 
 
@@ -69,16 +69,16 @@ def test_behind_clock_runs_in_memory_until_it_can_be_stored(start) -> None:
 
 def observing(start) -> Rig:
     """Return a daemon in observe mode that has found a changed boot."""
-    start(FRESH, mode="observe").runner.process_event(judged(SOUND))
+    start(FRESH, mode="observe").process(judged(SOUND))
     rig = start(Trial(), mode="observe")
     rig.runner.outlook = outlook_of(NEW, NEW, good_entry="Linux 6.1-good")
-    rig.runner.handle_running_boot_set(rig.runner.outlook)
+    rig.identify(rig.runner.outlook)
     return rig
 
 
 def test_observed_failure_is_stored_and_nothing_is_done(start) -> None:
     rig = observing(start)
-    rig.runner.process_event(judged(WORSE))
+    rig.process(judged(WORSE))
     boot = ObservedBoot(
         boot=HERE,
         at=AT,
@@ -99,14 +99,16 @@ def test_observed_failure_is_stored_and_nothing_is_done(start) -> None:
 
 def test_observed_boot_gets_another_verification_after_a_dead_worker(start) -> None:
     rig = observing(start)
-    rig.judging.verifications.start()
-    rig.judging.on_verification_ended("failed")
+    rig.judging.verifications.request()
+    rig.settle()
+    rig.bus.end("verify", "failed")
+    rig.settle()
     assert (rig.trial.judged, rig.runner.observed.boots[-1].result) == (None, Would.PENDING)
 
 
 def test_unchanged_observation_is_not_stored_again(start) -> None:
     rig = observing(start)
     status_records.OBSERVED.remove(rig.host)
-    rig.runner.handle_running_boot_set(rig.runner.outlook)
-    rig.runner.handle_wanted_boot_set(rig.runner.outlook)
+    rig.identify(rig.runner.outlook)
+    rig.process(rig.runner.outlook)
     assert not rig.host.exists(status_records.OBSERVED)

@@ -47,7 +47,7 @@ def test_decision_is_stored_before_pin_worker_runs_and_is_published_afterwards(
     start, caplog
 ) -> None:
     rig = start(STEADY)
-    assert rig.runner.process_event(seen(NEW))
+    rig.process(seen(NEW))
     assert rig.pinned == [PIN_AND_TRY]
     assert (rig.stored.trial.phase, rig.stored.todo) == (Phase.ARMED, ())
     assert rig.observer.decisions == [rig.stored]
@@ -57,41 +57,41 @@ def test_decision_is_stored_before_pin_worker_runs_and_is_published_afterwards(
 
 def test_no_op_event_starts_no_worker_and_logs_nothing(start, caplog) -> None:
     rig = start(STEADY)
-    assert rig.runner.process_event(seen(GOOD))
+    rig.process(seen(GOOD))
     assert (rig.later(), caplog.messages) == ([], [])
 
 
 def test_change_of_trial_state_schedules_update_of_node_labels(start) -> None:
     rig = start(STEADY)
-    rig.runner.process_event(judged(SOUND))
+    rig.process(judged(SOUND))
     rig.later()
-    rig.runner.process_event(HOLD)
-    assert rig.runner.node.start_worker in rig.loop.pop_due_timers()
+    rig.process(HOLD)
+    assert rig.bus.started == ["node"]
 
 
 def test_unfinished_arming_is_dropped_in_observe_mode(start, caplog) -> None:
     rig = start(WAITING, *ARMING, mode="observe")
-    rig.runner.finish_pending_actions()
+    rig.process()
     assert ("pin" in rig.later(), rig.stored.todo) == (False, ())
     assert "not pinning, because the operator chose to observe meanwhile" in caplog.messages
 
 
 def test_one_shot_of_probation_guard_is_deleted_even_in_observe_mode(start) -> None:
     rig = start(STEADY, ForgetOnce(), PinKnownGood(GOOD.boot_set), mode="observe")
-    rig.runner.finish_pending_actions()
+    rig.process()
     assert (rig.pinned, rig.stored.todo) == (["ForgetOnce"], ())
 
 
 def test_loader_is_unpinned_in_observe_mode(start) -> None:
     rig = start(STEADY, *GIVE_BACK, mode="observe")
-    rig.runner.finish_pending_actions()
+    rig.process()
     assert (rig.pinned, rig.stored.trial.pinned) == (["ForgetOnce, Unpin"], False)
 
 
 def test_nothing_is_armed_if_boot_loader_is_unsupported(start) -> None:
     rig = start(STEADY)
     rig.runner.outlook = outlook_of(GOOD, NEW, controlled=False)
-    rig.runner.process_event(seen(NEW))
+    rig.process(seen(NEW))
     assert (rig.trial.phase, rig.trial.pinned) == (Phase.STEADY, False)
 
 
@@ -99,13 +99,13 @@ def test_nothing_is_armed_if_boot_loader_is_unsupported(start) -> None:
 def test_kexec_script_is_masked_only_when_setting_one_shot(start, todo, masked) -> None:
     rig = start(WAITING, *todo)
     write(rig.root, "/etc/init.d/kexec")
-    rig.runner.finish_pending_actions()
+    rig.process()
     assert rig.bus.masked == masked
 
 
 def test_requested_drill_is_stored_on_disk(start) -> None:
     rig = start(replace(STEADY, judged=SOUND))
-    rig.runner.process_event(DrillWanted(at=AT, boot=HERE, failure=Failure.PANIC))
+    rig.process(DrillWanted(at=AT, boot=HERE, failure=Failure.PANIC))
     assert drill.read_drill_order(rig.host, rig.trial) is not None
 
 
@@ -115,19 +115,19 @@ def test_requested_drill_is_stored_on_disk(start) -> None:
 def test_failed_pin_is_reported_and_retried(start) -> None:
     rig = start(STEADY)
     rig.pin_errors = [REFUSED]
-    assert rig.runner.process_event(seen(NEW)), "the event is stored"
+    rig.process(seen(NEW))
     assert rig.troubles == {"decision": "grubenv is read-only; tried again every 300 s"}
     assert (rig.later(), rig.stored.todo) == (["pin"], ARMING)
-    assert rig.starts_after(TRY_AGAIN, "pin")
+    assert (rig.later(TRY_AGAIN - 1), rig.later(1)) == ([], ["pin", "snapshot"])
     assert (rig.troubles, rig.stored.todo) == ({}, ())
     assert rig.observer.decisions[-1] == rig.stored
-    assert rig.later() == ["snapshot"]
+    assert rig.snapshots.stale
 
 
 def test_failed_retry_of_pin_worker_requests_no_snapshot(start) -> None:
     rig = start(WAITING, *ARMING)
     rig.pin_errors = [REFUSED]
-    rig.runner.finish_pending_actions()
+    rig.process()
     assert rig.later() == ["pin"]
 
 
@@ -135,28 +135,28 @@ def test_stale_error_is_not_reported_for_a_killed_pin_worker(start) -> None:
     rig = start(WAITING, *ARMING)
     rig.leave_trouble("pin", VaultError("of last week"))
     rig.bus.workers["pin"] = lambda: "timeout"
-    rig.runner.finish_pending_actions()
+    rig.process()
     assert rig.troubles["decision"].startswith("trialboot-pin.service ended: timeout")
     assert rig.stored.todo == ARMING
 
 
 def test_unfinished_decision_is_completed_before_a_new_event(start) -> None:
     rig = start(WAITING, *ARMING)
-    assert rig.runner.process_event(RETRY)
+    rig.process(RETRY)
     assert (rig.pinned, rig.stored.trial.forgiven_at) == ([PIN_AND_TRY], AT)
 
 
 def test_event_is_dropped_while_previous_decision_is_stuck(start) -> None:
     rig = start(WAITING, *ARMING)
     rig.pin_errors = [REFUSED]
-    assert rig.runner.process_event(HOLD) is False
+    rig.process(HOLD)
     assert (rig.stored.trial, rig.stored.todo) == (WAITING, ARMING)
 
 
 def test_booted_candidate_starts_trial_even_if_arming_is_unfinished(start) -> None:
     rig = start(replace(WAITING, boot=LATER), *ARMING)
     rig.pin_errors = [REFUSED]
-    assert rig.runner.process_event(booted(NEW, HERE))
+    rig.process(booted(NEW, HERE))
     assert rig.trial.phase is Phase.TRIAL
     assert rig.pinned == [PIN_AND_TRY, "ForgetOnce, cordon"]
 
@@ -164,25 +164,54 @@ def test_booted_candidate_starts_trial_even_if_arming_is_unfinished(start) -> No
 def test_arming_waits_until_decision_can_be_stored(start) -> None:
     rig = start(STEADY)
     rig.break_disk()
-    assert rig.runner.process_event(seen(NEW)) is False
+    rig.process(seen(NEW))
     assert (rig.pinned, rig.trial, set(rig.troubles)) == ([], STEADY, {"record"})
     rig.repair_disk()
-    assert rig.runner.process_event(seen(NEW))
+    rig.process(seen(NEW))
     assert (rig.pinned, rig.troubles) == ([PIN_AND_TRY], {})
 
 
 def test_no_op_event_succeeds_on_broken_disk(start) -> None:
     rig = start(STEADY)
     rig.break_disk()
-    assert (rig.runner.process_event(seen(GOOD)), rig.troubles) == (True, {})
+    rig.process(seen(GOOD))
+    assert rig.troubles == {}
 
 
 @pytest.mark.parametrize(("todo", "runs"), [(ARMING, 0), ((ForgetOnce(),), 1)])
 def test_broken_disk_blocks_setting_one_shot_but_allows_deleting_it(start, todo, runs) -> None:
     rig = start(WAITING, *todo)
     rig.break_disk()
-    rig.runner.finish_pending_actions()
+    rig.process()
     assert len(rig.pinned) == runs
+
+
+@pytest.mark.parametrize(("todo", "runs"), [(ARMING, [PIN_AND_TRY]), ((), [])])
+def test_pin_worker_of_an_earlier_daemon_ends_before_anything_is_decided(
+    start, todo, runs
+) -> None:
+    rig = start(WAITING, *todo)
+    work, rig.bus.running = rig.bus.workers.pop("pin"), {"pin"}
+    rig.start_daemon()
+    assert rig.runner.is_busy
+    rig.snapshots.due.mark()
+    rig.process(HOLD)
+    assert (rig.later(), rig.trial) == ([], WAITING)
+    rig.bus.end("pin")
+    rig.bus.workers["pin"] = work
+    rig.settle()
+    assert (rig.pinned, bool(rig.trial.hold), rig.runner.is_busy) == (runs, True, False)
+
+
+def test_action_that_fails_with_a_disk_error_is_retried(start) -> None:
+    rig = start(STEADY)
+
+    def fail(_desired: object) -> None:
+        raise OSError("the disk is gone")
+
+    rig.runner.set_desired_state = fail
+    rig.process(judged(SOUND))
+    assert rig.troubles == {"decision": "the disk is gone; tried again every 300 s"}
 
 
 # --- the vault
@@ -191,12 +220,12 @@ def test_broken_disk_blocks_setting_one_shot_but_allows_deleting_it(start, todo,
 def test_candidate_is_withdrawn_if_vault_copy_fails(start) -> None:
     rig = start(WAITING, *ARMING)
     rig.pin_errors = [VaultError("its initrd has changed")]
-    rig.runner.finish_pending_actions()
+    rig.process()
     assert (rig.trial.phase, rig.trial.lack) == (Phase.STEADY, None)
     assert rig.pinned == [PIN_AND_TRY, "ForgetOnce"]
     assert rig.troubles == {"vault": "its initrd has changed"}
     assert "snapshot" not in rig.later(), "it would arm the same candidate at once"
-    rig.runner.process_event(RETRY)
+    rig.process(RETRY)
     assert rig.troubles == {}
 
 
@@ -204,30 +233,30 @@ def test_candidate_is_withdrawn_if_vault_copy_fails(start) -> None:
 def test_vault_trouble_on_unpinned_host_persists_only_in_armed_mode(start, mode) -> None:
     rig = start(FRESH)
     rig.pin_errors = [VaultError("its initrd has changed")]
-    rig.runner.process_event(judged(SOUND))
+    rig.process(judged(SOUND))
     rig.switch_to(mode)
-    rig.runner.process_event(RETRY)
+    rig.process(RETRY)
     assert ("vault" in rig.troubles) is (mode == "armed")
 
 
 def test_required_space_is_recorded_if_vault_partition_is_full(start) -> None:
     rig, lacks = start(WAITING, *ARMING), 1 << 60
     rig.pin_errors = [VaultRoomError("no room", "/boot", lacks)]
-    rig.runner.finish_pending_actions()
+    rig.process()
     assert (rig.trial.lack.place, rig.trial.lack.enough > lacks) == ("/boot", True)
 
 
 def test_reaching_vault_size_limit_is_not_recorded_as_lack_of_disk_space(start) -> None:
     rig = start(WAITING, *ARMING)
     rig.pin_errors = [VaultRoomError("the vault is at its limit")]
-    rig.runner.finish_pending_actions()
+    rig.process()
     assert (rig.trial.phase, rig.trial.lack) == (Phase.STEADY, None)
 
 
 def test_withdrawing_a_candidate_is_retried_after_an_error(start) -> None:
     rig = start(WAITING, *ARMING)
     rig.pin_errors = [VaultError("its initrd has changed"), REFUSED]
-    rig.runner.finish_pending_actions()
+    rig.process()
     assert (rig.later(), rig.stored.todo) == (["pin", "pin"], (ForgetOnce(),))
     assert rig.starts_after(TRY_AGAIN, "pin")
 
@@ -235,14 +264,14 @@ def test_withdrawing_a_candidate_is_retried_after_an_error(start) -> None:
 def test_one_shot_is_retried_after_vault_error_if_no_boot_set_was_being_stored(start) -> None:
     rig = start(WAITING, BootOnce(NEW.entry))
     rig.pin_errors = [VaultError("it cannot be tidied")]
-    rig.runner.finish_pending_actions()
+    rig.process()
     assert (rig.trial.phase, set(rig.troubles)) == (Phase.ARMED, {"decision"})
 
 
 def test_failed_repair_is_reported_and_leaves_no_pending_action(start) -> None:
     rig = start(STEADY)
     rig.pin_errors = [VaultError("no copy is left")]
-    rig.runner.process_event(Damaged(at=AT, why=("its kernel is gone",)))
+    rig.process(Damaged(at=AT, why=("its kernel is gone",)))
     assert rig.troubles == {"repair": "no copy is left; tried again with the next snapshot"}
     assert rig.stored.todo == ()
 
@@ -267,7 +296,7 @@ def test_failed_unpin_is_postponed_unless_one_shot_is_pending_in_observe_mode(
     if once_pending is not None:
         rig.runner.outlook = outlook_of(GOOD, GOOD, once_pending=once_pending)
     rig.pin_errors = [error]
-    rig.runner.finish_pending_actions()
+    rig.process()
     assert rig.stored.trial.pinned
     assert rig.stored.todo == (() if is_postponed else GIVE_BACK)
     assert set(rig.troubles) == {"boot loader" if is_postponed else "decision"}
@@ -276,19 +305,22 @@ def test_failed_unpin_is_postponed_unless_one_shot_is_pending_in_observe_mode(
 def postponed_give_back(start, mode):
     rig = start(STEADY, *GIVE_BACK, mode=mode)
     rig.pin_errors = [NotGivenBackError("update-grub fails")]
-    rig.runner.finish_pending_actions()
+    rig.process()
     rig.later()
     return rig
 
 
 def test_postponed_unpin_schedules_snapshot_for_retry(start) -> None:
-    assert postponed_give_back(start, "observe").starts_after(GIVE_BACK_AGAIN, "snapshot")
+    rig = start(STEADY, mode="observe")
+    rig.pin_errors = [NotGivenBackError("update-grub fails")]
+    rig.process(seen(GOOD))
+    assert rig.starts_after(GIVE_BACK_AGAIN, "snapshot")
 
 
-def test_successful_unpin_clears_trouble_and_retry_timer(start) -> None:
+def test_successful_unpin_clears_trouble(start) -> None:
     rig = postponed_give_back(start, "observe")
-    rig.runner.process_event(seen(GOOD))
-    assert (rig.troubles, rig.later(GIVE_BACK_AGAIN)) == ({}, ["pin"])
+    rig.process(seen(GOOD))
+    assert (rig.troubles, rig.later()) == ({}, ["pin"])
 
 
 @pytest.mark.parametrize(
@@ -300,5 +332,5 @@ def test_unpin_error_is_cleared_in_armed_mode_once_wanted_boot_set_is_known(
 ) -> None:
     rig = postponed_give_back(start, mode)
     rig.pin_errors = [NotGivenBackError("update-grub fails")]
-    rig.runner.handle_wanted_boot_set(outlook_of(GOOD, wanted))
+    rig.process(outlook_of(GOOD, wanted))
     assert ("boot loader" in rig.troubles) is stays

@@ -26,7 +26,7 @@ from trialboot.core import places
 from trialboot.core.errors import HostError
 from trialboot.core.trial.actions import BootOnce, ForgetOnce
 from trialboot.core.trial.boot_end import BootEnd, Ending, Ends
-from trialboot.core.trial.events import BootPartitionFull, DrillWanted, Held, Recalled, Released
+from trialboot.core.trial.events import BootPartitionFull, Recalled
 from trialboot.core.trial.machine.drill import Order
 from trialboot.core.trial.machine.hold_expiry import LOOK_AGAIN
 from trialboot.core.trial.machine.node_updates import make_node_update_action
@@ -54,23 +54,23 @@ def of_last_boot(trial: Trial) -> Trial:
 def test_booted_candidate_begins_its_trial(start) -> None:
     rig = start(of_last_boot(WAITING))
     assert not rig.runner.is_running_boot_set_known
-    assert rig.runner.handle_running_boot_set(outlook_of(NEW, NEW))
+    rig.identify(outlook_of(NEW, NEW))
     assert (rig.stored.trial.phase, rig.runner.is_running_boot_set_known) == (Phase.TRIAL, True)
 
 
 def test_snapshot_is_retaken_if_one_shot_was_set_after_boot(start) -> None:
     rig = start(of_last_boot(WAITING), BootOnce(NEW.entry))
-    rig.runner.finish_pending_actions()
-    rig.later()
-    assert rig.runner.handle_running_boot_set(outlook_of(GOOD, NEW)) is False
-    assert rig.later() == ["snapshot"]
-    assert rig.runner.handle_running_boot_set(outlook_of(GOOD, NEW, once_pending=True))
+    rig.identify(outlook_of(GOOD, NEW))
+    assert (rig.later(), rig.trial.boot) == (["pin", "snapshot"], LATER)
+    rig.identify(outlook_of(GOOD, NEW, once_pending=True))
     assert (rig.trial.phase, rig.trial.condemned) == (Phase.ARMED, ())
 
 
 def test_unfinished_decision_is_completed_before_the_booted_event(start) -> None:
     rig = start(of_last_boot(STEADY), ForgetOnce())
-    assert rig.runner.handle_running_boot_set(UNCHANGED)
+    rig.runner.handle_snapshot(UNCHANGED, is_settled=True)
+    assert (rig.later(), rig.snapshots.stale) == (["pin", "snapshot"], True)
+    rig.identify(UNCHANGED)
     assert (rig.pinned, rig.trial.boot) == (["ForgetOnce"], HERE)
 
 
@@ -80,14 +80,14 @@ def test_desired_state_is_renewed_once_the_running_boot_set_is_known(start, runn
     node_records.save_desired_state(
         rig.host, make_node_update_action(rig.trial, AT, "BootProven", "sound").desired
     )
-    rig.runner.handle_running_boot_set(outlook_of(running, GOOD))
+    rig.identify(outlook_of(running, GOOD))
     assert node_records.load_desired_state(rig.host).boot == boot
 
 
 def test_placeholder_record_is_replaced_once_real_record_becomes_readable(start) -> None:
     rig = start(Trial(report_only="the record cannot be read"))
     trial_records.save_decision(rig.host, Decision(trial=STEADY))
-    rig.runner.handle_running_boot_set(UNCHANGED)
+    rig.identify(UNCHANGED)
     assert rig.trial == STEADY
 
 
@@ -95,7 +95,7 @@ def test_record_corrupted_after_startup_leaves_trial_unchanged(start) -> None:
     rig = start(STEADY)
     for file in rig.host.path(places.STATE).rglob("decision.json"):
         file.write_text("{")
-    rig.runner.handle_running_boot_set(UNCHANGED)
+    rig.identify(UNCHANGED)
     assert rig.trial == STEADY
 
 
@@ -103,16 +103,16 @@ def test_crash_of_previous_boot_counts_against_probation(start) -> None:
     rig = start(of_last_boot(ON_PROBATION))
     end = BootEnd(boot=LATER, found_in=HERE, at=AT, release="6.1-new", how=Ending.PANIC)
     boot_records.ENDS.save(rig.host, Ends(boot=HERE, ends=(end,)))
-    rig.runner.handle_running_boot_set(outlook_of(NEW, NEW))
+    rig.identify(outlook_of(NEW, NEW))
     assert rig.trial.probation.crashes == 1
-    assert rig.runner.probation_seconds == 7 * 86400
+    assert rig.runner.policy.probation_seconds == 7 * 86400
 
 
 def test_drill_records_the_boot_in_which_it_cut_off_the_network(start) -> None:
     wanted = Drill(failure=Failure.NETWORK, at=AT, boot=LATER, entry=GOOD.entry)
     rig = start(of_last_boot(flat_replace(STEADY, drill=wanted)))
     drill.ORDER.save(rig.host, Order(at=AT, boot=LATER, failed_at=AT, failed=HERE))
-    rig.runner.handle_running_boot_set(UNCHANGED)
+    rig.identify(UNCHANGED)
     assert rig.trial.drill.cut_off == HERE
 
 
@@ -121,48 +121,53 @@ def test_drill_records_the_boot_in_which_it_cut_off_the_network(start) -> None:
 
 def test_changed_wanted_boot_set_is_armed(start) -> None:
     rig = start(STEADY)
-    rig.runner.handle_wanted_boot_set(outlook_of(GOOD, NEW))
-    assert (rig.pinned, rig.troubles) == ([PIN_AND_TRY], {})
+    rig.snapshots.request_after_change()
+    rig.later()
+    rig.identify(outlook_of(GOOD, NEW))
+    assert (rig.pinned, rig.snapshots.stale) == ([], True)
+    rig.runner.handle_snapshot(outlook_of(GOOD, NEW), is_settled=True)
+    rig.settle()
+    assert (rig.pinned, rig.troubles, rig.snapshots.stale) == ([PIN_AND_TRY], {}, False)
     assert rig.later(MAX_UNKNOWN_SECONDS) == ["pin"]
 
 
 def test_snapshot_retries_an_unfinished_decision_once(start) -> None:
     rig = start(STEADY, ForgetOnce())
     rig.pin_errors = [HostError("grubenv is read-only")] * 2
-    rig.runner.handle_wanted_boot_set(outlook_of(GOOD, NEW))
+    rig.process(outlook_of(GOOD, NEW))
     assert (rig.pinned, rig.trial) == (["ForgetOnce"], STEADY)
 
 
 def test_nothing_is_armed_until_current_boot_is_recorded(start) -> None:
     rig = start(of_last_boot(STEADY))
-    rig.runner.handle_wanted_boot_set(outlook_of(GOOD, NEW))
+    rig.process(outlook_of(GOOD, NEW))
     assert rig.pinned == []
 
 
 @pytest.mark.parametrize("mode", ["armed", "observe"])
 def test_unsupported_boot_loader_is_reported_as_trouble_only_in_armed_mode(start, mode) -> None:
     rig = start(STEADY, mode=mode)
-    rig.runner.handle_wanted_boot_set(replace(UNCHANGED, controlled=False))
+    rig.process(replace(UNCHANGED, controlled=False))
     assert ("loader" in rig.troubles) is (mode == "armed")
 
 
 def test_repair_is_checked_by_one_more_snapshot(start) -> None:
     rig = start(STEADY)
-    rig.runner.handle_wanted_boot_set(DAMAGED)
+    rig.process(DAMAGED)
     assert rig.troubles == {"known-good": "it is not whole: its kernel is gone"}
     assert (rig.pinned, rig.later()) == (["Repair good"], ["pin", "snapshot"])
-    rig.runner.handle_wanted_boot_set(DAMAGED)
+    rig.process(DAMAGED)
     assert rig.later() == ["pin"], "lasting damage must not cause a loop"
-    rig.runner.handle_wanted_boot_set(DAMAGED)
+    rig.process(DAMAGED)
     assert rig.later() == ["pin", "snapshot"]
-    rig.runner.handle_wanted_boot_set(UNCHANGED)
+    rig.process(UNCHANGED)
     assert rig.troubles == {}
 
 
 def test_no_follow_up_snapshot_if_repair_decision_cannot_be_stored(start) -> None:
     rig = start(STEADY)
     rig.break_disk()
-    rig.runner.handle_wanted_boot_set(DAMAGED)
+    rig.process(DAMAGED)
     assert rig.later() == []
 
 
@@ -172,21 +177,21 @@ def test_no_follow_up_snapshot_if_repair_decision_cannot_be_stored(start) -> Non
 def test_boot_partition_space_is_freed_only_if_known_good_is_intact(start, outlook, done) -> None:
     rig = start(flat_replace(STEADY, previous=OTHER.boot_set))
     crowded = BootPartitionFull(at=AT, fingerprint=OTHER.boot_set.fingerprint, why="3 MiB free")
-    rig.runner.handle_wanted_boot_set(replace(outlook, crowded=crowded))
+    rig.process(replace(outlook, crowded=crowded))
     assert rig.pinned == [done]
 
 
 def test_failed_boot_set_is_rearmed_at_once_if_new_cni_programs_load(start) -> None:
     rig = start(replace(RECOVERED, condemned=(replace(condemned(NEW), programs=("1",)),)))
     update = Update(parts=("kernel",), dependencies=("programs 2",))
-    rig.runner.handle_wanted_boot_set(outlook_of(GOOD, replace(NEW, update=update)))
+    rig.process(outlook_of(GOOD, replace(NEW, update=update)))
     assert rig.pinned == [PIN_AND_TRY]
 
 
 def test_new_change_ends_guard_and_is_armed_in_same_snapshot(start) -> None:
     guarded = replace(ON_PROBATION.probation, guard=NEW.entry)
     rig = start(flat_replace(ON_PROBATION, probation=guarded))
-    rig.runner.handle_wanted_boot_set(outlook_of(NEW, OTHER, once=NEW))
+    rig.process(outlook_of(NEW, OTHER, once=NEW))
     assert rig.pinned == [
         "ForgetOnce, PinKnownGood new",
         "PinKnownGood new, Keep other, BootOnce other",
@@ -195,19 +200,19 @@ def test_new_change_ends_guard_and_is_armed_in_same_snapshot(start) -> None:
 
 def test_loader_is_unpinned_after_one_day_of_unknown_next_boot(start) -> None:
     rig = start(STEADY)
-    rig.runner.handle_wanted_boot_set(UNKNOWN)
+    rig.process(UNKNOWN)
     assert rig.starts_after(MAX_UNKNOWN_SECONDS, "snapshot")
     assert rig.trial.pinned
-    rig.runner.handle_wanted_boot_set(UNKNOWN)
+    rig.process(UNKNOWN)
     assert not rig.trial.pinned
 
 
 def test_countdown_to_unpin_is_reset_once_next_boot_is_known_again(start) -> None:
     rig = start(STEADY)
-    rig.runner.handle_wanted_boot_set(UNKNOWN)
-    rig.runner.handle_wanted_boot_set(UNCHANGED)
-    assert rig.later(MAX_UNKNOWN_SECONDS) == []
-    rig.runner.handle_wanted_boot_set(UNKNOWN)
+    rig.process(UNKNOWN)
+    rig.process(UNCHANGED)
+    rig.later(MAX_UNKNOWN_SECONDS)
+    rig.process(UNKNOWN)
     assert rig.trial.pinned
 
 
@@ -217,7 +222,7 @@ def held_until(time: str) -> Trial:
 
 def test_snapshot_is_scheduled_for_hold_expiry(start) -> None:
     rig = start(held_until("2026-01-01T01:00:00Z"))
-    rig.runner.handle_wanted_boot_set(UNCHANGED)
+    rig.process(UNCHANGED)
     assert rig.troubles == {}
     assert rig.starts_after(3601, "snapshot")
 
@@ -226,7 +231,7 @@ def test_snapshot_is_scheduled_for_hold_expiry(start) -> None:
 def test_hold_expires_only_with_synchronised_clock(start, is_synchronised) -> None:
     rig = start(held_until("2025-01-01T00:00:00Z"))
     rig.bus.is_synchronised = is_synchronised
-    rig.runner.handle_wanted_boot_set(UNCHANGED)
+    rig.process(UNCHANGED)
     assert (rig.trial.hold is None) is is_synchronised
     assert ("hold" in rig.troubles) is not is_synchronised
     assert rig.starts_after(LOOK_AGAIN, "snapshot") is not is_synchronised
@@ -237,13 +242,13 @@ def test_hold_expires_only_with_synchronised_clock(start, is_synchronised) -> No
 
 def test_package_run_blocks_drill_request_but_not_hold_request(start) -> None:
     rig = start(replace(STEADY, judged=SOUND))
-    wanted = DrillWanted(at=AT, boot=HERE, failure=Failure.PANIC)
-    assert rig.runner.why_request_refused(wanted) == ""
+    wanted = ("drill", "panic")
+    assert rig.requests.why_refused(wanted) == ""
     rig.begin_package_run()
     rig.snapshots.process_hook_notes()
-    assert rig.runner.why_request_refused(wanted) == "a package run is under way (apt)"
-    assert rig.runner.why_request_refused(Held(at=AT, why="freeze")) == ""
-    assert rig.runner.why_request_refused(Released(at=AT)) == "nothing is held"
+    assert rig.requests.why_refused(wanted) == "a package run is under way (apt)"
+    assert rig.requests.why_refused(("hold", "freeze", "")) == ""
+    assert rig.requests.why_refused(("release",)) == "nothing is held"
 
 
 @pytest.mark.parametrize(
@@ -257,20 +262,21 @@ def test_recall_applies_only_to_known_good_and_only_after_boot_is_identified(
     event = Recalled(
         at="2026-01-01T12:00:00Z", fingerprint=recalled.boot_set.fingerprint, why="it leaks"
     )
-    assert rig.runner.handle_recall(event) is changes
+    rig.runner.handle_recall(event)
     assert rig.later() == (["pin", "snapshot"] if changes else [])
 
 
 def test_retry_request_from_node_object_clears_failure_and_triggers_snapshot(start) -> None:
     rig = start(RECOVERED)
     request_records.RETRY_REQUEST.save(rig.host, AT)
-    rig.runner.on_node_worker_ended("done")
+    rig.runner.node.worker.on_end("done")
     assert (rig.trial.condemned, rig.snapshots.stale, rig.later()) == ((), True, ["snapshot"])
+    assert not rig.host.exists(request_records.RETRY_REQUEST)
 
 
 def test_failure_of_node_worker_is_reported_and_decision_is_still_published(start) -> None:
     rig = start(RECOVERED)
     rig.leave_trouble("node", HostError("no route"))
-    rig.runner.on_node_worker_ended("failed")
+    rig.runner.node.worker.on_end("failed")
     assert rig.troubles == {"node": "no route"}
     assert rig.observer.decisions == [Decision(trial=RECOVERED)]

@@ -10,7 +10,7 @@ from tests.unit.core.trial.samples import FRESH, STEADY
 from trialboot.config import DROP_INS, PATH, Mode
 from trialboot.core.errors import ConfigError
 from trialboot.core.trial.state import Trial
-from trialboot.daemon.loop import Loop
+from trialboot.daemon.loop import DueTime
 from trialboot.daemon.settings import CurrentConfig
 from trialboot.daemon.state import StatePublisher
 from trialboot.report.state import StateSources
@@ -19,9 +19,7 @@ from trialboot.report.state import StateSources
 def test_change_of_mode_is_logged_once(tmp_path: Path, caplog: pytest.LogCaptureFixture) -> None:
     host = folder_host(tmp_path)
     view = StateSources(at=host.timestamp(), mode="observe", trial=Trial(), outlook=None)
-    settings = CurrentConfig(
-        host, StatePublisher(host, Loop(host).create_timer(print), lambda: view)
-    )
+    settings = CurrentConfig(host, StatePublisher(host, DueTime(host), lambda: view))
     with caplog.at_level(logging.INFO, "trialboot"):
         for mode in ("observe", "armed", "armed", "observe"):
             write(tmp_path, PATH, f'mode = "{mode}"\n')

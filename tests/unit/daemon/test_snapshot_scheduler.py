@@ -2,53 +2,57 @@
 
 import shutil
 
-import pytest
+from tests.fakes.folder import write
+from tests.unit.core.trial.samples import GOOD, NEW, STEADY, seen
+from trialboot.daemon.loop import Loop
+from trialboot.daemon.snapshots import QUIET_AFTER_PACKAGES
 
-from tests.unit.core.trial.samples import GOOD, STEADY
-from trialboot.core.trial.actions import PinKnownGood
+
+def with_running_snapshot(start):
+    rig = start(STEADY)
+    del rig.bus.workers["snapshot"]
+    rig.snapshots.due.mark()
+    assert rig.later() == ["snapshot"]
+    return rig
 
 
 def test_snapshot_that_overlaps_a_package_run_is_flagged_until_retaken(start) -> None:
-    rig = start(STEADY)
+    rig = with_running_snapshot(start)
     snapshots = rig.snapshots
-    snapshots.start()
     assert not snapshots.disturbed
 
     rig.begin_package_run()
     snapshots.process_hook_notes()
-    assert snapshots.runs.active_package_manager == "apt"
     shutil.rmtree(rig.root / "proc/777")
     snapshots.process_hook_notes()
-    assert not snapshots.runs.active_package_manager
+    assert rig.later(QUIET_AFTER_PACKAGES) == []
+    assert (snapshots.disturbed, snapshots.has_unsettled_changes) == (True, True)
 
-    snapshots.start()  # the first one is still running
-    assert rig.bus.started == ["snapshot"]
-    assert snapshots.disturbed
-    assert snapshots.has_unsettled_changes
-
-    snapshots.record_end()
-    snapshots.start()
-    assert not snapshots.disturbed
-    assert not snapshots.has_unsettled_changes
+    rig.bus.workers["snapshot"] = lambda: "done"
+    assert rig.later() == ["snapshot"]
+    assert (snapshots.disturbed, snapshots.has_unsettled_changes) == (False, False)
 
 
-@pytest.mark.parametrize("for_notice", [False, True])
-def test_snapshot_that_overlaps_the_pin_worker_is_repeated_once(start, for_notice) -> None:
-    rig = start(STEADY, PinKnownGood(GOOD.boot_set))
-    snapshots = rig.snapshots
-    (snapshots.start_display_only_snapshot if for_notice else snapshots.start)()
-    rig.runner.perform_pin_actions(rig.runner.decision.todo)
-    assert snapshots.repeat_if_outdated()
-
-    for task in rig.loop.pop_due_timers():
-        task()
-    assert rig.bus.started == ["snapshot", "pin", "snapshot"]
-    assert not snapshots.repeat_if_outdated()
-    assert snapshots.record_end() is for_notice
+def test_snapshot_that_overlaps_the_pin_worker_is_discarded_and_repeated(start) -> None:
+    rig = with_running_snapshot(start)
+    rig.process(seen(NEW))
+    rig.bus.end("snapshot")
+    assert (rig.later(), rig.snapshot_results) == (["pin", "snapshot"], [])
+    rig.bus.end("snapshot")
+    assert (rig.later(), rig.snapshot_results) == ([], ["done"])
 
 
-def test_snapshot_after_the_pin_worker_counts(start) -> None:
-    rig = start(STEADY, PinKnownGood(GOOD.boot_set))
-    rig.runner.finish_pending_actions()
-    rig.snapshots.start()
-    assert not rig.snapshots.repeat_if_outdated()
+def test_pin_worker_whose_writes_look_foreign_causes_no_tight_loop(start) -> None:
+    rig, loop = start(STEADY), Loop()
+    write(rig.root, "/boot/x")
+    rig.snapshots.watch_boot_and_package_files(loop, rig.runner.pin)
+
+    def pin() -> str:
+        write(rig.root, "/boot/x")
+        loop.wait(0)
+        return "done"
+
+    rig.bus.workers["pin"] = pin
+    for pause in (5, 10, 20, 40, 80, 160, 300, 300):
+        rig.process(seen(GOOD if rig.trial.candidate else NEW))
+        assert rig.starts_after(pause, "snapshot")

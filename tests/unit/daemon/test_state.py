@@ -9,7 +9,7 @@ import pytest
 from tests.fakes.folder import folder_host
 from tests.unit.core.trial.outlooks import OUTLOOK
 from trialboot.core.trial.state import Trial
-from trialboot.daemon.loop import Loop
+from trialboot.daemon.loop import DueTime
 from trialboot.daemon.state import StatePublisher
 from trialboot.host import records
 from trialboot.report.metrics import render_metrics_page
@@ -24,12 +24,12 @@ def test_metrics_are_rendered_again_only_for_a_state_that_may_change_them(tmp_pa
     outlook = replace(OUTLOOK, taken_at=later)
     same = replace(first, at=later, verifying=True, node_seen_at=later, outlook=outlook)
     views = [first, same, replace(same, trouble=("t",))]
-    render, requested, pages = Loop(host).create_timer(print), [], []
+    render, requested, pages = DueTime(host), [], []
     publisher = StatePublisher(host, render, lambda: views.pop(0))
     while views:
-        render.cancel()
+        render.clear()
         publisher.write_state_file()
-        requested.append(render.is_set)
+        requested.append(render.is_planned)
         pages.append(render_metrics_page(read_state(host), 0.0))
     assert requested == [True, False, True]
     assert pages[0] == pages[1] != pages[2]
@@ -51,7 +51,7 @@ def test_worker_timeout_or_failure_is_reported_with_its_cause(
 
     host = folder_host(tmp_path, call=call)
     view = StateSources(at="2026-01-01T00:00:00Z", mode="armed", trial=Trial(), outlook=None)
-    publisher = StatePublisher(host, Loop(host).create_timer(print), lambda: view)
+    publisher = StatePublisher(host, DueTime(host), lambda: view)
     assert publisher.add_worker_trouble("snapshot", result, None) == told
     records.save(host, worker_trouble_record("snapshot"), Trouble(kind="x", why="no /boot"))
     assert publisher.add_worker_trouble("snapshot", result, None) == "no /boot"

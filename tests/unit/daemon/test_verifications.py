@@ -7,13 +7,8 @@ import pytest
 from tests.unit.daemon.desk import Desk
 from trialboot.core.trial.execution.judging import SHORTEST_PAUSE
 from trialboot.daemon.loop import LONGEST_BURST
-from trialboot.daemon.verifications import (
-    CHECK_AGAIN,
-    LONGEST_RUN,
-    QUIET_AFTER_NETWORK,
-    TRY_AGAIN,
-    VerificationScheduler,
-)
+from trialboot.daemon.scheduler import Worker
+from trialboot.daemon.verifications import QUIET_AFTER_NETWORK, VerificationTimes
 
 NETWORKD = "systemd-networkd.service"
 PAUSE = 600.0
@@ -25,27 +20,33 @@ class VerifyDesk(Desk):
     def begins(self) -> None:
         super().begins()
         self.clock.seconds = 1000.0
-        self.held, self.early = False, 0.0
-        self.verifications = VerificationScheduler(
-            self.host,
-            self.loop,
-            start=self.start,
-            must_wait=lambda: self.held,
-            first_delay=lambda: self.early,
+        self.early = 0.0
+        self.verifications = times = VerificationTimes(self.host, lambda: self.early)
+        self.scheduler.add_worker(
+            Worker(
+                "verify", times.due, lambda _: times.record_end(PAUSE), on_start=times.record_start
+            )
         )
 
-    def start(self) -> bool:
-        self.starts.append(self.clock.seconds)
-        return not self.refuses_jobs
+    def turn(self) -> None:
+        self.scheduler.run_due_work()
+
+    def begin(self) -> None:
+        self.verifications.request()
+        self.turn()
+
+    def first(self) -> None:
+        self.verifications.request_first()
+        self.turn()
 
     def judge(self) -> None:
         """Have a verification begin and end, and forget it."""
-        self.verifications.start()
-        self.verifications.record_end(PAUSE)
+        self.begin()
+        self.end("done")
         self.starts.clear()
 
-    def hear(self, *units: str) -> str:
-        return self.verifications.request_after_network_jobs(units, ())
+    def hear(self, unit: str) -> None:
+        self.verifications.request_after_job(unit, ())
 
 
 @pytest.fixture
@@ -54,23 +55,23 @@ def desk(tmp_path: Path) -> VerifyDesk:
 
 
 def test_first_verification_starts_only_once(desk: VerifyDesk) -> None:
-    desk.verifications.start_first_verification()
-    desk.verifications.record_end(PAUSE)
-    desk.verifications.start_first_verification()
+    desk.first()
+    desk.end("done")
+    desk.first()
     assert len(desk.starts) == 1
 
 
 def test_first_verification_waits_for_system_startup_to_finish(desk: VerifyDesk) -> None:
     desk.early = 40.0
-    desk.verifications.start_first_verification()
+    desk.first()
     desk.later(5)
-    desk.verifications.start_first_verification()  # after a second look
+    desk.first()  # after a second look
     desk.later(5)
     assert desk.starts == []
     desk.verifications.end_startup_delay()
     desk.later(1)
     assert desk.starts == [1011.0]
-    desk.verifications.record_end(PAUSE)
+    desk.end("done")
     desk.verifications.end_startup_delay()
     desk.later(PAUSE - 1)
     assert len(desk.starts) == 1
@@ -80,7 +81,7 @@ def test_network_restart_before_first_verification_adds_no_extra_run(
     desk: VerifyDesk,
 ) -> None:
     desk.early = 40.0
-    desk.verifications.start_first_verification()
+    desk.first()
     desk.hear(NETWORKD)
     desk.later(39)
     assert desk.starts == []
@@ -92,64 +93,37 @@ def test_network_restart_starts_no_verification_before_first_snapshot(desk: Veri
     desk.hear(NETWORKD)
     desk.later(30)
     assert desk.starts == []
-    desk.verifications.start_first_verification()
+    desk.first()
     assert desk.starts == [1030.0]
 
 
 def test_several_requests_during_a_verification_cause_only_one_more(desk: VerifyDesk) -> None:
-    desk.verifications.start()
+    desk.begin()
     for _ in range(3):
         desk.verifications.request()
         desk.later(1)
     assert len(desk.starts) == 1
-    desk.verifications.record_end(PAUSE)
+    desk.end("done")
     desk.later(1)
     assert len(desk.starts) == 2
-    desk.verifications.record_end(PAUSE)
+    desk.end("done")
     desk.later(PAUSE - 1)
     assert len(desk.starts) == 2
-
-
-@pytest.mark.parametrize("is_asked_for", [False, True])
-def test_verification_is_restarted_if_its_exit_was_missed(
-    desk: VerifyDesk, *, is_asked_for: bool
-) -> None:
-    desk.verifications.start()
-    if is_asked_for:
-        desk.verifications.request()
-    desk.later(LONGEST_RUN)
-    assert len(desk.starts) == 2
-
-
-def test_verification_start_refused_by_systemd_is_retried(desk: VerifyDesk) -> None:
-    desk.refuses_jobs = True
-    desk.verifications.start()
-    desk.later(TRY_AGAIN)
-    assert len(desk.starts) == 2
-
-
-def test_blocked_verification_starts_once_unblocked(desk: VerifyDesk) -> None:
-    desk.held = True
-    desk.verifications.request()
-    desk.later(10 * CHECK_AGAIN)
-    assert desk.starts == []
-    desk.held = False
-    desk.later(CHECK_AGAIN)
-    assert len(desk.starts) == 1
 
 
 def test_burst_of_service_restarts_causes_one_verification_after_it_ends(desk: VerifyDesk) -> None:
     desk.judge()
     desk.later(SHORTEST_PAUSE)
-    assert desk.hear("cron.service") == ""
-    assert desk.hear("cron.service", NETWORKD) == NETWORKD
+    desk.hear("cron.service")
+    assert desk.later(PAUSE / 2) == 0
+    desk.hear(NETWORKD)
     desk.later(QUIET_AFTER_NETWORK - 1)
-    assert desk.hear("systemd-udevd.service") == ""
+    desk.hear("systemd-udevd.service")
     desk.later(QUIET_AFTER_NETWORK - 1)
     assert desk.starts == []
     desk.later(1)
     assert len(desk.starts) == 1
-    desk.verifications.record_end(PAUSE)
+    desk.end("done")
     desk.later(PAUSE - 1)
     assert len(desk.starts) == 1
 
@@ -157,9 +131,10 @@ def test_burst_of_service_restarts_causes_one_verification_after_it_ends(desk: V
 def test_verification_scheduled_by_service_restart_is_dropped_if_another_starts(
     desk: VerifyDesk,
 ) -> None:
+    desk.judge()
     desk.hear(NETWORKD)
-    desk.verifications.start()
-    desk.verifications.record_end(PAUSE)
+    desk.begin()
+    desk.end("done")
     desk.later(PAUSE - 1)
     assert len(desk.starts) == 1
 
@@ -186,7 +161,7 @@ def test_crash_looping_service_triggers_at_most_one_verification_per_minute(
             desk.hear(NETWORKD)
         desk.later(1)
         if desk.starts and desk.clock.seconds - desk.starts[-1] == took:
-            desk.verifications.record_end(PAUSE)
+            desk.end("done")
     gaps = [after - before for before, after in zip(desk.starts, desk.starts[1:], strict=False)]
     assert all(gap >= took + SHORTEST_PAUSE for gap in gaps)
     assert all(gap <= took + SHORTEST_PAUSE + LONGEST_BURST + QUIET_AFTER_NETWORK for gap in gaps)

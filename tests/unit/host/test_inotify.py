@@ -1,35 +1,70 @@
 """Folders are watched."""
 
 import os
-import select
+import shutil
+from collections.abc import Iterator
 from pathlib import Path
 
 import pytest
 
-from trialboot.core.errors import HostError
-from trialboot.host.inotify import IN_MOVED_TO, watch_folders
+from tests.fakes.folder import folder_host, write
+from trialboot.daemon.snapshots import WATCHED
+from trialboot.host import efi_variables
+from trialboot.host.files import write_durably
+from trialboot.host.inotify import FolderWatch
+from trialboot.host.journals import write_environment_block
+
+GRUBENV = "boot/grub/grubenv"
 
 
-def readable(descriptor: int) -> bool:
-    return bool(select.select([descriptor], [], [], 0.2)[0])
+@pytest.fixture
+def watch(tmp_path: Path) -> Iterator[FolderWatch]:
+    for path in (GRUBENV, "/run/trialboot/x", "/var/lib/dpkg/x", f"{efi_variables.VARIABLES}/x"):
+        write(tmp_path, path, "1")
+    made = FolderWatch(folder_host(tmp_path), WATCHED)
+    yield made
+    os.close(made.descriptor)
 
 
-def test_rename_into_watched_folder_triggers_event(tmp_path: Path) -> None:
-    watched, other = tmp_path / "spool", tmp_path / "other"
-    watched.mkdir()
-    other.write_text("x")
-    descriptor = watch_folders({watched: IN_MOVED_TO, tmp_path / "gone": IN_MOVED_TO})
-    try:
-        (watched / ".draft").write_text("x")
-        assert not readable(descriptor)
-        other.rename(watched / "1.ev")
-        assert readable(descriptor)
-    finally:
-        os.close(descriptor)
+def test_only_events_of_the_mask_are_reported_and_only_once(tmp_path, watch) -> None:
+    new = write(tmp_path, "/var/lib/dpkg/status-new")
+    assert not watch.read_changes()
+    new.rename(new.with_name("status"))
+    assert [watch.read_changes(), watch.read_changes()] == [True, False]
 
 
-def test_watching_missing_folder_fails_without_leaking_descriptor(tmp_path: Path) -> None:
-    descriptors = set(Path("/proc/self/fd").iterdir())
-    with pytest.raises(HostError, match="gone cannot be watched: No such file or directory"):
-        watch_folders({tmp_path / "gone": IN_MOVED_TO})
-    assert set(Path("/proc/self/fd").iterdir()) == descriptors
+@pytest.mark.parametrize("ignore_own", [False, True])
+def test_replacing_a_file_by_its_draft_is_our_own_write(tmp_path, watch, ignore_own) -> None:
+    write_durably(tmp_path / GRUBENV, b"2")
+    assert watch.read_changes(ignore_own=ignore_own) is not ignore_own
+
+
+@pytest.mark.parametrize(
+    ("output", "is_foreign"), [("grub.cfg.trialboot", False), ("grub.cfg", True)]
+)
+def test_menu_is_ours_only_if_generated_as_our_draft(tmp_path, watch, output, is_foreign) -> None:
+    new = write(tmp_path, f"/boot/grub/{output}.new")
+    new.rename(new.with_name(output)).rename(new.with_name("grub.cfg"))
+    assert watch.read_changes(ignore_own=True) is is_foreign
+
+
+def test_write_in_place_is_ours_only_while_it_is_announced(tmp_path, watch) -> None:
+    host, inode = folder_host(tmp_path), (tmp_path / GRUBENV).stat().st_ino
+    write(tmp_path, "/proc/self/mountinfo", "1 0 8:2 / / rw - xfs /dev/sda2 rw\n")
+    efi_variables.write(host, "BootNext", b"12")
+    efi_variables.remove(host, "BootNext")
+    write_environment_block(host, tmp_path / GRUBENV, b"2", 0o644)
+    assert (tmp_path / GRUBENV).stat().st_ino == inode
+    assert not watch.read_changes(ignore_own=True)
+    write(tmp_path, GRUBENV, "3")
+    assert watch.read_changes(ignore_own=True)
+
+
+@pytest.mark.parametrize("folder", ["boot/grub", "boot", "boot/loader/entries"])
+def test_replaced_or_new_folder_is_watched_after_renewal(tmp_path, watch, folder) -> None:
+    shutil.rmtree(tmp_path / folder, ignore_errors=True)
+    (tmp_path / folder).mkdir(parents=True)
+    assert watch.read_changes()
+    watch.renew()
+    write(tmp_path, f"{folder}/new")
+    assert watch.read_changes()

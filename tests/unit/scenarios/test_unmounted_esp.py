@@ -12,6 +12,8 @@ import pytest
 from tests.unit.daemon.desk import Desk
 from tests.unit.scenarios.node import node
 from trialboot.core.trial.values import Choice
+from trialboot.daemon.loop import DueTime, Loop
+from trialboot.daemon.scheduler import Worker
 from trialboot.daemon.snapshots import SnapshotScheduler
 
 
@@ -28,7 +30,8 @@ def test_watching_boot_files_causes_no_error_if_esp_cannot_be_mounted(tmp_path: 
     desk = Desk(_Path(tmp_path))
     for path in ("/boot/grub/grub.cfg", "/var/lib/trialboot/spool/1.ev"):
         desk.write(path, "")
-    SnapshotScheduler(desk.begins()).watch_boot_and_package_files()
+    snapshots = SnapshotScheduler(desk.begins(), print)
+    snapshots.watch_boot_and_package_files(Loop(), Worker("pin", DueTime(desk.host)))
     assert desk.publisher.trouble_lines == ()
 
 

@@ -1,8 +1,9 @@
 """Declares the records by which one process tells another that something was requested."""
 
+from dataclasses import dataclass
 from typing import Final
 
-from trialboot.core.places import RUN
+from trialboot.core.places import RUN, STATE
 from trialboot.host.records import Record
 
 ORDERED: Final = Record(f"{RUN}/ordered.json", float)
@@ -11,3 +12,15 @@ REBOOT_INTENT: Final = Record(f"{RUN}/reboot-intent.json", str)
 """When `may-reboot` last asked the worker to reserve this node's turn: a `Timestamp`."""
 RETRY_REQUEST: Final = Record(f"{RUN}/retry-request.json", str)
 """When the node worker found the request of `kubectl trialboot retry`: a `Timestamp`."""
+
+
+@dataclass(frozen=True, slots=True)
+class WaitingRequest:
+    """A confirmed request of the operator that waits for the end of the pin worker."""
+
+    boot: str
+    words: tuple[str, ...]
+    """The command's name and its arguments."""
+
+
+WAITING_REQUEST: Final = Record(f"{STATE}/request.json", WaitingRequest)

@@ -21,7 +21,7 @@ from trialboot.core.gate.board import Asked, Membership, Permission, Recall
 from trialboot.core.trial.state import Decision
 from trialboot.core.trial.values import TimelineEntry
 from trialboot.core.words import Answer
-from trialboot.daemon.fleet import LONGEST_RUN, FleetPollScheduler
+from trialboot.daemon.fleet import FleetPollScheduler
 from trialboot.features.fleet.rules.poll import Looked
 from trialboot.features.fleet.rules.poll_times import RARELY, SOON
 from trialboot.features.fleet.stored_state import LOOKED
@@ -34,7 +34,7 @@ FAILED = Permission(answer=Answer.FAILED, why="it failed on worker-1")
 
 
 class FleetDesk(Desk):
-    """Its worker ends once the daemon has set the timers that its start needs."""
+    """A node whose polls find a board."""
 
     worker = "fleet"
 
@@ -62,10 +62,6 @@ class FleetDesk(Desk):
     def remembers(self, membership: Membership) -> None:
         records.save(self.host, fleet_records.MEMBERSHIP, membership)
 
-    def start(self) -> bool:
-        self.starts.append(self.clock.seconds)
-        return not self.refuses_jobs
-
     def work(self) -> None:
         now, trial = self.host.timestamp(), self.decision.trial
         waits = trial.candidate.boot_set.fingerprint if trial.candidate else None
@@ -86,11 +82,7 @@ class FleetDesk(Desk):
         while self.clock.seconds < end:
             self.clock.sleep(10)
             self.fleet.reschedule_if_changed()
-            if self.fleet.start in self.loop.pop_due_timers():
-                before = len(self.starts)
-                self.fleet.start()
-                if len(self.starts) > before and not self.refuses_jobs:
-                    self.fleet.on_worker_ended(self.result())
+            self.turn()
         return [start - begin for start in self.starts]
 
     def arms(self) -> None:
@@ -126,7 +118,7 @@ def test_each_operator_request_triggers_a_poll(desk: FleetDesk, *, seen: bool) -
     desk.seen = seen
     desk.later(DAY)
     for _ in range(2):
-        desk.fleet.request_poll()  # as LookAtBoard does
+        desk.fleet.due.mark()  # as LookAtBoard does
         assert desk.later(20) == [10]
 
 
@@ -134,7 +126,7 @@ def test_operator_request_before_first_snapshot_starts_no_poll(desk: FleetDesk) 
     desk.remembers(Membership(seen=True))
     desk.decision = Decision(trial=replace(trials.STEADY, boot=trials.LATER))
     desk.later(20)
-    desk.fleet.request_poll()
+    desk.fleet.due.mark()
     assert desk.later(20) == []
 
 
@@ -196,16 +188,11 @@ def test_unreachable_api_server_is_not_reported_if_no_board_was_seen(desk: Fleet
     assert desk.publisher.trouble_lines == ()
 
 
-def test_unstarted_or_hung_poll_is_retried(desk: FleetDesk) -> None:
-    desk.arms()
-    desk.refuses_jobs = True
-    assert desk.later(HOUR)[:2] == [10, 10 + SOON]
-    desk.refuses_jobs = False
-    desk.fleet.reschedule_if_changed()
-    desk.clock.sleep(SOON)
-    desk.fleet.start()
-    desk.clock.sleep(LONGEST_RUN)
-    assert desk.loop.pop_due_timers() == [desk.fleet.start]
+def test_request_for_a_poll_survives_a_new_decision(desk: FleetDesk) -> None:
+    desk.later(DAY)
+    desk.fleet.due.mark()
+    desk.decision = replace(desk.decision)
+    assert desk.later(20) == [10]
 
 
 def test_invalid_timestamp_in_membership_record_is_reported_without_crashing(
@@ -237,7 +224,7 @@ def test_overdue_candidate_waits_until_fleetlock_server_grants_slot(
     assert desk.later(20) == [10]
     assert desk.fleet.why_no_permission == NO.permission.why
     desk.permission = GO.permission
-    desk.fleet.request_poll()  # as may-reboot does
+    desk.fleet.due.mark()  # as may-reboot does
     assert desk.later(20) == [10]
     assert desk.fleet.why_no_permission == ""
     assert desk.later(DAY) == []

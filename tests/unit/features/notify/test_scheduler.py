@@ -16,7 +16,6 @@ from trialboot.core.trial.execution.observed import Observed, Would
 from trialboot.core.trial.state import Decision, Trial
 from trialboot.core.words import Phase
 from trialboot.daemon.notifications import (
-    BEFORE_REBOOT,
     FIRST_PAUSE,
     LONGEST_PAUSE,
     NotificationScheduler,
@@ -32,7 +31,7 @@ BLESSED = flat_replace(STEADY, known_good=NEW.boot_set)
 class NoticeDesk(Desk):
     """A host on which one program wants to be told."""
 
-    worker, longest_run = "notify", BEFORE_REBOOT
+    worker = "notify"
 
     def __init__(self, root: Path) -> None:
         self.trial = flat_replace(STEADY, phase=Phase.ARMED, candidate=NEW)
@@ -42,7 +41,6 @@ class NoticeDesk(Desk):
 
     def begins(self) -> None:
         self.notices = NotificationScheduler(super().begins(), Decision(trial=self.trial))
-        self.end = self.notices.on_worker_ended
 
     def work(self) -> None:
         for file in self.host.path(FOLDER).glob("*.json"):
@@ -78,7 +76,7 @@ def test_failed_delivery_is_reported_and_retried(desk: NoticeDesk) -> None:
 
 
 def test_delivery_is_retried_even_if_worker_exit_was_missed(desk: NoticeDesk) -> None:
-    desk.error, desk.end = HostError("no route"), lambda _result: None
+    desk.error, desk.loses_signals = HostError("no route"), True
     desk.learns(TRIAL)
     assert desk.later(1) == 1
     desk.error = None
@@ -90,17 +88,16 @@ def test_events_undelivered_before_rollback_are_retried_after_reboot(desk: Notic
     desk.error = HostError("it ran into its time limit")
     desk.learns(TRIAL)
     desk.learns(flat_replace(TRIAL, phase=Phase.CONDEMNED))
-    desk.notices.deliver_before_reboot()
+    desk.turn()
     assert len(desk.starts) == 1
     assert waiting(desk.host) == ["trial-began", "trial-failed"]
     desk.begins()
-    desk.notices.start()
+    desk.turn()
     assert len(desk.starts) == 2
 
 
 def test_empty_queue_starts_no_worker(desk: NoticeDesk) -> None:
-    desk.notices.deliver_before_reboot()
-    desk.notices.start()
+    desk.turn()
     assert desk.starts == []
 
 
@@ -135,7 +132,7 @@ def test_unwritable_queue_is_reported_and_event_is_queued_later(desk: NoticeDesk
     desk.learns(TRIAL)
     (trouble,) = desk.publisher.trouble_lines
     assert trouble.startswith("notices: a notification cannot be stored: ")
-    desk.notices.deliver_before_reboot()
+    desk.turn()
     assert desk.starts == []
     for folder in (FOLDER, BESIDE):
         desk.host.path(folder).unlink()
@@ -145,7 +142,8 @@ def test_unwritable_queue_is_reported_and_event_is_queued_later(desk: NoticeDesk
 
 def test_event_queued_during_worker_exit_is_delivered_without_error(desk: NoticeDesk) -> None:
     desk.learns(TRIAL)
-    desk.notices.on_worker_ended("done")
+    desk.scheduler.run_due_work()
+    desk.end("done")
     assert desk.publisher.trouble_lines == ()
     assert desk.later(FIRST_PAUSE) == 1
 
