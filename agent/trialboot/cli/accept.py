@@ -73,7 +73,7 @@ def accept_command(host: Host, *, lines: Sequence[str], undo: bool, yes: bool = 
         frees_failed_trial(last, failed["at"], accepted)
         or (failed.get("control") == Control.NODE and not was_in_order)
     ):
-        _retry_update(host, failed["release"])
+        _retry_update(host, failed["release"], failed["fingerprint"])
     elif failed and state["phase"] == Phase.RECOVERED:
         print_message_to_stderr(
             f"{failed['release']} was rolled back for more than that: see «trialboot why»"
@@ -193,15 +193,16 @@ def _wait_for_verdict(host: Host, before: object) -> State:
     )
 
 
-def _retry_update(host: Host, release: str) -> None:
-    """Forgive the failure, also on the board, and wait until a reboot would try the update."""
-    call_daemon(host, "Retry")
+def _retry_update(host: Host, release: str, fingerprint: str) -> None:
+    """Withdraw one failure, also on the board, and wait until a reboot would try the update."""
+    call_daemon(host, "RetryOne", fingerprint)
     print_message_to_stderr(f"{release} may be tried again")
     state = _wait_until(
         host,
         _ARMING_SECONDS,
         lambda state: (
-            not state["condemned"] and bool(state["may_reboot"]["answer"] or state["hold"])
+            all(one["fingerprint"] != fingerprint for one in state["condemned"])
+            and bool(state["may_reboot"]["answer"] or state["hold"])
         ),
     )
     if state["next"] and state["next"]["trial"] and state["candidate"]:

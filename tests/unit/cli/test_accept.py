@@ -12,7 +12,7 @@ import pytest
 
 from tests.fakes.folder import write
 from tests.unit.cli.shell import Screen
-from tests.unit.core.trial.samples import GOOD, WAITING
+from tests.unit.core.trial.samples import GOOD, WAITING, choice, condemned
 from tests.unit.core.verify.host_states import SERVER, kernel
 from tests.unit.core.verify.nodes import nic
 from tests.unit.core.verify.samples import KERNEL, route
@@ -61,8 +61,9 @@ class Operator(Screen):
         node = self.node
         if words[3] == "Verify":
             node.verify(node.now)
-        if words[3] == "Retry":
-            node.trial = step(node.trial, Retried(at=node.host.timestamp()), node.policy).trial
+        if words[3] == "RetryOne":
+            retried = Retried(at=node.host.timestamp(), only=words[4])
+            node.trial = step(node.trial, retried, node.policy).trial
         return json.dumps(self.state)
 
     @property
@@ -118,6 +119,13 @@ def test_loss_that_only_the_update_has_stays_accepted_until_its_trial(root: Oper
     assert root.offered() == ACCEPT, "a node in service is not rebooted"
     assert (root.run("accept", CARD), root.state["condemned"]) == (0, [])
     assert root.next_trial() == "sound"
+
+
+def test_failure_of_another_kernel_stays(root: Operator) -> None:
+    root.fail_trial()
+    node, earlier = root.node, replace(condemned(choice("panics")), at="2025-12-01T00:00:00Z")
+    node.trial = replace(node.trial, condemned=(earlier, *node.trial.condemned))
+    assert (root.run("accept", CARD), node.trial.condemned) == (0, (earlier,))
 
 
 def test_update_with_another_fault_stays_failed(root: Operator) -> None:
