@@ -29,6 +29,7 @@ from trialboot.core.verify.losses import (
 from trialboot.core.words import Control, Outcome, Phase
 from trialboot.host import systemd
 from trialboot.host.door import Host
+from trialboot.host.files import lock_for_update
 from trialboot.report.blame import verdict_reasons_and_evidence
 from trialboot.report.rows import AT_REST
 from trialboot.report.state_types import State
@@ -102,13 +103,18 @@ def _store_acceptances(
         Acceptance(subject=subject, at=host.timestamp(), lines=covered_lines(subject, baseline))
         for subject in subjects
     ]
-    kept = [one for one in loss_records.load_acceptances(host) if one.subject not in subjects]
-    loss_records.ACCEPTED.save(host, (*kept, *new))
+    _replace_acceptances(host, subjects, new)
     _log_to_journal(host, "accepted the loss of", subjects)
     for one in new:
         for line in one.lines or [f"{one.subject} (the baseline no longer has this line)"]:
             print_message_to_stderr(f"accepted: {line}")
     return new
+
+
+def _replace_acceptances(host: Host, subjects: Sequence[str], new: Sequence[Acceptance]) -> None:
+    with lock_for_update(host.path(loss_records.ACCEPTED)):
+        kept = [one for one in loss_records.load_acceptances(host) if one.subject not in subjects]
+        loss_records.ACCEPTED.save(host, (*kept, *new))
 
 
 def _warn_of_consequences(contract: Contract, subjects: set[str], *, yes: bool) -> None:
@@ -161,7 +167,7 @@ def _refuse_pinned_lines(host: Host, subjects: set[str]) -> None:
 def _withdraw_acceptances(host: Host, lines: Sequence[str]) -> int:
     accepted = loss_records.load_acceptances(host)
     subjects = _select_subjects(lines, [one.subject for one in accepted], "is not accepted")
-    loss_records.ACCEPTED.save(host, tuple(one for one in accepted if one.subject not in subjects))
+    _replace_acceptances(host, subjects, ())
     _log_to_journal(host, "withdrew the acceptance of", subjects)
     _restart_verification(host)
     for subject in subjects:

@@ -38,6 +38,7 @@ from trialboot.features.load_test.verdict import (
 from trialboot.features.rehearsal.outlook import take_snapshot_and_read_outlook
 from trialboot.host import record_repair, records
 from trialboot.host.door import Host
+from trialboot.host.files import lock_for_update
 from trialboot.readers.ebpf_objects import read_bpf_objects
 from trialboot.report import state as report
 from trialboot.report.metrics import render_metrics_page
@@ -128,7 +129,8 @@ def _forget_contract(host: Host) -> int:
     else:
         records.save(host, aside, kept)
     # An empty record shows that this is intended: a missing one would be restored from its copy.
-    CONTRACTS.save(host, ())
+    with lock_for_update(host.path(CONTRACTS)):
+        CONTRACTS.save(host, ())
     record_repair.delete_note_about_lost_record(host, CONTRACTS)
     proof.clear_reached_targets(host)
     print_message_to_stderr(

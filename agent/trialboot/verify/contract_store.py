@@ -31,6 +31,7 @@ from trialboot.core.verify.sample.facts import Cni, Observation
 from trialboot.core.words import Outcome
 from trialboot.host import record_repair
 from trialboot.host.door import Host
+from trialboot.host.files import lock_for_update
 from trialboot.host.output import print_error
 from trialboot.host.records import Record
 from trialboot.host.shared_records import REACHED
@@ -98,6 +99,11 @@ def learn_and_store_contract(
     The node must not be reported as NotReady, and its CNI must have run for a while. The
     node's work, its losses and its old faults are stored after any verdict.
     """
+    with lock_for_update(host.path(CONTRACTS)):  # against «accept» and «contract --forget»
+        return _learn_and_store(host, judgement, seen)
+
+
+def _learn_and_store(host: Host, judgement: Judgement, seen: Observation) -> Contract | Unknown:
     remember_work(host, judgement, seen.cluster)
     is_worse = judgement.verdict.outcome is Outcome.WORSE
     newest = load_newest_contract(host) if is_worse else None

@@ -41,7 +41,10 @@ def store_losses(
 
 
 def end_acceptances(host: Host, learned: Contract) -> None:
-    """Delete the acceptances that a new contract has made needless. Raises `StoreError`."""
+    """Delete the acceptances that a new contract has made needless. Raises `StoreError`.
+
+    The caller holds `lock_for_update`.
+    """
     if not (accepted := loss_records.load_acceptances(host)):
         return
     baseline = read_baseline_lines(host, learned)
@@ -56,7 +59,4 @@ def end_acceptances(host: Host, learned: Contract) -> None:
     reached = REACHED.load(host)
     if isinstance(reached, tuple):  # accepted pings are not sent, so their loss is never learned
         REACHED.save(host, without_ping_groups(reached, [one.subject for one in ended]))
-    # The operator may have accepted more meanwhile.
-    loss_records.ACCEPTED.save(
-        host, tuple(x for x in loss_records.load_acceptances(host) if x not in ended)
-    )
+    loss_records.ACCEPTED.save(host, tuple(one for one in accepted if one not in ended))

@@ -1,5 +1,6 @@
 """`trialboot accept` on a simulated node, with the real verify worker and state machine."""
 
+import fcntl
 import json
 import os
 import sys
@@ -20,10 +21,12 @@ from tests.unit.report.states import state
 from tests.unit.verify.simulated_node import K3S, WELL, Moment, learned
 from trialboot.cli.accept import accept_command
 from trialboot.core.errors import HostError
+from trialboot.core.places import STATE
 from trialboot.core.trial.events import Retried
 from trialboot.core.trial.machine.step import step
 from trialboot.core.verify.network.pings import Group
 from trialboot.host.door import Host
+from trialboot.host.files import open_fd
 from trialboot.report.layout import Style, render_blocks
 from trialboot.report.loss_state import losses_to_json
 from trialboot.report.status_screen import build_status_screen
@@ -220,6 +223,26 @@ def test_old_acceptance_expires_unless_its_trial_waits(root: Operator, is_armed:
     node.trial = WAITING if is_armed else node.trial
     node.verify(TWO_CARDS)
     assert bool(loss_records.load_acceptances(node.host)) is is_armed
+
+
+def test_command_and_worker_lock_each_other_out_while_they_write(
+    root: Operator, monkeypatch
+) -> None:
+    rename, locked = Path.replace, []
+
+    def probe(draft: Path, target: Path) -> Path:
+        if target == root.host.path(loss_records.ACCEPTED):
+            with (
+                open_fd(root.host.path(STATE), os.O_DIRECTORY) as folder,
+                pytest.raises(BlockingIOError),
+            ):
+                fcntl.flock(folder, fcntl.LOCK_EX | fcntl.LOCK_NB)
+            locked.append(target)
+        return rename(draft, target)
+
+    root.fail_trial()
+    monkeypatch.setattr(Path, "replace", probe)
+    assert (root.run("accept", CARD), len(locked)) == (0, 2)
 
 
 class Terminal(StringIO):
