@@ -22,6 +22,7 @@ smartquotes = False  # they would turn the two hyphens of an option into a dash
 highlight_language = "text"
 html_theme = "furo"
 html_copy_source = html_show_copyright = html_use_index = False
+html_show_search_summary = False  # a browser cannot fetch the excerpts without a server
 
 _CONTENTS = "docs/operations/index"
 

@@ -15,17 +15,18 @@ from trialboot.core.trial.queries.behind import Wait
 from trialboot.core.words import IN_VAIN
 from trialboot.features.fleet.rules.decision import NEXT_LASTS
 from trialboot.features.fleet.rules.failures import PAUSE, RETRY_LASTS
+from trialboot.features.fleet.rules.majority import YIELD_LASTS
 from trialboot.features.fleet.rules.waits import FleetWait
 
 PAGE = (PACKAGING.parent / "docs/operations/waits.md").read_text()
 ROWS = [
     [cell.strip() for cell in line.split("|")[1:-1]]
     for line in PAGE.splitlines()
-    if line.startswith("| ")
-][1:]
+    if line.startswith("| ") and not line.startswith("| reason |")
+]
 REASONS = " ".join(row[0] for row in ROWS)
 QUOTES = re.findall(r'"(.+?)"', REASONS)
-SENTENCES = [*(wait.value for wait in FleetWait), IN_VAIN]
+SENTENCES = [*(re.sub("[«»]", "'", wait.value) for wait in FleetWait), IN_VAIN]
 ALERTS = set(re.findall(r"Trialboot[A-Z]\w+", PAGE))
 
 
@@ -56,6 +57,7 @@ def test_each_wait_has_an_end():
         ("a second time", [RETRY_LASTS]),
         ("ended in doubt", [PAUSE]),
         ("is to be rebooted first", [NEXT_LASTS]),
+        ("has missed the last update", [YIELD_LASTS]),
         ("kured's lock", [parse_duration(kured_values()["lockTtl"])]),
     ],
 )
