@@ -100,3 +100,11 @@ def find_paths(folder: Folder, name: str) -> list[str]:
 def read_firmware(folder: Folder, name: str) -> str:
     """Return the content that a driver gets for a name; empty if there is none."""
     return "".join(folder[path].removesuffix(PACKED) for path in find_paths(folder, name)[-1:])
+
+
+def has_repacked_file(before: Files, after: Files) -> bool:
+    """Return whether a driver gets the same content by other paths."""
+    old, new = before.installed, after.installed
+    names = (name for asked in after.drivers.values() for name in asked)
+    same = (name for name in names if read_firmware(old, name) == read_firmware(new, name))
+    return any(find_paths(old, name) != find_paths(new, name) for name in same)

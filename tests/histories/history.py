@@ -8,14 +8,15 @@ from typing import Final
 from tests.fleet.agenda import DAY, HOUR, MINUTE, Agenda
 from tests.fleet.member import Api
 from tests.histories import verdicts
-from tests.histories.files import Files, find_paths, read_firmware
+from tests.histories.files import Files, find_paths, has_repacked_file, read_firmware
 from tests.histories.snapshots import FilesMember
 from tests.histories.updates import Bug, Symptom, Updates
 from trialboot.core.facts import Package
 from trialboot.core.trial.boot_end import Ending
 from trialboot.core.trial.events import Retried
+from trialboot.core.trial.machine.doubt import open_doubts
 from trialboot.core.trial.values import Choice
-from trialboot.core.words import Phase
+from trialboot.core.words import Answer, Phase
 from trialboot.features.fleet.rules.soak import SoakObservation
 
 PACKAGE_RUNS: Final = 6
@@ -36,15 +37,19 @@ class Reason(Enum):
     NONE = "no reason"
     NEW_CNI = "by design: it broke the CNI, and the CNI was upgraded"
     NEW_FIRMWARE = "by design: it lost a device, and that device's firmware was updated"
-    REPACKED = "a file was moved or compressed, and counts as a new version"
+    REPACKED = "it, or a file that came with it, was repacked and counts as a new version"
     BAD_ARGUMENT = "no boot can work: the operator has left a bad argument in place"
     NEEDS_BAD_FILE = "no boot can work: the kernel needs a new file that is bad or missing"
+    NEEDS_HELD_FILE = "it needs a newer file, which has failed together with other firmware"
     FLAKY_KNOWN_GOOD = "it failed by a part that fails in some boots only, and had passed before"
     TWO_ACCIDENTS = "two of its trials met an accident"
 
 
 class Host(FilesMember):
     """A node without timers: the history says when it looks and polls."""
+
+    _looked: object = None
+    _answered: object = None
 
     def wake(self) -> None:
         """Do nothing."""
@@ -57,7 +62,19 @@ class Host(FilesMember):
         return self.files[self.trial.known_good.fingerprint]
 
     def looks(self) -> None:
-        self._snapshot()
+        """Take a snapshot, unless neither the trial nor the passing of time can change it."""
+        if self.trial is not self._looked or open_doubts(self.trial):
+            self._snapshot()
+            self._looked = self.trial
+        if self.asked and self.asked.permission.answer is Answer.WAIT:
+            self._answered = None
+
+    def asks(self) -> bool:
+        """Poll until nothing changes any more; return whether the node may try its update."""
+        while (now := (self.trial, self.wanted, self._api.board)) != self._answered:
+            self.poll()
+            self._answered = (*now[:2], self._api.board)
+        return self.asked.permission.is_granted
 
     def accepts(self) -> None:
         only = self.trial.condemned[-1].fingerprint
@@ -72,15 +89,19 @@ class History:
         self._bad_runs = [self._dice.random() < 1 / 2 for _ in range(PACKAGE_RUNS - 1)]
         self._updates, self._agenda, self._has_board = Updates(seed), Agenda(), bool(seed % 2)
         self.api = Api(on_write=lambda *_: None, is_away=lambda: False)
+        # Without a soak a history needs few polls. tests/fleet has firmware with soaks.
+        self.api.board = replace(self.api.board, rules=replace(self.api.board.rules, soak=0.0))
         self.hosts = [self._add_host(name) for name in "ab"[: 1 + self._has_board]]
         self.mistakes: set[tuple[Mistake, Reason]] = set()
         self.log: list[str] = []
         self._tried: set[str] = set()
         self._identified: dict[str, tuple[str, Files]] = {}
         """Each bad part that has failed alone or was named, with the CNI and the files of then."""
-        self._accidents: list[int] = []
-        self._framed: set[int] = set()
-        """The kernels that a part of the known-good has failed."""
+        self._accidents: list[str] = []
+        self._framed: set[str] = set()
+        """The parts whose trial a part of the known-good has failed."""
+        self._with_repacked: set[str] = set()
+        """The parts that have failed together with a repacked file."""
 
     def _add_host(self, name: str) -> Host:
         host = Host(
@@ -137,12 +158,7 @@ class History:
         self._note(Mistake.LOOP)
 
     def _poll(self, host: Host) -> bool:
-        """Poll until the node's entry is up to date; return whether it may try its update."""
-        while self._has_board:
-            before, asked = host.wanted, host.poll()
-            if host.wanted == before:
-                return asked.permission.is_granted
-        return True
+        return not self._has_board or host.asks()
 
     def _reboot_if_wanted(self, host: Host) -> bool:
         if not (self._poll(host) and host.trial.phase is Phase.ARMED):
@@ -166,7 +182,9 @@ class History:
             host.starts(boots)
             host.is_judged(verdicts.SOUND)
             return
-        self._remember_failure(files, new, part, bug)
+        if has_repacked_file(host.known_good, files):
+            self._with_repacked |= new
+        self._remember_failure(new, part, bug)
         if accident == "power cut" or (bug and bug.symptom is Symptom.PANIC):
             host.starts(host.fails_to_start(boots, Ending.PANIC if bug else Ending.UNKNOWN))
             is_noisy = False
@@ -181,11 +199,11 @@ class History:
             del self._updates.bugs[part]
             host.accepts()
 
-    def _remember_failure(self, files: Files, new: set[str], part: str, bug: Bug | None) -> None:
+    def _remember_failure(self, new: set[str], part: str, bug: Bug | None) -> None:
         if bug is None:
-            self._accidents.append(files.kernel)
+            self._accidents += new
         elif bug.chance < 1 and part not in new:
-            self._framed.add(files.kernel)
+            self._framed |= new
         elif bug.always_fails and (new == {part} or bug.symptom is Symptom.NAMED_FILE):
             self._identified[part] = (self._updates.image, self._updates.files)
 
@@ -208,7 +226,7 @@ class History:
         )
         if bug.symptom is Symptom.BROKEN_CNI and image != self._updates.image:
             return Reason.NEW_CNI
-        if old != new and bug.name:
+        if (old != new and bug.name) or part in self._with_repacked:
             return Reason.REPACKED
         return (
             Reason.NEW_FIRMWARE
@@ -227,15 +245,19 @@ class History:
     def _check_kernel(self) -> None:
         files = replace(self._updates.files, in_initrd=self._updates.files.installed)
         bugs = self._updates.find_bugs(files)
-        own = bugs.get(f"kernel {files.kernel}")
+        kernel = f"kernel {files.kernel}"
+        own = bugs.get(kernel)
         if own and own.symptom is not Symptom.INTENDED_LOSS:
             return
         for good in (x.known_good for x in self.hosts if x.known_good.kernel != files.kernel):
             asked = {name for names in good.drivers.values() for name in names}
+            due = {kernel, *files.arguments}.difference(good.arguments)
             reasons = {
                 Reason.BAD_ARGUMENT: bugs.keys() & {*files.arguments} - {*good.arguments},
                 Reason.NEEDS_BAD_FILE: any(x.name and x.name not in asked for x in bugs.values()),
-                Reason.FLAKY_KNOWN_GOOD: files.kernel in self._framed,
-                Reason.TWO_ACCIDENTS: self._accidents.count(files.kernel) > 1,
+                Reason.FLAKY_KNOWN_GOOD: self._framed & due,
+                Reason.TWO_ACCIDENTS: any(self._accidents.count(part) > 1 for part in due),
+                Reason.NEEDS_HELD_FILE: kernel
+                in self._updates.find_bugs(replace(good, kernel=files.kernel)),
             }
             self._note(Mistake.BEHIND, next(filter(reasons.get, reasons), Reason.NONE))

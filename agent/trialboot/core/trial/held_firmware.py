@@ -11,6 +11,7 @@ from typing import Final
 from trialboot.core.boot_set import BootSet
 from trialboot.core.nextboot.firmware_parts import (
     FIRMWARE,
+    GONE,
     has_other_version,
     is_merged_part,
     select_firmware_parts,
@@ -43,6 +44,8 @@ class InstalledFirmware:
     changed: frozenset[str]
     used: frozenset[str]
     """Those that this host loads."""
+    chains: tuple[tuple[str, ...], ...] = ()
+    """Those behind each name that a driver asks for. Half a chain of links would lead nowhere."""
     needed: frozenset[str] = frozenset()
     """New files that the new kernel's drivers ask for. They are never hidden."""
     on_board: frozenset[str] = frozenset()
@@ -73,12 +76,26 @@ def choose_parts_to_hold(
     here = (each for each in failures if (each.node, each.release) == (THIS_NODE, own.release))
     tried = {part for each in here for part in each.parts}
     for failure in failures:
-        parts = _find_installed_parts(failure, installed) - installed.needed
+        parts = _find_installed_parts(failure, installed) | find_moved_parts(failure, installed)
+        parts = _with_whole_chains(parts, installed.chains) - installed.needed
         if not failure.is_proven:
             is_later = own.release not in {good.release, failure.release}
             parts = parts - tried if is_later else set()
         chosen = dict.fromkeys(parts, failure.node) | chosen
     return dict(sorted(chosen.items()))
+
+
+def find_moved_parts(failure: FirmwareFailure, installed: InstalledFirmware) -> set[str]:
+    """Return the files in use that have a suspect's content, which has left its own path."""
+    left = (x for x in failure.parts if x.startswith(FIRMWARE) and x not in installed.changed)
+    contents = {part.rpartition(" ")[2] for part in left} - {GONE}
+    moved = {part for part in installed.used if part.rpartition(" ")[2] in contents}
+    return set() if installed.cohort in failure.works_on else moved
+
+
+def _with_whole_chains(parts: set[str], chains: Collection[Collection[str]]) -> set[str]:
+    whole = parts.union(*(chain for chain in chains if not parts.isdisjoint(chain)))
+    return parts if whole == parts else _with_whole_chains(whole, chains)
 
 
 def _find_installed_parts(failure: FirmwareFailure, installed: InstalledFirmware) -> set[str]:

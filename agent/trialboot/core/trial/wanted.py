@@ -20,7 +20,7 @@ from trialboot.core.nextboot.initrd_copies import (
     find_loaded_firmware,
     find_stale_paths,
 )
-from trialboot.core.nextboot.parts import find_needed_files, name_changed_parts, name_initrd
+from trialboot.core.nextboot.parts import describe_update, find_needed_files, name_initrd
 from trialboot.core.nextboot.snapshot import BootDetail
 from trialboot.core.nextboot.substitution import Substitution
 from trialboot.core.trial.held_firmware import (
@@ -28,6 +28,7 @@ from trialboot.core.trial.held_firmware import (
     FirmwareFailure,
     InstalledFirmware,
     choose_parts_to_hold,
+    find_moved_parts,
     list_own_failures,
 )
 from trialboot.core.trial.state import Trial, is_failed_boot_set
@@ -95,24 +96,26 @@ def _as_loaded(facts: FirmwareFacts, kept: BootFirmware) -> BootDetail:
 
 
 def _choose(trial: Trial, facts: FirmwareFacts, base: BootDetail) -> tuple[dict[str, str], bool]:
-    """Return the parts to hold back, and whether they are all the changed firmware in use."""
+    """Return the parts to hold back, and whether failures name all changed firmware in use."""
     if not (trial.condemned or trial.forgiven or facts.elsewhere):
         return {}, False
     own = facts.own.detail
     rows = tuple(firmware_changes(base, own, facts.loaded))
-    parts = name_changed_parts(base, own, rows)
-    used = frozenset(firmware_parts.select_firmware_parts(parts))
+    update = describe_update(base, own, rows, facts.loaded, ())
+    used = frozenset(firmware_parts.select_firmware_parts(update.parts))
     needed = find_needed_files(base, own, facts.loaded)
     installed = InstalledFirmware(
         changed=used.union(firmware_parts.name_firmware_files(own, (x.subject for x in rows))),
         used=used,
+        chains=tuple(each.parts for each in update.requests),
         needed=frozenset(firmware_parts.name_firmware_files(own, needed)),
     )
     if facts.elsewhere and (change := facts.identify(base, own, rows)):
         installed = replace(installed, on_board=frozenset(change.parts), cohort=change.like)
-    failures = (*list_own_failures(trial, parts), *facts.elsewhere)
+    failures = (*list_own_failures(trial, update.parts), *facts.elsewhere)
     held = choose_parts_to_hold(failures, installed, facts.good.detail.boot_set, own.boot_set)
-    return held, used <= held.keys()
+    is_moved = any(find_moved_parts(each, installed) for each in failures)
+    return held, used <= held.keys() and not is_moved
 
 
 def _has_accepted_failed_firmware(facts: FirmwareFacts) -> bool:

@@ -15,7 +15,7 @@ from trialboot.core.trial.state import Trial
 from trialboot.core.trial.values import Blame, Comparison, Condemned
 from trialboot.core.words import Control
 
-NIC, MENDED, GPU, CPU = "firmware n/a 1", "firmware n/a 2", "firmware g 1", "microcode cpu 0x2"
+NIC, MENDED, GPU, CPU = "firmware n/a 1", "firmware n/a 2", "firmware g 3", "microcode cpu 0x2"
 GOOD = replace(boot_set(), release="1")
 BAD = replace(GOOD, firmware="bad")
 FAILED = Condemned(

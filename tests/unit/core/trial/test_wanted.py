@@ -184,3 +184,15 @@ def test_image_is_known_by_its_digest():
     images = ("a:1@sha256:1", "b/a@sha256:1", "a:2")
     one, same, other = (next(name_dependencies(GOOD.detail, (), [("x", x)])) for x in images)
     assert one == same != other
+
+
+def test_failed_file_stays_held_back_behind_a_new_link():
+    moved = replace(GOOD, installed=CHANGES["linked"])
+    for known in ((failed(GOOD, BAD),), (FRESH, failed_elsewhere(BAD))):
+        assert derive(GOOD, moved, *known)[1].installed == GOOD.installed
+
+
+def test_link_comes_back_with_its_target_that_the_failed_node_never_had():
+    good = rebuilt(replace(GOOD, installed={"a": "-> a1", "a1": "older"}))
+    tried = derive(good, rebuilt(BAD, kernel=1), FRESH, failed_elsewhere(BAD))[1]
+    assert tried.installed == good.installed
