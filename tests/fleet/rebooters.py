@@ -116,7 +116,8 @@ class Kured:
         self._period = parse_duration(self._values["period"]) or HOUR
         self._lock: Host | None = None
         self._locked_at = 0.0
-        self._blocked: set[Host] = set()
+        self._blocked: dict[Host, float] = {}
+        """Since when each host's drains have failed, while it wanted to roll back."""
         self._rebooted: set[Host] = set()
         self._alerting: set[Host] = set()
         self._broken_since: dict[Host, float] = {}
@@ -178,8 +179,7 @@ class Kured:
         if host.is_up and host.node.trial.phase in AT_REST:
             self._rebooted.discard(host)
             if host is not self._lock:  # it has expired, so kured does not know the cordon
-                why = "in a blocked drain" if host in self._blocked else "while its node hung"
-                site.excuses.add(f"kured's lock expired {why}; a person lifted its cordon")
+                site.excuses.add("kured's lock expired, and a person lifted its cordon")
                 site.uncordon(host)
                 return
             site.uncordon(host)
@@ -220,7 +220,6 @@ class Kured:
             self._lock, self._locked_at = host, site.agenda.seconds
             lasts = parse_duration(self._values.get("lockTtl", "")) or inf
             site.agenda.after(lasts, partial(self._unlock, self._locked_at))
-            self._blocked.discard(host)
             self._drain(host, self._locked_at)
         else:
             self._ask_in(self._pause)
@@ -228,29 +227,31 @@ class Kured:
             self._pause = min(3 * self._pause, HOUR if is_open and is_recent else 12 * HOUR)
 
     def _drain(self, host: Host, since: float) -> None:
-        """Drain a host, for as long as that takes. One that rolls back deletes its dead pods."""
+        """Drain a host and reboot it. After a timeout kured uncordons it, and frees the lock."""
         site = self._site
         waited = site.agenda.seconds - since
         if waited and host.node.trial.wants_reboot:
-            for pod in [pod for pod in host.pods if pod.state]:
-                site.scheduler.evict(pod)
-        if waited >= _OPERATOR_COMES and self._is_rollback_blocked(host):
-            site.excuses.add("a person freed a rollback from a healthy pod's disruption budget")
-            for pod in [*host.pods]:
-                site.scheduler.evict(pod)
+            self._unblock_rollback(host)
         site.drain(host)
-        if host.pods:
-            if not waited:
-                self._blocked.add(host)
-                site.note(host.name, f"cannot evict {host.pods[0].app.name}")
+        if not host.pods:
+            self._blocked.pop(host, None)
+            site.soon(MINUTE, 5 * MINUTE + self._period, partial(self._reboot, host))
+        elif waited >= (parse_duration(self._values.get("drainTimeout", "")) or inf):
+            site.note(host.name, f"cannot evict {host.pods[0].app.name}")
+            site.uncordon(host)
+            self._unlock(since)
+        else:
             pause = min(6 * HOUR, max(5 * MINUTE, waited / 2))
             site.agenda.after(pause, partial(self._drain, host, since))
-        else:
-            site.soon(MINUTE, 5 * MINUTE + self._period, partial(self._reboot, host))
 
-    def _is_rollback_blocked(self, drained: Host) -> bool:
-        """Return whether a drain hangs, and TrialbootRollbackOverdue calls for a person."""
-        return bool(drained.pods) and drained in self._returning_since
+    def _unblock_rollback(self, host: Host) -> None:
+        """Delete a host's dead pods, as it does itself. For the others an alert calls a person."""
+        site, now = self._site, self._site.agenda.seconds
+        is_overdue = now - self._blocked.setdefault(host, now) >= _OPERATOR_COMES
+        if is_overdue:
+            site.excuses.add("a person freed a rollback from a healthy pod's disruption budget")
+        for pod in [pod for pod in host.pods if pod.state or is_overdue]:
+            site.scheduler.evict(pod)
 
     def _reboot(self, host: Host) -> None:
         """Run the reboot command. If it fails, kured starts anew, and undoes its cordon."""

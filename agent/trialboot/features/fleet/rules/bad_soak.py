@@ -7,13 +7,13 @@ the update after it. So a node without load rolls back too, and does so first.
 from typing import Final
 
 from trialboot.core.gate.board import Board, Recall
-from trialboot.core.gate.entries import Entry, Failed, Passed, Soaking, Stalled, Trying
+from trialboot.core.gate.entries import Entry, Failed, Passed, Proven, Soaking, Stalled, Trying
 from trialboot.core.timestamp import Timestamp, seconds_between
 from trialboot.core.trial.boot_end import BootEnd
 from trialboot.core.trial.machine.doubt import HANG_SECONDS
 from trialboot.core.trial.state import Trial, usable_previous_known_good
 from trialboot.core.words import Outcome, short_fingerprint
-from trialboot.features.fleet.rules.budget import is_at_risk_without_load
+from trialboot.features.fleet.rules.budget import budget_size
 from trialboot.features.fleet.rules.evidence import gather_evidence, shares_part
 from trialboot.features.fleet.rules.soak import SoakObservation, boot_digest
 
@@ -106,7 +106,7 @@ def find_expected_follower(board: Board, own: Failed, now: Timestamp) -> str:
 def _may_follow(board: Board, report: Entry, broken: Failed, now: Timestamp) -> bool:
     """Return whether a node goes back with a broken one, provided that it has no load.
 
-    A second trial is not given up for another node's first, because that would be final.
+    A second trial is not given up for another node's first, or this could repeat.
     """
     if not (broken.unwell and broken.blamed and isinstance(report, Passed)) or report.blamed:
         return False
@@ -115,10 +115,19 @@ def _may_follow(board: Board, report: Entry, broken: Failed, now: Timestamp) -> 
     # A soak that began after the failure had permission in spite of it.
     if seconds_between(broken.at, report.since or report.at) >= FOLLOWER_WAIT:
         return False
-    if not (isinstance(report, Soaking) or is_at_risk_without_load(board, report, now)):
+    if not (isinstance(report, Soaking) or report.node in _list_last_idle_nodes(board, broken)):
         return False
     against = gather_evidence(board, report.node, report.candidate, now).against
     return any(each.node == broken.node for each in against)
+
+
+def _list_last_idle_nodes(board: Board, broken: Failed) -> list[str]:
+    """Return the nodes without load that may go back: with the broken one, the budget at most."""
+    same = (e for e in board.reports if shares_part(e, broken.candidate.parts))
+    reports = sorted(same, key=lambda each: each.at, reverse=True)
+    gone_back = sum(isinstance(each, Failed) and each.at >= broken.at for each in reports)
+    idle = [each.node for each in reports if isinstance(each, Proven) and each.idle]
+    return idle[: max(0, budget_size(board) - gone_back)]
 
 
 def _find_report_on_known_good(board: Board, node: str, trial: Trial) -> Entry | None:

@@ -63,11 +63,6 @@ def find_nodes_at_risk(board: Board, candidate: Candidate, now: Timestamp) -> di
     return found
 
 
-def is_at_risk_without_load(board: Board, report: Entry, now: Timestamp) -> bool:
-    """Return whether a node that has passed its soak still counts, because it had no load."""
-    return _find_exposure(board, report, report.candidate, now) is Exposure.IDLE
-
-
 def describe_nodes_at_risk(users: Mapping[str, Exposure], most: int = 3) -> str:
     """Return the first nodes at risk with their reasons, the most urgent first."""
     names = sorted(users, key=lambda name: ([*Exposure].index(users[name]), name))

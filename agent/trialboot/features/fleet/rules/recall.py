@@ -164,8 +164,9 @@ def _decide_return_turn(
         if wanted.unwell
         else [each for each in others if each.said is Said.NEXT]
     )
-    if wanted.unwell and not _find_failure_of_applications(board, node):  # those wait for this one
-        going = [each for each in going if not _find_failure_of_applications(board, each.node)]
+    is_awaited = any(isinstance(e, Failed) and e.unwell and e.blamed for e in board.reports)
+    if wanted.unwell and is_awaited and not _find_failure_of_applications(board, node):
+        going = []  # it has no load, and a broken node waits for it
     back = count_distinct_nodes(
         e for e in others if e.said is Said.SOUND and e.candidate == target
     )

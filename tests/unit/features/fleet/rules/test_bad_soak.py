@@ -162,7 +162,12 @@ FOLLOWERS = {
     "no application has failed": ([IDLE, replace(OTHER, blamed=())], False),
     "in its second trial": ([replace(IDLE, doubted=at(1)), OTHER], False),
     "after a final failure": ([replace(IDLE, doubted=at(1)), replace(OTHER, doubts=0)], True),
-    "it is not at risk": ([replace(IDLE, rechecked=True), OTHER, LOADED], False),
+    "a drain has passed it by": ([replace(IDLE, rechecked=True), OTHER, LOADED], True),
+    "the budget has room for a later one": (
+        [IDLE, OTHER, replace(IDLE, node="c", at=at(21))],
+        False,
+    ),
+    "which has gone back": ([IDLE, OTHER, replace(OTHER, node="c", blamed=())], False),
     "another update": ([IDLE, replace(OTHER, candidate=replace(NEW, parts=("x",)))], False),
     "another node group": (
         [IDLE, LOADED, replace(OTHER, candidate=replace(NEW, like="x"))],
