@@ -43,7 +43,10 @@ def _why_own_default_is_bad(state: State) -> str:
     if failed:
         what = "was recalled" if failed.get("recalled") else "has failed here"
         cause = failure_reasons(failed)[0]
-        return f"the next boot {verb} load {failed['release']}, which {what}: {cause}"
+        name, wanted = failed["release"], outlook and outlook.get("wanted")
+        if failed.get("applies") and wanted and wanted["release"] != name:
+            name = f"{wanted['release']} with a part of an earlier update"
+        return f"the next boot {verb} load {name}, which {what}: {cause}"
     if outlook and (held := outlook.get("held_firmware")):  # not in older states
         names = format_truncated_name_list(held)
         return f"the next boot will load the installed {names}, which was in a boot that failed"

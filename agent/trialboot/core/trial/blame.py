@@ -68,7 +68,8 @@ def _select_dependencies(
     faults = {each.name: each.reasons for each in checks if each.answer is CheckAnswer.FAIL}
     errors = list_kernel_errors(failed)
     is_beside = bool(faults) and _BESIDE_THE_CNI.issuperset(faults)
-    if failed.programs or (verdict and _BELOW_THE_CNI.isdisjoint(faults) and not is_beside):
+    # Only a verdict or a soak gives reasons: a panic has none.
+    if failed.programs or (failed.reasons and _BELOW_THE_CNI.isdisjoint(faults) and not is_beside):
         yield from Dependency.CNI.select(present)
     yield from (f"{Dependency.PROGRAMS} {each}" for each in failed.programs)
     yield from Dependency.KERNEL.select(present)

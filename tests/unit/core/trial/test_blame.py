@@ -4,6 +4,7 @@ from dataclasses import replace
 
 import pytest
 
+from tests.unit.core.trial.outlooks import OUTLOOK
 from tests.unit.core.trial.samples import (
     AT,
     DEFAULTS,
@@ -38,6 +39,7 @@ from trialboot.core.trial.boot_end import Ending
 from trialboot.core.trial.events import Recalled, Retried, RolledBack
 from trialboot.core.trial.machine.doubt import open_doubts
 from trialboot.core.trial.machine.step import step
+from trialboot.core.trial.queries.next_reboot import why_change_held_back
 from trialboot.core.update import MAX_VERSIONS, FirmwareRequest
 from trialboot.core.words import Phase
 
@@ -193,3 +195,17 @@ def test_failure_of_an_older_release_gets_its_suspects_from_a_snapshot():
     trial = after(trial, seen(NEW))
     assert not is_tried(trial, ALL)
     assert is_tried(trial, update(KERNEL, cni=2))
+
+
+@pytest.mark.parametrize("in_soak", [True, False])
+def test_another_cni_ends_a_failed_soak_after_the_return_but_no_recall(in_soak):
+    event = Recalled(at=AT, fingerprint=NEW.boot_set.fingerprint, why="slow", in_soak=in_soak)
+    trial = after(passes(NEW), event)
+    assert not is_tried(trial, update(KERNEL, cni=2))
+    assert is_tried(after(trial, booted(GOOD)), update(KERNEL, cni=2)) is in_soak
+
+
+def test_later_kernel_is_not_said_to_have_failed_for_an_argument():
+    outlook = replace(OUTLOOK, wanted=update(KERNEL, "argument a"))
+    why = why_change_held_back(rolled_back(update("argument a")), outlook)
+    assert why.endswith("would boot with what has failed here: argument a")

@@ -11,7 +11,8 @@ from typing import Final
 from trialboot.core.boot_set import BootSet
 from trialboot.core.facts import Unknown
 from trialboot.core.nextboot.change import Kind
-from trialboot.core.trial.blame import find_failure
+from trialboot.core.nextboot.sentence import format_truncated_name_list
+from trialboot.core.trial.blame import find_failure, list_suspects
 from trialboot.core.trial.outlook import Outlook
 from trialboot.core.trial.state import Trial
 from trialboot.core.trial.values import Choice
@@ -95,6 +96,9 @@ def _why_boot_set_not_retried(trial: Trial, choice: Choice) -> str:
     failed, wanted = find_failure(trial.condemned, choice), choice.boot_set
     if failed is None:
         return ""
+    if failed.release != wanted.release:
+        suspects = format_truncated_name_list(sorted(list_suspects(failed)))
+        return f"{wanted.release} would boot with what has failed here: {suspects}"
     if failed.recalled and not failed.in_soak:
         return f"{wanted.release} is recalled and is not booted again"
     if failed.in_doubt:

@@ -14,6 +14,7 @@ from trialboot.core.gate.armed import candidate_if_armed, time_when_candidate_wa
 from trialboot.core.gate.board import Permission
 from trialboot.core.timestamp import NEVER, Timestamp, seconds_between
 from trialboot.core.trial.machine.doubt import first_doubt
+from trialboot.core.trial.machine.failures import find_ended_blame
 from trialboot.core.trial.state import Trial, is_permission_spent
 from trialboot.core.trial.values import Choice
 from trialboot.core.words import IN_VAIN, Answer, Phase
@@ -64,9 +65,17 @@ def has_reboot_skipped_candidate(trial: Trial, now: Timestamp, uptime: float) ->
 
 
 def is_second_trial_armed(trial: Trial) -> bool:
-    """Return whether the candidate waits after a doubt. No package asks for that reboot."""
+    """Return whether the candidate repeats a failed trial, or a part of it.
+
+    No package asks for that reboot.
+    """
     candidate = candidate_if_armed(trial)
-    return candidate is not None and first_doubt(trial, candidate.boot_set.fingerprint) is not None
+    if candidate is None:
+        return False
+    parts = {*candidate.update.parts} if candidate.update else set()
+    is_split = parts and any(parts < {*x.blame.parts} for x in trial.condemned if x.blame)
+    doubt = first_doubt(trial, candidate.boot_set.fingerprint)
+    return bool(doubt or is_split or find_ended_blame(trial, candidate))
 
 
 def reservation_time_if_still_valid(reservation: Reservation | None, now: Timestamp) -> Timestamp:

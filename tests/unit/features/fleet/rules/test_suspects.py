@@ -16,6 +16,7 @@ from trialboot.core.words import Answer
 from trialboot.features.fleet.rules.decision import decide_permission
 from trialboot.features.fleet.rules.messages import parse_board, serialize_entry
 from trialboot.features.fleet.rules.own_entry import ThisNode, build_own_entry
+from trialboot.features.fleet.rules.reservation import is_second_trial_armed
 from trialboot.features.fleet.rules.trial_report import build_failure_report
 
 NEW, BOTH, MERGED = update(KERNEL), update(KERNEL, NIC), "firmware x20 ab"
@@ -76,3 +77,21 @@ def test_failure_of_a_deleted_node_ends_with_the_cni_of_the_asking_one():
     assert answer(gone, "b") is answer(found, "b", upgraded) is Answer.FAILED
     assert answer(gone, "b", upgraded) is Answer.GO
     assert "cni" not in to_json_value(upgraded)
+
+
+def test_failure_without_known_suspects_is_reported_whole():
+    trial = rolled_back(replace(BOTH, update=None))
+    assert report(trial, NIC, KERNEL).candidate.parts == (NIC, KERNEL)
+
+
+@pytest.mark.parametrize(
+    ("wanted", "asks"),
+    [
+        (NEW, True),
+        (update(KERNEL, NIC, cni=2), True),
+        (update("kernel 3"), False),
+        (update(), False),
+    ],
+)
+def test_node_asks_for_the_reboot_that_no_package_asks_for(wanted, asks):
+    assert is_second_trial_armed(after(rolled_back(BOTH), seen(wanted))) is asks
