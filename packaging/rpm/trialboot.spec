@@ -247,6 +247,11 @@ if grep -q '"is": "Condemned"' "$record" 2>/dev/null && goes_to '[1234]'; then
     echo "trialboot: it only reports, and 'trialboot retry' lets the update boot again." >&2
     echo "trialboot: So do 'trialboot disarm' and a removal, and that release does not warn of it." >&2
 fi
+if grep -Eq '"is": "(Update|Blame)"' "$record" 2>/dev/null && goes_below 0.7.0; then
+    echo "trialboot: WARNING: the older release cannot read what an update has changed here." >&2
+    echo "trialboot: It only reports, and a probation ends in the PREVIOUS kernel. Upgrade again, or" >&2
+    echo "trialboot: run 'trialboot retry' before you reboot: that also lets a failed update boot." >&2
+fi
 [ "$1" -eq 0 ] || exit 0
 if [ -d /run/systemd/system ]; then
     systemctl --no-reload disable --now %{services} >/dev/null 2>&1 || :

@@ -1,6 +1,7 @@
 """A downgrade warns of what the older release cannot continue, and never fails."""
 
 import re
+from dataclasses import replace
 from pathlib import Path
 
 import pytest
@@ -11,6 +12,7 @@ from tests.unit.packaging.scripts import DASH, ROOT, run, write_program
 from tests.unit.report.states import AT, GOOD, condemned
 from trialboot.core.trial.state import Decision, Trial
 from trialboot.core.trial.values import Probation
+from trialboot.core.update import Update
 from trialboot.writers.store import trial_records
 
 GUARDED = flat_trial(
@@ -19,6 +21,7 @@ GUARDED = flat_trial(
     probation=Probation(blessed=GOOD, since=AT, guard=GOOD.entry),
 )
 FAILED = Trial(condemned=condemned())
+UPDATED = Trial(running=replace(GOOD, update=Update(parts=("kernel 2",))))
 
 
 @pytest.mark.parametrize(
@@ -30,6 +33,8 @@ FAILED = Trial(condemned=condemned())
         (FAILED, "0.4.0", ["an update has failed here"]),
         (FAILED, "0.5.0", []),
         (FAILED, "0.10.0", []),
+        (UPDATED, "0.6.0", ["the older release cannot read what an update has changed here"]),
+        (UPDATED, "0.7.0", []),
     ],
 )
 def test_deb_and_rpm_warn_alike(
