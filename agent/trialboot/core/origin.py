@@ -66,6 +66,7 @@ class BootSetOrigin:
     """The command that undoes the update; empty if that would stop kernel updates."""
     hold: str = ""
     """The command that prevents the update from being installed again; empty if there is none."""
+    needs_action: bool = False
     earlier_runs: int = 0
     """How many runs before it changed the same part. `undo` covers them too."""
 
@@ -176,21 +177,23 @@ def _build_kernel_undo_advice(
     # It may sort above all later kernels. Unlike apt, dpkg never removes more than it is told.
     undo = f"dpkg --remove {' '.join(r.name for r in changes if r.after and release in r.name)}"
     advice = f"«{undo}» removes this kernel, which came without a metapackage"
-    return BootSetOrigin(run=run, advice=advice, undo=undo)
+    return BootSetOrigin(run=run, advice=advice, needs_action=True, undo=undo)
 
 
 def _build_generic_undo_advice(run: Transaction, rows: Sequence[PackageChange]) -> BootSetOrigin:
     """Return the advice for firmware, microcode and the like, which later kernels boot with."""
     if any(_KERNEL_PART.fullmatch(row.name) for row in (*rows, *_boot_package_changes(run))):
         # A kernel of the same run may need the new versions, and would be removed without them.
-        return BootSetOrigin(run=run, advice="install a newer version of what failed")
+        return BootSetOrigin(
+            run=run, advice="install a newer version of what failed", needs_action=True
+        )
     if rows[0].architecture in _RPM_ARCHITECTURES:
         undo, hold = _dnf_undo_command(rows), ""
     else:
         upgraded = " ".join(row.name for row in rows if row.before and row.after)
         undo, hold = _apt_undo_command(rows), upgraded and f"apt-mark hold {upgraded}"
     advice = f"«{undo}» undoes the update, or wait for a newer one"
-    return BootSetOrigin(run=run, advice=advice, undo=undo, hold=hold)
+    return BootSetOrigin(run=run, advice=advice, needs_action=True, undo=undo, hold=hold)
 
 
 def _apt_undo_command(rows: Sequence[PackageChange]) -> str:

@@ -1,7 +1,7 @@
 """Defines which failures of a trial a host undoes by itself."""
 
 from dataclasses import dataclass
-from typing import Final
+from typing import ClassVar, Final
 
 from trialboot.core.facts import Unknown
 from trialboot.core.words import Level
@@ -20,9 +20,13 @@ def is_below_minimum_protection(level: Level, least: Level) -> bool:
 class Protection:
     """Which failures of a trial this host undoes by itself."""
 
+    LEFT_OUT: ClassVar[frozenset[str]] = frozenset({"this_boot_only"})
+
     level: Level
     reasons: tuple[str, ...] = ()
     """Why the level is not higher. The operator can act on each reason."""
+    this_boot_only: tuple[str, ...] = ()
+    """The reasons that do not hold for the next boot."""
     notes: tuple[str, ...] = ()
     """Remarks that do not lower the level, but are good to know."""
     against_once: tuple[str, ...] = ()

@@ -37,10 +37,8 @@ class SafetyFacts:
 def assess_protection(facts: SafetyFacts, notes: tuple[str, ...] = ()) -> Protection:
     """Judge the level of protection. A safeguard that is not known counts as absent."""
     once = facts.against_once
-    panic = (
-        *obstacles_to_reboot_after_panic("running", facts.running),
-        *obstacles_to_reboot_after_panic("next", facts.following),
-    )
+    running = obstacles_to_reboot_after_panic("running", facts.running)
+    panic = (*running, *obstacles_to_reboot_after_panic("next", facts.following))
     hang = (
         *hardware_watchdog_obstacles(facts.watchdogs),
         *runtime_watchdog_obstacles(facts.watchdog_seconds),
@@ -55,6 +53,7 @@ def assess_protection(facts: SafetyFacts, notes: tuple[str, ...] = ()) -> Protec
     return Protection(
         level=level,
         reasons=(*once, *panic, *hang),
+        this_boot_only=running,
         notes=notes,
         against_once=once,
         carrier="" if once else facts.carrier,

@@ -11,8 +11,6 @@ KNOWN_GOOD: Final = "trialboot-known-good"
 """The id of the known-good's entry in the boot menu."""
 WAITS_FOR_CONTRACT: Final = "it waits for this node's contract"
 """The prefix of an obstacle that disappears as soon as a contract is learned."""
-SAME_FAULT: Final = "the known-good had the same fault"
-"""The prefix of the reason for a failed trial in which the change is not to blame."""
 IN_VAIN: Final = (
     "two reboots had their turn and did not try it, so no further one is requested: "
     "«journalctl -b -1 -t trialboot-take» says why"

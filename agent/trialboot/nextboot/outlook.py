@@ -39,7 +39,11 @@ from trialboot.loaders import menu_files as bootmenu
 from trialboot.loaders import own_menu
 from trialboot.loaders.choice import can_trialboot_write_loader, loader_for_menu
 from trialboot.nextboot.booted import read_booted_set
-from trialboot.nextboot.contract import read_cni_images, why_trial_must_wait_for_contract
+from trialboot.nextboot.contract import (
+    describe_passing_baseline_wait,
+    read_baseline_wait,
+    read_cni_images,
+)
 from trialboot.nextboot.damage import (
     detect_previous_set_crowded_out,
     find_known_good_damage,
@@ -190,6 +194,7 @@ def read_outlook(
         damage=find_known_good_damage(context, trial, kept),
         crowded=detect_previous_set_crowded_out(context, trial),
         boot_shortfall=measure_boot_shortfall(context, trial),
+        baseline_wait=describe_passing_baseline_wait(host) if rows else "",
         not_seen=unseen,
         parts=candidate.parts if candidate else (),
         like=candidate.like if candidate else "",
@@ -360,7 +365,7 @@ def _collect_obstacles(
     if not rows:  # the guard of a probation needs a one-shot, too
         return _loader_obstacles(context, protection, wanted.entry) if trial.probation else lack
     against = _loader_obstacles(context, protection, wanted.entry)
-    no_trial = why_trial_must_wait_for_contract(context.host)
+    no_trial = read_baseline_wait(context.host).why
     return (*against, *lack, *([no_trial] if no_trial else []))
 
 

@@ -96,7 +96,8 @@ def describe_wait_for_contract(state: State) -> str:
     if not refused or refused["objections"] or len(refused["obstacles"]) != 1:
         return ""
     (why,) = refused["obstacles"]
-    _, is_waiting, details = why.partition(WAITS_FOR_CONTRACT)
+    is_waiting = state["next"] and why == state["next"].get("baseline_wait")
+    details = why.removeprefix(WAITS_FOR_CONTRACT)
     return f"waits for a baseline (contract){details}" if is_waiting else ""
 
 
@@ -194,5 +195,5 @@ def failure_that_boots_next(state: State) -> FailureJson | ObservedBootJson | No
 def is_trial_being_prepared(state: State) -> bool:
     """Return whether nothing speaks against a change, and the daemon has yet to arm it."""
     # A probation's one-shot is deleted in a decision of its own, before the change is armed.
-    is_due = state["next"] is not None and state["next"].get("held_back") == "it is not armed yet"
+    is_due = state["next"] is not None and state["next"].get("arming_due", False)
     return is_due and bool(state.get("probation")) and not state["trouble"]

@@ -5,6 +5,7 @@ from collections import Counter
 from collections.abc import Iterator, Mapping, Sequence
 from typing import Final, NamedTuple
 
+from trialboot.core.nextboot.change import Kind
 from trialboot.core.words import KNOWN_GOOD, Area, Phase, Risk
 from trialboot.report.layout import (
     Block,
@@ -59,8 +60,6 @@ _USUAL: Final = frozenset(
 )
 """What a thing was before a change, where that says nothing."""
 _HASH: Final = re.compile(r"[0-9a-f]{12}")
-_NOT_LISTED: Final = re.compile(r"([0-9]+) more")
-"""The subject of the row that stands for the rest of very many changes."""
 _ARGUMENT: Final = re.compile(r'(?:"[^"]*"?|[^\s"])+')
 _MODALIAS: Final = re.compile(
     r"(pci|usb):v(?:0000)?([0-9A-F]{4})[dp](?:0000)?([0-9A-F]{4})(?=sv|d)", re.ASCII
@@ -94,7 +93,7 @@ def summarize_next_boot(state: State) -> NextBootSummary:
     if outlook["loads"] is not None and (found := _summarize_if_known_good_boots_next(state)):
         return found
     if outlook["changes"] is None:
-        why = outlook["sentence"].partition("is not known: ")[2].removesuffix(".")
+        why = outlook.get("changes_unknown", outlook["sentence"])  # not in older states
         return _summarize_unknown_next_boot(why)
     return _summarize_wanted_boot_set(state)
 
@@ -301,19 +300,17 @@ def _is_minor_change(change: ChangeJson) -> bool:
 
 def _module_renamed_or_rebuilt_label(change: ChangeJson) -> str:
     """Return what has happened to a module that is still there; empty for any other change."""
-    if change["area"] != Area.MODULES:
-        return ""
-    if change["after"].startswith("is "):
+    kind = change.get("kind")  # not in older states
+    if kind == Kind.MODULE_RENAMED and not change["why"]:  # with a reason, it is just not needed
         return "renamed"
-    return "rebuilt" if change["after"] == "rebuilt" else ""
+    return "rebuilt" if kind == Kind.MODULE_REBUILT else ""
 
 
 def _summarize_minor_changes(area: str, changes: Sequence[ChangeJson]) -> list[Cell]:
     other = "not used by this host" if area == Area.FIRMWARE else "minor"
     counts: Counter[str] = Counter()
     for change in changes:
-        rest = _NOT_LISTED.fullmatch(change["subject"])
-        counts[_module_renamed_or_rebuilt_label(change) or other] += int(rest[1]) if rest else 1
+        counts[_module_renamed_or_rebuilt_label(change) or other] += change.get("unlisted") or 1
     text = ", ".join(f"{count} {kind}" for kind, count in counts.items())
     return [dimmed_text(f"{text} (--verbose)")] if changes else []
 

@@ -26,7 +26,6 @@ from trialboot.report.wrapping import WIDTH, wrap_text
 MAX_NOTICE: Final = 4
 """The maximum number of lines. The scripts that print the notice stop after one more."""
 _PREFIX: Final = "trialboot: "
-_THIS_BOOT: Final = "running command line"
 _UNPINNED: Final = "A pre-check failed, and nothing holds it back here"
 
 
@@ -34,8 +33,10 @@ def trial_protection_gaps(state: State) -> list[str]:
     """Return what the next boot would not recover from, if it is a trial."""
     if state["phase"] != Phase.ARMED or not state["next"] or is_waiting_for_fleet(state):
         return []
-    # The trial does not run with this boot's command line.
-    return [why for why in state["next"]["protection"]["reasons"] if _THIS_BOOT not in why]
+    protection = state["next"]["protection"]
+    return [
+        why for why in protection["reasons"] if why not in protection.get("this_boot_only", ())
+    ]
 
 
 def protection_warning_lines(state: State) -> list[str]:

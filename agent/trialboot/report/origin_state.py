@@ -69,6 +69,7 @@ def _origin_to_json(found: BootSetOrigin) -> OriginJson:
         "command": run.command,
         "user": run.user,
         "advice": found.advice,
+        "needs_action": found.needs_action,
         "undo": found.undo,
         "hold": found.hold,
         "earlier_runs": found.earlier_runs,

@@ -3,6 +3,7 @@
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 from typing import Final, TypeAlias
 
+from trialboot.core.timeline_tags import BLESSINGS, TimelineTag, read_tag
 from trialboot.core.words import Phase
 from trialboot.report.layout import (
     Cell,
@@ -49,10 +50,8 @@ WOULD: Final[Mapping[str, ColoredText]] = {
 }
 AT_REST: Final = frozenset({Phase.STEADY, Phase.ARMED, Phase.RECOVERED})
 _AFTER_FAILURE: Final = frozenset({Phase.CONDEMNED, Phase.RECOVERED, Phase.STRANDED})
-_FAILED: Final = ("failed: ", "condemned: ")
-"""The prefix of the moment of a failure, and that of older releases."""
-_TURNING_POINTS: Final = ("armed: ", "trial: ", "blessed: ", *_FAILED)
-"""The prefixes of the moments that begin or end a trial."""
+_TURNING_POINTS: Final = {TimelineTag.ARMED, TimelineTag.TRIAL, TimelineTag.FAILED, *BLESSINGS}
+"""The tags of the moments that begin or end a trial."""
 
 
 def boot_set_display_name(state: State, boot_set: BootSetJson | None) -> str:
@@ -103,7 +102,7 @@ def truncate_value_list(
 def last_trial_start_or_end_event(state: State) -> TimelineEntryJson | None:
     """Return the last moment that began or ended a trial; None if the story has none."""
     moments = reversed(state["story"])
-    return next((each for each in moments if each["text"].startswith(_TURNING_POINTS)), None)
+    return next((each for each in moments if read_tag(each["text"]) in _TURNING_POINTS), None)
 
 
 def boot_set_if_last_trial_failed(state: State) -> FailureJson | None:
@@ -116,7 +115,7 @@ def boot_set_if_last_trial_failed(state: State) -> FailureJson | None:
         is_last = any(moment["text"] == failed["why"] for moment in state["story"])
         return failed if is_last and (not turn or turn["at"] <= failed["at"]) else None
     if turn:
-        return failed if turn["text"].startswith(_FAILED) else None
+        return failed if read_tag(turn["text"]) is TimelineTag.FAILED else None
     return failed if state["phase"] in _AFTER_FAILURE else None
 
 

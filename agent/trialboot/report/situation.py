@@ -400,9 +400,17 @@ def _recovered_situation(state: State) -> Situation:
         when = "the fault is over, so" if control == Control.OVER else "once the cause is known,"
         fleet = "; other nodes wait for that" if state.get("fleet") else ""
         return Situation(ATTENTION, text, f"{when} try the change again{fleet}", _RETRY)
+    return _advise_on_failed_update(state, text)
+
+
+def _advise_on_failed_update(state: State, text: str) -> Situation:
     # Older states lack both, or the advice.
     brought, differences = state.get("brought"), state.get("differences")
     advice = (differences and differences["undo"]) or (brought and brought.get("advice"))
+    is_by_hand = differences and differences["undo"]
+    if brought and not is_by_hand and not brought.get("needs_action", True):
+        wait = NothingToDo("the next kernel is tried when it is installed")
+        return Situation(RECOVERED, text, wait, WHY)
     todo, command = advice or "install a newer version of what failed", WHY
     if brought and f"«{brought.get('undo')}»" in todo:
         todo, command = todo.replace(f"«{brought['undo']}»", "this command"), brought["undo"]

@@ -38,6 +38,7 @@ from trialboot.core.trial.queries.may_reboot import (
     describe_stranded_phase,
 )
 from trialboot.core.trial.queries.next_reboot import (
+    is_arming_due,
     why_change_held_back,
     will_next_boot_set_differ,
 )
@@ -407,6 +408,9 @@ def _next_boot_to_json(view: StateSources) -> NextBootJson | None:
             if isinstance(outlook.changes, Unknown)
             else [_change_to_json(c) for c in outlook.changes]
         ),
+        "changes_unknown": outlook.changes.why if isinstance(outlook.changes, Unknown) else "",
+        "arming_due": not view.outdated and is_arming_due(trial, outlook),
+        "baseline_wait": outlook.baseline_wait,
         "protection": _protection_to_json(outlook.protection),
         "evidence": list(outlook.evidence),
         "boot_shortfall_bytes": (
@@ -422,22 +426,25 @@ def _next_boot_to_json(view: StateSources) -> NextBootJson | None:
 
 
 def _change_to_json(change: Change) -> ChangeJson:
-    """Return a change without its kind and module, which are only for internal decisions."""
+    """Return a change without its module, which is only for internal decisions."""
     return {
+        "kind": str(change.kind),
         "area": str(change.area),
         "subject": change.subject,
         "before": change.before,
         "after": change.after,
         "risk": str(change.risk),
         "why": change.why,
+        "unlisted": change.unlisted,
     }
 
 
 def _protection_to_json(protection: Protection | Unknown) -> ProtectionJson:
     if isinstance(protection, Unknown):
-        return {"level": "unknown", "reasons": [protection.why], "notes": []}
+        return {"level": "unknown", "reasons": [protection.why], "this_boot_only": [], "notes": []}
     return {
         "level": str(protection.level),
         "reasons": list(protection.reasons),
+        "this_boot_only": list(protection.this_boot_only),
         "notes": list(protection.notes),
     }

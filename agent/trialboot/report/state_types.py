@@ -154,6 +154,7 @@ class OriginJson(TypedDict):
     command: str
     user: str
     advice: str
+    needs_action: bool
     undo: str
     hold: str
     earlier_runs: int
@@ -236,12 +237,14 @@ class VerdictJson(TypedDict):
 class ChangeJson(TypedDict):
     """One thing that the next boot changes."""
 
+    kind: str
     area: str
     subject: str
     before: str
     after: str
     risk: str
     why: str
+    unlisted: int
 
 
 class ProtectionJson(TypedDict):
@@ -249,6 +252,7 @@ class ProtectionJson(TypedDict):
 
     level: str
     reasons: list[str]
+    this_boot_only: list[str]
     notes: list[str]
 
 
@@ -266,6 +270,11 @@ class NextBootJson(TypedDict):
     wanted: ChoiceJson | None
     unknown: list[str]
     changes: list[ChangeJson] | None
+    changes_unknown: str
+    """Why `changes` is null."""
+    arming_due: bool
+    baseline_wait: str
+    """The obstacle that ends as soon as a baseline is learned; or empty."""
     protection: ProtectionJson
     evidence: list[str]
     boot_shortfall_bytes: int | None

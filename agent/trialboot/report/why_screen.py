@@ -5,8 +5,9 @@ from collections.abc import Iterator, Mapping
 from typing import Final
 
 from trialboot.core.cause import unwrap_kernel_line
+from trialboot.core.timeline_tags import BLESSINGS, TimelineTag, read_tag
 from trialboot.core.timestamp import format_short_time
-from trialboot.core.words import SAME_FAULT, Control, Outcome, Phase
+from trialboot.core.words import Control, Outcome, Phase
 from trialboot.report.blame import (
     describe_what_ends_failure,
     failure_reasons,
@@ -78,30 +79,30 @@ from trialboot.report.status_screen import (
 _MAX_MOMENTS: Final = 5
 _MAX_PACKAGES: Final = 6
 _NO_TRIAL: Final = "No trial has run on this host yet."
-_STEPS: Final[Mapping[str, Cell]] = {
-    "armed": "prepared",  # on screens, «armed» is only the mode
-    "no longer armed": "withdrawn",
-    "not armed yet": "postponed",
-    "trial": "trial",
-    "unsure": warning_text("unsure"),
-    "blessed": success_text("blessed"),
-    "failed": error_text("failed"),
-    "condemned": error_text("failed"),  # older releases
-    "recovered": success_text("recovered"),
-    "stranded": error_text("stranded"),
-    "retry": "retry",
-    "allow": "allow",
-    "go-alone": "go-alone",
-    "drill": "drill",
+_STEPS: Final[Mapping[TimelineTag | None, Cell]] = {
+    TimelineTag.ARMED: "prepared",  # on screens, «armed» is only the mode
+    TimelineTag.WITHDRAWN: "withdrawn",
+    TimelineTag.POSTPONED: "postponed",
+    TimelineTag.TRIAL: "trial",
+    TimelineTag.UNSURE: warning_text("unsure"),
+    TimelineTag.BLESSED: success_text("blessed"),
+    TimelineTag.FAILED: error_text("failed"),
+    TimelineTag.BLESSED_BY_HAND: success_text("blessed"),
+    TimelineTag.RECOVERED: success_text("recovered"),
+    TimelineTag.STRANDED: error_text("stranded"),
+    TimelineTag.RETRY: "retry",
+    TimelineTag.ALLOW: "allow",
+    TimelineTag.GO_ALONE: "go-alone",
+    TimelineTag.DRILL: "drill",
 }
-"""The word in the timeline for each prefix of a moment."""
+"""The word in the timeline for each tag of a moment."""
 _NOISE: Final = re.compile(r"^The next boot |^verdict worse: |\.? \([0-9a-f]{12}\)$", re.DOTALL)
 """What is past by now, repeats the step, or only `status --verbose` needs."""
 _COMPARED: Final[Mapping[str | None, str]] = {
     Control.DOUBTED: "the fault may lie elsewhere; the known-good will show that",
-    Control.NODE: f"{SAME_FAULT}, so the change is not to blame",
-    Control.ELSEWHERE: f"{SAME_FAULT}; its cause may lie outside this node",
-    Control.OVER: f"{SAME_FAULT}, which is over now",
+    Control.NODE: "the known-good had the same fault, so the change is not to blame",
+    Control.ELSEWHERE: "the known-good had the same fault; its cause may lie outside this node",
+    Control.OVER: "the known-good had the same fault, which is over now",
 }
 
 
@@ -123,8 +124,8 @@ def build_why_screen(
         rows += _failed_trial_rows(state, failed, verbose=verbose)
         rows += _package_change_rows(state, situation, verbose=verbose)
         rows += _other_package_rows(state, verbose=verbose)
-    elif turn and turn["text"].startswith("blessed: ") and situation.word == OK:
-        how = "was blessed by hand" if "by the operator" in turn["text"] else "passed its trial"
+    elif turn and (tag := read_tag(turn["text"])) in BLESSINGS and situation.word == OK:
+        how = "was blessed by hand" if tag is TimelineTag.BLESSED_BY_HAND else "passed its trial"
         name = boot_set_display_name(state, state["known_good"])
         situation = situation._replace(
             text=f"{name} {how} at {format_month_day_time(turn['at'])} UTC"
@@ -346,10 +347,10 @@ def _timeline_table(state: State, lines: int) -> Block:
     """Return the last moments, each cut after `lines`; with 0, all moments, whole."""
     rows: list[Row] = []
     for moment in state["story"][-_MAX_MOMENTS if lines else 0 :]:
-        prefix, _, rest = moment["text"].partition(": ")
-        step, text = (_STEPS[prefix], rest) if prefix in _STEPS else ("", moment["text"])
+        tag, rest = read_tag(moment["text"]), moment["text"].partition(": ")[2]
+        step, text = (_STEPS[tag], rest) if tag in _STEPS else ("", moment["text"])
         if (
-            prefix == "failed"
+            tag is TimelineTag.FAILED
             and state["condemned"]
             and not is_change_to_blame(state["condemned"][-1])
         ):

@@ -147,3 +147,8 @@ def observed(result: Would, *reasons: str, boot: str = "boot-1") -> ObservedBoot
     return ObservedBoot(
         boot=BootId(boot), at=AT, choice=NEW, good=GOOD.boot_set, result=result, reasons=reasons
     )
+
+
+def awaiting_baseline(**other):
+    seen = replace(view(WAITING).outlook, baseline_wait=WAITING.refused.obstacles[0])
+    return state(WAITING, outlook=seen, **other)

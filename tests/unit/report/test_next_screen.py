@@ -11,7 +11,7 @@ from tests.unit.report.states import (
     REFUSED,
     SENTENCE,
     UNTIL,
-    WAITING,
+    awaiting_baseline,
     change,
     condemned,
     outlook,
@@ -205,6 +205,6 @@ def test_candidate_with_same_release_as_known_good_is_labelled_changed() -> None
 
 
 def test_screen_shows_how_long_change_will_wait_for_contract() -> None:
-    lines = following(state(WAITING))
+    lines = following(awaiting_baseline())
     assert lines[1] == f"reason 6.1-new waits for a baseline (contract) {UNTIL}: w"
     assert not any("cannot try" in line for line in lines)

@@ -15,7 +15,7 @@ from tests.unit.report.states import (
     NEW,
     REFUSED,
     UNTIL,
-    WAITING,
+    awaiting_baseline,
     condemned,
     full_state,
     outlook,
@@ -190,7 +190,7 @@ HELD = f"{STAYS}: 6.1-new waits for a baseline (contract) {UNTIL}: w."
 
 
 def test_login_notice_shows_how_long_change_will_wait_for_contract() -> None:
-    found = state(WAITING)
+    found = awaiting_baseline()
     assert UNTIL in " ".join(
         " ".join(build_login_notice_lines(found)).replace("trialboot:", "").split()
     )
@@ -198,8 +198,8 @@ def test_login_notice_shows_how_long_change_will_wait_for_contract() -> None:
 
 
 def test_may_reboot_command_shows_how_long_change_will_wait_for_contract() -> None:
-    held_back = state(WAITING)["next"]["held_back"]
-    assert screens.format_may_reboot_answer(state(WAITING, against_reboot=(held_back,))) == [
+    held_back = awaiting_baseline()["next"]["held_back"]
+    assert screens.format_may_reboot_answer(awaiting_baseline(against_reboot=(held_back,))) == [
         "no: a reboot is safe, but tries no change",
         f"  {HELD}",
         "to do: nothing («trialboot status --watch»)",

@@ -45,10 +45,11 @@ from trialboot.cli import arming, configuration, fleet, history, may_reboot, sta
 from trialboot.cli import commands as cli
 from trialboot.cli.terminal import print_screen
 from trialboot.cli.verdict_report import render_verdict_screen
+from trialboot.core.timeline_tags import TimelineTag
 from trialboot.core.trial.events import Held, Recalled, Retried
 from trialboot.core.trial.values import MAX_TIMELINE
 from trialboot.core.verify.verdict import Verdict
-from trialboot.core.words import SAME_FAULT, Outcome, Phase, Said
+from trialboot.core.words import Outcome, Phase, Said
 from trialboot.host import records
 from trialboot.report import why_screen  # noqa: F401  nobody may not load it
 from trialboot.writers.contracts import CONTRACTS
@@ -418,7 +419,7 @@ def recovered_after_the_control_plane_was_away(root: Path) -> Life:
 @story
 def armed_while_another_node_has_a_shared_fault(root: Path) -> Life:
     node = _in_fleet(root)
-    why = f"{SAME_FAULT}: {NO_ROUTES.reasons[0]}"
+    why = f"{TimelineTag.SAME_FAULT}: {NO_ROUTES.reasons[0]}"
     node.hears("worker-1", Said.WORSE, why=why, shared=True)
     return node
 
@@ -427,7 +428,9 @@ def armed_while_another_node_has_a_shared_fault(root: Path) -> Life:
 def armed_while_two_nodes_have_a_fault_from_elsewhere(root: Path) -> Life:
     node = _in_fleet(root)
     for name in ("worker-1", "worker-2"):
-        node.hears(name, Said.TRYING, why=f"{SAME_FAULT}: DNS does not answer", shared=True)
+        node.hears(
+            name, Said.TRYING, why=f"{TimelineTag.SAME_FAULT}: DNS does not answer", shared=True
+        )
     return node
 
 

@@ -25,7 +25,7 @@ from trialboot.core.words import Control, Outcome, Phase
 from trialboot.features.load_test.verdict import verify_with_load_test
 from trialboot.host import records
 from trialboot.host.door import Host
-from trialboot.nextboot.contract import why_trial_must_wait_for_contract
+from trialboot.nextboot.contract import read_baseline_wait
 from trialboot.verify import cluster_poll, cluster_request, contract_store, work_store
 from trialboot.writers.contracts import CONTRACTS
 from trialboot.writers.store import node_records, trial_records
@@ -161,22 +161,22 @@ def test_no_trial_begins_while_pods_are_refused(
     verify(host)
     server.fail_next(status, path="pods")
     cluster_poll.poll_cluster_view(host)
-    assert why_trial_must_wait_for_contract(host).partition(":")[0] == (
+    assert read_baseline_wait(host).why.partition(":")[0] == (
         "a trial would get no verdict, because this node's pods cannot be read" if waits else ""
     )
     cluster_poll.poll_cluster_view(host)
-    assert why_trial_must_wait_for_contract(host) == ""
+    assert read_baseline_wait(host).why == ""
 
 
 def test_refusal_holds_no_trial_that_needs_no_pods(host: Host, server: ApiServer) -> None:
     server.fail_next(403, path="pods")
     cluster_poll.poll_cluster_view(host)
-    assert why_trial_must_wait_for_contract(host) == "", "the contract has no such line"
+    assert read_baseline_wait(host).why == "", "the contract has no such line"
     verify(host)
     server.fail_next(403, path="pods")
     cluster_poll.poll_cluster_view(host)
     write(host.root, "/etc/trialboot/trialboot.toml", "[node]\nenabled = false\n")
-    assert why_trial_must_wait_for_contract(host) == ""
+    assert read_baseline_wait(host).why == ""
 
 
 @pytest.mark.parametrize("on_trial", [True, False])

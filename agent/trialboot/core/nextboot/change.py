@@ -1,8 +1,8 @@
 """Defines a change of the next boot."""
 
 from collections import Counter
-from dataclasses import dataclass
-from typing import Final
+from dataclasses import dataclass, replace
+from typing import ClassVar, Final
 
 from trialboot.core.language import Word
 from trialboot.core.words import Area, Risk
@@ -89,6 +89,8 @@ class Kind(Word):
 class Change:
     """One difference between two boots."""
 
+    LEFT_OUT: ClassVar[frozenset[str]] = frozenset({"is_out_of_tree", "unlisted"})
+
     area: Area
     subject: str
     before: str
@@ -99,6 +101,10 @@ class Change:
     kind: Kind = Kind.NOT_RECORDED
     module: str = ""
     """The module that the change is about; or empty."""
+    is_out_of_tree: bool = False
+    """That module is missing, and is not built with the kernel."""
+    unlisted: int = 0
+    """The number of changes for which this row stands; 0 if it is a single one."""
 
 
 def make_change(  # noqa: PLR0917  a table of rows: the columns have one order
@@ -141,10 +147,11 @@ def limit_changes_per_kind(rows: tuple[Change, ...]) -> tuple[Change, ...]:
         if seen[row.kind, row.risk] <= MAX_OF_A_KIND:
             kept.append(row)
     rest = (
-        make_change(
-            kind, f"{number - MAX_OF_A_KIND} more", "as now", "changed", risk, "not listed"
+        replace(
+            make_change(kind, f"{more} more", "as now", "changed", risk, "not listed"),
+            unlisted=more,
         )
         for (kind, risk), number in seen.items()
-        if number > MAX_OF_A_KIND
+        if (more := number - MAX_OF_A_KIND) > 0
     )
     return sort_by_risk((*kept, *rest)) if len(kept) < len(rows) else rows

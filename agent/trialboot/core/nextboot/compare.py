@@ -11,7 +11,6 @@ from trialboot.core.nextboot.firmware_changes import changes_for_missing_firmwar
 from trialboot.core.nextboot.firmware_parts import GONE
 from trialboot.core.nextboot.kernel_config import CNI_OPTIONS
 from trialboot.core.nextboot.module_changes import (
-    BUILT_APART,
     dkms_changes,
     driver_changes,
     module_changes,
@@ -113,7 +112,7 @@ def list_objections(rows: Iterable[Change]) -> tuple[str, ...]:
             hint = "install a firmware package that has it"
             found.append(f"the firmware {row.subject} is {row.after} ({row.why}); {hint}")
         elif row.kind is Kind.MODULE_MISSING and row.risk is Risk.DANGER:
-            hint = _BUILD_HINT if row.why.endswith(BUILT_APART) else _PACKAGE_HINT
+            hint = _BUILD_HINT if row.is_out_of_tree else _PACKAGE_HINT
             found.append(f"{row.subject} is missing from the next kernel ({row.why}); {hint}")
         elif row.kind is Kind.DKMS_NOT_BUILT and row.module:
             found.append(

@@ -1,7 +1,8 @@
 """Compares the modules of two boots, and the drivers that this host's devices get."""
 
 from collections.abc import Collection, Iterator, Mapping
-from typing import Final
+from dataclasses import replace
+from typing import Final, NamedTuple
 
 from trialboot.core.facts import Unknown
 from trialboot.core.nextboot.change import Change, Kind, make_change
@@ -17,7 +18,6 @@ from trialboot.core.nextboot.used_modules import (
 )
 from trialboot.core.words import Risk
 
-BUILT_APART: Final = "and built apart from the kernel"
 _LIBRARIES_STAY: Final = (
     "a rollback keeps the module {0}, but not its libraries: the GPUs then work only once the "
     "driver's packages are {0} again"
@@ -27,6 +27,13 @@ _ENFORCED: Final = ("MODULE_SIG_FORCE", "y")
 _CPU: Final = "cpu:"
 # A live patch is built for one kernel, and no other needs it.
 _LIVE_PATCHES: Final = ("lkp_", "kpatch_", "livepatch_")
+
+
+class _Need(NamedTuple):
+    """Why this node's work needs a module."""
+
+    why: str
+    is_out_of_tree: bool = False
 
 
 def module_changes(
@@ -51,7 +58,7 @@ def module_changes(
 
 def _modules_needed_by_workloads(
     before: ModuleTree, after: ModuleTree, loaded: tuple[Module, ...], used_lately: Collection[str]
-) -> dict[str, str]:
+) -> dict[str, _Need]:
     """Return why this node's work needs a module, by the name of its file.
 
     A driver of the kernel's own is not needed if a new one takes over its devices. That does not
@@ -64,9 +71,9 @@ def _modules_needed_by_workloads(
     for name in now | {*used_lately}.intersection(before.names):
         why = "in use" if name in now else f"used in the last {KEPT_DAYS} days"
         if not paths.get(name, IN_TREE).startswith(IN_TREE):
-            needed[name] = f"{why}, {BUILT_APART}"
+            needed[name] = _Need(f"{why}, and built apart from the kernel", is_out_of_tree=True)
         elif not _has_replacement_driver(name, before, after):
-            needed[name] = why
+            needed[name] = _Need(why)
     return needed
 
 
@@ -81,7 +88,7 @@ def _changes_for_missing_modules(
     after: BootDetail,
     loaded: tuple[Module, ...],
     interfaces: tuple[Interface, ...] | Unknown,
-    for_work: Mapping[str, str],
+    for_work: Mapping[str, _Need],
 ) -> list[Change]:
     there = {*after.modules.names, *after.modules.builtin}
     carrying = find_network_modules(loaded, () if isinstance(interfaces, Unknown) else interfaces)
@@ -109,8 +116,8 @@ def _changes_for_missing_modules(
             rows.append(make_change(Kind.MODULE_RENAMED, module.name, state, after_it, risk))
             continue
         why, needed = carrying.get(module.name, ("", False))
-        if not needed and module_name_on_disk(module) in for_work:
-            why, needed = for_work[module_name_on_disk(module)], True
+        if need := None if needed else for_work.get(module_name_on_disk(module)):
+            why, needed = need.why, True
         if module.name in libraries and not needed:
             why = (
                 f"its users no longer need it: {format_truncated_name_list(sorted(module.users))}"
@@ -119,9 +126,10 @@ def _changes_for_missing_modules(
             rows.append(make_change(Kind.MODULE_RENAMED, *what, Risk.NOTICE, why))
             continue
         risk = Risk.DANGER if needed else Risk.CAUTION
-        rows.append(
-            make_change(Kind.MODULE_MISSING, module.name, state, "missing", risk, why, module.name)
+        row = make_change(
+            Kind.MODULE_MISSING, module.name, state, "missing", risk, why, module.name
         )
+        rows.append(replace(row, is_out_of_tree=bool(need and need.is_out_of_tree)))
     # Modules that something depends on come first: they are what an admin must read.
     return sorted(
         rows,
@@ -282,4 +290,4 @@ def _find_modules_with_namesake(
     )
     own = {file.name for file in after.modules.used if file.path.startswith(IN_TREE)}
     own.update(after.modules.builtin)
-    return sorted(name for name in own if needed.get(name, "").endswith(BUILT_APART))
+    return sorted(name for name in own if name in needed and needed[name].is_out_of_tree)

@@ -27,6 +27,7 @@ class Outlook:
     LEFT_OUT: ClassVar[frozenset[str]] = frozenset(
         {
             "boot_shortfall",
+            "baseline_wait",
             "provisional",
             "kept_boots",
             "silent_seconds",
@@ -76,6 +77,8 @@ class Outlook:
     """Changes of the package database since the list that the daemon accepted last."""
     condition: Condition = WHOLE
     """Whether the package databases are intact."""
+    baseline_wait: str = ""
+    """The obstacle of `wanted` that ends as soon as a contract is learned; or empty."""
     not_seen: tuple[str, ...] = ()
     """What could not be read and might reveal more changes, one sentence each."""
     parts: tuple[str, ...] = ()

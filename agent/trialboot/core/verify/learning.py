@@ -5,7 +5,7 @@ blessed.
 """
 
 from datetime import datetime, timedelta
-from typing import Final
+from typing import Final, NamedTuple
 
 from trialboot.core.facts import Unknown
 from trialboot.core.verify.learned.contract import STABLE_SECONDS, Contract
@@ -35,32 +35,41 @@ def explain_why_no_contract_learned(why: str, cni: Cni, now: datetime) -> Unlear
     return Unlearned(why=why, seconds=seconds, until=minute.strftime("%H:%M UTC"))
 
 
-def why_trial_awaits_contract(
+class BaselineWait(NamedTuple):
+    """Why no change can be tried before a contract is learned. `why` is empty if one can."""
+
+    why: str = ""
+    ends_by_itself: bool = False
+    until: str = ""
+    """The earliest time of that, if it is known."""
+
+
+def find_baseline_wait(
     contracts: tuple[Contract, ...] | Unknown | None,
     configuration: CniConfiguration | Unknown | None,
     unlearned: Unlearned | Unknown | None,
-) -> str:
-    """Return why no change can be tried before a contract is learned; empty if one can.
+) -> BaselineWait:
+    """Return whether a change must wait until a contract is learned.
 
     `contracts` are sorted newest first. A host without a pod network does not wait.
     """
     if isinstance(contracts, Unknown):
-        return f"this node's baseline is lost ({contracts.why}): {_FORGET}"
+        return BaselineWait(f"this node's baseline is lost ({contracts.why}): {_FORGET}")
     if contracts:
         if not _is_contract_for_different_cni(contracts[0], configuration):
-            return ""
+            return BaselineWait()
         lack = "the last one is older than its CNI"
     elif configuration is None and unlearned is None:
-        return ""
+        return BaselineWait()
     else:
         lack = "there is none yet"
     if unlearned is None:
-        return f"{WAITS_FOR_CONTRACT}: {lack}, and the next sound verdict learns one"
+        why = f"{WAITS_FOR_CONTRACT}: {lack}, and the next sound verdict learns one"
+        return BaselineWait(why, ends_by_itself=True)
     if isinstance(unlearned, Unlearned) and unlearned.until:
-        return (
-            f"{WAITS_FOR_CONTRACT} until {unlearned.until} at least: {lack}, for {unlearned.why}"
-        )
-    return f"a trial needs a baseline of this node, and {lack}: {unlearned.why}"
+        why = f"{WAITS_FOR_CONTRACT} until {unlearned.until} at least: {lack}, for {unlearned.why}"
+        return BaselineWait(why, ends_by_itself=True, until=unlearned.until)
+    return BaselineWait(f"a trial needs a baseline of this node, and {lack}: {unlearned.why}")
 
 
 def is_cni_replaced(contract: Contract, cni: Cni) -> bool:

@@ -50,7 +50,7 @@ from trialboot.loaders.menu_files import (
     menu_path_to_host_path,
     read_menu,
 )
-from trialboot.nextboot.contract import why_trial_must_wait_for_contract
+from trialboot.nextboot.contract import read_baseline_wait
 from trialboot.readers.crashes import read_crash_capture_support
 from trialboot.writers import apt_protection, dropins
 from trialboot.writers.dropins import DoctorSetting
@@ -139,7 +139,7 @@ def read_host_facts(host: Host) -> DoctorFacts:
         untried=_describe_untried_programs(host),
         drill=LastDrill(at=last.at, survived=last.survived, text=last.text) if last else None,
         keepers=read_crash_capture_support(host),
-        no_trial=why_trial_must_wait_for_contract(host) if os.geteuid() == 0 else None,
+        no_trial=read_baseline_wait(host) if os.geteuid() == 0 else None,
     )
 
 

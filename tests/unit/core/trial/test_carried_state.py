@@ -43,6 +43,7 @@ from tests.unit.core.trial.samples import (
     seen,
 )
 from trialboot.core.record import parse_record, to_json_value
+from trialboot.core.timeline_tags import TimelineTag
 from trialboot.core.timestamp import add_seconds
 from trialboot.core.trial.events import FALLBACK, Blessed, GoesAlone, RolledBack
 from trialboot.core.trial.machine.doubt import second_trial_at
@@ -66,7 +67,7 @@ from trialboot.core.trial.values import (
     Steady,
     Unpinned,
 )
-from trialboot.core.words import SAME_FAULT, Control, Phase
+from trialboot.core.words import Control, Phase
 
 OLD_FAILURE = replace(condemned(OTHER), why="long ago")
 EXEMPT = replace(WAITING, stage=Armed(NEW, alone=True))
@@ -83,7 +84,7 @@ def test_comparison_with_known_good_concerns_only_the_last_failure():
     back = after(replace(TRYING, condemned=(OLD_FAILURE,)), judged(ELSEWHERE), booted(GOOD))
     assert back.condemned[-1].reasons == ("because worse", "a line of the log")
     trial = after(back, judged(replace(ELSEWHERE, evidence=("a later line",)), LATER))
-    why = f"{SAME_FAULT}: because worse"
+    why = f"{TimelineTag.SAME_FAULT}: because worse"
     shared = replace(
         DOUBT,
         why=why,

@@ -146,7 +146,7 @@ def test_roll_back_after_blessing_returns_to_previous_known_good(phase: Phase) -
 def test_bless_command_makes_candidate_the_known_good() -> None:
     assert done(TRYING, BLESS) == (
         "steady: Keep new, PinKnownGood new, ForgetOnce spent, uncordon",
-        "blessed: 6.1-new is the known-good by the operator's decision: I looked",
+        "blessed by hand: 6.1-new is the known-good by the operator's decision: I looked",
     )
 
 

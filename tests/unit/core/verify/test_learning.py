@@ -11,9 +11,9 @@ from trialboot.core.facts import Unknown
 from trialboot.core.verify.learned.contract import Contract
 from trialboot.core.verify.learning import (
     explain_why_no_contract_learned,
+    find_baseline_wait,
     has_pod_network,
     is_cni_replaced,
-    why_trial_awaits_contract,
 )
 from trialboot.core.verify.sample.facts import Cni, CniConfiguration
 from trialboot.core.verify.unlearned import Unlearned
@@ -136,4 +136,6 @@ STATES: dict[
 @pytest.mark.parametrize("name", STATES)
 def test_trial_waits_until_pod_network_has_current_contract(name: str) -> None:
     contracts, configuration, unlearned, why = STATES[name]
-    assert why_trial_awaits_contract(contracts, configuration, unlearned) == why
+    until = "12:05 UTC" if why.startswith(UNTIL) else ""
+    wait = (why, why.startswith(WAITS_FOR_CONTRACT), until)
+    assert find_baseline_wait(contracts, configuration, unlearned) == wait

@@ -4,6 +4,7 @@ from dataclasses import replace
 
 from trialboot.core.boot_set import BootSet
 from trialboot.core.facts import Unknown
+from trialboot.core.timeline_tags import TimelineTag
 from trialboot.core.timestamp import Timestamp
 from trialboot.core.trial.blame import describe_new_version, find_failure
 from trialboot.core.trial.events import SnapshotTaken, UnknownForLong
@@ -153,7 +154,7 @@ def _on_snapshot_at_rest(
         # Arm nothing now: the first snapshot after that boot arms the change.
         why = f"{_describe_foreign_one_shot(once)}; the change is tried after that"
         return _refuse_boot_set(
-            trial, event.at, replace(wanted, obstacles=(why,)), head="not armed yet"
+            trial, event.at, replace(wanted, obstacles=(why,)), head=TimelineTag.POSTPONED
         )
     return _arm_candidate(replace(trial, story=()), event.at, wanted)
 
@@ -166,11 +167,11 @@ def _on_snapshot_while_armed(
     if once := find_foreign_one_shot(trial, event):
         # It has replaced our one-shot. A failure of its boot must not count against our candidate.
         disarmed = with_timeline_entry(
-            disarmed, at, f"no longer armed: {_describe_foreign_one_shot(once)}"
+            disarmed, at, TimelineTag.WITHDRAWN.with_details(_describe_foreign_one_shot(once))
         )
         return _on_snapshot_at_rest(disarmed, event, wanted, good)
     if trial.hold:
-        words = "no longer armed: the operator holds changes"
+        words = TimelineTag.WITHDRAWN.with_details("the operator holds changes")
         return with_timeline_entry(disarmed, at, words)
     if obstacles_and_objections(trial, wanted):
         # This can happen to an armed candidate: a module may have come into use since.
@@ -219,4 +220,4 @@ def _arm_candidate(trial: Trial, at: Timestamp, wanted: Choice) -> Trial:
         name += f", for a second trial; the first ended in doubt: {first.why}"
     elif earlier := failures.find_ended_blame(trial, wanted):
         name += f", for a new trial with {describe_new_version(earlier.ended_by)}"
-    return with_timeline_entry(trial, at, f"armed: {name}")
+    return with_timeline_entry(trial, at, TimelineTag.ARMED.with_details(name))

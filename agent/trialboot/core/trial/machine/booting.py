@@ -3,6 +3,7 @@
 from dataclasses import replace
 
 from trialboot.core.facts import Unknown
+from trialboot.core.timeline_tags import TimelineTag
 from trialboot.core.trial.events import FALLBACK, PICKED, Booted
 from trialboot.core.trial.machine import doubt, drill
 from trialboot.core.trial.machine.ending import end_trial_as_failed, mark_stranded
@@ -83,7 +84,9 @@ def _on_boot_while_armed(trial: Trial, event: Booted, running: Choice) -> Decisi
     armed = (x for x in (trial.candidate, trial.replaced) if x and x.boot_set == running.boot_set)
     candidate = replace(running, update=next((each.update for each in armed), None))
     trial = replace(trial, stage=Started(Phase.TRIAL, candidate), lost=None)
-    trial = with_timeline_entry(trial, event.at, f"trial: {release} has booted ({digits})")
+    trial = with_timeline_entry(
+        trial, event.at, TimelineTag.TRIAL.with_details(f"{release} has booted ({digits})")
+    )
     update = make_node_update_action(trial, event.at, "TrialRunning", f"first boot of {release}")
     return Decision(trial=trial, todo=(update,))
 

@@ -7,10 +7,11 @@ proven either, so the trial counts as a doubt (ADR 23).
 from dataclasses import replace
 
 from trialboot.core.cause import summarize_cause
+from trialboot.core.timeline_tags import TimelineTag
 from trialboot.core.trial.state import Trial, summarize_verdict_reasons
 from trialboot.core.trial.values import Comparison
 from trialboot.core.verify.verdict import Verdict, broken_subjects
-from trialboot.core.words import SAME_FAULT, Control, Outcome
+from trialboot.core.words import Control, Outcome
 
 
 def list_verdict_faults(verdict: Verdict) -> frozenset[str]:
@@ -36,7 +37,7 @@ def with_shared_fault(trial: Trial, verdict: Verdict) -> Trial:
     """Record that the known-good, which got this verdict, has the faults of the last candidate."""
     shared = replace(
         trial.condemned[-1],
-        why=f"{SAME_FAULT}: {summarize_verdict_reasons(verdict)}",
+        why=TimelineTag.SAME_FAULT.with_details(summarize_verdict_reasons(verdict)),
         reasons=(*verdict.reasons, *verdict.evidence),
         comparison=Comparison(result=Control.ELSEWHERE if verdict.elsewhere else Control.NODE),
         in_doubt=True,

@@ -14,6 +14,7 @@ from typing import Final
 
 from trialboot.core.boot_set import BootSet
 from trialboot.core.facts import BootId, EntryId
+from trialboot.core.timeline_tags import TimelineTag
 from trialboot.core.timestamp import NEVER, Timestamp
 from trialboot.core.trial.actions import Reboot, Repair
 from trialboot.core.trial.events import Booted, DrillCalledOff, DrillWanted, Judgement
@@ -74,7 +75,9 @@ def on_drill_requested(trial: Trial, event: DrillWanted, policy: Policy) -> Deci
     if why_drill_cannot_start(trial, event, policy):
         return Decision(trial=trial)
     drill = Drill(failure=event.failure, at=event.at, boot=event.boot)
-    words = f"drill: the next boot is to end in a {event.failure.display_name} on purpose"
+    words = TimelineTag.DRILL.with_details(
+        f"the next boot is to end in a {event.failure.display_name} on purpose"
+    )
     trial = with_timeline_entry(replace(trial, stage=Steady(drill)), event.at, words)
     return Decision(trial=trial)
 
@@ -146,7 +149,9 @@ def on_network_drill_boot(trial: Trial, event: Booted, drill: Drill) -> Decision
     if drill.cut_off == event.boot:
         return Decision(trial=trial)
     trial = replace(trial, stage=Steady(replace(drill, cut_off=event.boot)))
-    trial = with_timeline_entry(trial, event.at, "drill: this boot has no network on purpose")
+    trial = with_timeline_entry(
+        trial, event.at, TimelineTag.DRILL.with_details("this boot has no network on purpose")
+    )
     return Decision(trial=trial)
 
 
@@ -162,7 +167,7 @@ def on_verdict(trial: Trial, event: Judgement) -> Decision:
         )
     words = f"verdict {outcome}: {summarize_verdict_reasons(event.verdict)}"
     trial = replace(trial, stage=Steady(replace(drill, left=words)))
-    return _reboot_to_known_good(trial, event.at, f"drill: {words}")
+    return _reboot_to_known_good(trial, event.at, TimelineTag.DRILL.with_details(words))
 
 
 def on_known_good_damaged(trial: Trial, at: Timestamp, why: str) -> Decision:

@@ -3,6 +3,7 @@
 from dataclasses import replace
 
 from trialboot.core.boot_set import BootSet
+from trialboot.core.timeline_tags import TimelineTag
 from trialboot.core.timestamp import Timestamp
 from trialboot.core.trial.actions import Discard, Reboot
 from trialboot.core.trial.blame import assign_blame
@@ -40,7 +41,7 @@ from trialboot.core.trial.values import (
     VaultShortage,
 )
 from trialboot.core.verify.verdict import Verdict, works_without_runtime_setup
-from trialboot.core.words import SAME_FAULT, Outcome, Phase
+from trialboot.core.words import Outcome, Phase
 
 
 def on_verdict(trial: Trial, event: Judgement, policy: Policy) -> Decision:
@@ -122,11 +123,13 @@ def _on_verdict_during_trial(trial: Trial, event: Judgement, policy: Policy) -> 
             update = make_node_update_action(
                 trial, event.at, "TrialUnsure", _prefix_with_kernel_release(trial, words)
             )
-            trial = with_timeline_entry(trial, event.at, f"unsure: {reason}")
+            trial = with_timeline_entry(trial, event.at, TimelineTag.UNSURE.with_details(reason))
             return Decision(trial=trial, todo=(update,))
 
 
-def bless_candidate(trial: Trial, at: Timestamp, why: str, policy: Policy) -> Decision:
+def bless_candidate(
+    trial: Trial, at: Timestamp, why: str, policy: Policy, tag: TimelineTag = TimelineTag.BLESSED
+) -> Decision:
     """Make the candidate on trial the known-good, and begin its probation."""
     proven = trial.candidate
     if proven is None:
@@ -136,7 +139,7 @@ def bless_candidate(trial: Trial, at: Timestamp, why: str, policy: Policy) -> De
     trial = failures.clear_passed_parts(doubt.without_doubts(trial), proven)
     trial = replace(without_candidate(trial), pin=pin)
     words = f"{proven.boot_set.release} {why}"
-    trial = with_timeline_entry(trial, at, f"blessed: {words}")
+    trial = with_timeline_entry(trial, at, tag.with_details(words))
     update = make_node_update_action(trial, at, "BootProven", words, notice="Normal")
     return Decision(trial=trial, todo=(update,))
 
@@ -184,7 +187,7 @@ def end_trial_as_failed(
             failed = replace(failed, blame=blame)
         trial = failures.add_failure(trial, failed, candidate)
     trial = replace(trial, stage=Started(Phase.CONDEMNED, candidate))
-    trial = with_timeline_entry(trial, at, f"failed: {why}")
+    trial = with_timeline_entry(trial, at, TimelineTag.FAILED.with_details(why))
     update = make_node_update_action(
         trial, at, "TrialFailed", _prefix_with_kernel_release(trial, why)
     )
@@ -239,7 +242,10 @@ def _on_worse_verdict_after_rollback(trial: Trial, event: Judgement) -> Decision
     candidates, own = control.last_candidate_faults(trial), control.list_verdict_faults(verdict)
     why = f"the known-good fails too{', in another way' if candidates else ''}: {reason}"
     if candidates and candidates <= own:
-        trial, why = control.with_shared_fault(trial, verdict), f"{SAME_FAULT}: {reason}"
+        trial, why = (
+            control.with_shared_fault(trial, verdict),
+            TimelineTag.SAME_FAULT.with_details(reason),
+        )
     elif candidates & own:
         why = f"the known-good has only a part of the candidate's faults: {reason}"
     if works_without_runtime_setup(verdict.checks):
@@ -253,7 +259,7 @@ def _on_worse_verdict_after_rollback(trial: Trial, event: Judgement) -> Decision
 
 def _end_rollback(trial: Trial, at: Timestamp, reason: str, why: str) -> Decision:
     trial = end_trial(trial, Started(Phase.RECOVERED, trial.candidate))
-    trial = with_timeline_entry(trial, at, f"recovered: {why}")
+    trial = with_timeline_entry(trial, at, TimelineTag.RECOVERED.with_details(why))
     update = make_node_update_action(trial, at, reason, _prefix_with_kernel_release(trial, why))
     return Decision(trial=trial, todo=(update,))
 
@@ -261,7 +267,9 @@ def _end_rollback(trial: Trial, at: Timestamp, reason: str, why: str) -> Decisio
 def mark_recovered(trial: Trial, at: Timestamp, good: BootSet, why: str) -> Decision:
     """End a rollback on a known-good that has proven itself."""
     trial = end_trial(trial, Started(Phase.RECOVERED, trial.candidate))
-    trial = with_timeline_entry(trial, at, f"recovered: {good.release} {why}")
+    trial = with_timeline_entry(
+        trial, at, TimelineTag.RECOVERED.with_details(f"{good.release} {why}")
+    )
     unproven = "; the change is not proven" if is_last_failure_a_shared_fault(trial) else ""
     words = (
         f"back on {good.release}{unproven}: "
@@ -273,7 +281,7 @@ def mark_recovered(trial: Trial, at: Timestamp, good: BootSet, why: str) -> Deci
 def mark_stranded(trial: Trial, at: Timestamp, why: str) -> Decision:
     """Keep the node cordoned, and stop rebooting."""
     trial = end_trial(trial, Started(Phase.STRANDED, trial.candidate))
-    trial = with_timeline_entry(trial, at, f"stranded: {why}")
+    trial = with_timeline_entry(trial, at, TimelineTag.STRANDED.with_details(why))
     update = make_node_update_action(
         trial, at, "Stranded", _prefix_with_kernel_release(trial, why)
     )

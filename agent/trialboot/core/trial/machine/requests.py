@@ -7,6 +7,7 @@ If `why_request_refused` returns a reason, the event changes nothing.
 from dataclasses import replace
 
 from trialboot.core.boot_set import BootSet
+from trialboot.core.timeline_tags import TimelineTag
 from trialboot.core.timestamp import Timestamp
 from trialboot.core.trial.events import (
     Allowed,
@@ -100,7 +101,7 @@ def on_retry_request(trial: Trial, event: Retried) -> Decision:
     forgiven = blamed if trial.condemned else trial.forgiven
     trial = replace(trial, condemned=(), cures=(), forgiven=forgiven)
     trial = replace(trial, report_only="", lost=None)
-    words = "retry: the operator lets what has failed be tried again"
+    words = TimelineTag.RETRY.with_details("the operator lets what has failed be tried again")
     return Decision(trial=with_timeline_entry(trial, event.at, words))
 
 
@@ -110,7 +111,9 @@ def on_allow_request(trial: Trial, event: Allowed) -> Decision:
     if refused is None or not refused.objections:
         return Decision(trial=trial)
     fingerprints = (*trial.allowed, refused.fingerprint)[-MAX_ALLOWED:]
-    words = f"allow: the operator wants {refused.release} to be tried anyway"
+    words = TimelineTag.ALLOW.with_details(
+        f"the operator wants {refused.release} to be tried anyway"
+    )
     trial = replace(trial, allowed=fingerprints, refused=None)
     return Decision(trial=with_timeline_entry(trial, event.at, words))
 
@@ -149,8 +152,8 @@ def on_request_to_bypass_fleet(trial: Trial, event: GoesAlone, policy: Policy) -
     if why_request_refused(trial, event, policy) or trial.candidate is None:
         return Decision(trial=trial)
     boot_set = trial.candidate.boot_set
-    words = (
-        f"go-alone: {boot_set.release} is tried here without the fleet's permission: {event.why}"
+    words = TimelineTag.GO_ALONE.with_details(
+        f"{boot_set.release} is tried here without the fleet's permission: {event.why}"
     )
     trial = replace(trial, stage=Armed(trial.candidate, trial.replaced, alone=True))
     return Decision(trial=with_timeline_entry(trial, event.at, words))
@@ -164,7 +167,7 @@ def on_rollback_request(trial: Trial, event: RolledBack, policy: Policy) -> Deci
     running, target = trial.running, _rollback_target(trial)
     if why_request_refused(trial, event, policy) or running is None or target is None:
         return Decision(trial=trial)
-    words = f"rolled back by the operator: {event.why}"
+    words = TimelineTag.ROLLED_BACK_BY_HAND.with_details(event.why)
     if trial.phase is not Phase.TRIAL:
         trial = replace(trial, stage=Started(Phase.CONDEMNED, running), pin=Pinned(target))
     return with_reboot(end_trial_as_failed(trial, event.at, words), words)
@@ -207,7 +210,7 @@ def on_bless_request(trial: Trial, event: Blessed, policy: Policy) -> Decision:
         return Decision(trial=trial)
     words = f"is the known-good by the operator's decision: {event.why}"
     if trial.phase is Phase.TRIAL:
-        return bless_candidate(trial, event.at, words, policy)
+        return bless_candidate(trial, event.at, words, policy, TimelineTag.BLESSED_BY_HAND)
     if is_known_good(trial, running) and trial.phase not in AT_REST:
         return mark_recovered(trial, event.at, running.boot_set, words)
     return _bless_without_trial(trial, event.at, running, words)
@@ -228,6 +231,8 @@ def _bless_without_trial(trial: Trial, at: Timestamp, running: Choice, words: st
         pin=Pinned(running.boot_set, None if default == running.boot_set else default),
         condemned=tuple(c for c in trial.condemned if c.fingerprint != fingerprint),
     )
-    trial = with_timeline_entry(without_doubts(trial), at, f"blessed: {release} {words}")
+    trial = with_timeline_entry(
+        without_doubts(trial), at, TimelineTag.BLESSED_BY_HAND.with_details(f"{release} {words}")
+    )
     update = make_node_update_action(trial, at, "BootProven", f"{release} {words}")
     return Decision(trial=trial, todo=(update,))

@@ -48,6 +48,12 @@ def why_change_held_back(
     return _NOT_ARMED if is_current and _is_arming_overdue(trial, outlook, good) else ""
 
 
+def is_arming_due(trial: Trial, outlook: Outlook) -> bool:
+    """Return whether a change is held back only because it has not been armed yet."""
+    is_held_back = bool(why_change_held_back(trial, outlook, is_current=True))
+    return is_held_back and not why_change_held_back(trial, outlook)
+
+
 def _wants_reboot_without_trial(trial: Trial) -> bool:
     """Return whether the node asks for a reboot that tries nothing, and only ends this boot."""
     return bool(trial.wants_reboot) and trial.phase is not Phase.ARMED

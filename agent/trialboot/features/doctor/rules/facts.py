@@ -1,6 +1,6 @@
 """Defines the facts that `doctor` reads, and the rows that it derives from them."""
 
-from dataclasses import dataclass
+from dataclasses import dataclass, field
 from functools import partial
 from typing import Final, NamedTuple
 
@@ -13,6 +13,7 @@ from trialboot.core.loaders.menu import Menu
 from trialboot.core.protection import Protection
 from trialboot.core.timestamp import Timestamp
 from trialboot.core.trial.execution.observed import ObservedBoot
+from trialboot.core.verify.learning import BaselineWait
 from trialboot.core.verify.verdict import Verdict
 from trialboot.core.words import Level
 
@@ -258,5 +259,5 @@ class DoctorFacts:
     """None until a drill has run."""
     keepers: Keepers | None = None
     """What keeps evidence of a crash; None if that was not read."""
-    no_trial: str | None = ""
+    no_trial: BaselineWait | None = field(default_factory=BaselineWait)
     """Why a change waits for the contract; empty if it does not, None if only root may know."""

@@ -11,7 +11,6 @@ from trialboot.core.safety import (
     obstacles_to_reboot_after_panic,
     runtime_watchdog_obstacles,
 )
-from trialboot.core.words import WAITS_FOR_CONTRACT
 from trialboot.features.doctor.rules.facts import (
     ALMOST_FULL,
     DoctorFacts,
@@ -174,12 +173,12 @@ def check_contract_is_ready_for_trials(host: DoctorFacts) -> DoctorRow | None:
     """Judge whether a trial could be judged by what this node's network promises."""
     if host.no_trial is None:
         return None
-    if host.no_trial.startswith(WAITS_FOR_CONTRACT):
-        until = host.no_trial.removeprefix(WAITS_FOR_CONTRACT).partition(": ")[0]
+    if host.no_trial.ends_by_itself:
+        until = host.no_trial.until and f" until {host.no_trial.until} at least"
         text = f"updates wait while this node's baseline is learned{until}"
         return note(text, is_prominent=True)
-    if host.no_trial:
-        return note(f"no change is tried yet: {host.no_trial}", is_prominent=True)
+    if host.no_trial.why:
+        return note(f"no change is tried yet: {host.no_trial.why}", is_prominent=True)
     return fine("a trial can be judged")
 
 

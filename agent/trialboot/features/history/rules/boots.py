@@ -11,6 +11,7 @@ from typing import Final, TypeAlias
 from trialboot.core.facts import BootId, Unknown
 from trialboot.core.language import Word
 from trialboot.core.nextboot.change import Change
+from trialboot.core.timeline_tags import BLESSINGS, read_tag
 from trialboot.core.timestamp import NEVER, Timestamp
 from trialboot.core.trial.events import Judgement
 from trialboot.core.trial.outlook import Outlook
@@ -269,7 +270,7 @@ def _mark_trial_cut_short_if_unfinished(past: PastBoot, running: BootId) -> Past
 def _restore_blessing(past: PastBoot, trial: Trial) -> PastBoot:
     """Mark a trial as blessed again that an older release, without the record, cut short."""
     is_good = trial.known_good is not None and trial.known_good.fingerprint == past.fingerprint
-    was_blessed = any(m.boot == past.boot and m.text.startswith("blessed: ") for m in past.story)
+    was_blessed = any(m.boot == past.boot and read_tag(m.text) in BLESSINGS for m in past.story)
     is_lost = past.end is End.CUT_SHORT and is_good and was_blessed
     return replace(past, end=End.BLESSED) if is_lost else past
 

@@ -8,11 +8,12 @@ from trialboot.core.differences import (
     Differences,
     compare_releases,
 )
+from trialboot.core.timeline_tags import TimelineTag, read_tag
 from trialboot.core.timestamp import NEVER, Timestamp
 from trialboot.core.trial.execution.observed import ObservedBoot, Would
 from trialboot.core.trial.values import TimelineEntry
 from trialboot.core.verify.verdict import Verdict
-from trialboot.core.words import SAME_FAULT, Outcome
+from trialboot.core.words import Outcome
 from trialboot.features.history.rules.boots import FAILED, End, History, PastBoot
 
 
@@ -143,10 +144,10 @@ def _format_failure_headline(trial: PastTrial, node: str) -> str:
     if not boot.trial:
         head = f"{boot.release} was given up on {node}"
     how = " by itself"
-    if boot.why.startswith("rolled back by the operator"):
+    if read_tag(boot.why) is TimelineTag.ROLLED_BACK_BY_HAND:
         head, how = f"The operator rolled back {boot.release} on {node}", ""
     back = last.release if last else boot.known_good or "the known-good"
-    if boot.why.startswith(SAME_FAULT):
+    if read_tag(boot.why) is TimelineTag.SAME_FAULT:
         human = "; the node needs a human" if last and last.end is End.STRANDED else ""
         head = f"The trial of {boot.release} on {node} decided nothing"
         return f"{head}: {back} had the same fault{human}"

@@ -33,6 +33,7 @@ from trialboot.core.protection import (
     minimum_protection_errors,
 )
 from trialboot.core.safety import SafetyFacts, assess_protection, grubenv_write_obstacles
+from trialboot.core.verify.learning import BaselineWait
 from trialboot.core.words import Level
 from trialboot.features.doctor.rules.diagnosis import ROWS, arming_obstacles, diagnose
 from trialboot.features.doctor.rules.facts import BoardStatus, DiskSpace, DoctorFacts, Severity
@@ -298,7 +299,11 @@ CASES: Final[dict[str, list[tuple[dict[str, Any], Severity | None, str]]]] = {
     ],
     "contract": [
         ({"no_trial": None}, None, ""),
-        ({"no_trial": "its agents are young"}, Severity.NOTE, "tried yet: its agents are young"),
+        (
+            {"no_trial": BaselineWait("its agents are young")},
+            Severity.NOTE,
+            "tried yet: its agents are young",
+        ),
     ],
     "rehearsal": [
         (

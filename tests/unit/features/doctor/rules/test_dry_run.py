@@ -9,7 +9,7 @@ from tests.unit.features.doctor.rules.hosts import WELL
 from tests.unit.report.states import WORSE, observed
 from trialboot.core.facts import Unknown
 from trialboot.core.trial.execution.observed import Would
-from trialboot.core.words import WAITS_FOR_CONTRACT
+from trialboot.core.verify.learning import BaselineWait
 from trialboot.features.doctor.rules.diagnosis import diagnose
 
 EACH = tuple(map(observed, Would))
@@ -42,10 +42,14 @@ EACH = tuple(map(observed, Would))
         ),
         (
             "contract",
-            {"no_trial": f"{WAITS_FOR_CONTRACT} until 12:05 UTC: there is none yet"},
-            "to know: updates wait while this node's baseline is learned until 12:05 UTC",
+            {"no_trial": BaselineWait("there is none", ends_by_itself=True, until="12:05 UTC")},
+            "to know: updates wait while this node's baseline is learned until 12:05 UTC at least",
         ),
-        ("contract", {"no_trial": "it is lost"}, "to know: no change is tried yet: it is lost"),
+        (
+            "contract",
+            {"no_trial": BaselineWait("it is lost")},
+            "to know: no change is tried yet: it is lost",
+        ),
         ("networkd", {"networkd": None}, None),
         ("networkd", {"networkd": Unknown("no bus")}, "not known: no bus"),
         ("networkd", {"networkd": ()}, "fine: it leaves the CNI's routes and rules alone"),

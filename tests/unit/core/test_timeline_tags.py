@@ -1,0 +1,23 @@
+"""A stored text keeps its tag, whatever its details say."""
+
+import pytest
+
+from trialboot.core.timeline_tags import TimelineTag, read_tag
+
+
+@pytest.mark.parametrize("tag", TimelineTag)
+def test_tag_is_read_back(tag):
+    assert read_tag(tag.with_details("failed: armed: anything")) is tag
+
+
+@pytest.mark.parametrize(
+    ("text", "tag"),
+    [
+        ("condemned: worse", TimelineTag.FAILED),
+        ("blessed: 6.1 is good by the operator's decision: fine", TimelineTag.BLESSED_BY_HAND),
+        ("failed: rolled back by the operator: slow", TimelineTag.FAILED),
+        ("held by the operator: freeze", None),
+    ],
+)
+def test_texts_of_older_releases_are_understood(text, tag):
+    assert read_tag(text) is tag
