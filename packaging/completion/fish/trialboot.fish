@@ -107,6 +107,7 @@ complete -c trialboot -n '__fish_seen_subcommand_from release' -l help -d 'show 
 complete -c trialboot -n '__fish_seen_subcommand_from release' -l yes -d 'do not ask'
 complete -c trialboot -n '__fish_seen_subcommand_from accept' -l help -d 'show this help message and exit'
 complete -c trialboot -n '__fish_seen_subcommand_from accept' -l undo -d 'let these lines count again'
+complete -c trialboot -n '__fish_seen_subcommand_from accept' -l yes -d 'do not ask'
 complete -c trialboot -n '__fish_seen_subcommand_from retry' -l help -d 'show this help message and exit'
 complete -c trialboot -n '__fish_seen_subcommand_from allow' -l help -d 'show this help message and exit'
 complete -c trialboot -n '__fish_seen_subcommand_from go-alone' -l help -d 'show this help message and exit'
