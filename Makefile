@@ -130,7 +130,7 @@ docs:  ## build the manual as a site in build/docs; a broken link fails
 picture: set-up-machines  ## draw the README's picture from a virtual machine
 	$(RUN) -m tests.vm.picture
 
-renew: PLACE = tests/unit/cli/test_parser.py tests/unit/features/fleet/kubectl tests/unit/screens tests/unit/scenarios tests/unit/packaging/test_completions.py tests/unit/packaging/test_package_hook.py tests/unit/test_architecture.py tests/unit/test_documents.py
+renew: PLACE = tests/fleet/test_rollout_example.py tests/unit/cli/test_parser.py tests/unit/features/fleet/kubectl tests/unit/screens tests/unit/scenarios tests/unit/packaging/test_completions.py tests/unit/packaging/test_package_hook.py tests/unit/test_architecture.py tests/unit/test_documents.py
 renew: set-up  ## regenerate recorded screens and tables; review the diff
 	TRIALBOOT_RENEW=1 $(PYTHON) -m pytest -q --numprocesses=2 --dist=loadfile -m "not hypothesis and not deep" $(PLACE)
 	TRIALBOOT_RENEW=1 $(PYTHON) -m pytest -q tests/unit/test_manual_screens.py

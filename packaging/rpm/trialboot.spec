@@ -247,7 +247,7 @@ if grep -q '"is": "Condemned"' "$record" 2>/dev/null && goes_to '[1234]'; then
     echo "trialboot: it only reports, and 'trialboot retry' lets the update boot again." >&2
     echo "trialboot: So do 'trialboot disarm' and a removal, and that release does not warn of it." >&2
 fi
-if grep -Eq '"is": "(Update|Blame)"' "$record" 2>/dev/null && goes_below 0.7.0; then
+if grep -Eq '"is": "(Update|Blame)"' "$record" 2>/dev/null && goes_to '[123456]'; then
     echo "trialboot: WARNING: the older release cannot read what an update has changed here." >&2
     echo "trialboot: It only reports, and a probation ends in the PREVIOUS kernel. Upgrade again, or" >&2
     echo "trialboot: run 'trialboot retry' before you reboot: that also lets a failed update boot." >&2

@@ -9,11 +9,11 @@ from trialboot.cli.terminal import print_message_to_stderr
 from trialboot.core.errors import TrialbootError
 from trialboot.core.gate.freshness import FRESH, sentinel_poll_interval
 from trialboot.core.timestamp import Timestamp, seconds_between
-from trialboot.core.words import NOT_LOOKED_AT, Phase
+from trialboot.core.words import Phase
 from trialboot.host.door import Host
 from trialboot.report import state_file
 from trialboot.report.daemon_down import is_daemon_down
-from trialboot.report.next_boot import is_trial_being_prepared
+from trialboot.report.next_boot import is_snapshot_due, is_trial_being_prepared
 from trialboot.report.state_types import State
 
 PATIENCE: Final = 5.0
@@ -110,7 +110,7 @@ def _read_state_after_snapshot(host: Host) -> State:
     while True:
         state = state_file.read_state(host)
         outlook = state["next"]  # none while the daemon has just started
-        is_awaited = not outlook or outlook.get("outdated") == NOT_LOOKED_AT
+        is_awaited = not outlook or is_snapshot_due(outlook)
         is_awaited = is_awaited or is_trial_being_prepared(state)
         if not is_awaited or host.monotonic() >= until or is_daemon_down(host):
             return state

@@ -266,6 +266,7 @@ class Daemon:
             outdated=why_outlook_outdated(
                 snapshots.runs.active_package_manager, stale=snapshots.stale
             ),
+            awaits_package_run=bool(snapshots.runs.active_package_manager),
             verifying=self._judging.worker.run is not None,
             desires_cordon=isinstance(desired, DesiredState) and desired.cordoned,
             delivered=delivered if isinstance(delivered, node_records.Delivered) else None,

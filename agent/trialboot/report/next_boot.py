@@ -5,6 +5,7 @@ from typing import Final
 
 from trialboot.core.words import (
     KNOWN_GOOD,
+    NOT_LOOKED_AT,
     WAITS_FOR_CONTRACT,
     Area,
     Outcome,
@@ -16,6 +17,7 @@ from trialboot.report.state_types import (
     BootSetJson,
     ChangeJson,
     FailureJson,
+    NextBootJson,
     ObservedBootJson,
     State,
     present,
@@ -197,3 +199,10 @@ def is_trial_being_prepared(state: State) -> bool:
     # A probation's one-shot is deleted in a decision of its own, before the change is armed.
     is_due = state["next"] is not None and state["next"].get("arming_due", False)
     return is_due and bool(state.get("probation")) and not state["trouble"]
+
+
+def is_snapshot_due(outlook: NextBootJson) -> bool:
+    """Return whether the next boot is outdated only until a snapshot that begins at once."""
+    why = outlook.get("outdated")
+    # Older states have only the text.
+    return bool(why) and not outlook.get("awaits_package_run", why != NOT_LOOKED_AT)

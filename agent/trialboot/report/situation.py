@@ -7,7 +7,7 @@ from collections.abc import Callable, Iterator, Mapping
 from typing import Final, NamedTuple
 
 from trialboot.core.protection import FIRST_REBOOT
-from trialboot.core.words import IN_VAIN, NOT_LOOKED_AT, Answer, Control, Outcome, Phase, Said
+from trialboot.core.words import IN_VAIN, Answer, Control, Outcome, Phase, Said
 from trialboot.report.blame import is_change_to_blame, shared_fault_status_of_last_failure
 from trialboot.report.layout import Block, ColoredText, Command, Headline, Tone, success_text
 from trialboot.report.loss_advice import REBOOT_IN_TURN, build_accept_command
@@ -16,6 +16,7 @@ from trialboot.report.next_boot import (
     failure_that_boots_next,
     is_delayed_by_foreign_one_shot,
     is_same_boot_set,
+    is_snapshot_due,
     is_trial_being_prepared,
     is_waiting_for_fleet,
     needs_reboot_to_identify_boot_set,
@@ -29,7 +30,7 @@ from trialboot.report.rows import (
     format_month_day_time,
     if_in_cluster,
 )
-from trialboot.report.state_types import FleetJson, ObservedBootJson, State, present
+from trialboot.report.state_types import FleetJson, ObservedBootJson, OriginJson, State, present
 from trialboot.report.summary import has_excess_crashes_on_probation, is_verdict_worse
 
 OK, READY, OBSERVING = "OK", "READY", "OBSERVING"
@@ -375,7 +376,7 @@ def _no_pending_change_situation(state: State) -> Situation:
         )
     if is_trial_being_prepared(state):
         return Situation(WAITING, "a trial is being prepared", command=WATCH)
-    if state["next"] and state["next"].get("outdated") == NOT_LOOKED_AT:
+    if state["next"] and is_snapshot_due(state["next"]):
         return Situation(WAITING, f"{running} is sound; the next boot is being read", "", WATCH)
     return Situation(OK, f"{running} is sound")
 
@@ -403,12 +404,17 @@ def _recovered_situation(state: State) -> Situation:
     return _advise_on_failed_update(state, text)
 
 
+def _needs_action(brought: OriginJson) -> bool:
+    is_calm = brought.get("advice", "").startswith("nothing: ")  # older states have only the text
+    return brought.get("needs_action", not is_calm)
+
+
 def _advise_on_failed_update(state: State, text: str) -> Situation:
     # Older states lack both, or the advice.
     brought, differences = state.get("brought"), state.get("differences")
     advice = (differences and differences["undo"]) or (brought and brought.get("advice"))
     is_by_hand = differences and differences["undo"]
-    if brought and not is_by_hand and not brought.get("needs_action", True):
+    if brought and not is_by_hand and not _needs_action(brought):
         wait = NothingToDo("the next kernel is tried when it is installed")
         return Situation(RECOVERED, text, wait, WHY)
     todo, command = advice or "install a newer version of what failed", WHY

@@ -106,6 +106,7 @@ class StateSources:
     outlook: Outlook | None
     outdated: str = ""
     """Why the outlook lacks the latest change; empty if it is up to date."""
+    awaits_package_run: bool = False
     verifying: bool = False
     """This boot is being verified: the verdict of `trial`, if it has one, is an older one."""
     boot_duration: float | None = None
@@ -389,6 +390,7 @@ def _next_boot_to_json(view: StateSources) -> NextBootJson | None:
     return {
         "at": outlook.taken_at,
         "outdated": view.outdated,
+        "awaits_package_run": view.awaits_package_run,
         "sentence": outlook.sentence,
         "loads": None if isinstance(outlook.next_entry, Unknown) else outlook.next_entry,
         "once": outlook.once_pending,

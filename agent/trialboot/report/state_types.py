@@ -261,6 +261,8 @@ class NextBootJson(TypedDict):
 
     at: Timestamp
     outdated: str
+    awaits_package_run: bool
+    """It stays outdated until a package run ends."""
     sentence: str
     loads: str | None
     once: bool

@@ -105,7 +105,7 @@ def work(host: Host) -> None:
         _delete_unneeded_boot_sets(host, decision.trial, cache)
     if cache != loaded:
         with suppress(StoreError):  # without the cache the next run only takes longer
-            hash_cache.save(host, cache)
+            hash_cache.save(host, cache, loaded)
 
 
 def _handle_actions_if_boot_not_mounted(

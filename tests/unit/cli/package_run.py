@@ -11,4 +11,9 @@ PACKAGE_RUN = "a package run is under way (apt)"
 
 def seen(*changes: Change, outdated: str = "") -> dict[str, Any]:
     phase = Phase.ARMED if changes else Phase.STEADY
-    return state(trial(phase), outlook=outlook(changes=changes), outdated=outdated)
+    return state(
+        trial(phase),
+        outlook=outlook(changes=changes),
+        outdated=outdated,
+        awaits_package_run=outdated == PACKAGE_RUN,
+    )

@@ -9,7 +9,7 @@ from trialboot.core.verify.verdict import Check, CheckAnswer, Verdict
 from trialboot.core.words import Phase
 from trialboot.report.layout import Style, render_blocks
 from trialboot.report.rows import describe_cordon
-from trialboot.report.situation import most_urgent_situation
+from trialboot.report.situation import NothingToDo, most_urgent_situation
 from trialboot.writers.store.node_records import Delivered
 
 
@@ -60,6 +60,6 @@ def test_doubt_of_another_node_needs_nobody() -> None:
     assert most_urgent_situation(waiting)[:4] == (
         "WAITING",
         "6.1-new waits for a second trial in the fleet",
-        "nothing: a later reboot tries it if that passes",
+        NothingToDo("a later reboot tries it if that passes"),
         "trialboot fleet",
     )

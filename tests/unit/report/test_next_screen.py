@@ -19,7 +19,7 @@ from tests.unit.report.states import (
     trial,
 )
 from trialboot.core.facts import Unknown
-from trialboot.core.nextboot.change import Change
+from trialboot.core.nextboot.change import Change, Kind, make_change
 from trialboot.core.protection import Protection
 from trialboot.core.trial.state import Trial
 from trialboot.core.words import Area, Level, Phase, Risk
@@ -99,11 +99,11 @@ def test_harmless_changes_are_shown_as_count_instead_of_list() -> None:
     rows = [
         change(Area.MODULES, "ice", "loaded", "missing", Risk.DANGER, "drives eth0"),
         change(Area.KERNEL, "release", "6.1-good", "6.1-new"),
-        change(Area.MODULES, "crc32c_intel", "loaded", "is crc32 now", Risk.NOTICE),
-        change(Area.MODULES, "coretemp", "loaded", "is intel_coretemp now"),
+        make_change(Kind.MODULE_RENAMED, "crc32c_intel", "loaded", "is crc32 now", Risk.NOTICE),
+        make_change(Kind.MODULE_RENAMED, "coretemp", "loaded", "is intel_coretemp now"),
         change(Area.FIRMWARE, "nic.bin", "0" * 12, "f" * 12, why="this host uses it"),
         change(Area.FIRMWARE, "x.bin", "absent", "new", Risk.NOTICE),
-        change(Area.FIRMWARE, "35000 more", "", "", Risk.NOTICE, "not listed"),
+        replace(change(Area.FIRMWARE, "35000 more", "", "", Risk.NOTICE), unlisted=35000),
     ]
     assert diff(*rows) == [
         KERNEL,
@@ -188,7 +188,9 @@ def test_damaged_known_good_shows_danger_headline(made: Trial) -> None:
 
 def test_lack_of_panic_argument_in_current_boot_is_not_shown_as_risk_of_trial() -> None:
     reasons = ("panic= is not on the running command line: a panic waits for somebody",)
-    seen = outlook(protection=Protection(level=Level.USERSPACE_ONLY, reasons=reasons))
+    seen = outlook(
+        protection=Protection(level=Level.USERSPACE_ONLY, reasons=reasons, this_boot_only=reasons)
+    )
     armed = trial(Phase.ARMED, candidate=NEW)
     assert "risk no watchdog" in following(state(armed))
     assert not any("panic" in line for line in following(state(armed, outlook=seen)))

@@ -137,7 +137,12 @@ def test_unknown_value_is_null_and_its_reason_is_listed() -> None:
     found = state(Trial(), outlook=seen)["next"]
     assert (found["loads"], found["wanted"]) == (None, None)
     assert found["unknown"] == ["why", "no menu"]
-    assert found["protection"] == {"level": "unknown", "reasons": ["no mounts"], "notes": []}
+    assert found["protection"] == {
+        "level": "unknown",
+        "reasons": ["no mounts"],
+        "this_boot_only": [],
+        "notes": [],
+    }
 
 
 def test_state_file_round_trips_and_is_world_readable(tmp_path: Path) -> None:

@@ -153,7 +153,14 @@ def test_fleet_answer_about_an_earlier_candidate_is_ignored() -> None:
 @pytest.mark.parametrize(
     ("advice", "undo", "end"),
     [
-        ("nothing: wait", "", ["Nothing to do: wait", "More: trialboot why"]),
+        (
+            "nothing: wait",
+            "",
+            [
+                "Nothing to do: the next kernel is tried when it is installed",
+                "More: trialboot why",
+            ],
+        ),
         (
             "«dpkg -r a» undoes it",
             "dpkg -r a",

@@ -72,8 +72,8 @@ def decide_whether_to_reboot(
 ) -> RebootGate:
     """Return whether a reboot may be requested now.
 
-    `armed_on_disk` is read afresh, because a `Reload` that arrived while a worker ran is still in
-    a timer. A file that cannot be read must not keep a node on a bad candidate.
+    `armed_on_disk` is read afresh, because a `Reload` that arrived while a worker ran may not be
+    handled yet. A file that cannot be read must not keep a node on a bad candidate.
     """
     if stopping:
         return RebootGate.STOPPING
