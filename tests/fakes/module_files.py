@@ -10,6 +10,8 @@ from collections.abc import Callable, Mapping
 from pathlib import Path
 from typing import Final
 
+from tests.programs import require_program
+
 SIGNATURE: Final = b"a signature\x00\x00~Module signature appended~\n"
 
 _HEADER: Final = struct.Struct("<16sHHIQQQIHHHHHH")
@@ -58,7 +60,7 @@ def module(
 
 
 def _zstd(raw: bytes) -> bytes:
-    argv = [program("zstd"), "-q", "-c"]
+    argv = [require_program("zstd"), "-q", "-c"]
     return subprocess.run(argv, input=raw, capture_output=True, check=True).stdout
 
 

@@ -22,7 +22,7 @@ def inside() -> Inside:
 
     What it returns must be picklable. Whatever it leaves attached goes with the child.
     """
-    if os.geteuid() != 0:
+    if os.getuid() != 0:
         pytest.skip("needs root")
     return run_inside
 

@@ -25,7 +25,7 @@ def _tools() -> None:
     missing = [tool for tool in TOOLS if shutil.which(tool) is None]
     if missing:
         pytest.skip(f"not installed: {', '.join(missing)}")
-    if os.geteuid() != 0:
+    if os.getuid() != 0:
         pytest.skip("needs root for a mount namespace")
 
 

@@ -41,7 +41,7 @@ MARK = "MARK of ip6tables"
 @pytest.fixture(autouse=True)
 def _nothing_is_left() -> Iterator[None]:
     """Neither mounts, nor pins, nor programs that were not there before."""
-    if os.geteuid() != 0:
+    if os.getuid() != 0:
         pytest.skip("needs root")
     before = _traces()
     yield

@@ -18,7 +18,7 @@ from trialboot.core.verify.verdict import CheckAnswer
 
 pytestmark = [
     pytest.mark.host,
-    pytest.mark.skipif(os.geteuid() != 0, reason="needs root"),
+    pytest.mark.skipif(os.getuid() != 0, reason="needs root"),
 ]
 
 CNI = CniPromise(plugins=("flannel", "portmap", "bandwidth"), digest="d1")

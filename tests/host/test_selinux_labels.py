@@ -69,7 +69,7 @@ def type_of(file: Path) -> str:
 
 
 @pytest.mark.skipif(
-    os.geteuid() != 0 or not (shutil.which("secilc") and shutil.which("setfiles")),
+    os.getuid() != 0 or not (shutil.which("secilc") and shutil.which("setfiles")),
     reason="needs root, secilc and policycoreutils",
 )
 def test_relabelling_leaves_kept_and_installed_modules_loadable(tmp_path: Path) -> None:

@@ -26,7 +26,7 @@ SYSTEMD_RELAX_ESP_CHECKS=1 bootctl --no-variables --esp-path="$1" list --json=sh
 def _tools() -> None:
     if shutil.which("bootctl") is None:
         pytest.skip("not installed: bootctl (Debian: systemd-boot)")
-    if os.geteuid() != 0:
+    if os.getuid() != 0:
         pytest.skip("needs root for a mount namespace")
 
 

@@ -26,7 +26,7 @@ from tests.host.conftest import leave_namespaces, sh
 
 pytestmark = [
     pytest.mark.host,
-    pytest.mark.skipif(os.geteuid() != 0, reason="needs root"),
+    pytest.mark.skipif(os.getuid() != 0, reason="needs root"),
 ]
 
 Answer = TypeVar("Answer")

@@ -63,7 +63,7 @@ def confine() -> None:
 
 
 def _become_root_of(namespaces: int) -> None:
-    user, group = os.geteuid(), os.getegid()
+    user, group = os.getuid(), os.getegid()
     _check(_LIBC.unshare(_NEW_USERS | namespaces), "unshare")
     Path("/proc/self/setgroups").write_text("deny")
     Path("/proc/self/uid_map").write_text(f"0 {user} 1")

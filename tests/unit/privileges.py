@@ -1,11 +1,22 @@
-"""Skips tests that need more than root has in an unprivileged container."""
+"""Skips tests that need root, or more than root has in an unprivileged container."""
 
+import os
 import re
 from pathlib import Path
 
 import pytest
 
 _CAP_SYS_ADMIN = 21
+
+
+def require_root(purpose):
+    if os.getuid():
+        pytest.skip(f"needs root, {purpose}")
+
+
+def chown(path, user, group):
+    require_root("to give a file away")
+    os.chown(path, user, group)
 
 
 def require_sys_admin(purpose):

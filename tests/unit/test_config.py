@@ -449,7 +449,7 @@ def test_unreadable_file_raises_config_error(tmp_path: Path) -> None:
         read_config(Host(root=tmp_path))
 
 
-@pytest.mark.skipif(os.geteuid() != 0, reason="only root can become somebody else")
+@pytest.mark.skipif(os.getuid() != 0, reason="only root can become somebody else")
 def test_symlink_into_root_only_folder_raises_config_error_for_non_root() -> None:
     with TemporaryDirectory() as name:  # those of pytest are closed to others
         root = Path(name)

@@ -2,7 +2,6 @@
 
 import argparse
 import re
-import shutil
 import subprocess
 import sys
 from collections.abc import Iterator
@@ -12,6 +11,7 @@ from typing import Any, Final
 
 import pytest
 
+from tests.programs import require_program
 from tests.unit.recorded import compare_block
 from trialboot import __version__
 from trialboot.cli import commands as cli
@@ -79,8 +79,7 @@ def as_toml(value: Any) -> str:
 
 @pytest.mark.parametrize("manual", MANUALS, ids=lambda path: path.name)
 def test_man_page_builds_and_has_required_sections(manual: Path) -> None:
-    pandoc = shutil.which("pandoc")
-    assert pandoc, "pandoc is missing: apt-get install pandoc"
+    pandoc = require_program("pandoc")
     words = ("--standalone", "--fail-if-warnings", "--from=markdown", "--to=man")
     argv = [pandoc, *words, str(manual)]
     done = subprocess.run(argv, capture_output=True, text=True, check=False)

@@ -1,12 +1,13 @@
-"""The linters, as tests: that pytest passes means everything. A missing tool is a failure."""
+"""The linters, as tests: that pytest passes means everything."""
 
 import os
-import shutil
 import subprocess
 import sysconfig
 from pathlib import Path
 
 import pytest
+
+from tests.programs import require_program
 
 ROOT = Path(__file__).parents[2]
 SCRIPTS = Path(sysconfig.get_path("scripts"))
@@ -32,9 +33,9 @@ def run(program: Path | str, *words: Path | str) -> None:
 
 
 def beside_python(name: str) -> Path:
-    """Find a tool of the development group, installed where this Python is."""
+    """Find a tool of the extra `dev`, installed where this Python is."""
     tool = SCRIPTS / name
-    assert tool.exists(), f"{name} is missing: packaging/set-up, then $(packaging/set-up --python)"
+    assert tool.exists(), f"{name} is missing: pip install -e '.[dev]'"
     return tool
 
 
@@ -89,6 +90,5 @@ def test_codespell_passes() -> None:
 
 @pytest.mark.parametrize("script", shell_scripts(), ids=lambda path: str(path.relative_to(ROOT)))
 def test_shellcheck_passes(script: Path) -> None:
-    shellcheck = shutil.which("shellcheck")
-    assert shellcheck, "shellcheck is missing: apt-get install shellcheck"
+    shellcheck = require_program("shellcheck")
     run(shellcheck, "--external-sources", f"--exclude={UNHEEDED}", script)

@@ -40,7 +40,7 @@ def find_unsafe_path_component(
 
 
 def _is_writable_by_non_root(status: os.stat_result, groups: Collection[int]) -> bool:
-    if status.st_uid not in {0, os.geteuid()}:
+    if status.st_uid not in {0, os.getuid()}:
         return True
     if stat.S_ISLNK(status.st_mode):
         return False  # a link has no mode of its own

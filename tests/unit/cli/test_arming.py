@@ -13,6 +13,7 @@ from hypothesis import strategies as st
 
 from tests.unit.boot_hosts import protected, systemd_boot
 from tests.unit.cli.shell import Shell
+from tests.unit.privileges import chown
 from tests.unit.report.states import PROVEN
 from tests.unit.screens.reader import Terminal, as_nobody
 from trialboot.cli import commands as cli
@@ -61,7 +62,7 @@ def test_arm_restores_config_if_daemon_is_unreachable(node: Shell, before: str |
 def test_arm_preserves_config_symlink_owner_and_mode(node: Shell) -> None:
     real = node.write("/srv/managed.toml", 'mode = "observe"\n')
     real.chmod(0o604)
-    os.chown(real, 1234, 4321)
+    chown(real, 1234, 4321)
     node.file.parent.mkdir(parents=True)
     node.file.symlink_to(real)
     assert node.run("arm") == 0
@@ -165,7 +166,7 @@ def test_doctor_headline_shows_whether_host_is_armed(node: Shell) -> None:
     assert node.out.startswith("NEEDS YOU: this host is armed, but protection panic-only is below")
 
 
-@pytest.mark.skipif(os.geteuid() != 0, reason="only root can become somebody else")
+@pytest.mark.skipif(os.getuid() != 0, reason="only root can become somebody else")
 @pytest.mark.parametrize(("closed", "code"), [("etc/trialboot", 0), ("etc", 74)])
 def test_doctor_as_non_root_does_not_crash_on_unreadable_directories(
     closed: str, code: int
@@ -185,7 +186,7 @@ def test_doctor_json_includes_all_rows(node: Shell) -> None:
     found = json.loads(node.out)
     assert set(found) == {"format", "level", "reasons", "notes", "as_root", "rows"}
     assert (found["format"], found["level"]) == (1, "panic-only")
-    assert found["as_root"] is (os.geteuid() == 0)
+    assert found["as_root"] is True
     for row in found["rows"]:
         assert set(row) == {"subject", "state", "found", "remedy"}
         assert row["subject"] in ROWS

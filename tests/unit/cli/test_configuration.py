@@ -1,11 +1,11 @@
 """`trialboot config` shows what is in force, and finds mistakes before the daemon does."""
 
 import json
-import os
 
 import pytest
 
 from tests.fakes.folder import folder_host, write
+from tests.unit.privileges import chown
 from trialboot.cli.configuration import config_command
 from trialboot.config import DROP_INS, PATH, Config
 from trialboot.core.errors import ConfigError
@@ -101,7 +101,7 @@ def test_config_check_reports_success_for_valid_configuration(tmp_path, capsys):
 )
 def test_config_check_reports_file_unreadable_by_daemon(tmp_path, capsys, owner, mode, code):
     host = host_with(tmp_path, {PATH: ""})
-    os.chown(host.path(PATH), *owner)
+    chown(host.path(PATH), *owner)
     host.path(PATH).chmod(mode)
     assert config_command(host, check=True, as_json=False) == code
     assert ("trialbootd may not read this file" in capsys.readouterr().err) is bool(code)

@@ -93,7 +93,7 @@ def microk8s(bare: Host) -> Host:
     return bare
 
 
-@pytest.mark.skipif(os.geteuid() != 0, reason="only root can give a file to a group")
+@pytest.mark.skipif(os.getuid() != 0, reason="only root can give a file to a group")
 @pytest.mark.parametrize("group", ["microk8s", "snap_microk8s"])
 def test_credentials_writable_by_microk8s_group_are_trusted(microk8s: Host, group: str) -> None:
     groups = microk8s.path("/etc/group")
@@ -102,7 +102,7 @@ def test_credentials_writable_by_microk8s_group_are_trusted(microk8s: Host, grou
     assert found == PurePosixPath("/var/snap/microk8s/current/credentials/kubelet.config")
 
 
-@pytest.mark.skipif(os.geteuid() != 0, reason="only root can give a file to a group")
+@pytest.mark.skipif(os.getuid() != 0, reason="only root can give a file to a group")
 @pytest.mark.parametrize("change", ["group", "mode", "place", "plugin"])
 def test_microk8s_kubeconfig_is_untrusted_if_its_setup_is_not_standard(
     microk8s: Host, change: str

@@ -114,7 +114,7 @@ def guard(place: Path, sign: str) -> bool:
 def test_immutable_variable_is_written_and_made_immutable_again(tmp_path: Path) -> None:
     host, place = Host(root=tmp_path), file(tmp_path, "Guarded")
     place.write_bytes(b"\7\0\0\0old")
-    if os.geteuid() != 0 or not guard(place, "+i"):
+    if os.getuid() != 0 or not guard(place, "+i"):
         pytest.skip("needs root, and a file system with the immutable flag")
     try:
         efi_variables.write(host, "Guarded", b"other")

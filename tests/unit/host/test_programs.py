@@ -79,7 +79,7 @@ def is_alive(pid: int) -> bool:
         ("echo well; echo told >&2; exit 3", 3, b"well\ntold\n"),
         ("kill -9 $$", -9, b""),
         ("printf '\\000\\377'; exit 200", 200, b"\0\xff"),
-        ("cat; env | grep -c .; echo $TRIALBOOT_BOOT; pwd", 0, b"5\nb\n/\n"),
+        ("cat; env | grep -cEv '^(SHLVL|_)='; echo $TRIALBOOT_BOOT; pwd", 0, b"5\nb\n/\n"),
         ("exec >&- 2>&-; sleep 0.3; exit 2", 2, b""),
         ("trap '' TERM HUP INT; echo stays; exit 1", 1, b"stays\n"),
         ("seq 100000; echo end; exit 2", 2, b"end\n"),

@@ -19,7 +19,7 @@ def test_unsupported_address_family_is_named_in_error() -> None:
         open_socket(refused)
 
 
-@pytest.mark.skipif(os.geteuid() != 0, reason="only root can give up its rights")
+@pytest.mark.skipif(os.getuid() != 0, reason="only root can give up its rights")
 def test_unprivileged_ping_raises_error_instead_of_reporting_no_reply() -> None:
     def ask_as_nobody() -> bytes:
         os.setuid(65534)

@@ -61,7 +61,7 @@ def test_missing_file_raises_file_not_found(tmp_path: Path) -> None:
         find_unsafe_path_component(tmp_path, tmp_path / "a")
 
 
-@pytest.mark.skipif(os.geteuid() != 0, reason="only root can give a file away")
+@pytest.mark.skipif(os.getuid() != 0, reason="only root can give a file away")
 def test_path_is_unsafe_if_not_owned_by_root_or_writable_by_untrusted_group(
     tmp_path: Path, file: Path
 ) -> None:

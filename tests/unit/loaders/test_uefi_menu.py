@@ -236,7 +236,7 @@ def test_host_menu_is_used_when_esp_is_unmounted(tmp_path):
     assert is_own(node)
 
 
-@pytest.mark.skipif(os.geteuid() != 0, reason="only root can become somebody else")
+@pytest.mark.skipif(os.getuid() != 0, reason="only root can become somebody else")
 def test_unprivileged_user_gets_host_menu_when_esp_is_root_only():
     with tempfile.TemporaryDirectory() as name:  # those of pytest are closed to others
         node = host(Path(name), WHOLE)

@@ -5,7 +5,7 @@ from pathlib import Path
 
 import pytest
 
-from tests.fakes.module_files import program
+from tests.programs import require_program
 from tests.unit.boot_hosts import BootHost, controlled_fedora
 from tests.unit.loaders.bls_host import NEW, OLD, environment, install
 from tests.unit.packaging.scripts import DASH, ROOT, SILENT, run
@@ -29,7 +29,9 @@ EDITENV = """\
 @pytest.fixture
 def host(tmp_path: Path) -> BootHost:
     made = controlled_fedora(tmp_path, saved_entry=OLD)
-    tool = EDITENV.format(tool=program("grub-editenv"), block=tmp_path / "boot/grub2/grubenv")
+    tool = EDITENV.format(
+        tool=require_program("grub-editenv"), block=tmp_path / "boot/grub2/grubenv"
+    )
     made.write("/bin/grub2-editenv", tool).chmod(0o755)
     return made
 

@@ -7,6 +7,7 @@ from pathlib import Path
 import pytest
 
 from tests.fakes.folder import folder_host
+from tests.programs import require_program
 from tests.unit.core.trial.flat import flat_trial
 from tests.unit.packaging.scripts import DASH, ROOT, run, write_program
 from tests.unit.report.states import AT, GOOD, condemned
@@ -40,6 +41,7 @@ UPDATED = Trial(running=replace(GOOD, update=Update(parts=("kernel 2",))))
 def test_deb_and_rpm_warn_alike(
     tmp_path: Path, trial: Trial, version: str, warnings: list[str]
 ) -> None:
+    require_program("dpkg")
     trial_records.save_decision(folder_host(tmp_path), Decision(trial=trial))
     deb = run(DASH, ROOT / "debian/trialboot.prerm", "upgrade", version, DPKG_ROOT=str(tmp_path))
     spec = (ROOT / "packaging/rpm/trialboot.spec").read_text(encoding="utf-8")

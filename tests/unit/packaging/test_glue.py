@@ -7,6 +7,7 @@ from pathlib import Path
 
 import pytest
 
+from tests.programs import require_program
 from tests.unit.packaging.scripts import DASH, ROOT, SILENT, run, with_places, write_program
 from trialboot.config import (
     BootConfig,
@@ -206,6 +207,8 @@ def test_package_upgrade_force_starts_daemon_if_its_start_job_is_stuck(
     text = (ROOT / name).read_text()
     if name.endswith(".spec"):
         text = text.partition("\n%postun\n")[2].partition("\n%transfiletriggerun")[0]
+    else:
+        require_program("dpkg")
     said = tmp_path / "said"
     write_program(
         tmp_path / "systemctl",

@@ -110,7 +110,7 @@ def test_unwritable_spool_does_not_fail_hook(place: Place, event: str, spool: st
 
 
 def test_full_disk_leaves_no_partial_spool_file(place: Place) -> None:
-    mounted = 'mount -t tmpfs -o size=8k tmpfs "$0" && dash "$1" begin && ls "$0"'
+    mounted = f'mount -t tmpfs -o size=8k tmpfs "$0" && {DASH} "$1" begin && ls "$0"'
     own = ["/usr/bin/unshare", "--mount", "--map-root-user", "/bin/sh", "-c", mounted]
     done = run(*own, place.spool, place.script, given=CONFIGURATION + ACT * 1000)
     if "ermission" in done[2] or "not permitted" in done[2]:
@@ -145,7 +145,7 @@ def test_dpkg_called_by_apt_writes_no_spool_file(place: Place) -> None:
 def test_spool_file_is_written_even_if_standard_streams_are_closed(
     place: Place, event: str
 ) -> None:
-    closed = 'exec dash "$0" "$1" <&- >&- 2>&-'
+    closed = f'exec {DASH} "$0" "$1" <&- >&- 2>&-'
     assert run("/bin/sh", "-c", closed, place.script, event) == SILENT
     assert place.note()[-1] == "end"
 

@@ -14,6 +14,7 @@ from tests.fakes.damage import damaged
 from tests.fakes.kernel_images import kernel_image, plain_image
 from tests.fakes.module_files import module, note
 from tests.fakes.netlink_messages import bpf_filter, device
+from tests.programs import require_program
 from tests.unit.core.formats.compressed_files import PACKED, cut
 from tests.unit.core.formats.rpm_headers import KERNEL, header
 from tests.unit.readers.cni.nodes import CILIUM
@@ -41,6 +42,8 @@ from trialboot.readers.equipment import devices, interfaces
 from trialboot.readers.equipment.devlink import read_devlink_firmware_versions
 from trialboot.readers.network import routes
 from trialboot.readers.pod_networks import parse_api_service_from_environ
+
+require_program("clang")
 
 Parse = Callable[[bytes], object]
 

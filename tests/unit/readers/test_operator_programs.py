@@ -6,6 +6,7 @@ from pathlib import Path
 
 import pytest
 
+from tests.unit.privileges import chown
 from tests.unit.readers.operator_programs import NOTIFY, REQUIRED, WANTED, operator_program
 from trialboot.core.errors import HostError
 from trialboot.core.verify.host.operator_checks import CheckLevel
@@ -80,7 +81,7 @@ def test_check_is_rejected_unless_it_is_a_trusted_regular_file(
     [
         (lambda it: it.chmod(0o644), "it is not executable"),
         (lambda it: it.chmod(0o757), "users other than root can change it"),
-        (lambda it: os.chown(it, 4711, 0), "users other than root can change it"),
+        (lambda it: chown(it, 4711, 0), "users other than root can change it"),
         (
             lambda it: it.parent.chmod(0o777),
             "users other than root can change /etc/trialboot/checks.d/required.d",

@@ -40,7 +40,7 @@ def test_probe_fails_immediately_if_service_or_gateway_address_is_unknown() -> N
     assert time.monotonic() - began < 5
 
 
-@pytest.mark.skipif(os.geteuid() != 0, reason="raw sockets need CAP_NET_RAW")
+@pytest.mark.skipif(os.getuid() != 0, reason="raw sockets need CAP_NET_RAW")
 @pytest.mark.parametrize("address", ["127.0.0.1", "::1"])
 def test_ping_to_loopback_succeeds(address: str) -> None:
     way = Way(means=Means.PING, address=address)

@@ -9,6 +9,8 @@ from collections.abc import Iterator
 from contextlib import contextmanager
 from typing import Final
 
+from tests.unit.privileges import require_root
+
 NOBODY: Final = 65534
 
 
@@ -39,6 +41,7 @@ def terminal_of(columns: int) -> Iterator[Terminal]:
 @contextmanager
 def as_nobody() -> Iterator[None]:
     """Lose the rights of root for a while: the kernel refuses what it refuses to a user."""
+    require_root("to become another user")
     groups = os.getgroups()
     os.setgroups([])
     os.setegid(NOBODY)

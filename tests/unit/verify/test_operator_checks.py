@@ -20,7 +20,7 @@ from trialboot.host.programs import ProgramResult, run_program_with_limits
 from trialboot.readers.operator_programs import list_check_programs
 from trialboot.verify import operator_checks
 
-pytestmark = pytest.mark.skipif(os.geteuid() != 0, reason="checks must belong to root")
+pytestmark = pytest.mark.skipif(os.getuid() != 0, reason="checks must belong to root")
 
 
 @pytest.fixture

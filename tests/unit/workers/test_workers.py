@@ -302,7 +302,7 @@ print(codes, os.path.exists(left))
 
 
 @pytest.mark.host
-@pytest.mark.skipif(os.geteuid() != 0, reason="needs root for a mount namespace")
+@pytest.mark.skipif(os.getuid() != 0, reason="needs root for a mount namespace")
 def test_failed_worker_stores_its_error_and_next_run_deletes_it() -> None:
     done = subprocess.run(
         [sys.executable, "-c", CHILD, "no room in /boot"],

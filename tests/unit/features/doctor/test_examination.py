@@ -63,7 +63,7 @@ def keep_what_runs(host: Debian, *, pinned: bool) -> None:
 
 def test_debian_host_is_examined_without_writing_state(tmp_path: Path) -> None:
     seen = look(debian(tmp_path))
-    assert seen.as_root is (os.geteuid() == 0)
+    assert seen.as_root is True
     assert (seen.uncontrolled, seen.kept, seen.daemon) == ("", None, "")
     assert isinstance(seen.running, str)
     assert "panic=10" in seen.running

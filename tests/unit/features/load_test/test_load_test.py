@@ -8,6 +8,7 @@ import pytest
 
 from tests.bpf.objects import build
 from tests.fakes.folder import write
+from tests.programs import require_program
 from trialboot.core.errors import HostError
 from trialboot.core.facts import Unknown
 from trialboot.core.verify.verdict import CheckAnswer
@@ -25,6 +26,8 @@ from trialboot.features.load_test.rules.result import (
 )
 from trialboot.host import records
 from trialboot.host.door import Host
+
+require_program("clang")
 
 NEEDED = "MemTotal: 9 kB\nMemAvailable:    4000000 kB\n"
 TAIL = AcceptedProgram(name="tail", tag="aa", verified_instructions=7)

@@ -13,7 +13,7 @@ from trialboot.features.notify.rules.notification import Delivery, Notification,
 from trialboot.host.door import Host
 from trialboot.host.programs import run_program_with_limits
 
-pytestmark = pytest.mark.skipif(os.geteuid() != 0, reason="programs must belong to root")
+pytestmark = pytest.mark.skipif(os.getuid() != 0, reason="programs must belong to root")
 AT = "2026-01-01T00:00:00Z"
 
 

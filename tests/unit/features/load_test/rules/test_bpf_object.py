@@ -6,8 +6,11 @@ import pytest
 
 from tests.bpf.objects import build
 from tests.fakes.module_files import elf64
+from tests.programs import require_program
 from trialboot.features.load_test.rules import bpf_elf, bpf_object, btf
 from trialboot.features.load_test.rules.bpf_object import patch_object_for_libbpf
+
+require_program("clang")
 
 CILIUM = build("cilium")
 PLAIN = build("set_retval")

@@ -6,6 +6,7 @@ import pytest
 
 from tests.bpf.objects import build
 from tests.fakes.module_files import elf64
+from tests.programs import require_program
 from trialboot.core.formats import elf
 from trialboot.features.load_test.rules import bpf_elf
 from trialboot.features.load_test.rules.bpf_elf import read_program_names
@@ -18,6 +19,8 @@ from trialboot.features.load_test.rules.iproute2_object import (
     is_iproute2_format,
     parse_iproute2_object,
 )
+
+require_program("clang")
 
 OLD = build("iproute2")
 IN_MEMORY = build("iproute2_in_memory")
