@@ -194,7 +194,7 @@ ENTRIES = st.builds(
     candidate=st.builds(
         Candidate,
         parts=st.lists(WORDS, min_size=1, max_size=12, unique=True).map(sorted).map(tuple),
-        like=WORDS,
+        like=st.from_regex(r"[0-9a-f]{12}(\.[0-9a-f]{1,12})?", fullmatch=True),
     ),
     why=WORDS | st.just(""),
 )
