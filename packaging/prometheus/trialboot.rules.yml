@@ -334,6 +334,22 @@ groups:
             this node needs or because the node cannot try it. In observe mode it boots anyway.
           runbook_url: file:///usr/share/doc/trialboot/alerts.md#trialbootbootsetrefused
 
+      - alert: TrialbootBootSpaceLow
+        expr: |
+          (trialboot_boot_space_shortfall_bytes > 0)
+          * on (cluster, job, instance) group_left (running) trialboot_info
+          unless on (cluster) cluster:trialboot_alerts_pause_kured
+        for: 1h
+        labels:
+          severity: warning
+        annotations:
+          summary: "/boot on {{ $labels.instance }} has no room for the next kernel update"
+          description: >-
+            Beside the files that trialboot keeps, /boot on {{ $labels.instance }} (kernel
+            {{ $labels.running }}) lacks {{ $value | humanize1024 }}B, so the next package run may
+            fail. 'trialboot doctor' on the node says how to make room.
+          runbook_url: file:///usr/share/doc/trialboot/alerts.md#trialbootbootspacelow
+
       - alert: TrialbootPackageRunFailed
         expr: |
           (trialboot_last_package_transaction{state=~"failed|interrupted"} == 1)

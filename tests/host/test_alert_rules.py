@@ -126,6 +126,7 @@ TROUBLES: Final[Mapping[str, tuple[int, Story]]] = {
     "TrialbootNetworkWorse": (5, [(9, STATES["worse"])]),
     "TrialbootRollbackOverdue": (30, [(90, returning(SOUND, recalled=False))]),
     "TrialbootKnownGoodDamaged": (15, [(90, STATES["damaged"])]),
+    "TrialbootBootSpaceLow": (60, [(70, STATES["small-boot"])]),
     "TrialbootNoKnownGood": (60, [(70, STATES["unkept"])]),
     "TrialbootNextBootUnknown": (60, [(70, STATES["unknown"])]),
     "TrialbootBootSetRefused": (60, [(70, STATES["refused"])]),
@@ -319,7 +320,7 @@ def test_board_without_a_budget_is_reported_once_per_cluster(tmp_path: Path) -> 
     play(tmp_path, {"worker-7": story, "worker-8": story}, quiet=59, then=["TrialbootNoBudget"])
 
 
-@pytest.mark.parametrize("name", ["no-budget"])
+@pytest.mark.parametrize("name", ["no-budget", "small-boot"])
 def test_advice_pauses_no_kured(tmp_path: Path, pausing: str, name: str) -> None:
     check(tmp_path, [*series("worker-7", [(80, STATES[name])], 1), OLD_KURED], 75, {pausing: ""})
 

@@ -194,7 +194,7 @@ def test_dashboard_lists_exactly_the_nodes_needing_attention(
 ) -> None:
     query, _ = QUERIES[0]
     fine = {"healthy", "trial", "upgraded", "unkept", "failed-run", "unprotected", *UNIFORM}
-    fine |= {"stopped", "silent", "untried", "in-doubt", "observing", "no-budget"}
+    fine |= {"stopped", "silent", "untried", "in-doubt", "observing", "no-budget", "small-boot"}
     wanted = {*NODES} - fine
 
     def named() -> set[str]:

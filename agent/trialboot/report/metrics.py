@@ -363,6 +363,16 @@ METRICS: Final = (
         ),
     ),
     Metric(
+        "trialboot_firmware_held_back",
+        "Installed firmware files, and microcode, that boots do without because they have failed",
+        lambda state: len(state["next"].get("held_firmware", ())) if state["next"] else None,
+    ),
+    Metric(
+        "trialboot_boot_space_shortfall_bytes",
+        "What `/boot` lacks for a kernel update beside trialboot's kept files",
+        lambda state: state["next"].get("boot_shortfall_bytes") if state["next"] else None,
+    ),
+    Metric(
         "trialboot_accepted_losses",
         "Losses that `trialboot accept` has allowed",
         lambda state: len(losses["accepted"]) if (losses := state.get("losses")) else 0,

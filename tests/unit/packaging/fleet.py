@@ -173,6 +173,7 @@ STATES: Final[Mapping[str, dict[str, Any]]] = {
     "unsure-trial": node(Phase.TRIAL, UNSURE, running=NEW),
     "worse": node(judged=WORSE),
     "damaged": node(outlook={"damage": ("vmlinuz is gone",)}, trouble=("known-good: not whole",)),
+    "small-boot": node(outlook={"boot_shortfall": 5000}),
     "unkept": node(trial={"pinned": False}),
     "unknown": node(outlook={"wanted": Unknown("no menu")}),
     "refused": node(trial={"refused": REFUSED}),

@@ -1,12 +1,15 @@
 """Reads from a node's reports whether it is unhealthy on an update that has passed its trial."""
 
 from trialboot.core.gate.board import Board
-from trialboot.core.gate.entries import Entry, Proven, Stalled
+from trialboot.core.gate.entries import Entry, Proven, Soaking, Stalled
+from trialboot.features.fleet.rules.control_group import compare_with_control_group
 from trialboot.features.fleet.rules.own_entry import ThisNode
 
 
 def describe_soak_trouble(report: Entry) -> str:
     """Return what does not work according to a report; empty if it is not about that."""
+    if isinstance(report, Soaking) and report.blamed and not report.why:
+        return "applications fail that have worked without the update"
     is_unhealthy = isinstance(report, Stalled) or (isinstance(report, Proven) and report.unwell)
     return report.why if is_unhealthy else ""
 
@@ -15,4 +18,7 @@ def find_own_soak_trouble(board: Board, this: ThisNode) -> str:
     """Return `Asked.soak_trouble`: the trouble with the update that this node tried last."""
     tried = this.claim.candidate if this.claim else None
     reports = (each for each in board.reports_by(this.node) if each.candidate == tried)
-    return next(filter(None, map(describe_soak_trouble, reports)), "")
+    trouble = next(filter(None, map(describe_soak_trouble, reports)), "")
+    if trouble and tried and this.observed:  # the board has no names before the soak ends
+        return compare_with_control_group(board, tried, this.observed).trouble or trouble
+    return trouble
