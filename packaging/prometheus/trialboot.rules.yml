@@ -185,12 +185,14 @@ groups:
           runbook_url: file:///usr/share/doc/trialboot/alerts.md#trialbootfleetwaits
 
       # After a failed soak the verdict may be sound. A recalled node may wait for its window.
+      # kured uncordons a node between two attempts to drain it.
       - record: instance:trialboot_rollback_stuck
         expr: |
           group by (cluster, job, instance) (
             trialboot_return_pending{reason="unwell"} == 1
             or
-            trialboot_return_pending == 1 and on (cluster, job, instance) trialboot_node_cordoned == 1
+            trialboot_return_pending == 1
+            and on (cluster, job, instance) max_over_time(trialboot_node_cordoned[15m]) == 1
           )
           * on (cluster, job, instance) group_left (running) trialboot_info
 

@@ -315,6 +315,13 @@ def pausing(tmp_path_factory: pytest.TempPathFactory) -> str:
     return " or ".join(f'ALERTS{{alertstate="firing",{one}}}' for one in sorted(matchers))
 
 
+def test_recalled_node_is_reported_only_if_its_drains_keep_failing(tmp_path: Path) -> None:
+    waits = returning(SOUND, recalled=True)
+    drains = {**waits, "cluster": {**waits["cluster"], "cordoned": True}}
+    stories = {"worker-7": [(25, drains), (10, waits), (9, drains)], "worker-8": [(44, waits)]}
+    play(tmp_path, stories, quiet=29, then=["TrialbootRollbackOverdue worker-7"])
+
+
 def test_board_without_a_budget_is_reported_once_per_cluster(tmp_path: Path) -> None:
     story = [(80, STATES["no-budget"])]
     play(tmp_path, {"worker-7": story, "worker-8": story}, quiet=59, then=["TrialbootNoBudget"])
