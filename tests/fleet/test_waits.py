@@ -53,9 +53,9 @@ def test_each_wait_has_an_end():
     ("reason", "limits"),
     [
         ("`doubt`", [POLICY.pause_seconds, UNWELL_PAUSE]),
-        ("has just proven it", [Rules().soak]),
+        ("is still in its soak", [Rules().soak]),
         ("a second time", [RETRY_LASTS]),
-        ("ended in doubt", [PAUSE]),
+        ("was inconclusive", [PAUSE]),
         ("is to be rebooted first", [NEXT_LASTS]),
         ("has missed the last update", [YIELD_LASTS]),
         ("kured's lock", [parse_duration(kured_values()["lockTtl"])]),

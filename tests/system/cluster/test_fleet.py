@@ -107,10 +107,10 @@ def test_rollout_waits_while_first_node_is_frozen_during_soak(
             cluster.install("n2", toys.kernel(release))
             cluster.wait(
                 "n2 names the silent node",
-                lambda: waits_because(cluster, "n2", "n1 is silent"),
+                lambda: waits_because(cluster, "n2", "n1 is not reporting"),
                 timeout=420,
             )
-            assert cluster.nodes["n2"].ask("fleet")[1].startswith("WAITING: n1 is silent")
+            assert cluster.nodes["n2"].ask("fleet")[1].startswith("WAITING: n1 is not reporting")
             cluster.reboot("n2")  # by somebody who does not ask
             assert release not in cluster.booted["n2"]
         cluster.wait("n1 confirms", lambda: cluster.has_proven("n1", release), timeout=420)

@@ -141,7 +141,7 @@ def test_good_update_rolls_out_to_all_nodes_one_at_a_time(cluster: Cluster, kure
         cluster.wait("the soak of n1 runs", soaks)
         assert re.search(r"^waiting .* n1 .*; not before .*\(in 30m\)", row(show(cluster), "n3"))
         show(cluster, "kubectl trialboot pause")
-        assert "gate of the fleet is closed" in cluster.nodes["n3"].ask("fleet")[1]
+        assert "rollout is paused" in cluster.nodes["n3"].ask("fleet")[1]
         show(cluster, "kubectl trialboot resume")
     finally:
         cluster.set_board(soak="0")

@@ -102,7 +102,7 @@ def test_budget_bounds_a_bad_kernel_and_the_next_one_arrives(
     cluster.wait("the soak of n1 runs", lambda: cluster.said("n1").get("boot"), timeout=600)
     with frozen(cluster, "n1"):
         for name in ("n2", "n3"):
-            holds = partial(waits_because, cluster, name, "n1 is silent")
+            holds = partial(waits_because, cluster, name, "n1 is not reporting")
             cluster.wait(f"{name} names the silent node", holds, timeout=420)
         status = cluster.type("kubectl trialboot status")
         print(status)

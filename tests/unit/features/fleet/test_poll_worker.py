@@ -200,7 +200,9 @@ def test_waiting_node_learns_whom_it_waits_for_and_stores_only_related_board_ent
     server.add_node("worker-1")
     poll_worker.work(host)
     assert sent(server) == ["GET", "GET"]
-    assert read_why_candidate_lacks_permission(host, WAITING).startswith("worker-1 is silent")
+    assert read_why_candidate_lacks_permission(host, WAITING).startswith(
+        "worker-1 is not reporting"
+    )
     assert (asked(host).candidate, asked(host).entries) == (NEW, (first,))
 
 

@@ -29,8 +29,8 @@ LONGEST_TRIAL: Final = 3600.0
 class Exposure(Word):
     """Why a node is at risk."""
 
-    SILENT = "silent"
-    UNWELL = "unwell"
+    SILENT = "not reporting"
+    UNWELL = "unhealthy"
     TRYING = "trying"
     SOAKING = "soaking"
     IDLE = "without load"

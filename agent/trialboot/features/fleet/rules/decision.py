@@ -135,13 +135,13 @@ def decide_permission(
 def _grant(asked: _Question, *, reserved: bool) -> Permission:
     evidence, why = asked.evidence, "this node tries it first"
     if is_unlimited(asked.board.rules, evidence):
-        return Permission(answer=Answer.GO, why=f"proven by {evidence.loaded} nodes like this one")
+        return Permission(answer=Answer.GO, why=f"passed on {evidence.loaded} nodes of this group")
     if reserved:
         why = "this node has reserved its turn"
     elif evidence.successes:
-        why = f"proven by {count_distinct_nodes(evidence.successes)}: this node is next"
+        why = f"passed on {count_distinct_nodes(evidence.successes)}: this node is next"
     elif asked.doubts:
-        why = "this node runs the second trial after a doubt"
+        why = "this node runs the second trial"
     return Permission(answer=Answer.GO, why=why, claims=True)
 
 
@@ -157,7 +157,7 @@ def _obey_operator(asked: _Question) -> Iterator[Permission]:
     if rules.gate is Gate.CLOSED:
         yield FleetWait.GATE_CLOSED.answer()
     if rules.gate is Gate.OPEN:
-        yield Permission(answer=Answer.GO, why="the gate of the fleet is open")
+        yield Permission(answer=Answer.GO, why="the board's gate is open")
     if rules.budget and not rules.budget.amount:
         yield FleetWait.ZERO_BUDGET.answer()
 
@@ -198,7 +198,7 @@ def _describe_failure(entry: Entry, node: str) -> str:
         case Undecided() | Failed(shared=True):
             what = f"its trial on {node} decided nothing"
         case Passed():
-            what = f"its first trial ended in doubt on {node}"
+            what = f"its first trial was inconclusive on {node}"
         case _:
             what = f"it failed on {node}"
     return f"{what}: {entry.why}" if entry.why else what

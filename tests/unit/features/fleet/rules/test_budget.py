@@ -94,21 +94,21 @@ DOWN, GONE = {"down": "a"}, {"gone": "a"}
 RISKS = {
     "on trial": ([report(Trying)], DOWN, "trying"),
     "with another change": ([report(Trying, candidate=OLD)], {}, "trying"),
-    "not back": ([report(Trying, at=at(585))], DOWN, "silent"),
-    "never back": ([report(Trying, at=LONG_AGO, candidate=OLD)], {}, "silent"),
+    "not back": ([report(Trying, at=at(585))], DOWN, "not reporting"),
+    "never back": ([report(Trying, at=LONG_AGO, candidate=OLD)], {}, "not reporting"),
     "soaking": ([report(Soaking)], {}, "soaking"),
-    "hung in its soak": ([report(Soaking)], DOWN, "silent"),
+    "hung in its soak": ([report(Soaking)], DOWN, "not reporting"),
     "cordoned": ([report(Soaking, boot="", why="cordoned")], {}, "soaking"),
     "cordoned for good": ([report(Soaking, boot="", why="cordoned", at=LONG_AGO)], {}, None),
-    "stalled": ([report(Stalled, why="w")], {}, "unwell"),
+    "stalled": ([report(Stalled, why="w")], {}, "unhealthy"),
     "stalled after days": ([report(Stalled, why="w", days=2)], {}, None),
-    "on its way back": ([report(Failed, unwell=True)], {}, "unwell"),
+    "on its way back": ([report(Failed, unwell=True)], {}, "unhealthy"),
     "back": ([report(Failed)], {}, None),
     "proven": ([proven()], {}, None),
     "proven by an old release, just now": ([report(Proven, boot="")], {}, "soaking"),
-    "worse after its soak": ([proven(unwell=True)], {}, "unwell"),
-    "hung after its soak": ([proven(at=LONG_AGO)], DOWN, "silent"),
-    "hung on another recent change": ([proven(candidate=OLD)], DOWN, "silent"),
+    "worse after its soak": ([proven(unwell=True)], {}, "unhealthy"),
+    "hung after its soak": ([proven(at=LONG_AGO)], DOWN, "not reporting"),
+    "hung on another recent change": ([proven(candidate=OLD)], DOWN, "not reporting"),
     "long off": ([proven(at=LONG_AGO, candidate=OLD)], DOWN, None),
     "off after two good days": ([proven(days=2)], DOWN, None),
     "without load": ([proven(idle=True)], {}, "without load"),
@@ -159,7 +159,7 @@ def test_broken_nodes_that_fill_the_budget_may_try_a_fix_but_not_all_at_once():
 def test_nothing_outvotes_a_silent_node_with_or_without_a_budget(kind):
     entries = (*PROOFS, report(kind, at=LONG_AGO))
     for found in (cluster(*entries, budget="50"), board(*entries)):
-        assert ask(found).why.startswith("a is silent")
+        assert ask(found).why.startswith("a is not reporting")
 
 
 @pytest.mark.parametrize("facts", [DOWN, GONE])
@@ -172,7 +172,7 @@ def test_dead_node_vouches_for_nothing(facts):
 def test_doubts_on_node_after_node_are_a_failure_although_each_second_trial_passes():
     series = [proven(f"d{n}", doubted=at(60 * n)) for n in range(3)]
     assert ask(cluster(*series[:2])).answer is GO
-    assert ask(cluster(*series)).why == "its first trial ended in doubt on d0, and on 2 more"
+    assert ask(cluster(*series)).why == "its first trial was inconclusive on d0, and on 2 more"
     assert ask(cluster(*series, budget="20")).answer is FAILED
     assert ask(cluster(*series, *PROOFS)).answer is FAILED
     assert ask(cluster(*series, *PROOFS, budget="20")).answer is GO

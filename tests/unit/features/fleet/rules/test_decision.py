@@ -60,17 +60,17 @@ def test_reports_for_a_change_include_earlier_results_of_a_node() -> None:
 
 def test_open_rollout_gate_gives_permission_despite_failures() -> None:
     permission = answer(says("a", Said.WORSE), rules=Rules(gate=Gate.OPEN))
-    assert permission == Permission(answer=Answer.GO, why="the gate of the fleet is open")
+    assert permission == Permission(answer=Answer.GO, why="the board's gate is open")
 
 
 def test_closed_rollout_gate_denies_permission_despite_successes() -> None:
     permission = answer(*proofs(ENOUGH), rules=Rules(gate=Gate.CLOSED))
-    assert permission == wait("the gate of the fleet is closed")
+    assert permission == wait("the rollout is paused")
 
 
 def test_nodes_wait_if_rollout_gate_has_invalid_value() -> None:
     permission = answer(rules=Rules(gate=Unknown("«opened» is none")))
-    assert permission == wait("the gate of the fleet is not known: «opened» is none")
+    assert permission == wait("the board's gate is not known: «opened» is none")
 
 
 # --- one first, then as many as have proven it --------------------------------------------------
@@ -86,9 +86,9 @@ def test_node_waits_while_first_node_is_on_trial() -> None:
 
 def test_success_permits_next_node_only_after_soak_time() -> None:
     assert answer(says("a", Said.SOUND, 571)) == wait(
-        "a has just proven it, and its soak time has not passed"
+        "a has passed its trial, and is still in its soak"
     )
-    assert answer(says("a", Said.SOUND, 570)) == turn("proven by 1: this node is next")
+    assert answer(says("a", Said.SOUND, 570)) == turn("passed on 1: this node is next")
 
 
 def test_concurrent_trials_are_limited_to_number_of_successes() -> None:
@@ -99,7 +99,7 @@ def test_concurrent_trials_are_limited_to_number_of_successes() -> None:
 
 def test_each_cohort_starts_with_a_single_node() -> None:
     elsewhere = proofs(ENOUGH + 1, like="mlx5")
-    assert answer(*elsewhere) == turn("proven by 17: this node is next")
+    assert answer(*elsewhere) == turn("passed on 17: this node is next")
     assert answer(*elsewhere, says("a", Said.TRYING, 590)) == wait("a tries it first")
     assert answer(*elsewhere, says("a", Said.TRYING, 590, like="mlx5")).claims
 
@@ -110,7 +110,7 @@ def test_success_is_counted_only_if_it_covers_all_parts_of_candidate() -> None:
     assert answer(*firmware, candidate=BOTH) == turn("this node tries it first")
     assert answer(*firmware, kernel, candidate=BOTH) == wait("other tries it first")
     assert answer(says("a", Said.SOUND, 0, FIRMWARE, KERNEL)).why == (
-        "proven by 1: this node is next"
+        "passed on 1: this node is next"
     )
 
 
@@ -195,7 +195,7 @@ def test_node_configured_to_go_late_waits_until_a_success_is_old_enough() -> Non
     assert late(*proofs(ENOUGH, 541)) == follows
     assert late(*proofs(1, 540, like="mlx5")).claims
     assert late(*proofs(ENOUGH, 540)) == Permission(
-        answer=Answer.GO, why="proven by 16 nodes like this one"
+        answer=Answer.GO, why="passed on 16 nodes of this group"
     )
 
 

@@ -193,7 +193,7 @@ def test_rollback_after_a_doubt_is_not_shown_as_a_failure() -> None:
 @pytest.mark.parametrize(
     ("name", "users", "following", "late"),
     [
-        ("budget_in_use", {"w1": "trying", "w5": "silent"}, ["w2", "w3"], 0),
+        ("budget_in_use", {"w1": "trying", "w5": "not reporting"}, ["w2", "w3"], 0),
         ("budget_too_small", {}, ["w2", "w3", "w4"], 3),
         ("failed", {}, [], 0),
     ],

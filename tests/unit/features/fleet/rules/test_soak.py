@@ -68,13 +68,13 @@ CONFIRMED = poll(BEGUN, 50)
 
 def test_next_node_gets_permission_once_soak_is_confirmed() -> None:
     assert poll(BEGUN, 49) == BEGUN
-    assert next_node(BEGUN, 52).why == "me has just proven it, and its soak time has not passed"
+    assert next_node(BEGUN, 52).why == "me has passed its trial, and is still in its soak"
     assert next_node(CONFIRMED, 50).is_granted
 
 
 def test_unconfirmed_soak_blocks_fleet_and_reason_names_unresponsive_node() -> None:
     answer = next_node(BEGUN, 1400)
-    assert (answer.answer, answer.why[:13]) == (Answer.WAIT, "me is silent:")
+    assert (answer.answer, answer.why[:20]) == (Answer.WAIT, "me is not reporting:")
     assert poll(BEGUN, 60, seen=None) == BEGUN
 
 
@@ -203,7 +203,7 @@ def why_third(*entries: Entry) -> str:
 def test_empty_soaks_let_one_node_go_at_a_time() -> None:
     assert poll(BEGUN, 50, EMPTY) == IDLE
     many = [replace(IDLE, node=str(n), rechecked=True) for n in range(20)]
-    assert why_third(*many) == "proven by 20: this node is next"
+    assert why_third(*many) == "passed on 20: this node is next"
     assert why_third(*many, says("a", Said.TRYING, 590)) == "a tries it first"
 
 
@@ -212,7 +212,7 @@ def test_third_node_waits_until_the_first_has_seen_the_drain_of_the_second() -> 
     assert watch(IDLE, EMPTY, at(74)) == watch(IDLE, CORDONED, at(75)) == IDLE
     rechecked = replace(IDLE, rechecked=True)
     assert watch(IDLE, EMPTY, at(75)) == watch(IDLE, STUCK, "2026-02-01T00:00:00Z") == rechecked
-    assert why_third(rechecked, SECOND) == "proven by 2: this node is next"
+    assert why_third(rechecked, SECOND) == "passed on 2: this node is next"
 
 
 def test_idle_node_soaks_again_when_load_comes() -> None:
