@@ -35,7 +35,7 @@ for release in "$@"; do
     pack repo
 done
 
-unpack firmware-misc-nonfree
+unpack firmware-intel-misc
 file=$(find tree -name d102e_ucode.bin)
 find "${file%/e100/*}" -mindepth 1 -maxdepth 1 ! -name e100 -exec rm -r {} +
 pack extra
@@ -48,9 +48,11 @@ content = bytearray(path.read_bytes())
 content[4 * content[-3]] ^= 1
 path.write_bytes(content)
 END
-pack repo +2mended
+pack repo +3fixed
 truncate --size=500 "$file"
 pack repo +1bad
+truncate --size=400 "$file"
+pack repo +2bad
 
 unpack intel-microcode
 find tree -path '*/intel-ucode/*' ! -name '06-1a-*' -delete
