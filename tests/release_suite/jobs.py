@@ -9,7 +9,7 @@ from tests.release_suite import booted
 
 @dataclass(frozen=True)
 class Job:
-    """One run of pytest."""
+    """One command, usually a run of pytest."""
 
     name: str
     command: tuple[str, ...]
@@ -21,7 +21,7 @@ _PYTEST: Final = (sys.executable, "-m", "pytest", "-v", "-ra")
 _GUESTS: Final = ("env", "TRIALBOOT_GUESTS=bookworm trixie")
 _FIRST_ON_A_CORE: Final = ("nice", "--adjustment=-10")
 """Without it, the cluster's many processes leave a guest only half a core."""
-_LONGEST: Final = ("whole-node", "arm64", "e100", "debian-13", "dnf", "last-release")
+_LONGEST: Final = ("whole-node", "volume", "arm64", "e100", "debian-13", "dnf", "last-release")
 """They start first, so that no core is idle at the end."""
 
 
@@ -50,7 +50,10 @@ JOBS: Final = (
     Job("churn", (*_LONG_SYSTEM, "-k", "not 35-", _CHURN)),
     *_booted_jobs(),
     _machine_job("signed-grub", "tests/vm/test_carriers_under_uefi.py"),
-    Job("rules", (*_DEEPER, *_PYTEST, "-m", "deep")),
+    Job("rules", (*_DEEPER, *_PYTEST, "-m", "deep", "--ignore=tests/interleavings")),
+    Job("interleavings", (*_PYTEST, "-m", "long", "tests/interleavings")),
+    # The shell drops the options that the queue adds for pytest.
+    Job("histories", ("sh", "-c", '"$0" -m tests.histories', sys.executable)),
     Job("oldest-python", (*_OLDEST, "tests/unit", "tests/bus", "tests/host")),
     Job(
         "containers",
