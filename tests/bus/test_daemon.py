@@ -751,7 +751,7 @@ def _is_starting(machine: Machine) -> None:
 
 
 def test_candidate_is_blessed_if_sound_verdict_arrives_during_shutdown(machine: Machine) -> None:
-    """Else the reboot would condemn it as one that went down before it was proven."""
+    """Else the reboot would condemn it as one that went down before its verdict."""
     on_trial(machine, Outcome.SOUND)
     machine.write("/units.json", json.dumps({"starting": ["logind"]}))
     machine.runs()
@@ -1251,7 +1251,7 @@ def test_retry_command_during_pin_job_is_kept_when_job_ends(
     machine.rests()
     told = [moment.text for moment in machine.decision().trial.story]
     assert told == [
-        "6.1-good has proven itself and is the known-good",
+        "6.1-good has passed and is the known-good",
         "retry: the operator lets what has failed be tried again",
     ]
     assert len(machine.starts(PIN)) == 1

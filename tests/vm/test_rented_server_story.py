@@ -70,7 +70,7 @@ def update_without_reboot(node: Node) -> None:
 
 
 def install_and_arm(node: Node, package: Path) -> None:
-    """Install and arm trialboot; the first reboot becomes a trial with a way back."""
+    """Install and arm trialboot; the first reboot becomes a trial with a fallback."""
     node.write(TIMES, CONFIG[CONFIG.index("[verify]") :])
     node.install_trialboot(package)
     node.trialboot("arm")

@@ -112,7 +112,7 @@ def test_power_cut_in_trial_ends_on_new_kernel_after_next_reboot(node: Node) -> 
     node.assert_runs(node.good)
     node.wait_state("armed again", lambda s: s["phase"] == "armed" and s["may_reboot"]["answer"])
     (doubt,) = node.trial()["forgiven"]
-    assert doubt["why"] == f"{node.newer} went down before it was proven"
+    assert doubt["why"] == f"{node.newer} went down before its verdict"
     node.wait_uncordoned()
     node.show("status")
 

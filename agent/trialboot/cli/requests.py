@@ -24,7 +24,7 @@ def retry_command(host: Host) -> int:
     call_daemon(host, "Retry")
     if state["condemned"]:
         for failed in state["condemned"]:
-            what = "has failed" if is_change_to_blame(failed) else "is not proven"
+            what = "has failed" if is_change_to_blame(failed) else "did not pass"
             cause = failure_reasons(failed)[0]
             print_message_to_stderr(
                 f"may be tried again: {failed['release']}, which {what} here: {cause}"

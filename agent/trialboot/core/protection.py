@@ -6,7 +6,7 @@ from typing import ClassVar, Final
 from trialboot.core.facts import Unknown
 from trialboot.core.words import Level
 
-FIRST_REBOOT: Final = "reboot once by hand, with a console in reach: that boot has no way back"
+FIRST_REBOOT: Final = "reboot once by hand, with a console in reach: that boot has no fallback"
 """The advice for a host on which only a reboot can bring a known-good."""
 _BEST_FIRST: Final = tuple(Level)
 

@@ -56,7 +56,7 @@ class Control(Word):
 
 
 SHARED: Final = frozenset({Control.NODE, Control.ELSEWHERE, Control.OVER})
-"""The results with which a change is neither proven nor to blame."""
+"""The results with which a change is neither kept nor to blame."""
 
 
 class Level(Word):

@@ -51,7 +51,7 @@ def _why_own_default_is_bad(state: State) -> str:
         names = format_truncated_name_list(held)
         return f"the next boot will load the installed {names}, which was in a boot that failed"
     if second := state.get("second_trial"):  # not in older states
-        return f"the next boot will load {second['release']}, which is in doubt: {second['why']}"
+        return f"the next boot will load {second['release']}, which did not pass: {second['why']}"
     if refused and refused["objections"]:
         cause = refused["objections"][0]
         return f"the next boot will load {refused['release']}, which failed a pre-check: {cause}"

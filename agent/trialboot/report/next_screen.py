@@ -111,7 +111,7 @@ def _summarize_if_known_good_boots_next(state: State) -> NextBootSummary | None:
     if is_default and outlook["damage"] and outlook["loads"] == KNOWN_GOOD:
         return NextBootSummary(Tone.BAD, "DANGER", f"{boots}, which is damaged")
     leaves = state["running"] and not is_same_boot_set(good, state["running"])
-    word = "GOES BACK" if leaves else "HELD BACK"
+    word = "ROLLS BACK" if leaves else "HELD BACK"
     if why := why_known_good_boots_next(state).rstrip("."):
         if is_waiting_for_fleet(state):
             why = f"{boot_set_display_name(state, state['candidate'])} waits: {why}"
@@ -224,13 +224,13 @@ def _upcoming_trial_rows(state: State) -> Iterator[Row]:
     if state["phase"] == Phase.ARMED and not is_waiting_for_fleet(state):
         if outlook["loads"] is not None:
             yield (
-                "way back",
+                "fallback",
                 f"{boot_set_display_name(state, state['known_good'])} stays the default",
             )
         yield from second_trial_rows(state, verbose=True)
         yield from labeled_rows("risk", trial_protection_gaps(state)[:1])
     elif _is_unprotected_due_to_observe_mode(state):
-        yield "way back", warning_text("none", " in observe mode")
+        yield "fallback", warning_text("none", " in observe mode")
 
 
 def _is_unprotected_due_to_observe_mode(state: State) -> bool:
@@ -259,7 +259,7 @@ def _advice_blocks(state: State) -> Iterator[Block]:
     situation = most_urgent_situation(state)
     if state["mode"] == "observe" and situation.word != NEEDS_YOU:
         if _is_unprotected_due_to_observe_mode(state):
-            yield Command("trialboot arm", "For a trial with a way back, run:")
+            yield Command("trialboot arm", "For a trial with a fallback, run:")
     elif state["phase"] in AT_REST and (outlook["changes"] != [] or situation.word == NEEDS_YOU):
         yield from situation.advice_blocks("trialboot next")
 

@@ -119,13 +119,11 @@ def _notices_when_steady_or_armed(state: State) -> Iterator[str]:
 def _notices_during_or_after_trial(state: State) -> Iterator[str]:
     yield f"{phase_display_name(state['phase'])}: {state['meaning']}"
     if state["phase"] == Phase.TRIAL:
-        yield (
-            f"a reboot now would go back to the known-good {format_boot_set(state['known_good'])}"
-        )
+        yield (f"a reboot now rolls back to the known-good {format_boot_set(state['known_good'])}")
     elif state["condemned"]:
         failed = state["condemned"][-1]
         why = summarize_cause(failure_reasons(failed))
         yield (
-            f"{'failed' if is_change_to_blame(failed) else 'not proven'}: "
+            f"{'failed' if is_change_to_blame(failed) else 'not passed'}: "
             f"{failed['release']}: {why}"
         )

@@ -156,7 +156,7 @@ def second_trial_rows(state: State, *, verbose: bool) -> Iterator[Row]:
     """Yield why the candidate is tried again, if it is."""
     second, lines = state.get("second_trial"), 2 * (not verbose)  # not in older states
     if second and not second["at"]:
-        text = f"the first ended in doubt: {second['why']}"
+        text = f"the first was inconclusive: {second['why']}"
         yield "2nd trial", cell_with_max_lines(text, lines)
     elif why := state.get("failed_before"):
         cell = warning_text("it has failed here before", f": {why}")
@@ -198,10 +198,10 @@ def way_back_rows(state: State, boot: ObservedBootJson) -> Iterator[Row]:
     good, entry = boot["good"]["release"], state["observed"]["entry"]
     if good == boot["release"]:
         yield "last good", f"{good} before this change, which observe mode kept no copy of"
-        yield "way back", "undo the change, and reboot"
+        yield "fallback", "undo the change, and reboot"
         return
     yield "last good", good
     if entry:
-        yield "way back", f'reboot, and choose "{entry}" in the boot menu'
+        yield "fallback", f'reboot, and choose "{entry}" in the boot menu'
     else:
-        yield "way back", f"install {good} again: the boot menu no longer has it"
+        yield "fallback", f"install {good} again: the boot menu no longer has it"

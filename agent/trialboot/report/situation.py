@@ -198,7 +198,7 @@ def _describe_as_failed_or_in_doubt(state: State) -> str:
         state, state["condemned"][-1] if state["condemned"] else state["candidate"]
     )
     return (
-        f"{new} is in doubt"
+        f"{new} did not pass"
         if state["condemned"] and not is_change_to_blame(state["condemned"][-1])
         else f"{new} failed"
     )
@@ -225,7 +225,7 @@ def _stranded_situation(state: State) -> Situation:
         name = boot_set_display_name(state, good)
         todo = f"reboot into {name}, unless it is damaged{ends}"
         return Situation(NEEDS_YOU, text, todo, WHY)
-    text = f"no proven boot set is left{stays}"
+    text = f"no working fallback is left{stays}"
     return Situation(NEEDS_YOU, text, f"look at this node by hand, then «{_RETRY}»", WHY)
 
 
@@ -292,7 +292,7 @@ def _worse_verdict_situations(state: State) -> Iterator[Situation]:
         text = "checks fail, but the cause may lie outside this node"
         yield Situation(NEEDS_YOU, text, _look_elsewhere_advice(state), _VERIFY)
     elif state["phase"] == Phase.ARMED:
-        todo = "repair it before the reboot: a trial cannot prove what is already broken"
+        todo = "repair it before the reboot: a trial cannot test what is already broken"
         yield Situation(NEEDS_YOU, text, todo, _VERIFY)
     else:
         yield Situation(NEEDS_YOU, text, "repair it; there is no change to roll back", _VERIFY)
@@ -395,8 +395,7 @@ def _recovered_situation(state: State) -> Situation:
         return Situation(RECOVERED, text, NothingToDo(f"a reboot {when} tries it once more"), WHY)
     if control in {Control.OVER, Control.NODE, Control.ELSEWHERE}:
         text = (
-            f"{boot_set_display_name(state, state['condemned'][-1])} is neither proven "
-            "nor to blame"
+            f"{boot_set_display_name(state, state['condemned'][-1])} is neither kept nor to blame"
         )
         when = "the fault is over, so" if control == Control.OVER else "once the cause is known,"
         fleet = "; other nodes wait for that" if state.get("fleet") else ""

@@ -82,10 +82,10 @@ _PHASES: Final[Mapping[Phase, str]] = {
     Phase.STEADY: "no trial runs",
     Phase.ARMED: "the next boot is a trial",
     Phase.TRIAL: "this boot is on trial",
-    Phase.CONDEMNED: "the change did not work; the known-good has to prove itself",
+    Phase.CONDEMNED: "the change did not work; the known-good has to be checked",
     Phase.RECOVERED: "back on the known-good; what failed is not tried again",
 }
-_NOT_TO_BLAME: Final = "back on the known-good; the change is neither proven nor to blame"
+_NOT_TO_BLAME: Final = "back on the known-good; the change is neither kept nor to blame"
 _COMPARED: Final[Mapping[tuple[Phase, Control | None], str]] = {
     (Phase.CONDEMNED, Control.DOUBTED): "the fault may lie elsewhere; the known-good will show",
     (Phase.STRANDED, Control.NODE): "the known-good has the same fault: this node needs a human",

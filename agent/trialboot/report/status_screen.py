@@ -206,7 +206,7 @@ def _failed_boot_set_rows(state: State, *, verbose: bool) -> Iterator[Row]:
         verdict_reasons_and_evidence(state["verdict"]),
     )
     for failed in state["condemned"] if verbose else filter(None, [last]):
-        label = "failed" if is_change_to_blame(failed) else "not proven"
+        label = "failed" if is_change_to_blame(failed) else "not passed"
         yield (
             "recalled" if failed.get("recalled") else label,
             f"{failed['release']}, {format_month_day_time(failed['at'])} UTC",

@@ -60,8 +60,7 @@ def _short_status_remarks(state: State) -> Iterator[str]:
     if state["condemned"]:
         failed = state["condemned"][-1]
         yield (
-            f"{failed['release']} "
-            f"{'has failed' if is_change_to_blame(failed) else 'is not proven'}"
+            f"{failed['release']} {'has failed' if is_change_to_blame(failed) else 'did not pass'}"
         )
     if state["refused"]:
         yield f"{state['refused']['release']} is refused"

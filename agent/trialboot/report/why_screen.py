@@ -175,7 +175,11 @@ def _build_observed_boot_screen(
         *labeled_rows("now", truncate_value_list(later, 2, verbose=verbose)),
         *_main_cause_and_other_reason_rows(observed_reasons(boot), verbose=verbose),
         *observed_rows(state),
-        *([("", "in doubt, so a second trial would have followed")] if boot["in_doubt"] else ()),
+        *(
+            [("", "inconclusive, so a second trial would have followed")]
+            if boot["in_doubt"]
+            else ()
+        ),
         *_package_change_rows(boot, situation, verbose=verbose),
         *(way_back_rows(state, boot) if is_broken else ()),
         *_crash_rows(state, verbose=verbose),
@@ -200,9 +204,7 @@ def _describe_how_trial_ended(name: str, failed: FailureJson) -> str:
     if failed.get("recalled"):  # not in older states
         return f"{name} was recalled at {at}"
     return (
-        f"{name} failed at {at}"
-        if is_change_to_blame(failed)
-        else f"{name} was not proven at {at}"
+        f"{name} failed at {at}" if is_change_to_blame(failed) else f"{name} did not pass at {at}"
     )
 
 
@@ -246,7 +248,7 @@ def _describe_rollback_result(state: State) -> Cell:
         return warning_text("rolled back", f" to {name}, which is being checked")
     if verdict["outcome"] == Outcome.SOUND:
         return success_text("rolled back", f" to {name}, which is sound")
-    how = "fails too" if verdict["outcome"] == Outcome.WORSE else "is not proven"
+    how = "fails too" if verdict["outcome"] == Outcome.WORSE else "did not pass"
     return error_text("rolled back", f" to {name}, which {how}")
 
 

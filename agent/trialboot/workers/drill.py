@@ -67,7 +67,7 @@ def _wait_for_required_hardware(host: Host, failure: Failure) -> str:
     if failure is Failure.HANG and not _poll_until_present(host, _has_active_watchdog):
         return "systemd has started no watchdog in this boot"
     if failure is Failure.NETWORK and not _poll_until_present(host, failing.has_network_card):
-        return "there is no network card whose driver could be taken away"
+        return "there is no NIC whose driver could be taken away"
     return ""
 
 

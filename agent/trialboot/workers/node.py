@@ -56,7 +56,7 @@ from trialboot.writers.store import (
 from trialboot.writers.store.request_records import RETRY_REQUEST
 
 _OVERRULED: Final = (
-    "the cordon was taken off again and again: it stays off until this node has proven itself or "
+    "the cordon was taken off again and again: it stays off until this node has passed or "
     "another trial begins"
 )
 _LEAVING_SECONDS: Final = 2.0

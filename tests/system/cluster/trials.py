@@ -59,7 +59,9 @@ class Trial:
     @property
     def seconds_from_last_ready_pod(self) -> float:
         """How long the blessing came after the last pod that was ready before it."""
-        blessed = next(one["at"] for one in self.state["story"] if "proven itself" in one["text"])
+        blessed = next(
+            one["at"] for one in self.state["story"] if "and is the known" in one["text"]
+        )
         times = (_ready_since(pod) for pod in self.pods if is_ready(pod))
         last = max(at for at in times if at <= blessed)
         return (_parse(blessed) - _parse(last)).total_seconds()

@@ -78,7 +78,7 @@ def test_worker_logs_once_when_it_stops_restoring_cordon(
     for _ in range(4):
         server.uncordon_as("kubectl-uncordon")
         node.work(host)
-    assert capsys.readouterr().err.count("it stays off until this node has proven itself") == 1
+    assert capsys.readouterr().err.count("it stays off until this node has passed") == 1
 
 
 def test_event_rejected_with_403_is_resent_only_with_next_desired_state(

@@ -60,7 +60,7 @@ def test_next_and_status_screens_show_earlier_failure_of_retried_change() -> Non
 def test_known_good_is_shown_as_next_boot_if_candidate_is_no_longer_wanted() -> None:
     calm = outlook(changes=(), sentence="The next boot changes nothing.", wanted=GOOD)
     found = state(trial(Phase.TRIAL, running=NEW, candidate=NEW), outlook=calm)
-    assert following(found) == [f"GOES BACK: {KNOWN_GOOD}"]
+    assert following(found) == [f"ROLLS BACK: {KNOWN_GOOD}"]
     assert found["next"]["boots_another"] is True
 
 

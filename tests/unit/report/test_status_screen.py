@@ -89,7 +89,7 @@ def test_status_advises_repair_before_reboot_if_armed_node_has_worse_verdict() -
     lines = status(state(trial(Phase.ARMED, candidate=NEW, judged=judged)))
     assert lines[0].startswith("NEEDS YOU: ")
     assert (
-        "To do: repair it before the reboot: a trial cannot prove what is already broken" in lines
+        "To do: repair it before the reboot: a trial cannot test what is already broken" in lines
     )
 
 

@@ -92,7 +92,7 @@ def test_network_drill_is_skipped_without_physical_nic(
     made.node.write("/proc/self/mountinfo", "22 1 8:1 / / rw - ext4 /dev/sda1 rw\n")
     made.node.write("/sys/dev/block/8:1/partition", "1\n")
     drill.work(made.host)
-    assert "there is no network card whose driver could" in capsys.readouterr().out
+    assert "there is no NIC whose driver could" in capsys.readouterr().out
     assert made.failed_at() == ""
 
 

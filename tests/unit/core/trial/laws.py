@@ -550,7 +550,7 @@ class Laws:
         elif trial.running is not None:
             self.demand(self.is_pending(world), "armed, but nothing will try the candidate")
             refused = self.lacks(world) and SETS[SECOND].fingerprint not in trial.allowed
-            self.demand(not refused, "armed, and a pre-check speaks against it")
+            self.demand(not refused, "armed, and a pre-check refuses it")
 
     def _check_hindered(self, world: World, running: str) -> None:
         """Demand the least, with a full disk or a loader that takes no write: nobody is stuck.

@@ -122,7 +122,7 @@ def test_sound_verdict_after_shared_fault_recovers_without_blaming_change(
 def test_change_is_reported_as_unproven_once_shared_fault_is_fixed() -> None:
     message = play(*BROKEN_ON_BOTH, SOUND).desired.message
     assert (
-        message == f"back on 6.1-good; the change is not proven: trial of 6.1-new: {SAME}: no card"
+        message == f"back on 6.1-good; the update is not blamed: trial of 6.1-new: {SAME}: no card"
     )
 
 
@@ -152,7 +152,7 @@ def test_change_with_shared_fault_is_held_back_as_unproven_instead_of_failed() -
     outlook = replace(OUTLOOK, wanted=NEW)
     for story in ((*ON_TRIAL, CUT_OFF), CUT_OFF_ON_BOTH):
         assert why_change_held_back(play(*story).trial, outlook).startswith(
-            "6.1-new is not proven here"
+            "6.1-new did not pass here"
         )
     assert why_change_held_back(play(*BLAMED).trial, outlook).startswith("6.1-new has failed here")
 
@@ -211,4 +211,4 @@ def test_notifications_do_not_blame_change_for_external_fault() -> None:
         "resolved",
     ]
     assert sent[0].text.startswith("the trial of 6.1-new found a fault that may lie elsewhere")
-    assert "6.1-new is neither proven nor to blame" in sent[1].text
+    assert "6.1-new is neither kept nor to blame" in sent[1].text

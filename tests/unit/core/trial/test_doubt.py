@@ -132,9 +132,7 @@ def test_final_failure_is_not_repeated(trial: Trial, events: list[Event]) -> Non
     ],
 )
 def test_failure_names_its_evidence(event: Booted, cause: str) -> None:
-    assert (
-        after(TRYING, event).condemned[0].why == f"6.1-new went down before it was proven{cause}"
-    )
+    assert after(TRYING, event).condemned[0].why == f"6.1-new went down before its verdict{cause}"
 
 
 @pytest.mark.parametrize(
@@ -163,7 +161,7 @@ def test_second_trial_keeps_other_failures_and_doubts() -> None:
     armed = decision.trial
     assert (armed.condemned, armed.forgiven) == ((failed,), (other, DOUBT))
     assert open_doubts(trial) == open_doubts(armed) == (other, DOUBT)
-    assert last_line(decision).endswith("for a second trial; the first ended in doubt: bad")
+    assert last_line(decision).endswith("for a second trial; the first was inconclusive: bad")
     assert step(armed, seen_after(DAY), DEFAULTS) == Decision(trial=armed)
 
 
@@ -216,7 +214,7 @@ def test_failure_before_a_retry_is_no_first_doubt() -> None:
 
 
 def test_reboot_in_the_pause_would_not_try_the_change() -> None:
-    why = "6.1-new is in doubt, and gets a second trial after a pause"
+    why = "6.1-new gets a second trial after a pause"
     assert why_change_held_back(PAUSED, OUTLOOK) == why
 
 

@@ -638,7 +638,7 @@ def test_manual_boot_menu_choice_is_logged_and_does_not_fail_candidate() -> None
 def test_sound_verdict_makes_candidate_the_known_good() -> None:
     after = step(TRYING, judged(SOUND), ARMED).trial
     assert (after.known_good, after.pinned, after.candidate) == (NEW.boot_set, True, None)
-    assert after.story[-1].text == "blessed: 6.1-new has proven itself and is the known-good"
+    assert after.story[-1].text == "blessed: 6.1-new has passed and is the known-good"
 
 
 def test_previous_known_good_is_set_only_by_blessing() -> None:
@@ -793,8 +793,8 @@ def test_earlier_failed_boot_set_is_kept_when_another_fails() -> None:
             "6.1-new was started, and ended before trialboot ran in it: a panic, a hang, ",
         ),
         (WAITING, FALLBACK, "6.1-new could not be loaded by the boot loader"),
-        (TRYING, "", "6.1-new went down before it was proven"),
-        (flat_replace(TRYING, candidate=None), "", "the candidate went down before it was proven"),
+        (TRYING, "", "6.1-new went down before its verdict"),
+        (flat_replace(TRYING, candidate=None), "", "the candidate went down before its verdict"),
     ],
 )
 def test_crashed_or_unloadable_candidate_fails_with_specific_reason(
@@ -838,7 +838,7 @@ def test_each_outcome_sets_node_condition_reason_and_event(
 
 MESSAGES = {
     "first boot of 6.1-new": Case(WAITING, booted(NEW), "TrialRunning"),
-    "trial of 6.1-new: not proven and not refuted: because unsure": Case(
+    "trial of 6.1-new: the checks could not decide: because unsure": Case(
         TRYING, judged(UNSURE), "TrialUnsure"
     ),
     "trial of 6.1-new: verdict worse: because worse": Case(TRYING, judged(WORSE), "TrialFailed"),

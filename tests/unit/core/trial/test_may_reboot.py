@@ -55,9 +55,9 @@ def test_reboot_is_refused_when_on_trial_failed_or_stranded(phase: Phase, word: 
     ("trial", "meaning"),
     [
         (replace(PINNED, running=NEW), "the known-good has not booted"),
-        (replace(PINNED, running=GOOD), "no proven boot set is left"),
-        (PINNED, "no proven boot set is left"),
-        (Trial(running=NEW), "no proven boot set is left"),
+        (replace(PINNED, running=GOOD), "no working fallback is left"),
+        (PINNED, "no working fallback is left"),
+        (Trial(running=NEW), "no working fallback is left"),
     ],
 )
 def test_stranded_node_refuses_reboot_and_says_whether_known_good_has_booted(
@@ -97,7 +97,7 @@ def test_armed_host_refuses_reboot_into_change_until_it_has_a_known_good(
 
 def test_provisional_known_good_allows_a_reboot_only_for_a_trial() -> None:
     outlook = replace(OUTLOOK, provisional="it has never booted")
-    no_way_back = "a reboot would be no trial, and has no way back: it has never booted"
+    no_way_back = "a reboot would be no trial, and has no fallback: it has never booted"
     assert reasons(PINNED, outlook, armed=True) == (no_way_back,)
     assert (
         reasons(flat_replace(PINNED, phase=Phase.ARMED, candidate=NEW), outlook, armed=True) == ()
@@ -118,7 +118,7 @@ FIRST = "worker-1 tries it first"
     [
         (flat_trial(phase=Phase.ARMED, candidate=NEW), FIRST, FIRST),
         (Trial(hold=Hold(at="", why="holidays")), "", "the operator holds it (holidays)"),
-        (Trial(refused=REFUSED), "", "a pre-check speaks against 6.1-new"),
+        (Trial(refused=REFUSED), "", "a pre-check refuses 6.1-new"),
         (FAILED, "", "6.1-new has failed here and is not booted again"),
     ],
 )

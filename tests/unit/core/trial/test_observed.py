@@ -127,7 +127,7 @@ def test_refused_change_would_not_have_been_tried() -> None:
 
 
 def test_panic_before_the_daemon_counts_once() -> None:
-    why = "6.1-new went down before it was proven: a panic"
+    why = "6.1-new went down before its verdict: a panic"
     boot = replace(BOOT, boot="", result=Would.ROLL_BACK, why=why)
     assert observe(PANICKED, PANICKED) == replace(START, boots=(boot,))
 

@@ -50,9 +50,9 @@ CALM = replace(OUTLOOK, wanted=GOOD, changes=())
         (replace(FAILED, running=None), "6.1-new has failed here and is not booted again", None),
         (RECOVERED, "6.1-new has failed here and is not booted again", False),
         (BACK, "6.1-new has failed here and is not booted again", False),
-        (replace(STEADY, refused=REFUSED), "a pre-check speaks against 6.1-new", False),
+        (replace(STEADY, refused=REFUSED), "a pre-check refuses 6.1-new", False),
         (HINDERED, "this host cannot try 6.1-new", False),
-        (TRYING, "this boot is on trial, and not proven yet", True),
+        (TRYING, "this boot is on trial, and has not passed", True),
         (STRANDED, "nothing else is tried until somebody has looked at this node", False),
         (Trial(), "", True),
     ],
@@ -70,7 +70,7 @@ def test_held_back_change_has_reason_and_does_not_require_reboot(
         (STEADY, "it is not armed yet", False),
         (replace(RECOVERED, condemned=(condemned(OTHER),)), "it is not armed yet", False),
         (replace(STEADY, running=None), "", True),
-        (replace(BACK, condemned=()), "the known-good has to prove itself first", False),
+        (replace(BACK, condemned=()), "the known-good has to be checked first", False),
     ],
 )
 def test_change_that_could_not_be_armed_does_not_require_reboot(
@@ -134,7 +134,7 @@ def test_armed_candidate_without_permission_is_held_back() -> None:
 
 def test_new_change_is_held_back_until_known_good_is_sound_after_rollback() -> None:
     newer = replace(OUTLOOK, wanted=OTHER)
-    assert why_change_held_back(BACK, newer) == "the known-good has to prove itself first"
+    assert why_change_held_back(BACK, newer) == "the known-good has to be checked first"
     assert will_next_boot_set_differ(BACK, newer) is False
     assert why_change_held_back(BACK, OUTLOOK) == "6.1-new has failed here and is not booted again"
     assert why_change_held_back(BACK, CALM) == ""

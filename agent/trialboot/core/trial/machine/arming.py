@@ -217,7 +217,7 @@ def _arm_candidate(trial: Trial, at: Timestamp, wanted: Choice) -> Trial:
         f"({short_fingerprint(wanted.boot_set.fingerprint)})"
     )
     if first := doubt.first_doubt(trial, wanted.boot_set.fingerprint):
-        name += f", for a second trial; the first ended in doubt: {first.why}"
+        name += f", for a second trial; the first was inconclusive: {first.why}"
     elif earlier := failures.find_ended_blame(trial, wanted):
         name += f", for a new trial with {describe_new_version(earlier.ended_by)}"
     return with_timeline_entry(trial, at, TimelineTag.ARMED.with_details(name))

@@ -190,7 +190,7 @@ def _on_boot_during_trial(trial: Trial, event: Booted, running: Choice) -> Decis
             "after that"
         )
         return _disarm_candidate(trial, event, words)
-    return _fail_candidate(trial, event, "went down before it was proven")
+    return _fail_candidate(trial, event, "went down before its verdict")
 
 
 def _candidate_release(trial: Trial) -> str:

@@ -91,7 +91,7 @@ def _on_sound_verdict_at_rest(trial: Trial, event: Judgement) -> Decision:
     # host whose wanted boot set is unknown is not pinned to the running one.
     if running and trial.phase is Phase.STEADY and not (trial.pinned or trial.next_unknown):
         trial = replace(trial, pin=Pinned(running.boot_set))
-        story = f"{running.boot_set.release} has proven itself and is the known-good"
+        story = f"{running.boot_set.release} has passed and is the known-good"
         trial = with_timeline_entry(trial, event.at, story)
     words = f"{running.boot_set.release if running else 'this boot'} has passed its checks"
     reason = "BootProven"
@@ -110,16 +110,14 @@ def _on_verdict_during_trial(trial: Trial, event: Judgement, policy: Policy) -> 
         return Decision(trial=trial)
     match event.verdict.outcome:
         case Outcome.SOUND:
-            return bless_candidate(
-                trial, event.at, "has proven itself and is the known-good", policy
-            )
+            return bless_candidate(trial, event.at, "has passed and is the known-good", policy)
         case Outcome.WORSE:
             return _roll_back(trial, event)
         case Outcome.UNSURE if policy.unsure_rolls_back:
             return _roll_back(trial, event)
         case Outcome.UNSURE:
             reason = summarize_verdict_reasons(event.verdict)
-            words = f"not proven and not refuted: {reason}"
+            words = f"the checks could not decide: {reason}"
             update = make_node_update_action(
                 trial, event.at, "TrialUnsure", _prefix_with_kernel_release(trial, words)
             )
@@ -270,7 +268,7 @@ def mark_recovered(trial: Trial, at: Timestamp, good: BootSet, why: str) -> Deci
     trial = with_timeline_entry(
         trial, at, TimelineTag.RECOVERED.with_details(f"{good.release} {why}")
     )
-    unproven = "; the change is not proven" if is_last_failure_a_shared_fault(trial) else ""
+    unproven = "; the update is not blamed" if is_last_failure_a_shared_fault(trial) else ""
     words = (
         f"back on {good.release}{unproven}: "
         f"{_prefix_with_kernel_release(trial, last_failure_reason(trial))}"

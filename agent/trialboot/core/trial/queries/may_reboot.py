@@ -91,7 +91,7 @@ def describe_stranded_phase(trial: Trial) -> str:
     """Return what the phase `stranded` means. A known-good that does not run may be intact."""
     if trial.known_good and trial.running and not is_known_good(trial, trial.running):
         return "the known-good has not booted: this node needs a human"
-    return "no proven boot set is left: this node needs a human"
+    return "no working fallback is left: this node needs a human"
 
 
 def _phase_obstacles(trial: Trial) -> Iterator[str]:
@@ -103,9 +103,9 @@ def _phase_obstacles(trial: Trial) -> Iterator[str]:
         yield CUT_OFF if is_here else waits
     match trial.phase:
         case Phase.TRIAL:
-            yield "this boot is on trial and not proven yet: a reboot counts against it"
+            yield "this boot is on trial and has not passed: a reboot counts against it"
         case Phase.CONDEMNED:
-            yield "the trial failed and the known-good has not proven itself yet"
+            yield "the trial failed and the known-good has not passed yet"
         case Phase.STRANDED:
             yield describe_stranded_phase(trial)
         case Phase.STEADY | Phase.ARMED | Phase.RECOVERED:
@@ -120,17 +120,17 @@ def _verdict_obstacles(trial: Trial) -> Iterator[str]:
 
 
 def _unprotected_boot_obstacles(trial: Trial, outlook: Outlook | None) -> Iterator[str]:
-    """Yield a reason if the next boot has never run, is no trial, and so has no way back."""
+    """Yield a reason if the next boot has never run, is no trial, and so has no fallback."""
     if outlook is None or isinstance(outlook.wanted, Unknown) or trial.report_only:
         return
     is_untried = outlook.provisional and trial.phase is Phase.STEADY
     if not is_untried and (trial.pinned or outlook.changes == ()):
         return
     if not trial.pinned and trial.running is not None and trial.judged is None:
-        yield "no boot set is proven here yet, so that a reboot would be no trial: ask in a minute"
+        yield "no boot has passed here yet, so that a reboot would be no trial: ask in a minute"
     else:
         why = outlook.provisional if trial.pinned else "no known-good is kept"
-        yield f"a reboot would be no trial, and has no way back: {why}"
+        yield f"a reboot would be no trial, and has no fallback: {why}"
 
 
 def _next_boot_obstacles(

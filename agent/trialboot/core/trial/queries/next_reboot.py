@@ -21,7 +21,7 @@ from trialboot.core.words import KNOWN_GOOD, Control, Phase
 _NOT_ARMED: Final = "it is not armed yet"
 _PHASES: Final[Mapping[Phase, str]] = MappingProxyType(
     {
-        Phase.TRIAL: "this boot is on trial, and not proven yet",
+        Phase.TRIAL: "this boot is on trial, and has not passed",
         Phase.STRANDED: "nothing else is tried until somebody has looked at this node",
     }
 )
@@ -44,7 +44,7 @@ def why_change_held_back(
     if why:
         return why
     if trial.phase is Phase.CONDEMNED:
-        return "the known-good has to prove itself first" if outlook.changes else ""
+        return "the known-good has to be checked first" if outlook.changes else ""
     return _NOT_ARMED if is_current and _is_arming_overdue(trial, outlook, good) else ""
 
 
@@ -78,7 +78,7 @@ def _why_change_not_armed(trial: Trial, outlook: Outlook, good: BootSet) -> str:
         until = f" until {trial.hold.until}" if trial.hold.until else ""
         return f"the operator holds it{until} ({trial.hold.why})"
     if trial.refused:
-        why = "this host cannot try" if trial.refused.obstacles else "a pre-check speaks against"
+        why = "this host cannot try" if trial.refused.obstacles else "a pre-check refuses"
         return f"{why} {trial.refused.release}"
     return _PHASES.get(trial.phase) or _why_boot_set_not_retried(trial, outlook.wanted)
 
@@ -108,9 +108,9 @@ def _why_boot_set_not_retried(trial: Trial, choice: Choice) -> str:
     if failed.recalled and not failed.in_soak:
         return f"{wanted.release} is recalled and is not booted again"
     if failed.in_doubt:
-        return f"{wanted.release} is in doubt, and gets a second trial after a pause"
+        return f"{wanted.release} gets a second trial after a pause"
     if failed.is_shared or failed.control is Control.DOUBTED:
-        return f"{wanted.release} is not proven here, and is not booted again by itself"
+        return f"{wanted.release} did not pass here, and is not booted again by itself"
     return f"{wanted.release} has failed here and is not booted again"
 
 

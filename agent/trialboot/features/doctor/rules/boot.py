@@ -141,7 +141,7 @@ def _check_pinned_known_good(host: DoctorFacts, kept: KnownGoodFacts) -> DoctorR
         return lowers(text, remedy)
     if host.provisional:
         return note(f"provisional, and kept: {host.provisional}", is_prominent=True)
-    return fine(f"{kept.release} is proven and kept, and its hashes match")
+    return fine(f"{kept.release} is kept, and its hashes match")
 
 
 def _check_boot_set_can_be_kept(host: DoctorFacts) -> DoctorRow | None:
@@ -165,7 +165,7 @@ def _make_no_known_good_yet_row(host: DoctorFacts, kept: KnownGoodFacts | None) 
     if kept is None:
         text = "none yet: an armed host keeps what runs after the next sound verdict"
     else:
-        text = f"{kept.release} has proven itself and is not kept yet"
+        text = f"{kept.release} has passed and is not kept yet"
     return note(text, remedy)
 
 

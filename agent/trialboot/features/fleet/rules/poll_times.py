@@ -228,7 +228,7 @@ def _reasons_to_keep_slot(
             and failed.fingerprint == claim.fingerprint
             and (first_doubt(trial, failed.fingerprint) or failed.control is not Control.OVER)
         ):
-            what = "is not proven" if failed.is_shared else "failed"
+            what = "did not pass" if failed.is_shared else "failed"
             yield f"{failed.release} {what} here: {failed.why}"
     is_over = bool(trial.condemned) and trial.condemned[-1].control is Control.OVER
     well = {Phase.STEADY, Phase.ARMED, *((Phase.RECOVERED,) if is_over else ())}

@@ -188,7 +188,7 @@ def _find_id_of_failed_boot(trial: Trial, failed: Condemned) -> BootId:
 def _did_failure_occur_in_boot(past: PastBoot, boot: BootId, failed: Condemned) -> bool:
     if boot != NO_BOOT:
         return past.boot == boot
-    # It went down before it was proven.
+    # It went down before its verdict.
     return past.end in {End.ON_TRIAL, End.UNSURE} and past.fingerprint == failed.fingerprint
 
 

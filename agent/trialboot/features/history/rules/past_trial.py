@@ -125,12 +125,12 @@ def format_trial_headline(trial: PastTrial, node: str) -> str:
     kernel = trial.boot.release
     words = {
         End.ON_TRIAL: f"{kernel} is on trial on {node}, and has no verdict yet",
-        End.BLESSED: f"{kernel} was tried on {node}, proved itself and became the known-good",
+        End.BLESSED: f"{kernel} was tried on {node}, passed and became the known-good",
         End.CONDEMNED: _format_failure_headline(trial, node),
-        End.NOT_KEPT: f"{kernel} proved itself on {node}, but could not be kept as the known-good",
+        End.NOT_KEPT: f"{kernel} passed on {node}, but could not be kept as the known-good",
         End.CUT_SHORT: f"The trial of {kernel} on {node} was cut short, without a decision",
         End.RECOVERED: f"{kernel} proved the network of {node} after a rollback",
-        End.STRANDED: f"{node} needs a human: {kernel} runs, and no proven boot set is left",
+        End.STRANDED: f"{node} needs a human: {kernel} runs, and no working fallback is left",
         End.SOUND: f"The network of {node} is as it should be on {kernel}; no trial was on",
         End.WORSE: f"The network of {node} is worse on {kernel}; no trial was on",
         End.UNSURE: f"It is not known if {kernel} keeps the network of {node}",

@@ -139,7 +139,7 @@ def _detect_trial_failed(before: Trial, after: Trial) -> _Told:
             f"the trial of {_candidate_kernel_release(after)} found a fault that may lie elsewhere"
         )
     elif _is_in_doubt(after):
-        head = f"{_candidate_kernel_release(after)} is in doubt"
+        head = f"{_candidate_kernel_release(after)} did not pass"
     return f"{head}, and {end}: {last_failure_reason(after)}", _last_failure_reasons(after)
 
 
@@ -183,7 +183,7 @@ def _detect_recovered(before: Trial, after: Trial) -> _Told:
         words = (
             f"the node is back in service on {_known_good_kernel_release(after)}, and "
             f"{_candidate_kernel_release(after)} is "
-            "neither proven nor to blame"
+            "neither kept nor to blame"
         )
     return f"{words}: {last_failure_reason(after)}", _last_failure_reasons(after)
 

@@ -221,5 +221,5 @@ def test_slot_stays_after_a_doubt_even_if_the_outage_is_over() -> None:
     trial = replace(PAUSED, condemned=(over,), judged=trials.SOUND)
     assert (
         why_keep_fleetlock_slot(trial, CLAIM, now=NOW, uptime=86400)
-        == f"{over.release} is not proven here: bad"
+        == f"{over.release} did not pass here: bad"
     )

@@ -143,8 +143,8 @@ def test_external_fault_during_soak_is_reported_as_trying_until_resolved() -> No
     ("story", "why"),
     [
         (BLAMED, "6.1-new failed here"),
-        ((*BROKEN_ON_BOTH, SOUND), "6.1-new is not proven here"),
-        (CUT_OFF_ON_BOTH, "6.1-new is not proven here"),
+        ((*BROKEN_ON_BOTH, SOUND), "6.1-new did not pass here"),
+        (CUT_OFF_ON_BOTH, "6.1-new did not pass here"),
         ((*CUT_OFF_ON_BOTH, SOUND), ""),
     ],
 )

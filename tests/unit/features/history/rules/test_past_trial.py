@@ -38,11 +38,9 @@ WENT_BACK = (
 GOES_BACK = "The trial of 6.1-new on n failed, and the node goes back to 6.1-good."
 SENTENCES = {
     "a trial is told from its start": "6.1-new is on trial on n, and has no verdict yet.",
-    "a sound candidate is blessed": (
-        "6.1-new was tried on n, proved itself and became the known-good."
-    ),
+    "a sound candidate is blessed": ("6.1-new was tried on n, passed and became the known-good."),
     "a sound candidate has no room": (
-        "6.1-new proved itself on n, but could not be kept as the known-good."
+        "6.1-new passed on n, but could not be kept as the known-good."
     ),
     "observe mode ends a trial": "The trial of 6.1-new on n was cut short, without a decision.",
     "a verdict is unsure": "It is not known if 6.1-new keeps the network of n.",
@@ -75,7 +73,7 @@ def test_headline_describes_each_trial_outcome(story: str, sentence: str) -> Non
     [
         (past(End.WORSE), "The network of n is worse on 6.1-a; no trial was on."),
         (past(End.RECOVERED), "6.1-a proved the network of n after a rollback."),
-        (past(End.STRANDED), "n needs a human: 6.1-a runs, and no proven boot set is left."),
+        (past(End.STRANDED), "n needs a human: 6.1-a runs, and no working fallback is left."),
         (
             failed(boot="", release="6.1-b"),
             "The trial of 6.1-b on n failed, and the node went back to the known-good.",

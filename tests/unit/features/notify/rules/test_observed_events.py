@@ -51,7 +51,7 @@ def test_doubt_is_not_called_a_failure_and_announces_the_second_trial() -> None:
         for phase in (Phase.CONDEMNED, Phase.RECOVERED)
     )
     assert [*sent(Known(trial=trial(Phase.ARMED)), back), *sent(back, well)] == [
-        "trial-failed: 6.1-new is in doubt, and the node is back on 6.1-good: no trace",
+        "trial-failed: 6.1-new did not pass, and the node is back on 6.1-good: no trace",
         (
             "recovered: the node is back in service on 6.1-good, and a later reboot tries 6.1-new "
             "once more: no trace"
