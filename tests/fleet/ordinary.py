@@ -13,7 +13,7 @@ from typing import Final
 
 from tests.fleet.agenda import DAY, HOUR, MINUTE, WEEK
 from tests.fleet.faults import OF_APPLICATIONS, Fault
-from tests.fleet.pods import CRASHES, App
+from tests.fleet.pods import CRASHES, App, Pod
 from tests.fleet.rebooters import WITH_WINDOW
 from tests.fleet.site import Host, Update
 from tests.fleet.troubles import TROUBLES
@@ -128,11 +128,12 @@ class OrdinaryWorld(World):
             self.excuses.add(f"the last kernel took over {7 * weeks} days ({cluster})")
         return lacking
 
-    def drain(self, host: Host) -> None:
+    def drain(self, host: Host) -> list[Pod]:
         broken = [pod for pod in host.pods if pod.kernel_trouble and host.node.trial.wants_reboot]
-        super().drain(host)
+        left = super().drain(host)
         if any(pod.kernel_trouble and pod.host is not host for pod in broken):
             self.excuses.add("a rollback moved a broken pod to another node with the bug")
+        return left
 
     def _has_given_up(self, host: Host) -> bool:
         """Return whether only «retry» or a later kernel would update a host."""

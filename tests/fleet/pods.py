@@ -87,12 +87,17 @@ class Scheduler:
         self._site = site
         self.apps: list[App] = []
         self._pending: list[Pod] = []
+        self._touched: set[Host] = set()
+        """The hosts whose pods have come, gone or started since the last `place`."""
+        self._has_clients = False
         self._shown: dict[Host, tuple[tuple[Pod, str], ...]] = {}
 
     def deploy(self, app: App, hosts: Iterable[Host], *, is_local: bool = False) -> App:
         """Add an application that has long had a pod on each of these hosts."""
         self.apps.append(app)
+        self._has_clients |= app.database is not None
         for host in hosts:
+            self._touched.add(host)
             app.pods.append(Pod(app, home=host if is_local else None, host=host))
             host.pods.append(app.pods[-1])
         return app
@@ -112,6 +117,18 @@ class Scheduler:
         self.place()
         return pod
 
+    def set_trouble(self, app: App, trouble: str, since: float = -inf) -> None:
+        """Break the pods of an application that start after some time; without trouble, none."""
+        app.trouble, app.breaks_from = trouble, since
+        self._touched.update(pod.host for pod in app.pods if pod.host)
+        self.place()
+
+    def restart_pods(self, host: Host) -> None:
+        for pod in host.pods:
+            pod.started = self._site.agenda.seconds
+        self._touched.add(host)
+        self.place()
+
     def delete(self, pod: Pod) -> None:
         self.evict(pod)
         self._pending.remove(pod)
@@ -119,6 +136,7 @@ class Scheduler:
 
     def evict(self, pod: Pod) -> None:
         if pod.host:
+            self._touched.add(pod.host)
             pod.host.pods.remove(pod)
             pod.host = None
             self._pending.append(pod)
@@ -150,7 +168,8 @@ class Scheduler:
     def place(self) -> None:
         """Bind the pending pods, and report each host on which a pod or its state is new."""
         self._bind_pending()
-        for host in self._site.hosts:
+        touched, self._touched = self._touched, set()
+        for host in (one for one in self._site.hosts if self._has_clients or one in touched):
             shown = tuple((pod, f"{pod.revision}{pod.state}") for pod in host.pods)
             if shown != self._shown.get(host, ()):
                 self._shown[host] = shown
@@ -164,6 +183,7 @@ class Scheduler:
             if fit:
                 pod.host = min(fit, key=lambda one: (len(one.pods), site.random.random()))
                 pod.bound = pod.started = site.agenda.seconds
+                self._touched.add(pod.host)
                 pod.host.pods.append(pod)
                 self._pending.remove(pod)
 

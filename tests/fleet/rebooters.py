@@ -232,8 +232,7 @@ class Kured:
         waited = site.agenda.seconds - since
         if waited and host.node.trial.wants_reboot:
             self._unblock_rollback(host)
-        site.drain(host)
-        if not host.pods:
+        if not site.drain(host):
             self._blocked.pop(host, None)
             site.soon(MINUTE, 5 * MINUTE + self._period, partial(self._reboot, host))
         elif waited >= (parse_duration(self._values.get("drainTimeout", "")) or inf):

@@ -272,9 +272,7 @@ class Site:
         host.is_up, host.judged_on = True, (previous if host.runs is last else last, host.runs)
         self._publish_nodes(host)
         host.node.starts(boots)
-        for pod in host.pods:
-            pod.started = self.agenda.seconds
-        self._place_pods()
+        self.scheduler.restart_pods(host)
         self.on_boot(host)
         self.changed(host)
         self.in_this_boot(host, 30, partial(self._verify, host))
@@ -347,10 +345,11 @@ class Site:
 
     # --- pods -----------------------------------------------------------------------------------
 
-    def drain(self, host: Host) -> None:
-        """Cordon a host, and evict the pods that may go."""
+    def drain(self, host: Host) -> list[Pod]:
+        """Cordon a host, and evict the pods that may go; return the others."""
         host.is_drained = True
         self.scheduler.drain(host)
+        return host.pods
 
     def uncordon(self, host: Host) -> None:
         host.is_drained = False

@@ -52,6 +52,15 @@ def test_evicted_pods_do_not_land_on_the_other_node_with_the_bad_kernel():
     assert (list_rollbacks(world)[:2], world.most_broken) == ([empty, broken], 1)
 
 
+def test_drain_that_a_broken_replica_blocks_does_not_keep_the_rollback_waiting():
+    world = make_world(2, Fault.ONE_APP)
+    world.scheduler.deploy(App("web", has_budget=True, is_sensitive=True), world.hosts)
+    world.scheduler.place()
+    roll_out(world, 5 * HOUR)
+    assert "cannot evict web" in world.trace()
+    assert (list_rollbacks(world)[:1], world.excuses) == ([world.hit[0].name], set())
+
+
 def test_bad_releases_in_each_soak_cause_no_reboot():
     world = make_world(3)
     add = partial(world.scheduler.add_broken_pod, trouble=CRASHES)
@@ -63,10 +72,10 @@ def test_bad_releases_in_each_soak_cause_no_reboot():
 
 def test_outage_that_nodes_without_the_kernel_share_causes_no_reboot():
     world = make_world(3, rebooter=Rebooter.PLAY)
-    web = world.scheduler.deploy(App("web", trouble=CRASHES), world.hosts)
+    web = world.scheduler.deploy(App("web"), world.hosts)
     world.scheduler.place()
     world.agenda.run_for(HOUR)
-    world.on_trial = lambda _: setattr(web, "breaks_from", 0)
+    world.on_trial = lambda _: world.scheduler.set_trouble(web, CRASHES)
     assert (roll_out(world, DAY), list_rollbacks(world)) == ([1] * 3, [])
     assert '"broken"' in world.trace()
 

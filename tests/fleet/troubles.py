@@ -2,7 +2,6 @@
 
 from collections.abc import Callable, Mapping
 from functools import partial
-from math import inf
 from typing import Final
 
 from tests.fleet.agenda import DAY, HOUR, MINUTE
@@ -22,23 +21,21 @@ def release_badly(site: Site) -> None:
 def break_at_next_restart(trouble: str, site: Site) -> None:
     """Let an application run on, but fail in each pod that starts, until it is repaired."""
     app = site.random.choice(site.scheduler.apps)
-    app.trouble, app.breaks_from = trouble, site.agenda.seconds
+    site.scheduler.set_trouble(app, trouble, site.agenda.seconds)
     site.agenda.after(site.random.choice((4 * HOUR, DAY, 3 * DAY)), partial(_repair, site, app))
 
 
 def stop_database(site: Site) -> None:
     """Stop the database, and with it the applications that need it."""
     database = next(app for app in site.scheduler.apps if app.name == "db")
-    database.trouble, database.breaks_from = CRASHES, -inf
-    site.scheduler.place()
+    site.scheduler.set_trouble(database, CRASHES)
     lasts = site.random.choice((20 * MINUTE, HOUR, 3 * HOUR))
     site.agenda.after(lasts, partial(_repair, site, database))
 
 
 def _repair(site: Site, app: App) -> None:
     """Repair an application from outside, so that its revision stays."""
-    app.breaks_from = inf
-    site.scheduler.place()
+    site.scheduler.set_trouble(app, "")
 
 
 TROUBLES: Final[Mapping[str, tuple[float, Callable[[Site], None]]]] = {

@@ -16,7 +16,7 @@ import pytest
 
 from tests.unit.features.fleet.rules.samples import NEW, altered, at, board, says
 from tests.vm.released import RELEASES
-from trialboot.core.gate.entries import Entry, Failed, Soaking, Stalled
+from trialboot.core.gate.entries import CONTROL, ControlReport, Entry, Failed, Soaking, Stalled
 from trialboot.core.trial.state import Trial
 from trialboot.core.words import Answer, Said
 from trialboot.features.fleet.rules.decision import decide_permission as ask
@@ -116,6 +116,12 @@ def test_an_older_node_reads_the_reports_of_a_bad_soak_and_a_second_trial(older:
     )
     answers = [asks(older, each)[:2] for each in reports]
     assert answers == [[[], "wait"], [[], "failed"], [[], "go"]]
+
+
+def test_an_older_node_ignores_questions_and_answers_about_applications(older: Path) -> None:
+    asking = replace(says("a", Said.SOUND), since=at(0), failing=("d",))
+    answer = ControlReport(node="b", at=at(599), candidate=CONTROL, worked=("d",), broken=("e",))
+    assert asks(older, asking, answer)[:2] == [[], "go"]
 
 
 _ASK_MANY: Final = """
