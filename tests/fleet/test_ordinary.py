@@ -85,7 +85,7 @@ def test_outage_that_nodes_without_the_kernel_share_causes_no_reboot():
 def test_host_that_hangs_is_soon_back_however_late_it_is_found(days, uptime, resets):
     world = World(Layout(nodes=1, rebooter=Rebooter.TIMER, bug=Bug(after=uptime), servers=1))
     roll_out(world, days * DAY)
-    for _ in range(5):
+    for _ in range(7):
         world.run_day_with_resets()
     assert (world.most_resets, world.hosts[0].runs.number) == (resets, 0)
 

@@ -10,7 +10,6 @@ from trialboot.core.gate.board import Board, Recall
 from trialboot.core.gate.entries import Entry, Failed, Passed, Proven, Soaking, Stalled, Trying
 from trialboot.core.timestamp import Timestamp, seconds_between
 from trialboot.core.trial.boot_end import BootEnd
-from trialboot.core.trial.machine.doubt import HANG_SECONDS
 from trialboot.core.trial.state import Trial, usable_previous_known_good
 from trialboot.core.words import Outcome, short_fingerprint
 from trialboot.features.fleet.rules.budget import budget_size
@@ -55,8 +54,8 @@ def find_interrupted_soak(
 ) -> Recall | None:
     """Return why a node that was reset in its soak goes back; None if it was not.
 
-    It gives the update up at once, because it may soon hang again. As in a trial, a long silence
-    before the reset is conclusive, and a short one may be a power cut.
+    It gives the update up at once, because it may soon hang again. The first time is inconclusive:
+    a power cut looks the same, and an old entry may only mean that the API server was away.
     """
     good, soak = trial.known_good, board.rules.soak
     if not (good and soak and reset and usable_previous_known_good(trial)) or reset.is_crash:
@@ -68,13 +67,11 @@ def find_interrupted_soak(
     is_earlier = boot != boot_digest(trial) if boot else own.at < reset.at
     if not is_earlier or reset.release != good.release:
         return None
-    has_hung = not own.why and seconds_between(own.at, reset.at) >= soak + HANG_SECONDS
-    cause = "it probably hung" if has_hung else "a hang or a power cut"
     return Recall(
         fingerprint=good.fingerprint,
         part="",
-        trouble=f"the node went down without a shutdown: {cause}",
-        in_doubt=second_trial and not (has_hung or own.doubted),
+        trouble="the node went down without a shutdown: a hang or a power cut",
+        in_doubt=second_trial and not own.doubted,
     )
 
 

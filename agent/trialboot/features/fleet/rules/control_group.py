@@ -12,26 +12,35 @@ from typing import Final
 
 from trialboot.core.candidate import Candidate
 from trialboot.core.gate.board import Board
-from trialboot.core.gate.entries import CONTROL, ControlReport, Entry, Failed, Passed
-from trialboot.core.timestamp import Timestamp
+from trialboot.core.gate.entries import CONTROL, ControlReport, Entry, Failed, Passed, Soaking
+from trialboot.core.timestamp import Timestamp, seconds_between
 from trialboot.core.verify.cluster.usual_work import list_results
-from trialboot.features.fleet.rules.evidence import find_kernel_part, list_blamed, shares_part
+from trialboot.features.fleet.rules.evidence import (
+    DAY,
+    RECENT_DAYS,
+    find_kernel_part,
+    list_blamed,
+    shares_part,
+)
 from trialboot.features.fleet.rules.own_entry import ThisNode
 from trialboot.features.fleet.rules.soak import FailingApplication, SoakObservation
 
 MAX_FAILING: Final = 16
 MAX_ANSWERS: Final = 32
 """The most digests in a list of a soak's report, and of a `ControlReport`: entries are small."""
+PAST_LASTS: Final = RECENT_DAYS * DAY
+"""Seconds on an update after which a node's time before it is no control: too much has changed."""
 _MAX_NAMES: Final = 3
 
 
 def compare_with_control_group(
-    board: Board, candidate: Candidate, seen: SoakObservation
+    board: Board, candidate: Candidate, seen: SoakObservation, *, is_past_stale: bool = False
 ) -> SoakObservation:
     """Return an observation with what its failing applications say about the update.
 
     One that has worked without the update is blamed on it. If its failure has another possible
-    cause, it only keeps the node at risk. One that has never worked says nothing.
+    cause, it only keeps the node at risk. One that has never worked says nothing. With
+    `is_past_stale`, what only this node remembers is too old to blame the update.
     """
     if not seen.failing:
         return seen
@@ -39,12 +48,15 @@ def compare_with_control_group(
     # The node that gave an answer may have forgotten it since, or be gone.
     known = {d for e in board.reports if shares_part(e, candidate.parts) for d in list_blamed(e)}
     update = _digest_update(candidate)
-    worse = [
-        one
-        for one in seen.failing
-        if one.worked_before or one.digest in known or one.digest + update in worked
+    confirmed = [
+        one for one in seen.failing if one.digest in known or one.digest + update in worked
     ]
-    blamed = [one for one in worse if not (one.has_other_cause or one.digest + update in broken)]
+    worse = [one for one in seen.failing if one.worked_before or one in confirmed]
+    blamed = [
+        one
+        for one in (confirmed if is_past_stale else worse)
+        if not (one.has_other_cause or one.digest + update in broken)
+    ]
     return replace(
         seen,
         trouble=seen.trouble or _describe_failures(blamed),
@@ -55,9 +67,18 @@ def compare_with_control_group(
     )
 
 
+def has_stale_past(board: Board, this: ThisNode, now: Timestamp) -> bool:
+    """Return whether a node is past the first soak of its last update, and got that long ago."""
+    claim, good = this.claim, this.trial.known_good
+    if not (claim and good) or good.fingerprint != claim.fingerprint:
+        return False
+    soaks = any(isinstance(e, Soaking) and not e.since for e in board.reports_by(this.node))
+    return not soaks and seconds_between(claim.at, now) >= PAST_LASTS
+
+
 def build_control_report(board: Board, this: ThisNode, now: Timestamp) -> ControlReport | None:
     """Return this node's answers, except those that others have given; None without any."""
-    results = dict(_list_answers(board, this))
+    results = dict(_list_answers(board, this, now))
     if not results:
         return None
     given_worked, given_broken = _collect_answers(board.with_entry(this.node, None))
@@ -78,20 +99,25 @@ def is_control_report(report: Entry) -> bool:
     return isinstance(report, ControlReport)
 
 
-def _list_answers(board: Board, this: ThisNode) -> Iterator[tuple[str, bool]]:
+def _list_answers(board: Board, this: ThisNode, now: Timestamp) -> Iterator[tuple[str, bool]]:
     """Yield the key of each question that this node can answer, and whether it has worked."""
     for report in board.reports_by_others(this.node):
         if isinstance(report, Passed) and report.failing:
-            results = _list_results_without(board, this, report)
+            results = _list_results_without(board, this, report, now)
             update = _digest_update(report.candidate)
             yield from ((one + update, results[one]) for one in report.failing if one in results)
 
 
-def _list_results_without(board: Board, this: ThisNode, report: Entry) -> dict[str, bool]:
+def _list_results_without(
+    board: Board, this: ThisNode, report: Entry, now: Timestamp
+) -> dict[str, bool]:
     """Return how applications fared here at a time when the node surely lacked an update."""
     work, trial = this.work, this.trial
     if this.claim and shares_part(report, this.claim.candidate.parts):
-        return list_results(work.before(this.claim.fingerprint))
+        past, is_stale = work.before(this.claim.fingerprint), has_stale_past(board, this, now)
+        return {
+            one: works for one, works in list_results(past).items() if not (works and is_stale)
+        }
     results = list_results(work.usual)
     for own in board.reports_by(this.node):  # two kernels with one bug must not excuse each other
         if isinstance(own, Passed) or (isinstance(own, Failed) and own.unwell):

@@ -15,6 +15,7 @@ from trialboot.features.fleet.rules.evidence import (
     DAY,
     count_days,
     count_distinct_nodes,
+    find_kernel_part,
     select_living_successes,
     shares_part,
 )
@@ -45,9 +46,10 @@ def wait_for_majority_of_servers(
     young = [part for part in candidate.parts if part not in aged]
     servers = () if isinstance(board.nodes.servers, Unknown) else board.nodes.servers
     passed = (each for each in board.reports_by(node) if isinstance(each, Passed))
-    own = max(passed, key=lambda each: each.at, default=None)
+    kernels = (each for each in passed if find_kernel_part(each.candidate))
+    own = max(kernels, key=lambda each: each.at, default=None)
     has_no_minority = 0 < len(servers) < _FEWEST_WITH_MINORITY
-    if not young or (has_no_minority and _has_missed_update(own, old, candidate)):
+    if not young or (has_no_minority and _has_missed_kernel(own, old, candidate)):
         return
     exposed = [
         each
@@ -59,7 +61,8 @@ def wait_for_majority_of_servers(
     awaited = [each for each in running if shares_part(each, young)] or exposed
     if awaited and 2 * (count_distinct_nodes(exposed) + 1) >= len(servers):
         yield FleetWait.MAJORITY.answer(min(awaited, key=_running_since).node)
-    if not is_chosen and (behind := _find_server_behind(own, running, servers, now)):
+    may_yield = find_kernel_part(candidate) and not is_chosen
+    if may_yield and (behind := _find_server_behind(own, running, servers, now)):
         yield FleetWait.SERVER_BEHIND.answer(behind)
 
 
@@ -75,11 +78,12 @@ def _has_run_for(seconds: float, board: Board, success: Proven, now: Timestamp) 
     return is_alive and seconds_between(since, now) >= seconds
 
 
-def _has_missed_update(own: Passed | None, old: Sequence[Proven], candidate: Candidate) -> bool:
-    """Return whether a server has waited for an update that this one has replaced."""
+def _has_missed_kernel(own: Passed | None, old: Sequence[Proven], candidate: Candidate) -> bool:
+    """Return whether a server has waited for a kernel that this one has replaced."""
     had = {*candidate.parts, *(own.candidate.parts if own else ())}
     later = (each for each in old if _running_since(each) > (own.at if own else NEVER))
-    return any(not had.issuperset(each.candidate.parts) for each in later)
+    missed = {find_kernel_part(each.candidate) for each in later} - {"", *had}
+    return bool(missed and find_kernel_part(candidate))
 
 
 def _find_server_behind(
@@ -88,7 +92,7 @@ def _find_server_behind(
     servers: Collection[str],
     now: Timestamp,
 ) -> str:
-    """Return a server without an update since this one's, if only a minority has got that."""
+    """Return a server without an update since this one's last kernel, if a minority got that."""
     if not isinstance(own, Proven) or own.unwell:
         return ""
     since = _running_since(own)

@@ -16,7 +16,7 @@ from trialboot.features.fleet.rules.bad_soak import (
     find_bad_soak_to_follow,
     find_interrupted_soak,
 )
-from trialboot.features.fleet.rules.control_group import compare_with_control_group
+from trialboot.features.fleet.rules.control_group import compare_with_control_group, has_stale_past
 from trialboot.features.fleet.rules.decision import grant_by_operator_override
 from trialboot.features.fleet.rules.evidence import reports_for_change_parts
 from trialboot.features.fleet.rules.own_entry import (
@@ -129,7 +129,12 @@ def decide_poll(
     if interrupted:  # its report stays, so that each poll finds this until the daemon has acted
         this = replace(this, observed=None)
     elif this.claim and this.observed:
-        seen = compare_with_control_group(board, this.claim.candidate, this.observed)
+        seen = compare_with_control_group(
+            board,
+            this.claim.candidate,
+            this.observed,
+            is_past_stale=has_stale_past(board, this, now),
+        )
         this = replace(this, observed=seen)
     found = decide_entry_and_permission(board, this, now=now)
     if renews or this.reserved:

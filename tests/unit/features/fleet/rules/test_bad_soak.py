@@ -116,9 +116,9 @@ RESET = BootEnd(
 LATE = replace(RESET, at=at(80))
 RESETS = {
     "soon": (BEFORE, RESET, True),
-    "after a long silence": (BEFORE, LATE, False),
+    "after a long silence": (BEFORE, LATE, True),
     "in the second trial": (replace(BEFORE, doubted=at(1)), RESET, False),
-    "before its first poll": (TRYING, LATE, False),
+    "before its first poll": (TRYING, LATE, True),
     "while it was cordoned": (replace(BEFORE, boot="", why="cordoned"), LATE, True),
     "before it was cordoned": (replace(BEFORE, boot="", at=at(80)), RESET, None),
     "before this soak": (replace(BEFORE, boot=STALLED.boot), RESET, None),

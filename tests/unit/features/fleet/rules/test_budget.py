@@ -210,6 +210,7 @@ def test_nodes_that_an_autoscaler_took_in_their_soak_stop_a_proven_change_for_a_
 AGED = proven("w", at=YESTERDAY)
 MISSED = replace(AGED, node="v", candidate=OLD)
 HAD = replace(MISSED, node="x")
+GPU = replace(MISSED, candidate=replace(NEW, parts=("firmware gpu 2",)))
 MAJORITIES = {
     "one of three": ([proven("w")], {}, GO),
     "two of three": ([proven("a")], {}, WAIT),
@@ -225,6 +226,8 @@ MAJORITIES = {
     "load has made it soak again": ([proven("a", since=YESTERDAY)], {}, GO),
     "it was reset since": ([proven("a"), replace(AGED, since=at(0))], {}, WAIT),
     "the only server has missed an update": ([proven("w"), MISSED], {"servers": "x"}, GO),
+    "another node's firmware is none": ([proven("w"), GPU], {"servers": "x"}, WAIT),
+    "nor do others miss this one's": ([replace(GPU, node="x")], {}, GO),
     "it has not": ([proven("w"), MISSED, HAD], {"servers": "x"}, WAIT),
     "a majority waits although it has missed one": ([proven("a"), MISSED], {}, WAIT),
     "it was the last minority": ([HAD], {}, WAIT),

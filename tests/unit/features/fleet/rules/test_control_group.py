@@ -31,16 +31,16 @@ def shipped(*entries):
     return parse_board(SHIPPED | {entry_key(e.node): serialize_entry(e) for e in entries}, "1")
 
 
-def poll(this, *entries):
+def poll(this, *entries, now=NOW):
     found = shipped(*entries)
-    return decide_poll(found, this, None, renews=False, boot="b", clock=NOW, now=NOW).entry
+    return decide_poll(found, this, None, renews=False, boot="b", clock=now, now=now).entry
 
 
-def canary(*entries, failing="d", past=None):
+def canary(*entries, failing="d", past=None, now=NOW):
     """Return the entry of a node with the update, on which some applications fail."""
     pods = view(*broken(failing), *apps("xyz"), gpus=2)
     seen = check_workloads_during_soak(pods, BASELINE, usual=past, ignored=(), soak=1800, now=NOW)
-    return poll(this_node(BLESSED, observed=seen), *entries)
+    return poll(this_node(BLESSED, observed=seen), *entries, now=now)
 
 
 def control(name, usual, *entries):
@@ -133,3 +133,13 @@ def test_applications_pass_only_after_the_time_of_this_updates_soak():
     reports = (PASSED, SOAKING, replace(PASSED, boot=""), replace(PASSED, candidate=NEXT))
     found = [has_soaked(board(each), this_node(BLESSED), NOW) for each in reports]
     assert found == [True, False, False, False]
+
+
+def test_days_after_a_rollout_only_a_node_without_the_update_can_get_it_blamed():
+    later, updated = "2026-01-03T00:10:00Z", this_node(BLESSED, node="a", work=WORK)
+    assert build_control_report(board(ASKING), updated, later) is None
+    assert build_control_report(board(ASKING), replace(updated, trial=WAITING), later).worked
+    alone = canary(ASKING, past=WORKED, now=later)
+    assert (alone.unwell, alone.blamed) == (True, ())
+    assert canary(ASKING, YES, now=later).blamed
+    assert canary(SOAKING, past=WORKED, now=later).blamed, "a first soak may be late, or long"
