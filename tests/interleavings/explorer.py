@@ -18,6 +18,7 @@ from typing import Final
 from tests.interleavings.disturbances import ACCIDENTS, DISTURBANCES
 from tests.interleavings.node import ExploredNode, Story
 from tests.interleavings.stages import SECONDS, STAGES, Checkpoints, outcome_of
+from trialboot.report.state_file import NOTICE
 
 _MEMORY: Final = "/dev/shm"
 _RECOVERY: Final = 720
@@ -58,6 +59,8 @@ def find_fault(checkpoints: Checkpoints, name: str) -> str:
         if disturbance in ACCIDENTS:
             usual = checkpoints.outcomes[stage]
             yield from node.wait(end - node.clock)
+            if disturbance == "end-is-not-signalled" and stage == "upgrade":
+                assert node.host.exists(NOTICE), "the package run gets no notice"
             yield from node.expect("the usual end", lambda: outcome_of(node) == usual, _RECOVERY)
 
     node = checkpoints.before(stage)

@@ -210,6 +210,7 @@ class Daemon:
     def _on_snapshot_ended(self, result: str) -> None:
         """Pass on what a snapshot has found."""
         snapshots = self._snapshots
+        is_for_notice, snapshots.is_for_notice = snapshots.is_for_notice, False
         self._verifications.request_first()
         outlook = boot_records.OUTLOOK.load(self._host)
         if result != "done" or not isinstance(outlook, Outlook):
@@ -222,7 +223,7 @@ class Daemon:
                 "records", "; ".join(read_notes_about_lost_records(self._host))
             )
         self._runner.outlook = outlook
-        if snapshots.is_for_notice:
+        if is_for_notice:
             self._publisher.write_state_file()
             self._publisher.write_next_boot_notice()
             return

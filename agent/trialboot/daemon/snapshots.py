@@ -95,7 +95,8 @@ class SnapshotScheduler:
 
     def _on_start(self) -> None:
         self._changes_at_start = self._changes
-        self.is_for_notice, self._wants_notice = self._wants_notice, False
+        self.is_for_notice |= self._wants_notice  # a discarded snapshot has left it set
+        self._wants_notice = False
         self.disturbed = self.is_for_notice or bool(self.runs.active_package_manager)
         if self.is_for_notice:
             self.due.plan(QUIET_AFTER_PACKAGES)
