@@ -68,8 +68,9 @@ def _select_dependencies(
     faults = {each.name: each.reasons for each in checks if each.answer is CheckAnswer.FAIL}
     errors = list_kernel_errors(failed)
     is_beside = bool(faults) and _BESIDE_THE_CNI.issuperset(faults)
-    # Only a verdict or a soak gives reasons: a panic has none.
-    if failed.programs or (failed.reasons and _BELOW_THE_CNI.isdisjoint(faults) and not is_beside):
+    # A panic has no reasons, and a soak begins only after the CNI has passed its checks.
+    is_by_verdict = bool(failed.reasons) and not failed.recalled
+    if failed.programs or (is_by_verdict and _BELOW_THE_CNI.isdisjoint(faults) and not is_beside):
         yield from Dependency.CNI.select(present)
     yield from (f"{Dependency.PROGRAMS} {each}" for each in failed.programs)
     yield from Dependency.KERNEL.select(present)

@@ -198,11 +198,11 @@ def test_failure_of_an_older_release_gets_its_suspects_from_a_snapshot():
 
 
 @pytest.mark.parametrize("in_soak", [True, False])
-def test_another_cni_ends_a_failed_soak_after_the_return_but_no_recall(in_soak):
+def test_another_cni_ends_neither_a_failed_soak_nor_a_recall(in_soak):
     event = Recalled(at=AT, fingerprint=NEW.boot_set.fingerprint, why="slow", in_soak=in_soak)
     trial = after(passes(NEW), event)
-    assert not is_tried(trial, update(KERNEL, cni=2))
-    assert is_tried(after(trial, booted(GOOD)), update(KERNEL, cni=2)) is in_soak
+    assert not is_tried(trial, update(KERNEL, kernel=2)), "it is not back yet"
+    assert not is_tried(after(trial, booted(GOOD)), update(KERNEL, cni=2))
 
 
 def test_later_kernel_is_not_said_to_have_failed_for_an_argument():
