@@ -25,7 +25,7 @@ from trialboot.features.fleet.rules.spacing import decide_spacing
 
 VERSION_BYTES: Final = 1500
 ENTRY_TEXT: Final = 225
-"""With the sizes below, tests/system/test_traffic.py compares these with a real API server's."""
+"""tests/system/test_traffic.py compares these sizes, and those below, with a real server's."""
 
 
 def board_bytes(entries: int) -> int:

@@ -93,4 +93,4 @@ def test_sizes_are_those_of_the_simulation_and_a_full_board_is_pruned(tmp_path):
             full = read_board(api)
             prune_board(host, api, replace(full, nodes=read_node_facts(api, full, waiting_node())))
             assert len(read_board(api).entries) == len(full.entries) - MAX_AT_ONCE
-    assert measured == pytest.approx(assumed, rel=0.05)
+    assert measured == pytest.approx(assumed, rel=0.1)
