@@ -27,10 +27,11 @@ from trialboot.core.gate.board import (
     Permission,
 )
 from trialboot.core.gate.entries import ControlReport, Entry, Failed, Proven, Soaking
+from trialboot.core.known_work import KnownWork, list_results
 from trialboot.core.timestamp import Timestamp, add_seconds, seconds_between
 from trialboot.core.trial.node import DesiredState
 from trialboot.core.trial.values import AT_REST, Choice
-from trialboot.core.verify.cluster.usual_work import KnownWork, list_results, update_known_work
+from trialboot.core.verify.cluster.usual_work import update_known_work
 from trialboot.core.verify.sample.cluster_view import ClusterView
 from trialboot.core.words import Answer, Said
 from trialboot.daemon.fleet import FIRST_PAUSE

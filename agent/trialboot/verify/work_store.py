@@ -2,27 +2,24 @@
 
 from contextlib import suppress
 from dataclasses import replace
-from typing import Final
 
-from trialboot.core import places
 from trialboot.core.errors import StoreError
 from trialboot.core.facts import Unknown
+from trialboot.core.known_work import KnownWork
 from trialboot.core.trial.events import Judgement
 from trialboot.core.trial.state import is_known_good
 from trialboot.core.verify.cluster.cluster_checks import update_left_to_soak
-from trialboot.core.verify.cluster.usual_work import KnownWork, update_known_work
+from trialboot.core.verify.cluster.usual_work import update_known_work
 from trialboot.core.verify.sample.cluster_view import ClusterView
 from trialboot.core.words import Phase
 from trialboot.host.door import Host
-from trialboot.host.records import Record
 from trialboot.writers.store import trial_records
-
-_RECORD: Final = Record(f"{places.STATE}/work.json", KnownWork)
+from trialboot.writers.store.work_records import WORK
 
 
 def load_known_work(host: Host) -> KnownWork:
     """Return the record; an empty one if it is missing or damaged, which excuses nothing."""
-    known = _RECORD.load(host)
+    known = WORK.load(host)
     return known if isinstance(known, KnownWork) else KnownWork()
 
 
@@ -48,4 +45,4 @@ def remember_work(host: Host, judgement: Judgement, view: ClusterView | Unknown 
         after = replace(after, left_to_soak=update_left_to_soak(view, is_control=is_control))
     if after != known:
         with suppress(StoreError):  # a full disk is reported with the contract
-            _RECORD.save(host, after)
+            WORK.save(host, after)

@@ -13,9 +13,9 @@ from tests.unit.core.verify.nodes import FLANNEL
 from tests.unit.core.verify.stories import promise
 from tests.unit.features.fleet.rules.applications import FALL, apps, broken
 from tests.unit.features.fleet.rules.samples import NEW, at, board
+from trialboot.core.known_work import KnownWork
 from trialboot.core.trial.events import Judgement
 from trialboot.core.trial.state import Decision
-from trialboot.core.verify.cluster.usual_work import KnownWork
 from trialboot.core.verify.sample.cluster_view import ClusterView
 from trialboot.core.verify.verdict import Verdict
 from trialboot.core.words import Outcome, Phase

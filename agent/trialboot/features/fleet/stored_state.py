@@ -8,6 +8,7 @@ from trialboot.core.errors import HostError
 from trialboot.core.facts import Unknown
 from trialboot.core.gate.armed import wanted_boot_set_as_fleet_candidate, why_no_permission
 from trialboot.core.gate.board import Asked
+from trialboot.core.known_work import KnownWork
 from trialboot.core.trial.outlook import Outlook
 from trialboot.core.trial.state import Trial
 from trialboot.core.trial.values import Choice
@@ -17,8 +18,8 @@ from trialboot.features.fleet.rules.poll_times import LocalFleetState, jitter_fr
 from trialboot.features.fleet.rules.reservation import Reservation, reservation_for_this_boot
 from trialboot.host.door import Host
 from trialboot.host.records import Record
-from trialboot.verify.work_store import load_known_work
 from trialboot.writers.store import boot_records, fleet_records
+from trialboot.writers.store.work_records import WORK
 
 LOOKED: Final = Record(f"{places.STATE}/looked.json", Looked)
 """The result of the last poll of the board."""
@@ -28,7 +29,7 @@ RESERVATION: Final = Record(f"{places.STATE}/reservation.json", Reservation)
 
 def read_local_fleet_state(host: Host, trial: Trial, outlook: Outlook | None) -> LocalFleetState:
     """Return the state that determines when this node polls the board next."""
-    last = LOOKED.load(host)
+    last, work = LOOKED.load(host), WORK.load(host)
     return LocalFleetState(
         trial=trial,
         wanted=wanted_boot_set_as_fleet_candidate(outlook) if outlook else None,
@@ -38,7 +39,7 @@ def read_local_fleet_state(host: Host, trial: Trial, outlook: Outlook | None) ->
         last=last if isinstance(last, Looked) else None,
         share=jitter_fraction(_read_machine_or_boot_id(host)),
         reservation=read_reservation(host, trial),
-        has_failing_application=load_known_work(host).has_failing_application,
+        has_failing_application=isinstance(work, KnownWork) and work.has_failing_application,
     )
 
 

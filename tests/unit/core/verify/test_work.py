@@ -21,6 +21,13 @@ from tests.unit.core.verify.cluster_views import (
 from tests.unit.core.verify.nodes import CILIUM, Node
 from tests.unit.core.verify.stories import Story, expected, promise, same, told, unsure, worse
 from trialboot.core.facts import Unknown
+from trialboot.core.known_work import (
+    Application,
+    KnownWork,
+    ReadyWorkload,
+    UsualWork,
+    list_results,
+)
 from trialboot.core.timestamp import Timestamp, add_seconds
 from trialboot.core.verify.cluster.cluster_checks import (
     build_cluster_checks,
@@ -28,15 +35,7 @@ from trialboot.core.verify.cluster.cluster_checks import (
     mark_pods_and_resources_as_awaited,
     update_left_to_soak,
 )
-from trialboot.core.verify.cluster.usual_work import (
-    Application,
-    KnownWork,
-    UsualWork,
-    learn_usual_work,
-    list_results,
-    update_known_work,
-)
-from trialboot.core.verify.learned.cluster_promises import Workload
+from trialboot.core.verify.cluster.usual_work import learn_usual_work, update_known_work
 from trialboot.core.verify.learned.contract import (
     Amendments,
     contract_lines_with_subjects,
@@ -600,7 +599,7 @@ def test_usual_work_groups_pods(pods: tuple[NodePod, ...], found: tuple[Applicat
     kured = replace(behind_init(pod("kured")), is_ready=True)
     csi = replace(CSI, bound_at=SHOP.bound_at)
     assert learn_usual_work(view(csi, unready(ETCD), kured, *pods), NOW) == UsualWork(
-        at=NOW, applications=found, workloads=(Workload(name=CSI.workload, revision="r1"),)
+        at=NOW, applications=found, workloads=(ReadyWorkload(name=CSI.workload, revision="r1"),)
     )
 
 

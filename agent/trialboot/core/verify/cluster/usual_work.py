@@ -1,70 +1,18 @@
 """Sums up how the applications on a node fare. The soak compares that with the node's past."""
 
 from collections.abc import Collection, Iterable
-from dataclasses import dataclass, replace
-from hashlib import sha256
+from dataclasses import replace
 from typing import Final
 
 from trialboot.core.boot_set import Fingerprint
+from trialboot.core.known_work import Application, KnownWork, ReadyWorkload, UsualWork
 from trialboot.core.timestamp import Timestamp, seconds_between
-from trialboot.core.verify.learned.cluster_promises import Workload
 from trialboot.core.verify.sample.cluster_view import ClusterView, NodePod
 
 START_SECONDS: Final = 300.0
 """How long a pod may take to start."""
 _KEPT_SECONDS: Final = 30 * 24 * 3600
 """How long an empty node remembers its applications. Evicted pods do not return by themselves."""
-
-
-@dataclass(frozen=True, slots=True, kw_only=True)
-class Application:
-    """The pods of one revision of a Deployment, StatefulSet or other owner on this node."""
-
-    name: str
-    revisions: tuple[str, ...]
-    """One at most. Releases up to 0.6.0 stored several, without saying which of them worked."""
-    works: bool
-    """One of its pods is ready, and does not keep restarting."""
-    has_volumes: bool
-
-    @property
-    def digest(self) -> str:
-        """Its name and revision in a short form that is the same on all nodes."""
-        text = " ".join((self.name, *self.revisions))
-        return sha256(text.encode()).hexdigest()[:8]
-
-
-@dataclass(frozen=True, slots=True, kw_only=True)
-class UsualWork:
-    """What a node ran while it was in service."""
-
-    at: Timestamp
-    """When the applications were seen."""
-    applications: tuple[Application, ...] = ()
-    workloads: tuple[Workload, ...] = ()
-    """The DaemonSets' and static pods that were ready, except those that wait for trialboot."""
-
-
-@dataclass(frozen=True, slots=True, kw_only=True)
-class KnownWork:
-    """What the verifications have seen of this node's pods."""
-
-    fingerprint: Fingerprint | None = None
-    """The last boot set that was in service."""
-    usual: UsualWork | None = None
-    earlier: UsualWork | None = None
-    """The work under the boot set before that one."""
-    left_to_soak: tuple[str, ...] = ()
-
-    def before(self, fingerprint: Fingerprint) -> UsualWork | None:
-        """Return the work from before a boot set ran; None if it is not known."""
-        return self.earlier if fingerprint == self.fingerprint else self.usual
-
-    @property
-    def has_failing_application(self) -> bool:
-        """Whether an application failed when the node was last seen in service."""
-        present = self.usual.applications if self.usual else ()
-        return any(one.revisions and not one.works for one in present)
 
 
 def update_known_work(
@@ -83,17 +31,12 @@ def update_known_work(
     return replace(known, fingerprint=running, usual=usual, earlier=known.before(running))
 
 
-def list_results(work: UsualWork | None) -> dict[str, bool]:
-    """Return whether each application has worked, by its digest."""
-    return {one.digest: one.works for one in work.applications} if work else {}
-
-
 def learn_usual_work(
     view: ClusterView, now: Timestamp, before: UsualWork | None = None
 ) -> UsualWork:
     """Return the work of a node in service. An empty node keeps the applications of `before`."""
     workloads = tuple(
-        Workload(name=pod.workload, revision=pod.revision)
+        ReadyWorkload(name=pod.workload, revision=pod.revision)
         for pod in view.pods
         if pod.workload
         and _is_working(pod, START_SECONDS, now)

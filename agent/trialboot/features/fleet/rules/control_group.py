@@ -13,8 +13,8 @@ from typing import Final
 from trialboot.core.candidate import Candidate
 from trialboot.core.gate.board import Board
 from trialboot.core.gate.entries import CONTROL, ControlReport, Entry, Failed, Passed, Soaking
+from trialboot.core.known_work import list_results
 from trialboot.core.timestamp import Timestamp, seconds_between
-from trialboot.core.verify.cluster.usual_work import list_results
 from trialboot.features.fleet.rules.evidence import (
     DAY,
     RECENT_DAYS,

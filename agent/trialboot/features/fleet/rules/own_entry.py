@@ -27,6 +27,7 @@ from trialboot.core.gate.entries import (
     Trying,
     Undecided,
 )
+from trialboot.core.known_work import KnownWork
 from trialboot.core.nextboot.objection import objection_for_change
 from trialboot.core.timestamp import NEVER, Timestamp
 from trialboot.core.trial.boot_end import BootEnd
@@ -34,7 +35,6 @@ from trialboot.core.trial.machine.doubt import open_doubts
 from trialboot.core.trial.machine.probation import why_crashes_block_fleet
 from trialboot.core.trial.outlook import Outlook
 from trialboot.core.trial.state import Trial
-from trialboot.core.verify.cluster.usual_work import KnownWork
 from trialboot.core.words import Outcome, Phase, Said, short_fingerprint
 from trialboot.features.fleet.rules.decision import is_unexpired_reboot_request
 from trialboot.features.fleet.rules.evidence import (

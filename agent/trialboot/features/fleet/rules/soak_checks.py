@@ -8,6 +8,7 @@ from dataclasses import dataclass, replace
 from typing import ClassVar, Final
 
 from trialboot.core.boot_set import Fingerprint
+from trialboot.core.known_work import Application, UsualWork, list_results
 from trialboot.core.timestamp import Timestamp
 from trialboot.core.verify.cluster.cluster_checks import (
     NOT_CREATED,
@@ -16,13 +17,7 @@ from trialboot.core.verify.cluster.cluster_checks import (
     pending_containers,
     why_workload_excused,
 )
-from trialboot.core.verify.cluster.usual_work import (
-    START_SECONDS,
-    Application,
-    UsualWork,
-    group_applications,
-    list_results,
-)
+from trialboot.core.verify.cluster.usual_work import START_SECONDS, group_applications
 from trialboot.core.verify.learned.cluster_promises import Resource, Workload
 from trialboot.core.verify.learned.contract import promise_matches_any_pattern
 from trialboot.core.verify.sample.cluster_view import ClusterView, NodePod
@@ -72,7 +67,8 @@ def check_workloads_during_soak(
         one for one in baseline.resources if not promise_matches_any_pattern(one, ignored)
     ]
     # The contract of a trial lacks the workloads that it has left to the soak.
-    promised = (*baseline.workloads, *(usual.workloads if usual else ()))
+    ready = usual.workloads if usual else ()
+    promised = (*baseline.workloads, *(Workload(name=e.name, revision=e.revision) for e in ready))
     workloads = [one for one in promised if not promise_matches_any_pattern(one, ignored)]
     troubles = (
         *(words for _, words in find_resource_shortfalls(resources, view)),

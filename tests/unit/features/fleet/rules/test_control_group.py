@@ -10,7 +10,8 @@ from tests.unit.features.fleet.rules.nodes import BLESSED, CLAIM, WAITING, this_
 from tests.unit.features.fleet.rules.own_entries import SOUND
 from tests.unit.features.fleet.rules.samples import FIRMWARE, NEW, at, board
 from trialboot.core.gate.entries import Failed, Proven, Soaking, Stalled
-from trialboot.core.verify.cluster.usual_work import KnownWork, learn_usual_work
+from trialboot.core.known_work import KnownWork
+from trialboot.core.verify.cluster.usual_work import learn_usual_work
 from trialboot.features.fleet.rules.budget import Exposure, find_nodes_at_risk
 from trialboot.features.fleet.rules.control_group import MAX_FAILING, build_control_report
 from trialboot.features.fleet.rules.decision import decide_permission
