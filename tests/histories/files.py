@@ -108,3 +108,9 @@ def has_repacked_file(before: Files, after: Files) -> bool:
     names = (name for asked in after.drivers.values() for name in asked)
     same = (name for name in names if read_firmware(old, name) == read_firmware(new, name))
     return any(find_paths(old, name) != find_paths(new, name) for name in same)
+
+
+def list_requested(files: Files) -> set[str]:
+    """Return the installed contents that the drivers list, whether they load them or not."""
+    names = (name for asked in files.drivers.values() for name in asked)
+    return {read_firmware(files.installed, name) for name in names} - {""}

@@ -8,7 +8,13 @@ from typing import Final
 from tests.fleet.agenda import DAY, HOUR, MINUTE, Agenda
 from tests.fleet.member import Api
 from tests.histories import verdicts
-from tests.histories.files import Files, find_paths, has_repacked_file, read_firmware
+from tests.histories.files import (
+    Files,
+    find_paths,
+    has_repacked_file,
+    list_requested,
+    read_firmware,
+)
 from tests.histories.snapshots import FilesMember
 from tests.histories.updates import Bug, Symptom, Updates
 from trialboot.core.facts import Package
@@ -38,6 +44,7 @@ class Reason(Enum):
     NEW_CNI = "by design: it broke the CNI, and the CNI was upgraded"
     NEW_FIRMWARE = "by design: it lost a device, and that device's firmware was updated"
     REPACKED = "it, or a file that came with it, was repacked and counts as a new version"
+    IDLE_FILE = "it came with a file that a driver lists, and does not load"
     BAD_ARGUMENT = "no boot can work: the operator has left a bad argument in place"
     NEEDS_BAD_FILE = "no boot can work: the kernel needs a new file that is bad or missing"
     NEEDS_HELD_FILE = "it needs a newer file, which has failed together with other firmware"
@@ -100,8 +107,8 @@ class History:
         self._accidents: list[str] = []
         self._framed: set[str] = set()
         """The parts whose trial a part of the known-good has failed."""
-        self._with_repacked: set[str] = set()
-        """The parts that have failed together with a repacked file."""
+        self._in_company: dict[str, Reason] = {}
+        """The parts that have failed together with a change that no driver has noticed."""
 
     def _add_host(self, name: str) -> Host:
         host = Host(
@@ -183,7 +190,9 @@ class History:
             host.is_judged(verdicts.SOUND)
             return
         if has_repacked_file(host.known_good, files):
-            self._with_repacked |= new
+            self._in_company |= dict.fromkeys(new, Reason.REPACKED)
+        elif len(new) == 1 and list_requested(files) - list_requested(host.known_good) - new:
+            self._in_company |= dict.fromkeys(new, Reason.IDLE_FILE)
         self._remember_failure(new, part, bug)
         if accident == "power cut" or (bug and bug.symptom is Symptom.PANIC):
             host.starts(host.fails_to_start(boots, Ending.PANIC if bug else Ending.UNKNOWN))
@@ -226,7 +235,9 @@ class History:
         )
         if bug.symptom is Symptom.BROKEN_CNI and image != self._updates.image:
             return Reason.NEW_CNI
-        if (old != new and bug.name) or part in self._with_repacked:
+        if part in self._in_company:
+            return self._in_company[part]
+        if old != new and bug.name:
             return Reason.REPACKED
         return (
             Reason.NEW_FIRMWARE

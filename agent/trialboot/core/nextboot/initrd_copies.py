@@ -115,9 +115,13 @@ def find_stale_paths(
         place = boot.in_initrd.find_place(name)
         was_installed = good.installed.find_content(name)
         is_removed = boot.has_only_copy(name) and (was_installed or hidden.get(place) == NOWHERE)
-        is_added = boot.lacks_copy(name) and (not was_installed or _was_added(name, boot, good))
+        is_new = was_installed != boot.installed.find_content(name)
+        is_added = boot.lacks_copy(name) and (is_new or _was_added(name, boot, good))
         if boot.has_stale_copy(name) or is_removed or is_added:
             paths.update(boot.installed.resolve_firmware_name(name), filter(None, [place]))
+    # A link of the initrd must not be left with a target that is replaced or hidden.
+    links = (x for x, _ in boot.copies.links if paths.intersection(boot.in_initrd.follow_links(x)))
+    paths |= {path for link in links for path in boot.installed.follow_links(link)}
     installed = dict(boot.detail.firmware.files) if paths else {}
     return {path for path in paths if installed.get(path) != copies.get(path)}
 

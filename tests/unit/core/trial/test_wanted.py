@@ -196,3 +196,16 @@ def test_link_comes_back_with_its_target_that_the_failed_node_never_had():
     good = rebuilt(replace(GOOD, installed={"a": "-> a1", "a1": "older"}))
     tried = derive(good, rebuilt(BAD, kernel=1), FRESH, failed_elsewhere(BAD))[1]
     assert tried.installed == good.installed
+
+
+def test_file_that_came_back_after_the_new_kernels_initrd_was_built_is_loaded():
+    own = replace(BAD, kernel=1, in_initrd={}, early=frozenset({"ice"}))
+    assert derive(GOOD, own)[1].in_initrd == BAD.installed
+
+
+def test_link_in_the_initrd_does_not_lose_its_target():
+    good = rebuilt(replace(GOOD, installed={"a": "-> a2", "a2": "old"}))
+    own = replace(BAD, in_initrd=CHANGES["linked"])
+    tried = derive(good, own)[1]
+    assert contents(tried.in_initrd) == ["new", ""]
+    assert derive(tried, own)[1].detail == tried.detail
