@@ -33,7 +33,7 @@ from trialboot.core.trial.actions import UpdateNode
 from trialboot.core.trial.boot_end import BootEnd, Ending
 from trialboot.core.trial.machine.probation import why_crashes_block_fleet
 from trialboot.core.trial.machine.step import step
-from trialboot.core.trial.queries.next_reboot import why_change_held_back
+from trialboot.core.trial.queries.next_reboot import is_arming_due, why_change_held_back
 from trialboot.core.trial.state import Trial
 from trialboot.core.words import Phase
 
@@ -110,6 +110,9 @@ def test_crash_after_the_blessing_is_not_usual() -> None:
 def test_change_that_ended_the_guard_is_held_back_until_it_is_armed() -> None:
     outlook = replace(OUTLOOK, running=NEW, wanted=NEXT, next_entry=NEW.entry)
     assert why_change_held_back(BLESSED, outlook, is_current=True) == "it is not armed yet"
+    assert is_arming_due(BLESSED, outlook)
+    assert not is_arming_due(BLESSED, replace(outlook, changes=()))
+    assert not is_arming_due(BLESSED, replace(outlook, wanted=Unknown("no menu")))
 
 
 def test_crashes_from_before_the_change_increase_number_of_tolerated_crashes() -> None:
