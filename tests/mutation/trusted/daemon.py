@@ -20,6 +20,9 @@ TESTS = (
     *(f"tests/unit/core/trial/test_{name}.py" for name in ("execution", "judging", "mode")),
 )
 EQUIVALENT = {
+    "daemon.trial.TrialRunner._is_pin_needed: not self._is_performing -> True": (
+        "resuming does nothing while the pin worker runs"
+    ),
     "daemon.reboots.RollbackRebooter._is_cancelled_by_disarm: return False -> pass": (
         "None is false, too"
     ),

@@ -2,11 +2,12 @@
 
 import pytest
 
-from tests.unit.core.trial.samples import AT, GOOD, HERE, LEAVING, TRYING, WORSE, judged
+from tests.unit.core.trial.flat import flat_replace
+from tests.unit.core.trial.samples import AT, GOOD, HERE, LEAVING, OTHER, TRYING, WORSE, judged
 from tests.unit.daemon.rig import BACKUP
 from trialboot.config import Mode
-from trialboot.core.errors import HostError, RebootDelayedError
-from trialboot.core.trial.actions import Reboot, SecureRollback
+from trialboot.core.errors import HostError, RebootDelayedError, VaultError
+from trialboot.core.trial.actions import PinKnownGood, Reboot, SecureRollback
 from trialboot.core.trial.execution.inhibitors import PATIENCE
 from trialboot.core.trial.machine.node_updates import make_node_update_action
 from trialboot.daemon.reboots import NODE_LIMIT, NOTIFY_LIMIT
@@ -169,3 +170,25 @@ def test_reboot_does_not_wait_for_a_node_object_that_is_up_to_date(start) -> Non
     began = rig.clock.seconds
     rig.settle()
     assert (rig.bus.reboots, round(rig.clock.seconds - began)) == ([CHECK_LOCKS], 0)
+
+
+def test_rollback_check_gets_its_own_run_after_an_earlier_pin(start) -> None:
+    cordon = make_node_update_action(LEAVING, AT, "TrialFailed", "worse")
+    rig = start(LEAVING, PinKnownGood(GOOD.boot_set), cordon, *ROLLBACK)
+    assert rig.later() == ["pin", "pin"]
+
+
+def test_daemon_is_busy_while_it_reports_a_rollback(start) -> None:
+    rig, busy = start(LEAVING, *ROLLBACK), []
+    rig.observer.during_flush = lambda: busy.append(rig.runner.is_busy)
+    rig.settle()
+    assert (busy, rig.runner.is_busy) == ([True], False)
+
+
+def test_second_vault_failure_in_a_row_is_retried_before_the_node_is_stranded(start) -> None:
+    rig = start(flat_replace(LEAVING, previous=OTHER.boot_set), *ROLLBACK)
+    rig.pin_errors = [VaultError("it cannot be read")] * 3
+    rig.settle()
+    assert rig.bus.reboots == []
+    rig.later(TRY_AGAIN)
+    assert (rig.trial.known_good, rig.bus.reboots) == (OTHER.boot_set, [CHECK_LOCKS])

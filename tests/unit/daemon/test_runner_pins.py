@@ -34,7 +34,7 @@ from trialboot.core.trial.actions import BootOnce, ForgetOnce, Keep, PinKnownGoo
 from trialboot.core.trial.events import Damaged, DrillWanted, Held
 from trialboot.core.trial.values import Failure
 from trialboot.core.words import Phase
-from trialboot.daemon.trial import GIVE_BACK_AGAIN, TRY_AGAIN
+from trialboot.daemon.trial import DELAYED, GIVE_BACK_AGAIN, TRY_AGAIN
 from trialboot.nextboot import drill
 
 ARMING = (PinKnownGood(GOOD.boot_set), Keep(NEW.boot_set, NEW.entry), BootOnce(NEW.entry))
@@ -214,6 +214,18 @@ def test_action_that_fails_with_a_disk_error_is_retried(start) -> None:
     assert rig.troubles == {"decision": "the disk is gone; tried again every 300 s"}
 
 
+def test_events_behind_a_host_error_are_decided_later(start) -> None:
+    rig = start(STEADY)
+    rig.settle()
+    rig.observer.record_decision = lambda *_: rig.host.read_text("/missing")
+    with pytest.raises(HostError):
+        rig.runner.process_event(RETRY, HOLD)
+    assert rig.runner.is_busy
+    write(rig.root, "/missing")
+    rig.later(DELAYED)
+    assert rig.trial.hold
+
+
 # --- the vault
 
 
@@ -224,6 +236,7 @@ def test_candidate_is_withdrawn_if_vault_copy_fails(start) -> None:
     assert (rig.trial.phase, rig.trial.lack) == (Phase.STEADY, None)
     assert rig.pinned == [PIN_AND_TRY, "ForgetOnce"]
     assert rig.troubles == {"vault": "its initrd has changed"}
+    assert rig.observer.decisions == [rig.stored]
     assert "snapshot" not in rig.later(), "it would arm the same candidate at once"
     rig.process(RETRY)
     assert rig.troubles == {}
@@ -315,6 +328,13 @@ def test_postponed_unpin_schedules_snapshot_for_retry(start) -> None:
     rig.pin_errors = [NotGivenBackError("update-grub fails")]
     rig.process(seen(GOOD))
     assert rig.starts_after(GIVE_BACK_AGAIN, "snapshot")
+
+
+def test_unpin_that_fails_again_is_logged_once(start, caplog) -> None:
+    rig = postponed_give_back(start, "observe")
+    rig.pin_errors = [NotGivenBackError("update-grub fails")]
+    rig.process(outlook_of(GOOD, GOOD))
+    assert sum(line.startswith("boot loader: ") for line in caplog.messages) == 1
 
 
 def test_successful_unpin_clears_trouble(start) -> None:

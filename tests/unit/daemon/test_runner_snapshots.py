@@ -204,7 +204,7 @@ def test_loader_is_unpinned_after_one_day_of_unknown_next_boot(start) -> None:
     assert rig.starts_after(MAX_UNKNOWN_SECONDS, "snapshot")
     assert rig.trial.pinned
     rig.process(UNKNOWN)
-    assert not rig.trial.pinned
+    assert (rig.trial.pinned, rig.later()) == (False, ["pin"])
 
 
 def test_countdown_to_unpin_is_reset_once_next_boot_is_known_again(start) -> None:
@@ -231,6 +231,8 @@ def test_snapshot_is_scheduled_for_hold_expiry(start) -> None:
 def test_hold_expires_only_with_synchronised_clock(start, is_synchronised) -> None:
     rig = start(held_until("2025-01-01T00:00:00Z"))
     rig.bus.is_synchronised = is_synchronised
+    rig.identify(UNCHANGED)
+    assert rig.troubles == {}, "the clock has not been checked yet"
     rig.process(UNCHANGED)
     assert (rig.trial.hold is None) is is_synchronised
     assert ("hold" in rig.troubles) is not is_synchronised
