@@ -483,7 +483,7 @@ def observing_after_a_rollback(root: Path) -> Life:
 @story
 def steady_on_probation(root: Path) -> Life:
     node = _on_trial(root)
-    node.probation_seconds = 3 * 86400.0
+    node.probation_seconds = 7 * 86400.0
     node.judge(SOUND)
     node.observe_changes()
     return node

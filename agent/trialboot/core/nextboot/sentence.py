@@ -151,7 +151,7 @@ def _describe_initrd_changes(of: _Rows) -> str:
     if damaged := of[Kind.INITRD_DAMAGED]:
         return f"loads an initrd that is {damaged[0].after}"
     if of[Kind.INITRD_REBUILT]:
-        return "loads a rebuilt initrd"
+        return "loads a changed initrd"
     return "loads an initrd that is older than its parts" if of[Kind.INITRD_STALE] else ""
 
 

@@ -40,7 +40,7 @@ def header(
 
 def test_member_offsets_are_relative_to_initrd_start() -> None:
     assert parse_member_header(header(magic=b"070702"), 512) == CpioMember(
-        name_at=622, name_size=2, content_at=624, size=1
+        name_at=622, name_size=2, content_at=624, size=1, inode=0, mode=0, links=0
     )
     for shortest_and_longest in (b"00000001", b"00001000"):
         assert isinstance(parse_member_header(header(name=shortest_and_longest), 0), CpioMember)

@@ -78,7 +78,7 @@ SENTENCES = {
         rows(Kind.FIRMWARE_NOT_KNOWN, "a", "b"),
         "changes 2 firmware files (which of them this host uses is not known).",
     ),
-    "initrd": ([REBUILT], "loads a rebuilt initrd."),
+    "initrd": ([REBUILT], "loads a changed initrd."),
     "a stale initrd": (
         [row(Kind.INITRD_STALE)],
         "loads an initrd that is older than its parts.",
@@ -143,7 +143,7 @@ SENTENCES = {
     "three things": (
         [SWITCH, REBUILT, LINE],
         (
-            "switches the kernel 6.1 → 6.2, loads a rebuilt initrd "
+            "switches the kernel 6.1 → 6.2, loads a changed initrd "
             "and changes the kernel command line."
         ),
     ),
