@@ -7,7 +7,7 @@ from typing import Final
 from trialboot.cli.daemon import call_daemon
 from trialboot.cli.terminal import print_message_to_stderr
 from trialboot.core.errors import TrialbootError
-from trialboot.core.gate.freshness import FRESH, sentinel_poll_interval
+from trialboot.core.gate.freshness import FRESH, SENTINEL_PATIENCE, sentinel_poll_interval
 from trialboot.core.timestamp import Timestamp, seconds_between
 from trialboot.core.words import Phase
 from trialboot.host.door import Host
@@ -59,7 +59,7 @@ def read_state_after_spaced_board_poll(host: Host, read: Callable[[], State]) ->
         )
         return at if at and seconds_between(at, now) >= interval else None
 
-    return _read_state_after_poll(host, "LookAtBoard", read, poll_time_if_due)
+    return _read_state_after_poll(host, "LookAtBoard", read, poll_time_if_due, SENTINEL_PATIENCE)
 
 
 def _read_state_after_poll(
@@ -67,6 +67,7 @@ def _read_state_after_poll(
     method: str,
     read: Callable[[], State],
     seen_at: Callable[[State], Timestamp | None],
+    patience: float = PATIENCE,
 ) -> State:
     """Call a daemon method that starts a poll; return the state after it, or the old state.
 
@@ -80,9 +81,9 @@ def _read_state_after_poll(
         call_daemon(host, method)
     except TrialbootError:
         return state  # only root may call it, and the daemon may be down
-    until = host.monotonic() + PATIENCE
+    until = host.monotonic() + patience
     while seen_at(state) == before and host.monotonic() < until:
-        host.sleep(PAUSE)
+        host.sleep(PAUSE * patience / PATIENCE)
         state = read()
     return state
 

@@ -83,6 +83,13 @@ def test_sentinel_of_a_large_cluster_offers_a_reboot_only_after_its_own_polls(
     assert (shell.run("kured", step), "LookAtBoard" in shell.asked) == (code, polls)
 
 
+def test_sentinel_says_no_if_the_poll_for_an_old_yes_does_not_end(shell: Shell) -> None:
+    at, go = add_seconds(shell.host.timestamp(), -61), Permission(answer=Answer.GO, why="go")
+    shell.daemon = state(trial(Phase.ARMED, candidate=NEW), asked=Asked(at=at, permission=go))
+    shell.daemon["next"]["boots_another"] = True
+    assert shell.run("kured", "sentinel") == 1
+
+
 def reports_paused_kured(shell: Shell, *command: str) -> bool:
     """Run a command, and return what the metrics page then says about kured."""
     shell.daemon = state(trial(Phase.STEADY))

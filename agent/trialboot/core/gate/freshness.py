@@ -8,6 +8,8 @@ from typing import Final
 
 FRESH: Final = 60.0
 """Seconds for which a poll of the cluster is not repeated."""
+SENTINEL_PATIENCE: Final = 30.0
+"""Seconds for which the sentinel waits for a poll. A busy node needs many of them."""
 OFFER_LASTS: Final = 330.0
 """Seconds for which a yes stands without another poll: a little more than kured's period."""
 
@@ -18,5 +20,5 @@ def sentinel_poll_interval(*, spacing: float, waited: float, is_yes: bool) -> fl
 
 
 def has_offer_expired(*, spacing: float, age: float) -> bool:
-    """Return whether a yes is too old to drain a node for it."""
-    return bool(spacing) and age >= OFFER_LASTS
+    """Return whether a yes is too old to drain a node for it, as after an unfinished poll."""
+    return age >= min(OFFER_LASTS, max(FRESH, spacing) + SENTINEL_PATIENCE)

@@ -19,7 +19,8 @@ def test_only_a_large_cluster_or_a_long_wait_delays_a_poll(spacing, waited, is_y
     assert sentinel_poll_interval(spacing=spacing, waited=waited, is_yes=is_yes) == seconds
 
 
-def test_only_a_spaced_answer_expires():
+def test_yes_expires_after_one_period_or_once_its_renewal_is_overdue():
     assert has_offer_expired(spacing=900, age=OFFER_LASTS)
     assert not has_offer_expired(spacing=900, age=300)
-    assert not has_offer_expired(spacing=0, age=OFFER_LASTS)
+    assert not has_offer_expired(spacing=0, age=89)
+    assert has_offer_expired(spacing=0, age=90)
