@@ -15,7 +15,7 @@ SPELLED = ("agent", "debian", "docs", "packaging", "systemd", "tests", ".ci", "M
 # tr is meant to replace sets of characters; names of systemd's units hold no blanks.
 UNHEEDED = "SC2020,SC2044"
 # Netlink's input interface, a cloud's Kubernetes, and words that tests spell wrongly on purpose.
-NO_MISTAKES = "crypted,ned,iif,notin,aks,fase,caf,triggerin"
+NO_MISTAKES = "crypted,ned,iif,notin,aks,fase,caf,triggerin,couldn"
 _FOLDERS_WITH_SHELL = ("packaging", "debian", "tests", ".ci")
 
 

@@ -98,7 +98,9 @@ def describe_wait_for_contract(state: State) -> str:
     if not refused or refused["objections"] or len(refused["obstacles"]) != 1:
         return ""
     (why,) = refused["obstacles"]
-    is_waiting = state["next"] and why == state["next"].get("baseline_wait")
+    wait = state["next"].get("baseline_wait") if state["next"] else None
+    # Older states have only the stored text, and so has a boot before its first snapshot.
+    is_waiting = why.startswith(WAITS_FOR_CONTRACT) if wait is None else why == wait
     details = why.removeprefix(WAITS_FOR_CONTRACT)
     return f"waits for a baseline (contract){details}" if is_waiting else ""
 

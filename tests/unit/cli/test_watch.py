@@ -10,7 +10,17 @@ from pathlib import Path
 import pytest
 
 from tests.unit.cli.shell import Shell
-from tests.unit.report.states import AT, GOOD, NEW, PROVEN, WAITING, outlook, state, trial
+from tests.unit.report.states import (
+    AT,
+    GOOD,
+    NEW,
+    PROVEN,
+    WAITING,
+    awaiting_baseline,
+    outlook,
+    state,
+    trial,
+)
 from tests.unit.screens.reader import Terminal
 from trialboot.cli import commands
 from trialboot.cli.terminal import open_progress_line
@@ -103,7 +113,7 @@ UNKEPT = state(trial(Phase.STEADY, known_good=None, pinned=False, judged=PROVEN)
 
 def test_watch_goes_on_until_the_first_known_good_is_kept(shell: Shell) -> None:
     shell.knows(UNKEPT)
-    shell.becomes = [state(replace(WAITING, judged=PROVEN)), BLESSED]
+    shell.becomes = [awaiting_baseline(replace(WAITING, judged=PROVEN)), BLESSED]
     assert shell.run("status", "--watch") == 0
     assert re.findall(r"(?m)^[A-Z]+(?=: )", shell.out) == ["WAITING", "WAITING", "OK"]
 

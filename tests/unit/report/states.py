@@ -149,6 +149,6 @@ def observed(result: Would, *reasons: str, boot: str = "boot-1") -> ObservedBoot
     )
 
 
-def awaiting_baseline(**other):
+def awaiting_baseline(made=WAITING, **other):
     seen = replace(view(WAITING).outlook, baseline_wait=WAITING.refused.obstacles[0])
-    return state(WAITING, outlook=seen, **other)
+    return state(made, outlook=seen, **other)

@@ -4,7 +4,17 @@ from dataclasses import replace
 
 import pytest
 
-from tests.unit.report.states import NEW, PROVEN, WHOSE, WISH, WORSE, outlook, state, trial
+from tests.unit.report.states import (
+    NEW,
+    PROVEN,
+    WHOSE,
+    WISH,
+    WORSE,
+    awaiting_baseline,
+    outlook,
+    state,
+    trial,
+)
 from trialboot.core.verify.verdict import Check, CheckAnswer, Verdict
 from trialboot.core.words import Phase
 from trialboot.report.layout import Style, render_blocks
@@ -63,3 +73,9 @@ def test_doubt_of_another_node_needs_nobody() -> None:
         NothingToDo("a later reboot tries it if that passes"),
         "trialboot fleet",
     )
+
+
+def test_wait_for_a_baseline_is_recognised_in_an_older_state():
+    older = awaiting_baseline()
+    del older["next"]["baseline_wait"]
+    assert most_urgent_situation(older) == most_urgent_situation(awaiting_baseline())
