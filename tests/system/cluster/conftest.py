@@ -12,12 +12,17 @@ from tests.system.cluster.prometheus import Prometheus
 from tests.system.cluster.reboots import Kured
 from tests.system.cluster.running import Cluster
 
-_WITH_OWN_CLUSTER = Path(__file__).with_name("test_plain_routes.py")
+_ORDER = {
+    # It has a cluster of its own, and two clusters must not run at once.
+    Path(__file__).with_name("test_plain_routes.py"): -1,
+    # It adds an agent to the nodes' contracts.
+    Path(__file__).with_name("test_cni_upgrade.py"): 1,
+}
 
 
 def pytest_collection_modifyitems(items: list[pytest.Item]) -> None:
-    """Run the tests with a cluster of their own first, so that two clusters never run at once."""
-    items.sort(key=lambda item: item.path != _WITH_OWN_CLUSTER)
+    """Move the tests that must run first or last."""
+    items.sort(key=lambda item: _ORDER.get(item.path, 0))
 
 
 @pytest.fixture(scope="package")

@@ -95,6 +95,7 @@ UPLINK_DEAD: Final = Fault(
     _NO_POD,
 )
 DAEMONSET_UNREADY: Final = Fault("iptables -A OUTPUT -p tcp --dport 8080 -j REJECT")
+OLD_AGENT_EXITS: Final = Fault("touch /run/played/faults/agent-1")
 APPLICATIONS_FAIL: Final = Fault("touch /run/played/faults/applications")
 
 

@@ -37,6 +37,19 @@ fi
 exec /usr/sbin/xtables-nft-multi iptables-restore "$@"
 """
 """iptables-restore, which ends with a played fault's message while there is one."""
+AGENT_ERROR: Final = "cannot set up the datapath: protocol not available"
+_AGENT: Final = """\
+#!/usr/bin/busybox sh
+echo "starting version {version}"
+if [ -e /faults/agent-{version} ]; then
+    echo "Error: {error}" >&2
+    exit 1
+fi
+trap exit TERM
+busybox sleep inf &
+wait
+"""
+"""A stand-in for a CNI's agent, which exits while a played fault names its version."""
 _IPTABLES: Final = "/usr/sbin/xtables-nft-multi"
 _IPTABLES_NAMES: Final = (
     "iptables",
@@ -76,6 +89,11 @@ def _make(root: Path, folder: Path) -> None:
             for name in ("coredns", "prometheus"):
                 _pack(folder / f"{name}.tar", dict(_with_libraries(debian, f"/usr/bin/{name}")))
             _pack(folder / "kube-proxy.tar", busybox | _kube_proxy(debian))
+            for version in (1, 2):
+                agent = {
+                    "/kube-router": _AGENT.format(version=version, error=AGENT_ERROR).encode()
+                }
+                _pack(folder / f"kube-router:{version}.tar", busybox | agent)
 
 
 def _kube_proxy(debian: Path) -> dict[str, bytes | str]:

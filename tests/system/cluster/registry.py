@@ -18,17 +18,18 @@ PORT: Final = 5000
 ADDRESS: Final = f"{SERVER}:{PORT}"
 _TYPE: Final = "application/vnd.oci.image"
 _ARCHITECTURES: Final = {"x86_64": "amd64", "aarch64": "arm64"}
-_PATH: Final = re.compile(r"/v2/(?P<image>[^/]+)/(?P<kind>manifests|blobs)/(?P<reference>[^?]+).*")
+_PATH: Final = re.compile(r"/v2/(?P<image>[^/]+)/(?:manifests|blobs)/(?P<reference>[^?]+).*")
 
 
 class Registry:
-    """Serves each image under every tag, between `start` and `stop`."""
+    """Serves images between `start` and `stop`; one whose name has no tag, under every tag."""
 
     def __init__(self, switch: Switch, layers: Mapping[str, Path]) -> None:
         self._switch = switch
         self._server: ThreadingHTTPServer | None = None
         self._blobs: dict[str, bytes] = {}
         self._manifests = {name: self._add_image(name, layer) for name, layer in layers.items()}
+        self._blobs |= {_digest(manifest): manifest for manifest in self._manifests.values()}
 
     def start(self) -> None:
         handler = partial(_Handler, self)
@@ -46,16 +47,17 @@ class Registry:
         asked = _PATH.fullmatch(path)
         if asked is None:
             return None
-        if asked["kind"] == "manifests":
-            return self._manifests.get(asked["image"])
-        return self._blobs.get(asked["reference"])
+        image, reference = asked["image"], asked["reference"]
+        if reference.startswith("sha256:"):
+            return self._blobs.get(reference)
+        return self._manifests.get(f"{image}:{reference}") or self._manifests.get(image)
 
     def _add_image(self, name: str, file: Path) -> bytes:
         layer = self._add_blob("layer.v1.tar", file.read_bytes())
         config = {
             "architecture": _ARCHITECTURES[platform.machine()],
             "os": "linux",
-            "config": {"Env": ["PATH=/usr/sbin:/usr/bin"], "Cmd": [f"/{name}"]},
+            "config": {"Env": ["PATH=/usr/sbin:/usr/bin"], "Cmd": [f"/{name.partition(':')[0]}"]},
             "rootfs": {"type": "layers", "diff_ids": [layer["digest"]]},
         }
         manifest = {

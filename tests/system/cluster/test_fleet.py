@@ -120,27 +120,19 @@ def test_rollout_waits_while_first_node_is_frozen_during_soak(
     assert cluster.booted["n2"][-1] == release
 
 
-def test_soak_is_blocked_only_if_at_least_two_pods_cannot_mount_volumes(
-    cluster: Cluster, kured: Kured
-) -> None:
+def test_volumes_that_have_never_mounted_do_not_block_soak(cluster: Cluster, kured: Kured) -> None:
     release, applications = cluster.new_release(), ("database", "queue")
-    cluster.set_board(soak="2m")  # after one more soak of trouble n1 would go back
+    cluster.set_board(soak="1m")
     try:
         cluster.install("n1", toys.kernel(release))
         try_change(kured, "n1")
         for name in applications:
             add_pod_whose_volume_does_not_mount(cluster, name, "n1")
         cluster.install("n2", toys.kernel(release))
-        reason = "n1 cannot confirm its soak: pods with volumes do not start: default/database"
-        cluster.wait(
-            "n2 names the pods", lambda: waits_because(cluster, "n2", reason), timeout=420
-        )
-        assert cluster.booted["n1"] == [release]
-        delete_pod(cluster, "queue")
         cluster.wait("n1 confirms", lambda: cluster.has_proven("n1", release), timeout=420)
     finally:
         cluster.set_board(soak="0")
         for name in applications:
             delete_pod(cluster, name)
     try_change(kured, "n2")
-    assert cluster.booted["n2"] == [release]
+    assert cluster.booted["n1"] == cluster.booted["n2"] == [release]

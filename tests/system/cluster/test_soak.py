@@ -1,5 +1,6 @@
 """Rollouts with drains and a soak, on nodes that have applications."""
 
+import time
 from collections.abc import Iterator
 from functools import partial
 from typing import Any
@@ -73,20 +74,27 @@ def short_soak(cluster: Cluster) -> None:
 
 
 @pytest.mark.usefixtures("applications")
-def test_bad_deployment_does_not_stop_good_update(cluster: Cluster, kured: Kured) -> None:
-    release = cluster.new_release()
+def test_bad_release_during_soak_causes_no_reboot(cluster: Cluster, kured: Kured) -> None:
+    """The broken pods are the first applications that the drained canary gets."""
+    release, broken = cluster.new_release(), {"search", "shop"}
     cluster.install_on(TRYING, toys.kernel(release))
     cluster.wait_until_armed(TRYING, release)
     kured.reboot("n1")
     kured.wait_until_unlocked()
-    cluster.patch(f"{DEPLOYMENTS}/shop", deployment("shop", works_if="false"))
+    for name in broken:
+        cluster.patch(f"{DEPLOYMENTS}/{name}", deployment(name, works_if="false"))
+    # A soak that has failed is rolled back after twice its time.
+    rollback_overdue = time.monotonic() + 4 * SOAK_SECONDS
     try:
         kured.open_window(*TRYING)
         cluster.wait("all run it", lambda: cluster.all_run(release), timeout=1200)
+        cluster.sleep(rollback_overdue - time.monotonic())
         failing = [pod for pod in cluster.pods("n1") if not is_ready(pod)]
     finally:
-        cluster.patch(f"{DEPLOYMENTS}/shop", deployment("shop"))
-    assert {pod["metadata"]["labels"]["app"] for pod in failing} == {"shop"}
+        for name in broken:
+            cluster.patch(f"{DEPLOYMENTS}/{name}", deployment(name))
+    assert {pod["metadata"]["labels"]["app"] for pod in failing} == broken
+    assert cluster.all_run(release)
     assert [cluster.booted[name] for name in TRYING] == [[release]] * 3
 
 
