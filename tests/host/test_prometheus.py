@@ -46,6 +46,8 @@ NODES: Final = {
     "gone": HEALTHY,
     "not-back": ARMED,
     "returning": returning(WORSE, recalled=True),
+    "bad-soak": returning(WORSE, recalled=False),
+    "old-kured": returning(WORSE, recalled=False),
     "not-rebooted": behind(Wait.REBOOT),
     **STATES,
 }
@@ -62,7 +64,12 @@ class Pages(BaseHTTPRequestHandler):
         name = urllib.parse.urlsplit(self.path).query.removeprefix("node=")
         is_away = name == "gone" or (name == "not-back" and name in self.seen)
         self.seen.add(name)
-        text = page(NODES.get(name, HEALTHY), time.time(), daemon_runs=name != "dead")
+        text = page(
+            NODES.get(name, HEALTHY),
+            time.time(),
+            daemon_runs=name != "dead",
+            is_kured_paused=name == "old-kured",
+        )
         self.send_response(503 if is_away else 200)
         self.end_headers()
         self.wfile.write(b"" if is_away else text.encode())
@@ -72,8 +79,9 @@ class Pages(BaseHTTPRequestHandler):
 
 
 def targets(address: str) -> list[dict[str, Any]]:
-    # «behind» has a cluster in which no reboot is due.
-    rows = [(name, "c" if name == "behind" else "a", f"zone-{len(name) % 2}") for name in NODES]
+    # These have clusters of their own, because their alerts look at all nodes of a cluster.
+    own = {"behind": "c", "no-budget": "d", "old-kured": "e"}
+    rows = [(name, own.get(name, "a"), f"zone-{len(name) % 2}") for name in NODES]
     rows += [(name, "b", "zone-0") for name in UNIFORM]
     return [
         {
@@ -245,7 +253,8 @@ def test_every_alert_rule_fires_and_names_node_and_kernel(prometheus: Prometheus
             assert "error" not in said, said
             assert "no value" not in said, said
             assert alert["labels"].get("instance", "") in alert["annotations"]["summary"], said
-            assert OLD in said or NEW in said or rule["name"] == "TrialbootGone", said
+            has_no_kernel = rule["name"] in {"TrialbootGone", "TrialbootNoBudget"}
+            assert OLD in said or NEW in said or has_no_kernel, said
         for selector in SELECTOR.findall(rule["query"]):
             assert prometheus.ask(selector), (rule["name"], selector)
 

@@ -199,9 +199,9 @@ STATES: Final[Mapping[str, dict[str, Any]]] = {
 """Nodes that need somebody, by what is wrong with them; and a few that only look different."""
 
 
-def page(shown: Mapping[str, Any], now: float, *, daemon_runs: bool = True) -> str:
+def page(shown: Mapping[str, Any], now: float, *, daemon_runs: bool = True, **facts: bool) -> str:
     """Render the metrics page; `trialbootd.service` takes one line off it when the daemon ends."""
-    lines = render_metrics_page(shown, now).decode().splitlines(keepends=True)
+    lines = render_metrics_page(shown, now, **facts).decode().splitlines(keepends=True)
     return "".join(
         line for line in lines if daemon_runs or not line.startswith("trialboot_may_reboot ")
     )
