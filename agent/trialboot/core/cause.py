@@ -16,6 +16,18 @@ _REFUSAL: Final = re.compile(r"^the kernel refused |^load test: .* refuse[sd]")
 """Matches the reasons that quote the kernel. They explain the others."""
 _STATISTICS: Final = re.compile(r" \| processed \d+ insns \(limit \d+\)(?: [a-z_]+ \d+)*")
 """The last line of the eBPF verifier's log, which says nothing about a refusal."""
+_OF_A_POOL: Final = re.compile(r"daemonset |[0-9]+ of \S+ are allocatable")
+"""These beginnings are a format too: on the board, a soak's finding is only a text."""
+
+
+def describe_resource_shortfall(name: str, now: int, before: int) -> str:
+    """Return the finding that a node has less of a resource, such as GPUs."""
+    return f"{now} of {name} are allocatable, {before} before"
+
+
+def is_about_node_pool(finding: str) -> bool:
+    """Return whether a finding names a DaemonSet or a resource, which other pools may lack."""
+    return bool(_OF_A_POOL.match(finding))
 
 
 def sort_cause_first(findings: Iterable[str]) -> list[str]:

@@ -2,7 +2,7 @@
 
 import pytest
 
-from trialboot.core.cause import summarize_cause
+from trialboot.core.cause import describe_resource_shortfall, is_about_node_pool, summarize_cause
 
 
 @pytest.mark.parametrize(
@@ -21,3 +21,8 @@ def test_kernel_refusal_is_the_cause_or_else_the_first_finding(
     findings: tuple[str, ...], summary: str
 ) -> None:
     assert summarize_cause(findings) == summary
+
+
+def test_resource_shortfall_is_read_back_as_about_a_pool():
+    assert is_about_node_pool(describe_resource_shortfall("nvidia.com/gpu", 0, 8))
+    assert not is_about_node_pool("link eth0 is gone")

@@ -11,6 +11,7 @@ from collections.abc import Iterator, Sequence
 from dataclasses import replace
 from typing import Final
 
+from trialboot.core.cause import describe_resource_shortfall
 from trialboot.core.facts import Unknown
 from trialboot.core.verify.check_name import CheckName
 from trialboot.core.verify.learned.cluster_promises import (
@@ -174,7 +175,7 @@ def find_resource_shortfalls(
     """Return the resources of which fewer are allocatable than promised, each with a sentence."""
     now = Counter(dict(view.resources))
     return [
-        (one, f"{now[one.name]} of {one.name} are allocatable, {one.amount} before")
+        (one, describe_resource_shortfall(one.name, now[one.name], one.amount))
         for one in promises
         if now[one.name] < one.amount
     ]

@@ -1,10 +1,10 @@
 """Derives this node's report on the last candidate for which it had permission."""
 
-import re
 from collections.abc import Iterable
 from dataclasses import replace
 from typing import Final
 
+from trialboot.core.cause import is_about_node_pool
 from trialboot.core.gate.armed import candidate_if_armed
 from trialboot.core.gate.board import Board, Claim
 from trialboot.core.gate.entries import (
@@ -35,8 +35,6 @@ from trialboot.features.fleet.rules.suspects import limit_report_to_suspects
 
 LEAVE_LASTS: Final = 600.0
 """Seconds from a permission to its boot, after which the reboot counts as called off."""
-_OF_A_POOL: Final = re.compile(r"daemonset |[0-9]+ of \S+ are allocatable")
-"""Matches a verdict's reason that names a DaemonSet, or a resource such as a GPU."""
 
 
 def build_trial_started_report(trial: Trial, claim: Claim) -> Trying:
@@ -109,7 +107,7 @@ def build_failure_report(trial: Trial, failed: Condemned, entry: Entry) -> Entry
         Failed,
         shared=failed.is_shared,
         doubts=doubts,
-        local=bool(doubts) and any(map(_OF_A_POOL.match, failed.reasons[:1])),
+        local=bool(doubts) and any(map(is_about_node_pool, failed.reasons[:1])),
         retries=failed.in_doubt and _can_retry(trial, failed),
         unwell=is_last
         and (trial.phase is Phase.CONDEMNED or is_returning_from_soak(trial, failed)),
