@@ -58,9 +58,8 @@ def figures() -> list[dict[str, Any]]:
         summed = least(_ROUNDS, lambda: _seconds(["/bin/sh", "-c", _BY_HAND, "sh", str(root)]))
     told = least(_ROUNDS, _rolled_back)
     figure = secured + told
-    peer = f"sha256sum, ratio {figure / summed:.2f}"
     name = "rollback.seconds_to_reboot"
-    return [row(name, figure, "s", budget=5, peer=peer, peer_figure=summed, digits=2)]
+    return [row(name, figure, "s", max_ratio=3, peer="sha256sum", peer_figure=summed, digits=2)]
 
 
 def _seconds(argv: Sequence[str]) -> float:

@@ -28,4 +28,4 @@ def figures() -> list[dict[str, Any]]:
         state_file.write_state_and_login_message(host, build_state_json(view))
         own = least(_ROUNDS, lambda: python_ms(_COMMAND, name))
     bare = least(_ROUNDS, lambda: python_ms("pass"))
-    return [row("status.cpu_ms", own, budget=150, peer="python3 -c pass", peer_figure=bare)]
+    return [row("status.cpu_ms", own, max_ratio=8, peer="python3 -c pass", peer_figure=bare)]

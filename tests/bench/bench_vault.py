@@ -183,5 +183,4 @@ def pin_all(host: Host, wanted: Choice) -> None:
 
 
 def _row(name: str, figure: float, unit: str, peer: str, cost: float) -> dict[str, Any]:
-    told = f"{peer}, ratio {figure / cost:.2f}" if cost else peer
-    return row(name, figure, unit, peer=told, peer_figure=cost, digits=2)
+    return row(name, figure, unit, peer=peer, peer_figure=cost, digits=2)

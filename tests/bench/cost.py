@@ -17,16 +17,23 @@ def row(
     unit: str = "CPU ms",
     *,
     budget: float | None = None,
+    max_ratio: float | None = None,
     peer: str = "",
     peer_figure: float | None = None,
     digits: int = 1,
 ) -> dict[str, Any]:
-    """Make one row of the table. A peer that is not installed has no figure."""
+    """Make one row of the table. A peer that is not installed has no figure.
+
+    The budget of a CPU time is a `max_ratio` to its peer, so that it holds on a slower machine.
+    """
+    ratio = figure / peer_figure if figure is not None and peer_figure else None
     return {
         "name": name,
         "figure": None if figure is None else round(figure, digits),
         "unit": unit,
         "budget": budget,
+        "ratio": None if ratio is None else round(ratio, 2),
+        "max_ratio": max_ratio,
         "peer": peer,
         "peer_figure": None if peer_figure is None else round(peer_figure, digits),
     }
