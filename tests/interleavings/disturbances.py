@@ -82,6 +82,7 @@ def _bless(node: ExploredNode, then: Disturbance) -> Story:
 def _roll_back(node: ExploredNode, then: Disturbance) -> Story:
     if node.ask("RollBack", _WHY):
         yield from then(node)
+        yield from node.wait(max(0, node.locked_until - node.clock))  # it must wait for a backup
         yield from node.expect("the reboot", lambda: node.going_down or _was_refused_later(node))
 
 
