@@ -135,6 +135,11 @@ FAULTS: Final = (
         ("truncated firmware for `e100`, the only uplink, in the initrd; also with a kernel",),
         (story("real_driver_story", "bad_firmware_is_named_left_behind_and_replaced", ""),),
     ),
+    Row(
+        "volume",
+        ("an iSCSI volume that does not attach in the soak, as a whole node",),
+        (story("volume_story", "change_that_breaks_only_a_volume_is_rolled_back_after_soak", ""),),
+    ),
 )
 
 UPGRADES_HEAD: Final = ("the node went through",)

@@ -55,10 +55,7 @@ def _keep_upgrade(node: WholeNode) -> None:
 
 def _roll_back_argument(node: WholeNode) -> None:
     known_good = node.trial()["known_good"]
-    setting = f'GRUB_CMDLINE_LINUX="$GRUB_CMDLINE_LINUX {ARGUMENT}"\n'
-    node.write("/etc/default/grub.d/argument.cfg", setting)
-    node.exec("update-grub", timeout=300)
-    node.wait_phase("armed")
+    node.add_argument(ARGUMENT)
     _wait_for_permission(node)
     trial = _reboot_into_trial(node)
     assert ARGUMENT in node.command_line()

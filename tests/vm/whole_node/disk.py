@@ -20,7 +20,10 @@ from tests.vm.image import Image
 from tests.vm.node import CONFIGURATION
 from tests.vm.releases import AMD64, BOOKWORM
 
-_PACKAGES: Final = ("containerd", "runc", "containernetworking-plugins", "iptables", "procps")
+_PACKAGES: Final = (
+    *("containerd", "runc", "containernetworking-plugins", "iptables", "procps"),
+    "open-iscsi",
+)
 _KUBELET_CONFIG: Final = "var/lib/kubelet/config.yaml"
 _SHARED: Final = (
     _KUBELET_CONFIG,

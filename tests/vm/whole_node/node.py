@@ -61,6 +61,13 @@ class WholeNode(Guest):
         peer = self.get("/api/v1/namespaces/default/pods/steady")["status"]["podIP"]
         return set(self.exec(f"{TOOLS}/try-from-pod {peer}").stdout.split())
 
+    def add_argument(self, argument: str) -> None:
+        """Add a kernel argument as an administrator does, and wait until that is armed."""
+        setting = f'GRUB_CMDLINE_LINUX="$GRUB_CMDLINE_LINUX {argument}"\n'
+        self.write("/etc/default/grub.d/argument.cfg", setting)
+        self.exec("update-grub", timeout=300)
+        self.wait_phase("armed")
+
     def wait(self, what: str, good: Callable[[], object], seconds: float = 300) -> None:
         """Wait until it is so, or fail with the evidence."""
         assert self.wait_until(good, seconds), f"not: {what}\n{self._evidence()}"
