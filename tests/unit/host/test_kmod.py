@@ -15,6 +15,7 @@ from hypothesis import HealthCheck, given, settings
 from hypothesis import strategies as st
 
 from tests.fakes.module_files import PACK, depmod, install, missing, module, program
+from tests.programs import require_program
 from trialboot.core.errors import HostError
 from trialboot.host.kmod import (
     MAX_MODULE_BYTES,
@@ -78,7 +79,7 @@ def test_zstd_frame_declaring_huge_size_is_rejected() -> None:
 @NO_ZSTD
 def test_zstd_frames_without_content_size_are_unpacked() -> None:
     stream = subprocess.run(
-        [program("zstd"), "-q", "-c", "--no-content-size"],
+        [require_program("zstd"), "-q", "-c", "--no-content-size"],
         input=SUCH,
         capture_output=True,
         check=True,

@@ -4,7 +4,7 @@ import gzip
 import lzma
 import subprocess
 
-from tests.fakes.module_files import program
+from tests.programs import require_program
 from trialboot.core.formats.compressed import is_compressed_stream_truncated
 
 TEXT = bytes(range(256)) * 4000 + gzip.compress(b"x" * 1000) * 300
@@ -12,7 +12,7 @@ TEXT = bytes(range(256)) * 4000 + gzip.compress(b"x" * 1000) * 300
 
 def packed_by(*words: str) -> bytes:
     return subprocess.run(
-        [program(words[0]), *words[1:]], input=TEXT, capture_output=True, check=True
+        [require_program(words[0]), *words[1:]], input=TEXT, capture_output=True, check=True
     ).stdout
 
 
