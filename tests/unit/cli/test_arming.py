@@ -13,7 +13,7 @@ from hypothesis import strategies as st
 
 from tests.unit.boot_hosts import protected, systemd_boot
 from tests.unit.cli.shell import Shell
-from tests.unit.privileges import chown
+from tests.unit.privileges import chown, require_root
 from tests.unit.report.states import PROVEN
 from tests.unit.screens.reader import Terminal, as_nobody
 from trialboot.cli import commands as cli
@@ -73,6 +73,7 @@ def test_arm_preserves_config_symlink_owner_and_mode(node: Shell) -> None:
 
 
 def test_arm_does_not_overwrite_dev_null_if_config_is_symlinked_to_it(node: Shell) -> None:
+    require_root("to make a device node")
     nothing = node.root / "null"
     os.mknod(nothing, stat.S_IFCHR | 0o600, os.makedev(1, 3))
     node.host.path(DROP_INS).mkdir(parents=True)

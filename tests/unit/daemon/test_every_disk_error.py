@@ -186,7 +186,8 @@ def play(root: Path, scene: Scene, lost: str = "", **fault: Any) -> tuple[object
     from trialboot.daemon.process import Daemon  # noqa: PLC0415  it needs the library of the bus
 
     root.mkdir()
-    opened = {each.name for each in Path("/proc/self/fd").iterdir()}
+    # The listing's own descriptor is closed by now, and the next pipe gets its number.
+    opened = {each.name for each in Path("/proc/self/fd").iterdir() if each.exists()}
     machine = Machine(_Path(root), scene, lost)
     clock = machine.clock
     host = folder_host(machine.root, now=clock.now, monotonic=clock.monotonic, call=machine.call)

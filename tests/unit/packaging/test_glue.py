@@ -230,6 +230,7 @@ def test_package_upgrade_force_starts_daemon_if_its_start_job_is_stuck(
 def test_start_that_timed_out_before_it_was_queued_is_queued(
     tmp_path: Path, status: int, job: str, policy: int, is_queued: bool
 ) -> None:
+    require_program("dpkg")
     said = tmp_path / "said"
     write_program(tmp_path / "timeout", f"exit {status}")
     write_program(tmp_path / "policy-rc.d", f"exit {policy}")
