@@ -250,8 +250,7 @@ def test_arm_reports_when_contract_is_expected_to_be_learned(node: Shell) -> Non
 def test_arm_advises_manual_reboot_if_running_boot_set_is_unknown(node: Shell) -> None:
     node.write("/proc/cmdline", "panic=10 typed by hand\n")
     assert node.run("arm") == 0
-    assert "→ reboot once by hand, with a console in reach: that boot has no" in node.err
-    assert "has no fallback" in node.err
+    assert "→ reboot once by hand, with a console in reach: that boot has no fallback" in node.err
 
 
 @pytest.mark.parametrize("accept", [[], ["--accept-protection", "userspace-only"]])

@@ -62,11 +62,15 @@ def knows_doubts(older: Path) -> bool:
     return any(older.glob("trialboot/core/trial/**/doubt.py"))
 
 
+def is_0_6_or_newer(older: Path) -> bool:
+    return (older / "trialboot/core/gate/entries.py").exists()
+
+
 def asks(older: Path, *entries: Entry | None) -> Any:
     """Let a node of the release read these entries, ask, and write that it has failed."""
     data = {f"node.{entry.node}": entry_text(entry) for entry in entries if entry}
     script = _ASK_SINCE_0_4 if (older / "trialboot/features").exists() else _ASK
-    if (older / "trialboot/core/gate/entries.py").exists():
+    if is_0_6_or_newer(older):
         script = _ASK_SINCE_0_6
     done = subprocess.run(
         [sys.executable, "-c", script, json.dumps(data)],
@@ -81,9 +85,9 @@ def asks(older: Path, *entries: Entry | None) -> Any:
 def test_an_older_node_waits_for_who_tries_and_keeps_off_what_failed(older: Path) -> None:
     failed, proven = says("new", Said.WORSE), says("new", Said.SOUND, 0, "kernel 1")
     tries_it = joined(says("new", Said.TRYING), says("new", Said.WORSE, 0, "kernel 1"))
-    unread, answer, why, _ = asks(older, tries_it)
-    assert (unread, answer) == ([], "wait")
-    assert why.startswith(("new tries it first", "new is silent"))  # ten hours have passed
+    silent = "new is silent: it is not back from its trial, and may hang"  # after ten hours
+    why = silent if is_0_6_or_newer(older) else "new tries it first"
+    assert asks(older, tries_it)[:3] == [[], "wait", why]
     beside = joined(proven, failed, says("new", Said.NEXT, 0, "kernel 3"))
     assert asks(older, beside)[:3] == [[], "failed", "it failed on new"]
 
