@@ -118,7 +118,7 @@ def _replace_acceptances(host: Host, subjects: Sequence[str], new: Sequence[Acce
 
 
 def _warn_of_consequences(contract: Contract, subjects: set[str], *, yes: bool) -> None:
-    """Say what else would go unnoticed, and ask a person before a vital check is given up."""
+    """Print what else an acceptance covers; at a terminal, ask before accepting a vital loss."""
     counts = {one.subject: one.count for one in contract.devices}
     counts |= {one.subject: one.amount for one in contract.resources}
     for subject in sorted(subjects):

@@ -63,7 +63,7 @@ class Worker:
         return self.run is not None or self.due.has_come
 
     def outdate_run(self) -> None:
-        """Have the current run, if there is one, discarded and repeated."""
+        """Mark the current run as outdated, so that the scheduler discards and repeats it."""
         if self.run:
             self.run.is_outdated = True
 

@@ -99,7 +99,7 @@ def reports_paused_kured(shell: Shell, *command: str) -> bool:
     return "\ntrialboot_kured_paused_by_alerts 1" in shell.host.read_text(render.PAGE)
 
 
-def test_form_of_the_sentinel_tells_old_values_from_new_ones(shell: Shell) -> None:
+def test_old_kured_values_are_detected_from_sentinel_arguments(shell: Shell) -> None:
     assert not reports_paused_kured(shell, "may-reboot")
     assert reports_paused_kured(shell, "kured", "sentinel")
     assert reports_paused_kured(shell, "may-reboot")

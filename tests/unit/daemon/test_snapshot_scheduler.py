@@ -42,7 +42,7 @@ def test_snapshot_that_overlaps_the_pin_worker_is_discarded_and_repeated(start) 
     assert (rig.later(), rig.snapshot_results) == ([], ["done"])
 
 
-def test_pin_worker_whose_writes_look_foreign_causes_no_tight_loop(start) -> None:
+def test_unrecognised_writes_of_pin_worker_cause_no_busy_loop(start) -> None:
     rig, loop = start(STEADY), Loop()
     write(rig.root, "/boot/x")
     rig.snapshots.watch_boot_and_package_files(loop, rig.runner.pin)

@@ -141,7 +141,7 @@ def test_nothing_is_withdrawn_during_the_rollback_or_for_a_later_kernels_files()
     assert not after(rolled_back(NEW), seen(update("kernel 3", cni=2))).condemned
 
 
-def test_trial_without_the_firmware_tells_which_part_it_was():
+def test_retry_without_firmware_identifies_the_faulty_part():
     trial = rolled_back(update(KERNEL, NIC))
     assert suspects(passes(NEW, trial)) == {NIC}
     assert suspects(rolled_back(NEW, trial=trial)) == {KERNEL}

@@ -71,7 +71,7 @@ def test_older_policy_is_asked_once_and_fails_no_poll(tmp_path, keys, server):
     assert read_last_fleet_answer(host).permission.is_granted
 
 
-def test_answer_tells_of_a_large_cluster_and_a_missing_budget(tmp_path, keys, server):
+def test_poll_result_reports_poll_spacing_and_missing_budget(tmp_path, keys, server):
     host = armed_host(tmp_path, keys, server)
     server.change_board(old_entries(100) | {"gate": "closed"})
     for number in range(100):

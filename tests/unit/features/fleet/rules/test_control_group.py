@@ -99,7 +99,7 @@ def test_answer_stays_through_a_reboot_and_hides_no_trial_from_older_releases():
     assert (entry.is_under_way, entry.earlier) == (True, (YES,))
 
 
-def test_many_failures_leave_room_for_the_one_that_counts():
+def test_blamed_application_survives_truncation_of_failure_list():
     found = canary(PASSED, failing=[*map(str, range(100)), "d"], past=WORKED)
     assert (len(found.failing), found.blamed) == (MAX_FAILING, ASKING.failing)
     assert found.blamed[0] in found.failing
