@@ -17,6 +17,7 @@ from trialboot.core.language import Word
 from trialboot.core.trial.state import is_last_failure_a_shared_fault
 from trialboot.core.trial.values import AT_REST
 from trialboot.core.words import Outcome, Phase
+from trialboot.features.fleet.rules.dead_pods import find_drain_to_unblock
 
 PACKAGING: Final = Path(__file__).parents[2] / "packaging"
 NIGHT: Final = 14 * HOUR
@@ -232,6 +233,9 @@ class Kured:
         waited = site.agenda.seconds - since
         if waited and host.node.trial.wants_reboot:
             self._unblock_rollback(host)
+        elif waited and find_drain_to_unblock(host.node.trial, host.node.work, host.node.asked):
+            for pod in [pod for pod in host.pods if pod.state]:
+                site.scheduler.evict(pod)
         if not site.drain(host):
             self._blocked.pop(host, None)
             site.soon(MINUTE, 5 * MINUTE + self._period, partial(self._reboot, host))
