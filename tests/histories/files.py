@@ -57,6 +57,11 @@ class Files:
         )
 
     @cached_property
+    def unpacked(self) -> tuple[tuple[str, str], ...]:
+        packed = (x for x in self.installed.values() if x.endswith(PACKED) and LINK not in x)
+        return tuple((_hash(x), _hash(x.removesuffix(PACKED))) for x in packed)
+
+    @cached_property
     def loaded(self) -> tuple[Module, ...]:
         return tuple(Module(name=name, firmware=asked) for name, asked in self.drivers.items())
 
@@ -100,14 +105,6 @@ def find_paths(folder: Folder, name: str) -> list[str]:
 def read_firmware(folder: Folder, name: str) -> str:
     """Return the content that a driver gets for a name; empty if there is none."""
     return "".join(folder[path].removesuffix(PACKED) for path in find_paths(folder, name)[-1:])
-
-
-def has_repacked_file(before: Files, after: Files) -> bool:
-    """Return whether a driver gets the same content by other paths."""
-    old, new = before.installed, after.installed
-    names = (name for asked in after.drivers.values() for name in asked)
-    same = (name for name in names if read_firmware(old, name) == read_firmware(new, name))
-    return any(find_paths(old, name) != find_paths(new, name) for name in same)
 
 
 def list_requested(files: Files) -> set[str]:

@@ -11,7 +11,6 @@ from tests.histories import verdicts
 from tests.histories.files import (
     Files,
     find_paths,
-    has_repacked_file,
     list_requested,
     read_firmware,
 )
@@ -43,7 +42,7 @@ class Reason(Enum):
     NONE = "no reason"
     NEW_CNI = "by design: it broke the CNI, and the CNI was upgraded"
     NEW_FIRMWARE = "by design: it lost a device, and that device's firmware was updated"
-    REPACKED = "it, or a file that came with it, was repacked and counts as a new version"
+    REPACKED = "it was repacked, and another node cannot hold it back: the kernel needs it"
     IDLE_FILE = "it came with a file that a driver lists, and does not load"
     BAD_ARGUMENT = "no boot can work: the operator has left a bad argument in place"
     NEEDS_BAD_FILE = "no boot can work: the kernel needs a new file that is bad or missing"
@@ -189,9 +188,7 @@ class History:
             host.starts(boots)
             host.is_judged(verdicts.SOUND)
             return
-        if has_repacked_file(host.known_good, files):
-            self._in_company |= dict.fromkeys(new, Reason.REPACKED)
-        elif len(new) == 1 and list_requested(files) - list_requested(host.known_good) - new:
+        if len(new) == 1 and list_requested(files) - list_requested(host.known_good) - new:
             self._in_company |= dict.fromkeys(new, Reason.IDLE_FILE)
         self._remember_failure(new, part, bug)
         if accident == "power cut" or (bug and bug.symptom is Symptom.PANIC):
@@ -233,15 +230,16 @@ class History:
             {x: each.installed[x] for x in find_paths(each.installed, bug.name or "ice.pkg")}
             for each in (then, self._updates.files)
         )
+        is_updated = read_firmware(old, "ice.pkg") != read_firmware(new, "ice.pkg")
         if bug.symptom is Symptom.BROKEN_CNI and image != self._updates.image:
             return Reason.NEW_CNI
         if part in self._in_company:
             return self._in_company[part]
-        if old != new and bug.name:
+        if old != new and bug.name.startswith("guc-") and self._has_board:
             return Reason.REPACKED
         return (
             Reason.NEW_FIRMWARE
-            if old != new and bug.symptom is Symptom.LOST_DEVICE
+            if is_updated and bug.symptom is Symptom.LOST_DEVICE
             else Reason.NONE
         )
 

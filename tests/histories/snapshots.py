@@ -91,10 +91,11 @@ class FilesMember(Member):
     def _derive(self, good: Files) -> tuple[Choice, tuple[str, ...]]:
         """Return the wanted boot set, and its parts on the board."""
         previous, loaded = usable_previous_known_good(self.trial), good.loaded
+        unpacked = (*good.unpacked, *self.own.unpacked)
         facts = FirmwareFacts(
             entry=EntryId("own"),
-            own=with_copies(self.own),
-            good=with_copies(good),
+            own=with_copies(self.own, unpacked),
+            good=with_copies(good, unpacked),
             loaded=loaded,
             elsewhere=self._elsewhere,
             read_previous=lambda: previous and with_copies(self.files[previous.fingerprint]),
@@ -105,11 +106,13 @@ class FilesMember(Member):
         entry, boots = self.add_entry(self._apply(wanted.plan)), (wanted.base, wanted.detail)
         assert entry.boot_set == wanted.detail.boot_set, "the vault would refuse it"
         rows = tuple(firmware_changes(*boots, loaded))
-        present = name_dependencies(self.own.detail, loaded, [("cilium-agent", self.image)])
+        present = name_dependencies(facts.own.detail, loaded, [("cilium-agent", self.image)])
         update = describe_update(*boots, rows, loaded, present)
         return replace(entry, update=update), self._identify(*boots, rows).parts
 
 
 @lru_cache(maxsize=256)
-def with_copies(files: Files) -> BootFirmware:
-    return BootFirmware(files.detail, make_tree(files.in_initrd), files.early)
+def with_copies(files: Files, unpacked: tuple[tuple[str, str], ...] = ()) -> BootFirmware:
+    return BootFirmware(
+        replace(files.detail, unpacked=unpacked), make_tree(files.in_initrd), files.early
+    )

@@ -2,12 +2,14 @@
 
 from collections.abc import Collection, Iterable
 from dataclasses import dataclass
-from typing import Final
+from typing import Final, TypeAlias
 
 from trialboot.core.language import Word
 
 MAX_VERSIONS: Final = 8
 """After failures with so many versions of one dependency, another version earns no trial."""
+PlainNames: TypeAlias = tuple[tuple[str, str], ...]
+"""Each compressed or linked firmware part, with its name if it were a plain file."""
 
 
 class Dependency(Word):
@@ -48,6 +50,9 @@ class Update:
     """Those that are new, or that lead to a changed file."""
     dependencies: tuple[str, ...] = ()
     """The present version of each `Dependency` that is known."""
+    plain_names: PlainNames = ()
+    repacked: tuple[str, ...] = ()
+    """The parts that only compress or move a file, so that its drivers get the same bytes."""
 
 
 def dependency_name(dependency: str) -> str:

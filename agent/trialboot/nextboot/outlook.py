@@ -282,7 +282,8 @@ def _describe_update(
     if firmware is None or isinstance(own, Unknown) or isinstance(tried.rows, Unknown):
         return None
     loaded = context.snapshot.modules
-    present = [*name_dependencies(own.detail, loaded, read_cni_images(context.host))]
+    installed = replace(own.detail, unpacked=firmware.detail.unpacked)
+    present = [*name_dependencies(installed, loaded, read_cni_images(context.host))]
     present += [f"{Dependency.PROGRAMS} {tried.taken_with}"] if tried.taken_with else []
     return describe_update(firmware.base, firmware.detail, tried.rows, loaded, present)
 

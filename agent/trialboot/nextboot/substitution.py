@@ -18,7 +18,12 @@ from trialboot.core.file_tree import Tree, hash_file_tree
 from trialboot.core.loaders.menu import CANDIDATE, FIRMWARE_WORD, GRUB, Menu, MenuEntry
 from trialboot.core.nextboot import firmware_parts, substitution
 from trialboot.core.nextboot.change import Change
-from trialboot.core.nextboot.firmware_changes import firmware_changes
+from trialboot.core.nextboot.firmware_changes import (
+    firmware_changes,
+    index_firmware_files,
+    list_requests_by_driver,
+)
+from trialboot.core.nextboot.firmware_files import PACKED
 from trialboot.core.nextboot.initrd_copies import BootFirmware
 from trialboot.core.nextboot.sentence import format_truncated_name_list
 from trialboot.core.nextboot.snapshot import BootDetail
@@ -33,6 +38,7 @@ from trialboot.nextboot.detail import NextBootContext, entry_file_paths, read_ke
 from trialboot.nextboot.read_errors import try_read, value_or_raise_host_error
 from trialboot.nextboot.released_failures import with_released_blame
 from trialboot.readers import initrd, initrd_firmware
+from trialboot.readers.firmware_files import hash_unpacked_firmware
 from trialboot.readers.initrd_firmware import InitrdContents
 from trialboot.writers.fleet_firmware import load_fleet_firmware_failures
 from trialboot.writers.vault import layout, parts
@@ -67,7 +73,8 @@ def read_wanted_firmware(
     identify: Callable[[BootDetail, BootDetail, tuple[Change, ...]], Candidate | None],
 ) -> WantedFirmware:
     """Return what to try for the host's own entry. `boots` are the known-good and that entry."""
-    (good, own), host = boots, context.host
+    host, unpacked = context.host, tuple(_hash_compressed_firmware(context, *boots))
+    good, own = (replace(each, unpacked=unpacked) for each in boots)
     copies = _read_copies(context, own, entry)
     facts = FirmwareFacts(
         entry=entry.id,
@@ -85,6 +92,22 @@ def read_wanted_firmware(
         why = f"whether the initrd has older copies of the changed firmware: {copies.why}"
         return replace(found, untested=f"{why}; run «{shlex.join(_rebuild_command(host, own))}»")
     return found
+
+
+def _hash_compressed_firmware(
+    context: NextBootContext, good: BootDetail, own: BootDetail
+) -> Iterator[tuple[str, str]]:
+    """Yield `BootDetail.unpacked` for both boot sets, if they differ. A trial may mix them."""
+    if good.boot_set == own.boot_set:
+        return
+    kept = layout.kept_firmware_path(good.boot_set.fingerprint)
+    for boot, folder in ((good, kept), (own, FIRMWARE)):
+        index = index_firmware_files(boot)
+        asked = list_requests_by_driver(boot, context.snapshot.modules).values()
+        for name in (x for names in asked for each in names for x in index.expand_name(each)):
+            if index.find_place(name).endswith(PACKED) and (stored := index.find_content(name)):
+                path = f"{folder}/{index.resolve_firmware_name(name)[-1]}"
+                yield stored, hash_unpacked_firmware(context.host, path, stored, context.cache)
 
 
 def _changes_used_firmware(context: NextBootContext, found: WantedFirmware) -> bool:

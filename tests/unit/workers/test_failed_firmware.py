@@ -2,6 +2,7 @@
 
 import gzip
 import json
+import lzma
 import shlex
 import subprocess
 from dataclasses import replace
@@ -339,3 +340,11 @@ def test_firmware_that_an_older_release_held_back_stays_so_and_leaving_warns(bur
     state = build_state_json(StateSources(at=AT, mode="armed", trial=burnt.trial, outlook=seen))
     burnt.write(f"{places.RUN}/state.json", json.dumps(state))
     assert f"will load the installed {ICE}" in read_warning_before_leaving(burnt.host)[0]
+
+
+@pytest.mark.parametrize(("content", "is_held"), [(b"bad", True), (b"fixed", False)])
+def test_bad_file_stays_held_back_once_a_package_compresses_it(burnt, content, is_held):
+    burnt.host.path(f"/lib/firmware/{ICE}").unlink()
+    burnt.install_firmware({f"{ICE}.xz": lzma.compress(content, check=lzma.CHECK_CRC32)})
+    assert burnt.settle().held_firmware == ((ICE, f"{ICE}.xz") if is_held else ())
+    assert burnt.trial.phase is Phase.ARMED

@@ -31,7 +31,7 @@ class StoredEntry:
     LEFT_OUT: ClassVar[frozenset[str]] = frozenset(
         {"shared", "soaking", "boot", "volunteers", "control_plane", "doubts", "retries"}
         | {"local", "idle", "rechecked", "days", "doubted", "unwell", "relapsed", "depends_on"}
-        | {"since", "failing", "blamed", "worked", "broken"}
+        | {"since", "failing", "blamed", "worked", "broken", "contents"}
     )
 
     node: str
@@ -56,6 +56,7 @@ class StoredEntry:
     unwell: bool = False
     relapsed: bool = False
     depends_on: tuple[str, ...] = ()
+    contents: tuple[str, ...] = ()
     since: Timestamp = NEVER
     failing: tuple[str, ...] = ()
     blamed: tuple[str, ...] = ()
@@ -218,6 +219,8 @@ class Failed(Rejected):
     """The node is not back from the change yet."""
     blamed: tuple[str, ...] = ()
     """As in `Passed`, if the soak has failed."""
+    contents: tuple[str, ...] = ()
+    """Digests of the suspect firmware as drivers get it, if some of it is compressed or linked."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)

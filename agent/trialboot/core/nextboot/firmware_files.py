@@ -13,7 +13,7 @@ NOWHERE: Final = "/left-behind-by-trialboot"
 _MAX_LINKS: Final = 40
 """The kernel's own limit (MAXSYMLINKS)."""
 _ROOTS: Final = ("/lib/firmware/", "/usr/lib/firmware/")
-_PACKED: Final = (".zst", ".xz")
+PACKED: Final = (".zst", ".xz")
 _WILDCARD: Final = re.compile(r"[*?[]")
 
 
@@ -81,7 +81,7 @@ class FirmwareFiles:
             for path in self._glob(f"{folder}{pattern}{ending}")
         }
         # `mrvl/*` matches compressed files too, and no driver asks for them by that name.
-        return sorted(name for name in found if not name.endswith(_PACKED))
+        return sorted(name for name in found if not name.endswith(PACKED))
 
     def _glob(self, pattern: str) -> list[str]:
         """Return the files that match a pattern, as in glob(7): no wildcard matches a `/`.

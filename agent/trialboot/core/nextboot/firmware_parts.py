@@ -3,6 +3,7 @@
 These names are equal on all hosts, and stay the same from one kernel to the next.
 """
 
+import hashlib
 import re
 from collections.abc import Iterable
 from typing import Final
@@ -10,6 +11,7 @@ from typing import Final
 from trialboot.core.facts import Unknown
 from trialboot.core.nextboot.change import Change, Kind
 from trialboot.core.nextboot.snapshot import BootDetail
+from trialboot.core.update import PlainNames
 from trialboot.core.words import SHOWN_DIGITS
 
 FIRMWARE, MICROCODE = "firmware ", "microcode "
@@ -49,6 +51,18 @@ def name_changed_microcode(before: BootDetail, after: BootDetail) -> list[str]:
 def select_firmware_parts(parts: Iterable[str]) -> tuple[str, ...]:
     """Return those parts of a change that are firmware or microcode."""
     return tuple(part for part in parts if part.startswith((FIRMWARE, MICROCODE)))
+
+
+def group_by_content(parts: Iterable[str], plain_names: PlainNames = ()) -> dict[str, set[str]]:
+    """Group parts by a digest of what they load, which stays the same if a file is repacked."""
+    wanted = {*parts}
+    plain = wanted.difference(part for part, _ in plain_names)
+    groups: dict[str, set[str]] = {}
+    for part, name in (*plain_names, *((each, each) for each in plain)):
+        if part in wanted:
+            digest = hashlib.sha256(name.encode(errors="replace")).hexdigest()
+            groups.setdefault(digest[:SHOWN_DIGITS], set()).add(part)
+    return groups
 
 
 def is_merged_part(part: str) -> bool:

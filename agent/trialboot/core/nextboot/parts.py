@@ -4,7 +4,7 @@ A fingerprint changes with each file, even with firmware for a device that this 
 """
 
 import hashlib
-from collections.abc import Iterable, Iterator, Mapping, Sequence
+from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from typing import Final
 
 from trialboot.core.command_line import find_removed_arguments
@@ -22,7 +22,7 @@ from trialboot.core.nextboot.firmware_parts import (
     part_subject,
 )
 from trialboot.core.nextboot.snapshot import BootDetail
-from trialboot.core.update import Dependency, FirmwareRequest, Update
+from trialboot.core.update import Dependency, FirmwareRequest, PlainNames, Update
 from trialboot.core.words import SHOWN_DIGITS
 
 _FOREIGN: Final = ("updates/", "extra/", "weak-updates/", "ubuntu/dkms/")
@@ -38,8 +38,17 @@ def describe_update(
 ) -> Update:
     """Return the update from one boot set to another; `rows` are the changes between them."""
     parts = name_changed_parts(before, after, rows)
-    requests = _list_requests(before, after, parts, loaded) if parts else ()
-    return Update(parts=parts, requests=tuple(requests), dependencies=tuple(dependencies))
+    asked = tuple(_list_requests(before, after, parts, loaded)) if parts else ()
+    # Without the list of loaded modules a file is still found by its own name.
+    requests = {each.name: each for each in (*list_requests_by_path(parts), *asked)}
+    plain_names, repacked = _compare_contents(before, after, asked) if asked else ((), ())
+    return Update(
+        parts=parts,
+        requests=tuple(requests.values()),
+        dependencies=tuple(dependencies),
+        plain_names=plain_names,
+        repacked=repacked,
+    )
 
 
 def name_changed_parts(
@@ -76,12 +85,12 @@ def name_dependencies(
     """Yield the present dependencies of the host's `own` entry; `images` are those of the CNI."""
     for agent, image in images:  # runtimes differ in how they write all before the digest
         yield f"{Dependency.CNI} {agent} {short_digest([image.rpartition('@')[2]])}"
-    files, index = own.boot_set, index_firmware_files(own)
+    files, index, find_content = own.boot_set, index_firmware_files(own), _make_content_finder(own)
     yield f"{Dependency.KERNEL} {short_digest((files.kernel, files.modules, own.initrd_damage))}"
     yield name_initrd(own)
     for driver, asked in list_requests_by_driver(own, loaded).items():
         names = (name for each in asked for name in index.expand_name(each))
-        yield f"{Dependency.DRIVER} {driver} {short_digest(map(index.find_content, names))}"
+        yield f"{Dependency.DRIVER} {driver} {short_digest(map(find_content, names))}"
 
 
 def name_initrd(own: BootDetail) -> str:
@@ -147,23 +156,44 @@ def _list_requests(
     after: BootDetail,
     parts: Sequence[str],
     loaded: tuple[Module, ...] | Unknown,
-) -> Iterable[FirmwareRequest]:
+) -> Iterator[FirmwareRequest]:
     indexes = old, new = index_firmware_files(before), index_firmware_files(after)
     by_path = {part_subject(part): part for part in parts if part.startswith(FIRMWARE)}
     known, asked = (
         {name for names in list_requests_by_driver(boot, loaded).values() for name in names}
         for boot in (before, after)
     )
-    # Without the list of loaded modules a file is still found by its own name.
-    found = {each.name: each for each in list_requests_by_path(parts)}
     for pattern in sorted(asked):
         for name in sorted({*old.expand_name(pattern), *new.expand_name(pattern)}):
             paths = {path for index in indexes for path in index.resolve_firmware_name(name)}
             changed = tuple(sorted(by_path[path] for path in paths if path in by_path))
             is_installed = bool(new.resolve_firmware_name(name))
             if changed or (is_installed and pattern not in known):
-                found[name] = FirmwareRequest(name=name, parts=changed, is_installed=is_installed)
-    return found.values()
+                yield FirmwareRequest(name=name, parts=changed, is_installed=is_installed)
+
+
+def _compare_contents(
+    before: BootDetail, after: BootDetail, requests: Sequence[FirmwareRequest]
+) -> tuple[PlainNames, tuple[str, ...]]:
+    """Return the `plain_names` and the `repacked` parts of an `Update`."""
+    old, new = map(_make_content_finder, (before, after))
+    pairs: set[tuple[str, str]] = set()
+    changed: set[str] = set()
+    for each in requests:
+        if content := new(each.name) if each.is_installed else GONE:
+            plain = f"{FIRMWARE}{each.name} {content[:SHOWN_DIGITS]}"
+            pairs.update((part, plain) for part in each.parts)
+        if not content or content != old(each.name):
+            changed.update(each.parts)
+    renamed = {part for part, plain in pairs if part != plain}
+    repacked = {part for part, _ in pairs} - changed
+    return tuple(sorted(x for x in pairs if x[0] in renamed)), tuple(sorted(repacked))
+
+
+def _make_content_finder(boot: BootDetail) -> Callable[[str], str]:
+    """Return a function from a requested name to the hash of what the driver gets, or empty."""
+    index, unpacked = index_firmware_files(boot), dict(boot.unpacked)
+    return lambda name: unpacked.get(stored := index.find_content(name), stored)
 
 
 def list_requests_by_path(parts: Iterable[str]) -> tuple[FirmwareRequest, ...]:

@@ -40,7 +40,7 @@ class Snapshot:
 class BootDetail:
     """A boot set with the facts that are compared in detail."""
 
-    LEFT_OUT: ClassVar[frozenset[str]] = frozenset({"microcode_revision"})
+    LEFT_OUT: ClassVar[frozenset[str]] = frozenset({"microcode_revision", "unpacked"})
 
     boot_set: BootSet
     firmware: Tree
@@ -57,6 +57,8 @@ class BootDetail:
     """GRUB starts it without an initrd, and with one after that has failed."""
     microcode_revision: str = ""
     """This processor and what the initrd offers it, as `06-55-07 0x5003901`; empty if unknown."""
+    unpacked: tuple[tuple[str, str], ...] = ()
+    """Hash of a compressed firmware file in use -> hash of its content. It is never stored."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)

@@ -5,12 +5,12 @@ boot set with all of them is tried, until something changes that the failure dep
 """
 
 import re
-from collections.abc import Iterable, Iterator, Sequence
+from collections.abc import Collection, Iterable, Iterator, Sequence
 from typing import Final
 
 from trialboot.core.cause import KERNEL_REPORTS
 from trialboot.core.differences import names_word
-from trialboot.core.nextboot.firmware_parts import select_firmware_parts
+from trialboot.core.nextboot.firmware_parts import group_by_content, select_firmware_parts
 from trialboot.core.trial.values import Blame, Choice, Condemned
 from trialboot.core.update import Dependency, FirmwareRequest, Update, find_changed_dependency
 from trialboot.core.verify.check_name import CheckName
@@ -35,12 +35,15 @@ def assign_blame(
     """Return what the failure of an update is blamed on; `verdict` is what has ended it."""
     errors = list_kernel_errors(failed)
     named = tuple(each for each in update.requests if _find_lines(each.name, errors))
-    firmware = select_firmware_parts(update.parts)
+    innocent = {*update.repacked}.difference(*(each.parts for each in named))
+    if failed.programs:  # no firmware takes part in the verifier's decision
+        innocent.update(select_firmware_parts(update.parts))
     return Blame(
         parts=update.parts,
         named=named,
-        # No firmware takes part in the verifier's decision.
-        cleared=firmware if failed.programs and firmware != update.parts else (),
+        # If the packing itself is at fault, another packing may work.
+        plain_names=tuple(x for x in update.plain_names if x[0] not in update.repacked),
+        cleared=() if innocent.issuperset(update.parts) else tuple(sorted(innocent)),
         depends_on=tuple(_select_dependencies(failed, update.dependencies, verdict)),
         may_split=may_split,
     )
@@ -103,6 +106,13 @@ def list_suspects(failed: Condemned, others: Iterable[Condemned] = ()) -> frozen
     return named.difference(blame.cleared) or explained or parts.difference(blame.cleared)
 
 
+def list_suspect_contents(failed: Condemned, suspects: Collection[str]) -> tuple[str, ...]:
+    """Return the digests by which some suspects are recognised after they were repacked."""
+    return tuple(
+        sorted(group_by_content(suspects, failed.blame.plain_names if failed.blame else ()))
+    )
+
+
 def find_failure(failures: Sequence[Condemned], choice: Choice) -> Condemned | None:
     """Return the newest of these failures that stops a boot set; None if none does."""
     return next((each for each in reversed(failures) if applies_to(each, choice)), None)
@@ -114,9 +124,11 @@ def applies_to(failed: Condemned, choice: Choice) -> bool:
         return True
     if not (failed.blame and choice.update and (suspects := list_suspects(failed))):
         return False
-    if failed.is_conclusive:
-        return suspects.issubset(choice.update.parts)
-    return failed.blame.parts == choice.update.parts
+    if not failed.is_conclusive:
+        return failed.blame.parts == choice.update.parts
+    present = group_by_content(choice.update.parts, choice.update.plain_names)
+    is_repacked = present.keys() >= {*list_suspect_contents(failed, suspects)}
+    return is_repacked or suspects.issubset(choice.update.parts)
 
 
 # --- when it ends -------------------------------------------------------------------------------

@@ -6,19 +6,20 @@ suspicion they stay out of the next kernel's trial only, and then get a trial of
 
 from collections.abc import Collection, Iterator
 from dataclasses import dataclass
-from typing import Final
+from typing import ClassVar, Final
 
 from trialboot.core.boot_set import BootSet
 from trialboot.core.nextboot.firmware_parts import (
     FIRMWARE,
-    GONE,
+    group_by_content,
     has_other_version,
     is_merged_part,
     select_firmware_parts,
 )
-from trialboot.core.trial.blame import list_suspects
+from trialboot.core.trial.blame import list_suspect_contents, list_suspects
 from trialboot.core.trial.machine.doubt import open_doubts
 from trialboot.core.trial.state import Trial
+from trialboot.core.update import PlainNames
 
 THIS_NODE: Final = "this node"
 
@@ -26,6 +27,8 @@ THIS_NODE: Final = "this node"
 @dataclass(frozen=True, slots=True, kw_only=True)
 class FirmwareFailure:
     """The firmware and microcode among the suspects of a failure, here or on the board."""
+
+    LEFT_OUT: ClassVar[frozenset[str]] = frozenset({"contents"})
 
     parts: tuple[str, ...]
     is_proven: bool
@@ -35,6 +38,8 @@ class FirmwareFailure:
     node: str = THIS_NODE
     works_on: tuple[str, ...] = ()
     """The cohorts for which it does not count, because they have proven that firmware."""
+    contents: tuple[str, ...] = ()
+    """The keys of `group_by_content` for its parts; may be empty if those are plain files."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -46,6 +51,7 @@ class InstalledFirmware:
     """Those that this host loads."""
     chains: tuple[tuple[str, ...], ...] = ()
     """Those behind each name that a driver asks for. Half a chain of links would lead nowhere."""
+    plain_names: PlainNames = ()
     needed: frozenset[str] = frozenset()
     """New files that the new kernel's drivers ask for. They are never hidden."""
     on_board: frozenset[str] = frozenset()
@@ -61,7 +67,14 @@ def list_own_failures(trial: Trial, installed: Collection[str]) -> Iterator[Firm
         if firmware and failed.blame and not failed.is_shared:
             rest = suspects.difference(firmware, installed if failed.blame.may_split else ())
             is_proven = failed.is_conclusive and not rest
-            yield FirmwareFailure(parts=firmware, is_proven=is_proven, release=failed.release)
+            yield FirmwareFailure(
+                parts=firmware,
+                is_proven=is_proven,
+                release=failed.release,
+                contents=list_suspect_contents(failed, firmware)
+                if failed.blame.plain_names
+                else (),
+            )
 
 
 def choose_parts_to_hold(
@@ -86,11 +99,12 @@ def choose_parts_to_hold(
 
 
 def find_moved_parts(failure: FirmwareFailure, installed: InstalledFirmware) -> set[str]:
-    """Return the files in use that have a suspect's content, which has left its own path."""
-    left = (x for x in failure.parts if x.startswith(FIRMWARE) and x not in installed.changed)
-    contents = {part.rpartition(" ")[2] for part in left} - {GONE}
-    moved = {part for part in installed.used if part.rpartition(" ")[2] in contents}
-    return set() if installed.cohort in failure.works_on else moved
+    """Return the parts in use that load all of a failure's firmware from other files."""
+    if installed.changed.issuperset(failure.parts) or installed.cohort in failure.works_on:
+        return set()
+    contents = {*(failure.contents or group_by_content(failure.parts))}
+    present = group_by_content(installed.used, installed.plain_names)
+    return {x for each in contents for x in present[each]} if contents <= present.keys() else set()
 
 
 def _with_whole_chains(parts: set[str], chains: Collection[Collection[str]]) -> set[str]:

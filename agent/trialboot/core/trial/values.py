@@ -7,7 +7,7 @@ from trialboot.core.boot_set import BootSet, Fingerprint
 from trialboot.core.facts import BootId, EntryId
 from trialboot.core.language import Word
 from trialboot.core.timestamp import NEVER, Timestamp
-from trialboot.core.update import FirmwareRequest, Update
+from trialboot.core.update import FirmwareRequest, PlainNames, Update
 from trialboot.core.words import SHARED, Control, Phase
 
 MAX_TIMELINE: Final = 24
@@ -54,6 +54,7 @@ class Blame:
     """All that the trial changed."""
     named: tuple[FirmwareRequest, ...] = ()
     """The firmware that the kernel's errors mention."""
+    plain_names: PlainNames = ()
     cleared: tuple[str, ...] = ()
     """The parts that cannot be the cause, or that have passed a trial since."""
     depends_on: tuple[str, ...] = ()

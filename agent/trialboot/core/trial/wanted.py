@@ -108,6 +108,7 @@ def _choose(trial: Trial, facts: FirmwareFacts, base: BootDetail) -> tuple[dict[
         changed=used.union(firmware_parts.name_firmware_files(own, (x.subject for x in rows))),
         used=used,
         chains=tuple(each.parts for each in update.requests),
+        plain_names=update.plain_names,
         needed=frozenset(firmware_parts.name_firmware_files(own, needed)),
     )
     if facts.elsewhere and (change := facts.identify(base, own, rows)):

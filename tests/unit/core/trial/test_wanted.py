@@ -1,6 +1,7 @@
 """Which firmware a trial loads, given what is installed, in the initrd, and known to fail."""
 
 from dataclasses import replace
+from itertools import permutations
 
 import pytest
 
@@ -16,10 +17,12 @@ from trialboot.core.nextboot.parts import (
     name_changed_parts,
     name_dependencies,
 )
+from trialboot.core.trial.blame import applies_to, assign_blame, list_suspects
 from trialboot.core.trial.held_firmware import FirmwareFailure
 from trialboot.core.trial.state import Trial
-from trialboot.core.trial.values import Blame, Choice, Condemned, Started
+from trialboot.core.trial.values import Choice, Condemned, Started
 from trialboot.core.trial.wanted import FirmwareFacts, derive_wanted_boot
+from trialboot.core.update import Dependency
 from trialboot.core.words import Phase
 
 GOOD = Files(drivers={"ice": ("b", "a")}, installed={"a": "old"}, in_initrd={"a": "old"})
@@ -40,10 +43,11 @@ def derive(good, own, trial=FRESH, elsewhere=(), previous=None, obstacle=None): 
     def apply(plan):
         return own.with_plan(plan, good if plan.source == good.detail.boot_set else previous)
 
+    unpacked = (*good.unpacked, *own.unpacked)
     facts = FirmwareFacts(
         entry="own",
-        own=with_copies(own),
-        good=with_copies(good),
+        own=with_copies(own, unpacked),
+        good=with_copies(good, unpacked),
         loaded=good.loaded,
         elsewhere=elsewhere,
         read_previous=lambda: previous and with_copies(previous),
@@ -56,11 +60,14 @@ def derive(good, own, trial=FRESH, elsewhere=(), previous=None, obstacle=None): 
         (wanted.base, wanted.detail),
     )
     assert files.detail.boot_set == wanted.detail.boot_set
-    rows, present = firmware_changes(*boots, good.loaded), name_dependencies(own.detail, (), ())
+    rows, present = (
+        firmware_changes(*boots, good.loaded),
+        name_dependencies(facts.own.detail, (), ()),
+    )
     return wanted, files, describe_update(*boots, rows, good.loaded, present)
 
 
-def failed(good, own):
+def failed(good, own, *errors):
     wanted, _, update = derive(good, own)
     tried = Choice(entry="e", boot_set=wanted.detail.boot_set, update=update)
     failure = Condemned(
@@ -68,8 +75,9 @@ def failed(good, own):
         release=tried.boot_set.release,
         why="",
         at="",
-        blame=Blame(parts=update.parts),
+        kernel_errors=errors,
     )
+    failure = replace(failure, blame=assign_blame(failure, update))
     return Trial(stage=Started(Phase.RECOVERED, tried), condemned=(failure,))
 
 
@@ -209,3 +217,50 @@ def test_link_in_the_initrd_does_not_lose_its_target():
     tried = derive(good, own)[1]
     assert contents(tried.in_initrd) == ["new", ""]
     assert derive(tried, own)[1].detail == tried.detail
+
+
+PACKINGS = ("changed", "linked", "compressed")
+SAME_BYTES = replace(GOOD, installed={"a.zst": "old.zst"})
+
+
+def is_stopped(trial, own):
+    wanted, _, update = derive(GOOD, own)
+    choice = Choice(entry="e", boot_set=wanted.detail.boot_set, update=update)
+    return applies_to(trial.condemned[0], choice)
+
+
+@pytest.mark.parametrize("packings", [*permutations(PACKINGS, 2)], ids="-".join)
+def test_failed_file_is_recognised_however_it_is_packed(packings):
+    first, second = (replace(GOOD, installed=CHANGES[each]) for each in packings)
+    trial = failed(GOOD, first)
+    assert derive(GOOD, second, trial)[1].installed == GOOD.installed
+    assert is_stopped(trial, second)
+    fixed = replace(GOOD, installed={"a.zst": "fixed.zst"})
+    assert derive(GOOD, fixed, trial)[1].installed == fixed.installed
+    assert not is_stopped(trial, fixed)
+
+
+def test_file_that_was_only_repacked_is_suspect_if_it_fails_alone_or_is_named():
+    def suspects(own, *errors):
+        return {x.split()[0] for x in list_suspects(failed(GOOD, own, *errors).condemned[0])}
+
+    both = rebuilt(SAME_BYTES, kernel=1)
+    assert suspects(both) == {"kernel"}
+    assert suspects(SAME_BYTES) == suspects(both, "ice: cannot unpack a") == {"firmware"}
+
+
+def test_failed_packing_does_not_stop_another_one():
+    linked = replace(GOOD, installed={"a": "-> a2", "a2": "old"})
+    assert not is_stopped(failed(GOOD, SAME_BYTES), linked)
+
+
+def test_repacking_gives_a_driver_no_other_firmware():
+    updates = (derive(GOOD, own)[2] for own in (GOOD, SAME_BYTES, BAD))
+    one, same, other = (Dependency.DRIVER.select(each.dependencies) for each in updates)
+    assert one == same != other
+
+
+def test_links_that_leave_the_tree_are_not_taken_for_the_same_file():
+    good, own = (replace(GOOD, installed={"a": f"-> /etc/{x}"}, in_initrd={}) for x in "12")
+    update = derive(good, own)[2]
+    assert (len(update.parts), update.repacked, update.plain_names) == (1, (), ())

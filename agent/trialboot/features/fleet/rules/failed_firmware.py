@@ -52,6 +52,7 @@ def _describe_failure(
         parts=select_firmware_parts(report.candidate.parts),
         is_proven=is_final_failure(report) and is_only_firmware(report.candidate),
         release="".join(find_kernel_part(report.candidate).split()[1:2]),
+        contents=report.contents if isinstance(report, Failed) else (),
     )
     same = [each for each in reports if {*failure.parts} <= {*each.candidate.parts}]
     cohorts = _find_cleared_cohorts(board, report, same, now)

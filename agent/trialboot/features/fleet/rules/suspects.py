@@ -2,6 +2,7 @@
 
 from collections.abc import Iterable
 from dataclasses import replace
+from typing import Final
 
 from trialboot.core.candidate import Candidate
 from trialboot.core.gate.entries import Entry, Failed, Rejected
@@ -11,11 +12,14 @@ from trialboot.core.nextboot.firmware_parts import (
     is_merged_part,
     select_firmware_parts,
 )
-from trialboot.core.trial.blame import list_dependencies, list_suspects
+from trialboot.core.trial.blame import list_dependencies, list_suspect_contents, list_suspects
 from trialboot.core.trial.state import Trial, list_withdrawn_failures
 from trialboot.core.trial.values import Condemned
 from trialboot.core.update import Dependency, dependency_name, find_changed_dependency
 from trialboot.core.words import short_fingerprint
+
+_MAX_CONTENTS: Final = 12
+"""The most digests that an entry has room for."""
 
 
 def limit_report_to_suspects(report: Failed, failed: Condemned, trial: Trial) -> Failed | None:
@@ -33,7 +37,10 @@ def limit_report_to_suspects(report: Failed, failed: Condemned, trial: Trial) ->
     images = Dependency.CNI.select(list_dependencies(failed, trial.condemned))
     newest = sorted({dependency_name(each): each for each in images}.values())
     candidate = replace(report.candidate, parts=parts)
-    return replace(report, candidate=candidate, depends_on=tuple(newest)) if parts else None
+    report = replace(report, candidate=candidate, depends_on=tuple(newest))
+    contents = list_suspect_contents(failed, select_firmware_parts(suspects))
+    is_useful = failed.blame.plain_names and len(contents) <= _MAX_CONTENTS
+    return replace(report, contents=contents if is_useful else ()) if parts else None
 
 
 def is_report_withdrawn(report: Entry, trial: Trial) -> bool:

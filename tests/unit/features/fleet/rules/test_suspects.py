@@ -10,10 +10,12 @@ from tests.unit.features.fleet.rules.samples import at, board
 from trialboot.core.candidate import Candidate
 from trialboot.core.gate.board import NodeFacts
 from trialboot.core.gate.entries import Trying
+from trialboot.core.nextboot.firmware_parts import group_by_content
 from trialboot.core.record import to_json_value
 from trialboot.core.trial.events import Retried
 from trialboot.core.words import Answer
 from trialboot.features.fleet.rules.decision import decide_permission
+from trialboot.features.fleet.rules.failed_firmware import list_firmware_failures
 from trialboot.features.fleet.rules.messages import parse_board, serialize_entry
 from trialboot.features.fleet.rules.own_entry import ThisNode, build_own_entry
 from trialboot.features.fleet.rules.reservation import is_second_trial_armed
@@ -95,3 +97,12 @@ def test_failure_without_known_suspects_is_reported_whole():
 )
 def test_node_asks_for_the_reboot_that_no_package_asks_for(wanted, asks):
     assert is_second_trial_armed(after(rolled_back(BOTH), seen(wanted))) is asks
+
+
+@pytest.mark.parametrize(("count", "is_listed"), [(0, False), (1, True), (13, False)])
+def test_other_nodes_learn_the_content_of_a_compressed_file_if_there_is_room(count, is_listed):
+    names, tried = [f"firmware name-{number} 1" for number in range(count)], update(NIC)
+    packed = replace(tried.update, plain_names=tuple((NIC, name) for name in names))
+    text = serialize_entry(report(rolled_back(replace(tried, update=packed))))
+    (failure,) = list_firmware_failures(parse_board({"node.a": text}, "1"), "b", at(600))
+    assert failure.contents == (tuple(group_by_content(names)) if is_listed else ())
