@@ -30,7 +30,7 @@ metadata:
 #   budget            how many nodes may be at risk at once: 3, or 10%; 0 starts no trial
 #   servers_wait      how long a change must have run before most control plane nodes get it
 #   soak      30m     how long a node runs a change in service before others may follow
-#   failures  1       how many failures stop a candidate that 16 nodes have proven; until then, one
+#   failures  1       how many failures stop an update that has passed on 16 nodes; until then, one
 #   first             names or patterns of the nodes that try a change first: "worker-1, canary-*"
 #   recall            changes that all nodes give up: "kernel 6.12.117-amd64"
 apiVersion: v1

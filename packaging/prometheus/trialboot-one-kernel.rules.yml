@@ -18,6 +18,6 @@ groups:
           summary: "All {{ $value }} nodes run kernel {{ $labels.running }}"
           description: >-
             All {{ $value }} nodes have run kernel {{ $labels.running }} for a day. A fault in this
-            kernel would hit all of them at once. Keep a few nodes in each zone on another proven
+            kernel would hit all of them at once. Keep a few nodes in each zone on another working
             kernel.
           runbook_url: file:///usr/share/doc/trialboot/alerts.md#trialbootonekernel

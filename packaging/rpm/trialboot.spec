@@ -20,7 +20,7 @@
 Name:           trialboot
 Version:        %{trialboot_version}
 Release:        1
-Summary:        Makes every changed boot of a cluster node a trial that goes back by itself
+Summary:        Makes every changed boot of a cluster node a trial that rolls back by itself
 License:        Apache-2.0
 Source0:        trialboot-%{version}.tar
 BuildArch:      noarch
@@ -45,7 +45,7 @@ Conflicts:      libdnf5-plugin-actions < 5.2.10
 A new kernel, firmware, initrd or command line may cost a cluster node its
 network. trialboot keeps what last booted well as the boot loader's default,
 boots the changed set once, and compares the node's network with that of its
-last good boot. A node that cannot prove its network is cordoned, reboots into
+last good boot. A node whose network fails its checks is cordoned, reboots into
 the known-good and tells the others not to follow. A boot that panics or hangs
 comes back without any program running.
 
@@ -153,7 +153,7 @@ put 755 /usr/lib/kernel/install.d packaging/kernel-install/*.install
 # Remove the files of «trialboot install» before ours are unpacked: its units would override ours.
 %pre
 if [ -x %{ours}/remove-local-files ]; then
-    echo "trialboot: this package takes the place of what «trialboot install» wrote."
+    echo "trialboot: this package takes the place of what 'trialboot install' wrote."
     %{ours}/remove-local-files || :
 fi
 exit 0
@@ -268,13 +268,13 @@ if [ ! -e /boot/grub/grub.cfg ] && [ ! -e /boot/trialboot ] && [ ! -e /efi/trial
     :
 elif ! timeout 600 %{interpreter} -I -B -m trialboot.workers.uninstall; then
     echo "trialboot: the boot loader could not be given back to the host." >&2
-    echo "trialboot: GRUB: «grub2-editenv - list» tells, as trialboot_admin_saved, what was saved before." >&2
-    echo "trialboot: «grub2-editenv - unset saved_entry», «grub2-editenv - unset next_entry», remove" >&2
+    echo "trialboot: GRUB: 'grub2-editenv - list' tells, as trialboot_admin_saved, what was saved before." >&2
+    echo "trialboot: 'grub2-editenv - unset saved_entry', 'grub2-editenv - unset next_entry', remove" >&2
     echo "trialboot: /boot/trialboot/known-good.sh, and run grub2-mkconfig -o /boot/grub2/grub.cfg." >&2
     echo "trialboot: A file trial.env may name an entry that is booted once: remove it. It lies in" >&2
     echo "trialboot: EFI/trialboot on the ESP, in trialboot/ on /efi or on a partition below /boot, or" >&2
-    echo "trialboot: in /boot/grub/trialboot. UEFI: «efibootmgr -N» takes back what is booted next." >&2
-    echo "trialboot: systemd-boot: «bootctl set-default ''», «bootctl set-oneshot ''»." >&2
+    echo "trialboot: in /boot/grub/trialboot. UEFI: 'efibootmgr -N' takes back what is booted next." >&2
+    echo "trialboot: systemd-boot: \"bootctl set-default ''\", \"bootctl set-oneshot ''\"." >&2
     echo "trialboot: GRUB with boot entries, and systemd-boot: remove the file" >&2
     echo "trialboot: trialboot-known-good.conf from loader/entries." >&2
 fi

@@ -116,10 +116,10 @@ def upgrade(tmp_path):
 @pytest.mark.parametrize(
     ("trial", "why"),
     [
-        (BAD, "it is recovered: see «trialboot why» there"),
-        (BAD_TWICE, "it is stranded: see «trialboot why» there"),
-        (NOT_TRIED, "verdict sound, it is armed: see «trialboot status» there"),
-        (BAD_IN_OBSERVE_MODE, "verdict worse, it is steady: see «trialboot status» there"),
+        (BAD, "it is recovered: see 'trialboot why' there"),
+        (BAD_TWICE, "it is stranded: see 'trialboot why' there"),
+        (NOT_TRIED, "verdict sound, it is armed: see 'trialboot status' there"),
+        (BAD_IN_OBSERVE_MODE, "verdict worse, it is steady: see 'trialboot status' there"),
     ],
 )
 def test_upgrade_playbook_stops_after_failed_canary(upgrade, trial, why):

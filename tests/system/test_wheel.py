@@ -99,7 +99,7 @@ def test_deb_takes_over_from_earlier_pip_installation(host: Installed, tmp_path:
         configuration = host.place / "etc/trialboot/trialboot.toml"
         configuration.write_text(f"# The operator's.\n{configuration.read_text()}")
         installed = machine.run(apt("install", PACKAGE))
-        assert "takes the place of what «trialboot install» wrote" in installed
+        assert "takes the place of what 'trialboot install' wrote" in installed
         runs(machine)
         said = machine.run(shown)
         assert "path=/usr/bin/python3 " in said

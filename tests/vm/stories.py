@@ -33,7 +33,7 @@ TOYNIC_FIRMWARE = "/sys/module/toynic/parameters/firmware_loaded"
 
 def incident(node: Node) -> None:
     """The main job: only firmware, thought the administrator; 7.x came along, refused the CNI's
-    programs, and the node went back by itself. It begins on a known-good that runs.
+    programs, and the node rolled back by itself. It begins on a known-good that runs.
     """
     upgrade(node, candidate(node))
     assert f"{node.good} → {node.newer}" in node.show("next")

@@ -80,7 +80,7 @@ def _try_remove_kured_cordon(host: Host) -> None:
             if kureds_cordon.remove_recent_kured_cordon(
                 api, resolve_node_name(api, config.name or None)
             ):
-                print_message_to_stderr("this boot is proven: kured's cordon is removed")
+                print_message_to_stderr("this boot has passed: kured's cordon is removed")
                 call_daemon(host, "LookAtNode")
     except TrialbootError as error:
         print_message_to_stderr(f"the rest is left to kured: {error}")

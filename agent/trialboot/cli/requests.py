@@ -108,7 +108,7 @@ def roll_back_command(host: Host, *, reason: str, yes: bool) -> int:
     announcement = f"{running} will count as failed, and this host reboots into {target} now."
     _confirm_and_send_request(host, "roll-back", reason, announcement=announcement, yes=yes)
     print_message_to_stderr(
-        f"going back to {target}; «trialboot why» shows the timeline after the reboot"
+        f"rolling back to {target}; «trialboot why» shows the timeline after the reboot"
     )
     return 0
 

@@ -69,7 +69,7 @@ _FAT: Final = "vfat"
 _FEATURES: Final = {ENTRY_DEFAULT: _DEFAULT, ENTRY_ONE_SHOT: ONE_SHOT}
 _NOTE: Final = (
     "systemd-boot cannot distinguish a manual choice of the known-good from a candidate that "
-    "panicked: either way the candidate did not prove itself"
+    "panicked: either way the candidate did not pass"
 )
 
 

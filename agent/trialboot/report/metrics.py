@@ -420,7 +420,7 @@ METRICS: Final = (
     ),
     Metric(
         "trialboot_crashes_total",
-        "Proven panics and watchdog resets",
+        "Confirmed panics and watchdog resets",
         _crash_count_samples,
         ("release",),
     ),

@@ -120,7 +120,7 @@ def _describe_known_good_as_next_boot(state: State) -> str:
     is_wanted = is_default and not outlook["changes"]
     if not why and not (leaves and is_wanted):
         return ""
-    verb = "goes back to" if leaves else "stays on"
+    verb = "rolls back to" if leaves else "stays on"
     if is_waiting_for_fleet(state):
         new = present(state["candidate"])["release"]
         name = "the changed boot set" if good and new == good["release"] else new

@@ -469,7 +469,7 @@ def _stalled_rollout_advice(fleet: FleetJson) -> str:
     """Return advice if waiting alone does not help; otherwise empty."""
     for entry in fleet["entries"]:
         if entry.get("silent"):  # not in older states
-            return f"look at {entry['node']}: it has been silent since its soak began"
+            return f"look at {entry['node']}: it has not reported since its soak began"
         if entry.get("soaking") and entry["why"]:
             return f"see what the soak of {entry['node']} waits for"
     if fleet.get("has_given_up", fleet["why"] == IN_VAIN):  # older states have only the text

@@ -166,8 +166,8 @@ def _add_note_if_proof_skipped(
     """Add to the check what the active proof should have sent but did not."""
     if proof is None:
         off = "«prove.enabled» is off" if asked.pings else "all of «prove» is off"
-        return replace(check, idle=f"no packet is sent as a proof: {off}")
+        return replace(check, idle=f"no ping or probe is sent: {off}")
     if isinstance(proof, Proof) and asked.enabled and not proof.pods:
-        why = "the active proof, because there is no pod here to connect from"
+        why = "the probes from pods, because there is no pod here to connect from"
         return replace(check, untried=(f"{NOT_TRIED}{why}",))
     return check  # `check_active_proof` covers the other cases

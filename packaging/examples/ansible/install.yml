@@ -21,7 +21,7 @@
     - name: Check that there is one package for this node
       ansible.builtin.assert:
         that: package is defined or beside | length == 1
-        fail_msg: "Set «package», or put exactly one {{ pattern }} beside this play."
+        fail_msg: "Set 'package', or put exactly one {{ pattern }} beside this play."
         quiet: true
 
     - name: Copy the package

@@ -1,7 +1,7 @@
 ---
 # Upgrades nodes and reboots those whose next boot changes. Workers go one by one, or in `batches`
 # that must fit the rollout board's budget. Control plane nodes follow one by one. No node is
-# drained. The play stops if a node does not prove its change.
+# drained. The play stops if a node does not pass its trial.
 - name: Tell control plane nodes from workers
   hosts: "{{ nodes | default('nodes') }}"
   any_errors_fatal: true
@@ -125,19 +125,19 @@
       register: status
       changed_when: false
 
-    - name: Stop if the node went back
+    - name: Stop if the node rolled back
       ansible.builtin.assert:
         that: state.phase in ['steady', 'armed']
-        fail_msg: "{{ state.meaning }}: see «trialboot why» there"
+        fail_msg: "{{ state.meaning }}: see 'trialboot why' there"
       vars:
         state: "{{ status.stdout | from_json }}"
 
-    - name: Stop if the change has not proven itself
+    - name: Stop if the update has not passed
       ansible.builtin.assert:
         that:
           - state.phase == 'steady'
           - state.verdict.outcome == 'sound'
-        fail_msg: "verdict {{ state.verdict.outcome }}, {{ state.meaning }}: see «trialboot status» there"
+        fail_msg: "verdict {{ state.verdict.outcome }}, {{ state.meaning }}: see 'trialboot status' there"
       vars:
         state: "{{ status.stdout | from_json }}"
       when: following.rc == 1

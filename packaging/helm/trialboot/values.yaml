@@ -9,7 +9,7 @@ board:
   servers_wait: null
   # How long a node runs a change in service before others may follow. The nodes' default is 30m.
   soak: null
-  # How many failures stop a change that 16 nodes have proven. The nodes' default is 1.
+  # How many failures stop an update that has passed on 16 nodes. The nodes' default is 1.
   failures: null
   # Names or patterns of the nodes that try a change first: [worker-1, canary-*]
   first: null

@@ -89,7 +89,7 @@ def test_earlier_proof_failure_is_kept_if_prove_service_fails(tmp_path: Path) ->
     slow_checks._host = replace(slow_checks._host, call=refuse)
     lost = proof_of(slow_checks)
     assert (lost.answer, lost.broken) == (CheckAnswer.NO_VERDICT, KINDS)
-    assert lost.reasons[-1] == "the active proof has no result: no bus"
+    assert lost.reasons[-1] == "the pings and probes have no result: no bus"
     assert (lost.idle, lost.untried) == ("", ())
 
 
@@ -103,7 +103,7 @@ def test_earlier_proof_failure_is_kept_if_prove_service_fails(tmp_path: Path) ->
             NO_PODS,
             ProveConfig(enabled=True),
             "",
-            ("not tried: the active proof, because there is no pod here to connect from",),
+            ("not tried: the probes from pods, because there is no pod here to connect from",),
         ),
         (
             replace(NOTHING, untried="no rights"),
@@ -133,7 +133,7 @@ def test_disabled_proof_check_passes_and_reports_why_it_is_idle(
     tmp_path: Path, asked: ProveConfig, why: str
 ) -> None:
     off = proof_of(SlowChecks(Host(root=tmp_path), Config(prove=asked)))
-    idle = f"no packet is sent as a proof: {why}"
+    idle = f"no ping or probe is sent: {why}"
     assert off == Check(name="proof", answer=CheckAnswer.PASS, idle=idle)
 
 

@@ -51,7 +51,7 @@ def parse_processor(cpuinfo: str) -> Processor | Unknown:
     """Return the first processor of /proc/cpuinfo."""
     found = _CPUINFO.search(cpuinfo)
     if found is None:
-        return Unknown("/proc/cpuinfo names no x86 processor")
+        return Unknown("/proc/cpuinfo names no x86 CPU")
     return Processor(found[1], *map(int, found.groups()[1:]))
 
 

@@ -13,7 +13,7 @@ def verdict_rows(bundle: Bundle) -> list[Row]:
     """Return which boot a bundle is about, and the verdict that it got on its node."""
     judgement, found = bundle.judgement, summarize_verdict(bundle.judgement.verdict)
     kernel = dict(bundle.system).get("kernel", "an unknown kernel")
-    outcome = f"{found['outcome']}{', in doubt' * found['in_doubt']}"
+    outcome = f"{found['outcome']}{', inconclusive' * found['in_doubt']}"
     return [
         ("boot", f"{judgement.boot[:8]} of {kernel}, judged {judgement.at}"),
         ("recorded", ": ".join(filter(None, (outcome, found["cause"])))),

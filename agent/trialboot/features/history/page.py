@@ -55,8 +55,8 @@ def render_trial_page(
     boot, reason = trial.boot, format_reason_for_boot_outcome(trial.boot)
     headline, differences = format_trial_headline(trial, node), trial.differences
     if any((one.fingerprint, one.at) == (boot.fingerprint, boot.condemned_at) for one in doubts):
-        headline = headline.replace(" failed,", " ended in doubt,", 1)
-        headline += " The change gets a second trial."
+        headline = headline.replace(" failed,", " was inconclusive,", 1)
+        headline += " The update gets a second trial."
     for each in observed:
         if each.boot == boot.boot and each.result is not Would.PENDING:
             found, differences = observed_boot_to_json(each, runs), each.differences
@@ -136,7 +136,7 @@ def _render_bad_verdict_section(boot: PastBoot) -> list[Element]:
     if verdict.evidence:
         head = make_element("h3", "In the words of the kernel and of logs")
         parts += [head, _render_bullet_list(verdict.evidence, class_="raw")]
-    what = "was lost" if verdict.outcome is Outcome.WORSE else "was not proven"
+    what = "was lost" if verdict.outcome is Outcome.WORSE else "was undecided"
     return _render_section(f"What {what} on {boot.release}", parts)
 
 

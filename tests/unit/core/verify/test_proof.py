@@ -143,7 +143,7 @@ NOT_NOW = "b is not reached from 2 pods (lxc*): no answer"
         (
             Unknown("killed"),
             ("a",),
-            check(CheckAnswer.NO_VERDICT, ("the active proof has no result: killed",)),
+            check(CheckAnswer.NO_VERDICT, ("the pings and probes have no result: killed",)),
         ),
         (
             proof("lxc_health", "lxc*", a="No route to host"),

@@ -146,7 +146,7 @@ def check_active_proof(
     if proof is None:
         return passed
     if isinstance(proof, Unknown):
-        why = f"the active proof has no result: {proof.why}"
+        why = f"the pings and probes have no result: {proof.why}"
         return make_check(CheckName.PROOF, undecided=[why])
     if proof.untried:
         return replace(passed, untried=(f"{NOT_TRIED}pings: {proof.untried}",))

@@ -152,7 +152,7 @@ def check_rollback_from_rescue_mode(host: DoctorFacts) -> DoctorRow:
             host, "trialboot-standstill.service trialboot-late-start.timer"
         )
         return lowers(text, remedy)
-    return fine("a trial goes back there")
+    return fine("a trial rolls back there")
 
 
 def check_last_drill(host: DoctorFacts) -> DoctorRow | None:

@@ -22,7 +22,7 @@ _COMMANDS: Final = {
     "pause": "stop nodes from beginning a trial",
     "resume": "make nodes take turns again",
     "retry": "withdraw a node's failures; of a deleted node, remove the entry",
-    "recall": "withdraw a change: nodes that have accepted it go back",
+    "recall": "withdraw an update: nodes that have accepted it roll back",
 }
 _EXAMPLES: Final = """examples:
   kubectl trialboot --context production status

@@ -129,7 +129,7 @@ def format_trial_headline(trial: PastTrial, node: str) -> str:
         End.CONDEMNED: _format_failure_headline(trial, node),
         End.NOT_KEPT: f"{kernel} passed on {node}, but could not be kept as the known-good",
         End.CUT_SHORT: f"The trial of {kernel} on {node} was cut short, without a decision",
-        End.RECOVERED: f"{kernel} proved the network of {node} after a rollback",
+        End.RECOVERED: f"{kernel} passed its checks on {node} after a rollback",
         End.STRANDED: f"{node} needs a human: {kernel} runs, and no working fallback is left",
         End.SOUND: f"The network of {node} is as it should be on {kernel}; no trial was on",
         End.WORSE: f"The network of {node} is worse on {kernel}; no trial was on",
@@ -154,7 +154,7 @@ def _format_failure_headline(trial: PastTrial, node: str) -> str:
     if last and last.end is End.STRANDED:
         return f"{head}, and {back} fails too: the node needs a human"
     if last and last.end is End.RECOVERED:
-        return f"{head}, and the node went back{how} to {back}, which has passed its checks"
+        return f"{head}, and the node rolled back{how} to {back}, which has passed its checks"
     # Without a boot id, a later boot reported that this one never came up.
-    goes = "goes" if boot.boot and last is None else "went"
-    return f"{head}, and the node {goes} back to {back}"
+    rolls = "rolls" if boot.boot and last is None else "rolled"
+    return f"{head}, and the node {rolls} back to {back}"

@@ -284,7 +284,7 @@ def _why_refusal_inconclusive(
     """Return why the refusal of a program proves nothing; empty if it is conclusive."""
     kept = next((one for one in manifest.objects if one.digest == digest), None)
     if kept is None or why_refusal_would_prove_nothing(kept):
-        return "this proves nothing: the kernel it was kept on is not known to have accepted it"
+        return "this is inconclusive: the kernel it was kept on is not known to have accepted it"
     if kept.used and program not in {used.name for used in kept.used}:
         return "the CNI did not use that program"
     if kept.shipped:

@@ -126,13 +126,13 @@ def _detect_trial_failed(before: Trial, after: Trial) -> _Told:
     if before.phase in _ENDED or after.phase not in _ENDED:
         return None
     if after.known_good is None:
-        end = "there is no known-good to go back to"
+        end = "there is no known-good to roll back to"
     elif after.running and is_known_good(after, after.running):
         end = f"the node is back on {_known_good_kernel_release(after)}"
     elif after.phase is Phase.CONDEMNED:
-        end = f"the node goes back to {_known_good_kernel_release(after)}"
+        end = f"the node rolls back to {_known_good_kernel_release(after)}"
     else:
-        end = f"the node cannot go back to {_known_good_kernel_release(after)}"
+        end = f"the node cannot roll back to {_known_good_kernel_release(after)}"
     head = f"{_candidate_kernel_release(after)} has failed"
     if any(failed.control is Control.DOUBTED for failed in after.condemned):
         head = (

@@ -32,10 +32,10 @@ def failed(name: str = "b", **other: object) -> PastBoot:
 
 
 WENT_BACK = (
-    "The trial of 6.1-new on n failed, and the node went back by itself to 6.1-good, "
+    "The trial of 6.1-new on n failed, and the node rolled back by itself to 6.1-good, "
     "which has passed its checks."
 )
-GOES_BACK = "The trial of 6.1-new on n failed, and the node goes back to 6.1-good."
+GOES_BACK = "The trial of 6.1-new on n failed, and the node rolls back to 6.1-good."
 SENTENCES = {
     "a trial is told from its start": "6.1-new is on trial on n, and has no verdict yet.",
     "a sound candidate is blessed": ("6.1-new was tried on n, passed and became the known-good."),
@@ -72,15 +72,15 @@ def test_headline_describes_each_trial_outcome(story: str, sentence: str) -> Non
     ("boot", "sentence"),
     [
         (past(End.WORSE), "The network of n is worse on 6.1-a; no trial was on."),
-        (past(End.RECOVERED), "6.1-a proved the network of n after a rollback."),
+        (past(End.RECOVERED), "6.1-a passed its checks on n after a rollback."),
         (past(End.STRANDED), "n needs a human: 6.1-a runs, and no working fallback is left."),
         (
             failed(boot="", release="6.1-b"),
-            "The trial of 6.1-b on n failed, and the node went back to the known-good.",
+            "The trial of 6.1-b on n failed, and the node rolled back to the known-good.",
         ),
         (
             failed(trial=False),
-            "6.1-b was given up on n, and the node goes back to the known-good.",
+            "6.1-b was given up on n, and the node rolls back to the known-good.",
         ),
     ],
     ids=lambda part: str(part.end) if isinstance(part, PastBoot) else "",
@@ -144,7 +144,7 @@ def test_reason_for_boot_outcome_prefers_a_failure_to_a_sound_verdict() -> None:
 def test_rollback_by_hand_is_not_said_to_have_happened_by_itself() -> None:
     boot = failed(why="rolled back by the operator: packet loss")
     assert format_trial_headline(PastTrial(boot=boot, after=(past(End.RECOVERED),)), "n1") == (
-        "The operator rolled back 6.1-b on n1, and the node went back to 6.1-a, which has passed "
+        "The operator rolled back 6.1-b on n1, and the node rolled back to 6.1-a, which has passed "
         "its checks."
     )
 

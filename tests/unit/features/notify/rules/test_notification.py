@@ -67,10 +67,10 @@ TOLD = {
         TRYING, judged(UNSURE), "trial-unsure"
     ),
     "6.1-new is the known-good now": Case(TRYING, judged(SOUND), "blessed"),
-    f"{HAS_FAILED} the node goes back to 6.1-good: verdict worse: {WHY}": Case(
+    f"{HAS_FAILED} the node rolls back to 6.1-good: verdict worse: {WHY}": Case(
         TRYING, judged(WORSE), "trial-failed"
     ),
-    f"{HAS_FAILED} there is no known-good to go back to: verdict worse: {WHY}": Case(
+    f"{HAS_FAILED} there is no known-good to roll back to: verdict worse: {WHY}": Case(
         flat_replace(TRYING, known_good=None), judged(WORSE), "trial-failed"
     ),
     "the node has recovered on 6.1-good, after 6.1-new failed: no eBPF": Case(
@@ -88,7 +88,7 @@ TOLD = {
     "6.1-other is the known-good now": Case(
         replace(STEADY, running=OTHER), Blessed(at=AT, boot=HERE, why="seen"), "blessed"
     ),
-    f"6.1-good has failed, and the node goes back to 6.1-other: {BY_HAND}": Case(
+    f"6.1-good has failed, and the node rolls back to 6.1-other: {BY_HAND}": Case(
         flat_replace(STEADY, previous=OTHER.boot_set),
         RolledBack(at=AT, boot=HERE, why="slow"),
         "trial-failed",
@@ -152,7 +152,7 @@ def test_rollback_to_damaged_known_good_sends_failed_and_stranded_events():
     found = derive_notifications(Known(trial=TRYING), Known(trial=after), AT)
     assert [each.event for each in found] == [NotifiedEvent.TRIAL_FAILED, NotifiedEvent.STRANDED]
     assert found[0].text.startswith(
-        "6.1-new has failed, and the node cannot go back to 6.1-good: verdict"
+        "6.1-new has failed, and the node cannot roll back to 6.1-good: verdict"
     )
 
 
@@ -209,7 +209,7 @@ def test_unknown_boot_sets_get_generic_text_and_null_fields():
         Known(trial=flat_trial(phase=Phase.ARMED)), Known(trial=bare), AT
     )
     assert failed.text == (
-        "a boot set has failed, and there is no known-good to go back to: the trial ended"
+        "a boot set has failed, and there is no known-good to roll back to: the trial ended"
     )
     assert failed.reasons == ()
     after = Known(trial=flat_replace(bare, phase=Phase.RECOVERED))
