@@ -25,6 +25,7 @@ License:        Apache-2.0
 Source0:        trialboot-%{version}.tar
 BuildArch:      noarch
 BuildRequires:  pandoc
+BuildRequires:  python3
 AutoReqProv:    no
 Requires:       dbus
 Requires:       kmod-libs
@@ -63,6 +64,10 @@ for page in docs/man/*.[1-8].md; do
     gzip -9n "${page%.md}"
 done
 sed -i 's,/usr/bin/python3,%{interpreter},' systemd/*.service packaging/examples/checks.d/*
+mkdir manual
+cp -pR $(cat debian/trialboot.docs) README.md CHANGELOG.md docs/incident.svg \
+    systemd/trialboot-operator-checks.service.d.example packaging/examples manual/
+packaging/relink-manual manual
 
 %install
 put() {
@@ -119,7 +124,7 @@ put 755 /usr/lib/kernel/install.d packaging/kernel-install/*.install
 
 %files
 %license LICENSE
-%doc README.md CHANGELOG.md docs/operations/* docs/terminology.md packaging/grafana/trialboot.json packaging/kubernetes/fleet.yaml packaging/prometheus/*.yml systemd/trialboot-operator-checks.service.d.example packaging/examples
+%doc manual/*
 %{_bindir}/trialboot
 %{_sbindir}/trialbootd
 %{_unitdir}/*

@@ -60,8 +60,6 @@ def by_debian() -> Iterator[tuple[str, str]]:
     for name in ("docs", "examples"):
         for word in (ROOT / f"debian/trialboot.{name}").read_text().split():
             yield from ((source, f"{DOCUMENTS}/{below}") for source, below in files_of(word))
-    # debian/rules makes the manual pages of these, with a tool that no wheel can rely on.
-    yield from ((source, f"{DOCUMENTS}/{below}") for source, below in files_of("docs/man/*.md"))
 
 
 def by_rpm() -> set[str]:
@@ -118,6 +116,15 @@ def test_pyproject_bundles_exactly_the_system_files_that_wheel_installs(
     built = {source for word in included for source, _ in files_of(word)}
     assert sorted(sources - built) == []
     assert sorted(path for path in built - sources if "__pycache__" not in path) == []
+
+
+def test_installed_manual_has_no_dead_link(tmp_path: Path) -> None:
+    environment = local_files.PythonEnvironment(files=ROOT, python="p", base="p", build="b")
+    files = local_files.collect_files_to_install(folder_host(tmp_path), environment)
+    pages = "".join(content.decode() for path, content in files.items() if path.endswith(".md"))
+    targets = set(re.findall(r"\]\(([^:#)]+)[#)]", pages))
+    assert {"seen.md", "trialboot.1.md", "SECURITY.md"} < targets
+    assert {each for each in targets if f"/{DOCUMENTS}/{each}" not in files} == set()
 
 
 def test_deb_omits_duplicate_system_files_directory() -> None:

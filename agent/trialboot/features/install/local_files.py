@@ -14,6 +14,7 @@ from trialboot.core.errors import HostError, StoreError
 from trialboot.core.facts import Unknown
 from trialboot.features.install.rules.layout import (
     CHECK_FOLDERS,
+    DOCUMENTS,
     PLACES,
     Digests,
     FileChanges,
@@ -24,6 +25,7 @@ from trialboot.features.install.rules.layout import (
     parse_installed_files_list,
     plan_file_changes,
 )
+from trialboot.features.install.rules.manual_links import relink_page
 from trialboot.host.door import Host
 from trialboot.host.files import sync_folder, write_durably
 
@@ -82,7 +84,14 @@ def collect_files_to_install(host: Host, environment: PythonEnvironment) -> dict
     if environment.is_virtual:
         found[COMMAND] = f'#!/bin/sh\nexec {environment.python} -I -m trialboot "$@"\n'.encode()
     found[ORIGIN] = _format_python_path_and_build_id(environment).encode()
-    return found
+    return found | _relink_manual(found)
+
+
+def _relink_manual(files: Mapping[str, bytes]) -> dict[str, bytes]:
+    """Return the manual's pages, with links that work among these files."""
+    names = {path.removeprefix(f"{DOCUMENTS}/") for path in files}
+    pages = (path for path in files if path.endswith(".md"))
+    return {path: relink_page(files[path].decode(), names).encode() for path in pages}
 
 
 def _format_python_path_and_build_id(environment: PythonEnvironment) -> str:

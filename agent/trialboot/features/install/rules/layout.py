@@ -32,7 +32,7 @@ class Placement:
 
 _OURS: Final = "/usr/lib/trialboot"
 _UNITS: Final = "/etc/systemd/system"
-_DOCUMENTS: Final = "/usr/local/share/doc/trialboot"
+DOCUMENTS: Final = "/usr/local/share/doc/trialboot"
 _APT: Final = "/etc/apt/apt.conf.d"
 _DPKG: Final = "/etc/dpkg/dpkg.cfg.d"
 _DNF5: Final = "/etc/dnf/libdnf5-plugins/actions.d"
@@ -50,15 +50,21 @@ PLACES: Final = (
     Placement("systemd", "*.service", _UNITS),
     Placement("systemd", "*.socket", _UNITS),
     Placement("systemd", "*.timer", _UNITS),
-    Placement("systemd", "*.example", _DOCUMENTS),
+    Placement("systemd", "*.example", DOCUMENTS),
     Placement("systemd/tmpfiles.d", "*", "/etc/tmpfiles.d"),
-    Placement("docs/operations", "*", _DOCUMENTS),
-    Placement("docs", "terminology.md", _DOCUMENTS),
-    Placement("docs/man", "*.md", _DOCUMENTS),
-    Placement("packaging/examples", "**/*", _DOCUMENTS),
-    Placement("packaging/grafana", "*", _DOCUMENTS),
-    Placement("packaging/kubernetes", "*", _DOCUMENTS),
-    Placement("packaging/prometheus", "*", _DOCUMENTS),
+    Placement("docs/operations", "*", DOCUMENTS),
+    Placement("docs", "terminology.md", DOCUMENTS),
+    Placement("docs", "life-of-a-trial.svg", DOCUMENTS),
+    Placement("docs", "costs.md", DOCUMENTS),
+    Placement("docs", "incidents.md", DOCUMENTS),
+    Placement("docs", "seen.md", DOCUMENTS),
+    Placement("docs", "simulation.md", DOCUMENTS),
+    Placement(".", "SECURITY.md", DOCUMENTS),
+    Placement("docs/man", "*.md", DOCUMENTS),
+    Placement("packaging/examples", "**/*", DOCUMENTS),
+    Placement("packaging/grafana", "*", DOCUMENTS),
+    Placement("packaging/kubernetes", "*", DOCUMENTS),
+    Placement("packaging/prometheus", "*", DOCUMENTS),
     Placement("packaging", "trialboot.toml", "/etc/trialboot"),
     Placement("packaging/dbus", "*", "/etc/dbus-1/system.d"),
     Placement("packaging/boot", "*", _OURS),
