@@ -15,11 +15,12 @@ from trialboot.core.errors import HostError
 from trialboot.core.places import STATE_FILE
 from trialboot.host.door import Host
 from trialboot.report import daemon_down, state_file
+from trialboot.report.advice import NEEDS_YOU, WAITING, WATCH, Situation
 from trialboot.report.layout import Block, Command
 from trialboot.report.next_screen import build_next_boot_screen
 from trialboot.report.progress import read_verification_progress
 from trialboot.report.rows import boot_set_if_last_trial_failed
-from trialboot.report.situation import NEEDS_YOU, WAITING, WATCH, Situation, most_urgent_situation
+from trialboot.report.situation import most_urgent_situation
 from trialboot.report.state_types import NextBootJson, State
 from trialboot.report.status_screen import build_status_screen
 from trialboot.report.summary import NOT_KNOWN, format_one_line_status, monitoring_exit_code

@@ -7,6 +7,7 @@ from typing import Final, NamedTuple
 
 from trialboot.core.nextboot.change import Kind
 from trialboot.core.words import KNOWN_GOOD, Area, Phase, Risk
+from trialboot.report.advice import NEEDS_YOU
 from trialboot.report.layout import (
     Block,
     Cell,
@@ -39,7 +40,7 @@ from trialboot.report.rows import (
     truncate_value_list,
 )
 from trialboot.report.screens import Screen
-from trialboot.report.situation import NEEDS_YOU, most_urgent_situation
+from trialboot.report.situation import most_urgent_situation
 from trialboot.report.state_types import ChangeJson, NextBootJson, State, present
 
 _MAX_ROWS: Final = 5

@@ -4,10 +4,11 @@ from collections.abc import Sequence
 from typing import NamedTuple
 
 from trialboot.core.words import Phase
+from trialboot.report.advice import NothingToDo, Situation
 from trialboot.report.layout import Block, Headline
 from trialboot.report.next_boot import describe_next_boot, is_reboot_safe_but_not_a_trial
 from trialboot.report.notice import protection_warning_lines
-from trialboot.report.situation import NothingToDo, Situation, most_urgent_situation
+from trialboot.report.situation import most_urgent_situation
 from trialboot.report.state_types import State
 
 

@@ -4,12 +4,32 @@ Both come from one `Situation`, so that the state word and the advice cannot dis
 """
 
 from collections.abc import Callable, Iterator, Mapping
-from typing import Final, NamedTuple
+from typing import Final
 
 from trialboot.core.protection import FIRST_REBOOT
 from trialboot.core.words import IN_VAIN, Answer, Control, Outcome, Phase, Said
-from trialboot.report.blame import is_change_to_blame, shared_fault_status_of_last_failure
-from trialboot.report.layout import Block, ColoredText, Command, Headline, Tone, success_text
+from trialboot.report.advice import (
+    ATTENTION,
+    BLESS,
+    FLEET,
+    HELD,
+    NEEDS_YOU,
+    NEXT,
+    OBSERVING,
+    OK,
+    READY,
+    RECOVERED,
+    RETRY,
+    ROLL_BACK,
+    ROLLING_BACK,
+    VERIFY,
+    WAITING,
+    WATCH,
+    WHY,
+    NothingToDo,
+    Situation,
+)
+from trialboot.report.blame import shared_fault_status_of_last_failure
 from trialboot.report.loss_advice import REBOOT_IN_TURN, build_accept_command
 from trialboot.report.next_boot import (
     describe_wait_for_contract,
@@ -26,78 +46,15 @@ from trialboot.report.progress import VerifyProgress
 from trialboot.report.rows import (
     AT_REST,
     boot_set_display_name,
-    format_mm_ss,
     format_month_day_time,
-    if_in_cluster,
 )
 from trialboot.report.state_types import FleetJson, ObservedBootJson, OriginJson, State, present
 from trialboot.report.summary import has_excess_crashes_on_probation, is_verdict_worse
-
-OK, READY, OBSERVING = "OK", "READY", "OBSERVING"
-WAITING, HELD, ON_TRIAL, RECOVERED = "WAITING", "HELD", "ON TRIAL", "RECOVERED"
-FAILING, ROLLING_BACK = "FAILING", "ROLLING BACK"
-ATTENTION: Final = "ATTENTION"
-"""The node serves and has its way back, but something does not go on without a person."""
-NEEDS_YOU: Final = "NEEDS YOU"
-"""The node or its way back is broken, or it stays cordoned, until a person acts."""
-_TONES: Final = {
-    **dict.fromkeys((OK, READY, OBSERVING), Tone.GOOD),
-    **dict.fromkeys((WAITING, HELD, ON_TRIAL, RECOVERED, ATTENTION), Tone.WARNING),
-    **dict.fromkeys((FAILING, ROLLING_BACK, NEEDS_YOU), Tone.BAD),
-}
-
-WHY: Final = "trialboot why"
-WATCH: Final = "trialboot status --watch"
-_NEXT, _FLEET, _RETRY = "trialboot next", "trialboot fleet", "trialboot retry"
-_VERIFY, _BLESS = "trialboot verify", "trialboot bless REASON"
-_ROLL_BACK: Final = "trialboot roll-back REASON"
-_SHOWING: Final = frozenset({WHY, WATCH, _NEXT, _FLEET, _VERIFY})
-"""The commands that only show more."""
-
-
-class NothingToDo(NamedTuple):
-    """The advice if no person is needed."""
-
-    why: str = ""
-
-    @property
-    def suffix(self) -> str:
-        """The reason, to follow the words that nothing is to do."""
-        return self.why and f": {self.why}"
-
-    def __str__(self) -> str:
-        return f"nothing{self.suffix}"
-
-
-class Situation(NamedTuple):
-    """A state word with its meaning here, the advice, a command, and the way to overrule it."""
-
-    word: str
-    text: str
-    todo: str | NothingToDo = ""
-    command: str = ""
-    accept: Command | None = None
-
-    @property
-    def headline(self) -> Headline:
-        """The first line of a screen."""
-        return Headline(_TONES[self.word], self.word, self.text)
-
-    @property
-    def needs_no_action(self) -> bool:
-        """Whether the reader has nothing to do."""
-        return not self.todo or isinstance(self.todo, NothingToDo)
-
-    def advice_blocks(self, screen: str) -> Iterator[Block]:
-        """Yield the last lines of the command `screen`, which never refers to itself."""
-        if isinstance(self.todo, NothingToDo):
-            yield success_text("Nothing to do", self.todo.suffix)
-        elif self.todo:
-            yield ColoredText(Tone.STRONG, "To do", f": {self.todo}")
-        if self.accept:
-            yield self.accept
-        if self.command and self.command != screen:
-            yield Command(self.command, "More:" if self.command in _SHOWING else "Run:")
+from trialboot.report.trial_situation import (
+    describe_as_failed_or_in_doubt,
+    other_packages_hint,
+    trial_or_rollback_situation,
+)
 
 
 def most_urgent_situation(state: State, progress: VerifyProgress | None = None) -> Situation:
@@ -106,7 +63,7 @@ def most_urgent_situation(state: State, progress: VerifyProgress | None = None) 
     found = (
         next(_situations_at_rest(state))
         if is_at_rest
-        else _trial_or_rollback_situation(state, progress)
+        else trial_or_rollback_situation(state, progress)
     )._replace(accept=build_accept_command(state))
     for row in state.get("half_installed", ()):  # not in older states
         text = "packages are half installed" if is_at_rest else found.text
@@ -117,121 +74,6 @@ def most_urgent_situation(state: State, progress: VerifyProgress | None = None) 
         todo = "clear up the trouble, if it does not pass by itself"
         return found._replace(word=word, todo=todo, command="journalctl -u trialbootd")
     return found
-
-
-# --- from the trial's boot to the end of a rollback ----------------------------------------------
-
-
-def _trial_or_rollback_situation(state: State, progress: VerifyProgress | None) -> Situation:
-    if state["mode"] == "observe":
-        return Situation(WAITING, "the boot loader is being given back to this host")
-    if state["phase"] == Phase.TRIAL:
-        return (
-            _unsure_trial_situation(state)
-            if state["verdict"]
-            else _running_trial_situation(state, progress)
-        )
-    return (
-        _failed_trial_situation(state)
-        if state["phase"] == Phase.CONDEMNED
-        else _stranded_situation(state)
-    )
-
-
-def _running_trial_situation(state: State, progress: VerifyProgress | None) -> Situation:
-    new = boot_set_display_name(state, state["candidate"])
-    todo = NothingToDo("a trial that fails rolls back by itself")
-    if not progress:
-        return Situation(ON_TRIAL, f"{new} is being checked", todo, WATCH)
-    when = f"within {format_mm_ss(progress.seconds_left)}" if progress.seconds_left else "soon"
-    answers = {answer for answer, _ in progress.checks.values()}
-    if answers == {"pass"}:
-        return Situation(ON_TRIAL, f"{new} passes all checks so far", todo, WATCH)
-    if "fail" in answers and not progress.is_in_grace_period:
-        return Situation(FAILING, f"{new} rolls back {when}, unless it recovers", todo, WATCH)
-    return Situation(ON_TRIAL, f"{new} gets its verdict {when}", todo, WATCH)
-
-
-def _unsure_trial_situation(state: State) -> Situation:
-    return Situation(
-        NEEDS_YOU,
-        f"the trial of {boot_set_display_name(state, state['candidate'])} is undecided, and does "
-        "not roll back",
-        f"{_advise_on_undecided_checks(state)}. Or decide now: "
-        f"keep it with «{_BLESS}», or roll back",
-        _ROLL_BACK,
-    )
-
-
-def _advise_on_undecided_checks(state: State) -> str:
-    stays = if_in_cluster(state, "stays cordoned and ")
-    return f"clear up the reasons: the node {stays}is checked again"
-
-
-def _failed_trial_situation(state: State) -> Situation:
-    back, ended = (
-        boot_set_display_name(state, state["known_good"]),
-        _describe_as_failed_or_in_doubt(state),
-    )
-    if not state["known_good"]:
-        return Situation(NEEDS_YOU, f"{ended}, and there is no known-good", "repair this boot")
-    if not is_same_boot_set(state["known_good"], state["running"]):
-        todo = NothingToDo("this node reboots by itself")
-        return Situation(ROLLING_BACK, f"{ended}; {back} boots next", todo, WHY)
-    if not state["verdict"]:
-        todo = NothingToDo(
-            if_in_cluster(state, "the node is uncordoned when its checks pass")
-            or "the rollback ends when its checks pass"
-        )
-        return Situation(WAITING, f"{ended}; back on {back}, which is being checked", todo, WATCH)
-    return Situation(
-        NEEDS_YOU,
-        f"back on {back}, but its checks are undecided",
-        f"{_advise_on_undecided_checks(state)}. Or accept this boot",
-        _BLESS,
-    )
-
-
-def _describe_as_failed_or_in_doubt(state: State) -> str:
-    """Return how the last trial ended, without blaming a change that may be innocent."""
-    new = boot_set_display_name(
-        state, state["condemned"][-1] if state["condemned"] else state["candidate"]
-    )
-    return (
-        f"{new} did not pass"
-        if state["condemned"] and not is_change_to_blame(state["condemned"][-1])
-        else f"{new} failed"
-    )
-
-
-def _stranded_situation(state: State) -> Situation:
-    stays = if_in_cluster(state, "; the node stays cordoned")
-    ends = if_in_cluster(state, ". Passing checks uncordon the node")
-    if shared_fault_status_of_last_failure(state) == Control.NODE:
-        return Situation(
-            NEEDS_YOU,
-            f"the known-good has the same fault{stays}",
-            f"look for the cause on this node{_other_packages_hint(state)}; a device may "
-            f"need a power cycle{ends}",
-            WHY,
-        )
-    if is_verdict_worse(state) and is_same_boot_set(state["known_good"], state["running"]):
-        text = f"the known-good fails too{stays}"
-        todo = "repair this boot" + if_in_cluster(state, ". Passing checks uncordon it")
-        return Situation(NEEDS_YOU, text, todo, WHY)
-    good, running = state["known_good"], state["running"]
-    if good and running and not is_same_boot_set(good, running):
-        text = f"the known-good has not booted{stays}"
-        name = boot_set_display_name(state, good)
-        todo = f"reboot into {name}, unless it is damaged{ends}"
-        return Situation(NEEDS_YOU, text, todo, WHY)
-    text = f"no working fallback is left{stays}"
-    return Situation(NEEDS_YOU, text, f"look at this node by hand, then «{_RETRY}»", WHY)
-
-
-def _other_packages_hint(state: State) -> str:
-    others = state.get("other_packages")  # not in older states
-    return ", or in the other packages" if others and others["count"] != 0 else ""
 
 
 # --- at rest -------------------------------------------------------------------------------------
@@ -251,14 +93,14 @@ def _situations_at_rest(state: State) -> Iterator[Situation]:
         yield _refused_change_situation(state)
     if state["verdict"] and state["verdict"]["outcome"] == Outcome.UNSURE:
         text = "the checks cannot tell whether this boot is sound"
-        yield Situation(ATTENTION, text, "clear up the reasons; it is checked again", _VERIFY)
+        yield Situation(ATTENTION, text, "clear up the reasons; it is checked again", VERIFY)
     yield _BY_PHASE[Phase(state["phase"])](state)
 
 
 def _broken_node_situations(state: State) -> Iterator[Situation]:
     if state["report_only"]:
         todo = "look at the record that was set aside, then start afresh"
-        yield Situation(NEEDS_YOU, "trialboot only reports, and tries nothing", todo, _RETRY)
+        yield Situation(NEEDS_YOU, "trialboot only reports, and tries nothing", todo, RETRY)
     if state["next"] and state["next"]["damage"]:
         todo = "install the known-good's packages again, unless trialboot repairs it soon"
         yield Situation(NEEDS_YOU, "the known-good is damaged", todo)
@@ -290,16 +132,16 @@ def _worse_verdict_situations(state: State) -> Iterator[Situation]:
         yield Situation(NEEDS_YOU, text, todo, WHY)
     elif present(state["verdict"]).get("elsewhere"):  # not in older states
         text = "checks fail, but the cause may lie outside this node"
-        yield Situation(NEEDS_YOU, text, _look_elsewhere_advice(state), _VERIFY)
+        yield Situation(NEEDS_YOU, text, _look_elsewhere_advice(state), VERIFY)
     elif state["phase"] == Phase.ARMED:
         todo = "repair it before the reboot: a trial cannot test what is already broken"
-        yield Situation(NEEDS_YOU, text, todo, _VERIFY)
+        yield Situation(NEEDS_YOU, text, todo, VERIFY)
     else:
-        yield Situation(NEEDS_YOU, text, "repair it; there is no change to roll back", _VERIFY)
+        yield Situation(NEEDS_YOU, text, "repair it; there is no change to roll back", VERIFY)
 
 
 def _look_elsewhere_advice(state: State) -> str:
-    todo = f"look for the cause in the cluster{_other_packages_hint(state)}"
+    todo = f"look for the cause in the cluster{other_packages_hint(state)}"
     if present(state["verdict"])["checks"].get("proof") != "fail":
         return todo
     return (
@@ -315,18 +157,16 @@ def _probation_situations(state: State) -> Iterator[Situation]:
         yield Situation(ATTENTION, state["wants_reboot"], todo, REBOOT_IN_TURN)
     if (fleet := state.get("fleet")) and (why := fleet.get("soak_trouble")):
         todo = "look at this node's pods, and at what the rollout does about it"
-        yield Situation(ATTENTION, f"{back} is failing its soak: {why}", todo, _FLEET)
+        yield Situation(ATTENTION, f"{back} is failing its soak: {why}", todo, FLEET)
     if has_excess_crashes_on_probation(state) and state["phase"] == Phase.STEADY:
-        todo = f"roll back if the change caused it. If not, run «{_RETRY}»"
-        yield Situation(ATTENTION, f"{back} has crashed on probation", todo, _ROLL_BACK)
+        todo = f"roll back if the change caused it. If not, run «{RETRY}»"
+        yield Situation(ATTENTION, f"{back} has crashed on probation", todo, ROLL_BACK)
 
 
 def _refused_change_situation(state: State) -> Situation:
     new = boot_set_display_name(state, state["refused"])
     if is_delayed_by_foreign_one_shot(state):
-        return Situation(
-            WAITING, f"{new} is tried after somebody's one-shot", NothingToDo(), _NEXT
-        )
+        return Situation(WAITING, f"{new} is tried after somebody's one-shot", NothingToDo(), NEXT)
     if describe_wait_for_contract(state):
         return Situation(
             WAITING, f"{new} is tried once a baseline is learned", NothingToDo(), WATCH
@@ -336,17 +176,17 @@ def _refused_change_situation(state: State) -> Situation:
             ATTENTION,
             f"this host cannot try {new}",
             "remove what keeps it from being tried",
-            _NEXT,
+            NEXT,
         )
     text = f"{new} failed a pre-check"
     if not state["pinned"]:
         todo = "install what is missing before the next reboot"
-        return Situation(NEEDS_YOU, f"{text}, and nothing holds it back", todo, _NEXT)
+        return Situation(NEEDS_YOU, f"{text}, and nothing holds it back", todo, NEXT)
     if is_same_boot_set(state["running"], state["refused"]):
         todo = "reboot into the known-good, or keep what runs now"
-        return Situation(ATTENTION, f"{text}, and was booted by hand", todo, _BLESS)
+        return Situation(ATTENTION, f"{text}, and was booted by hand", todo, BLESS)
     todo = "install what is missing; «trialboot allow» tries the change without it"
-    return Situation(ATTENTION, f"{text}, and is not tried", todo, _NEXT)
+    return Situation(ATTENTION, f"{text}, and is not tried", todo, NEXT)
 
 
 def _steady_situation(state: State) -> Situation:
@@ -359,7 +199,7 @@ def _steady_situation(state: State) -> Situation:
         return Situation(ATTENTION, "what runs now is not known", FIRST_REBOOT)
     if state["next"] and state["next"]["changes"] is None:
         todo = "repair what cannot be read"
-        return Situation(ATTENTION, "what the next boot changes is not known", todo, _NEXT)
+        return Situation(ATTENTION, "what the next boot changes is not known", todo, NEXT)
     return _no_pending_change_situation(state)
 
 
@@ -386,7 +226,7 @@ def _recovered_situation(state: State) -> Situation:
         boot_set_display_name(state, state["known_good"]),
         shared_fault_status_of_last_failure(state),
     )
-    text = f"{_describe_as_failed_or_in_doubt(state)}; back on {back}"
+    text = f"{describe_as_failed_or_in_doubt(state)}; back on {back}"
     if hold := state.get("hold"):  # not in older states
         end = "it ends by itself" if hold["until"] else "«trialboot release» ends it"
         return Situation(RECOVERED, text, f"no update is tried during the hold; {end}", WHY)
@@ -399,7 +239,7 @@ def _recovered_situation(state: State) -> Situation:
         )
         when = "the fault is over, so" if control == Control.OVER else "once the cause is known,"
         fleet = "; other nodes wait for that" if state.get("fleet") else ""
-        return Situation(ATTENTION, text, f"{when} try the change again{fleet}", _RETRY)
+        return Situation(ATTENTION, text, f"{when} try the change again{fleet}", RETRY)
     return _advise_on_failed_update(state, text)
 
 
@@ -448,13 +288,13 @@ def _waiting_for_fleet_situation(fleet: FleetJson | None, new: str) -> Situation
     failures = [e for e in entries if e["says"] in {Said.WORSE, Said.REFUSED} or e.get("shared")]
     match fleet and fleet["answer"]:
         case Answer.WAIT if fleet and (todo := _stalled_rollout_advice(fleet)):
-            return Situation(ATTENTION, text, todo, _FLEET)
+            return Situation(ATTENTION, text, todo, FLEET)
         case Answer.FAILED if failures and all(e.get("shared") for e in failures):
-            todo = f"repair {failures[0]['node']}, then run «{_RETRY}» there"
-            return Situation(ATTENTION, text, todo, _FLEET)
+            todo = f"repair {failures[0]['node']}, then run «{RETRY}» there"
+            return Situation(ATTENTION, text, todo, FLEET)
         case Answer.FAILED:
             todo = "wait for a newer update, or remove this one"
-            return Situation(ATTENTION, f"{new} failed on another node", todo, _FLEET)
+            return Situation(ATTENTION, f"{new} failed on another node", todo, FLEET)
         case Answer.AWAY:
             text = f"{new} waits, because the fleet is not reached"
             return Situation(ATTENTION, text, "find out why", "trialboot doctor")
@@ -462,7 +302,7 @@ def _waiting_for_fleet_situation(fleet: FleetJson | None, new: str) -> Situation
             is_in_doubt = any(entry.get("in_doubt") for entry in entries)
             what = "a second trial in the fleet" if is_in_doubt else "this node's turn"
             later = NothingToDo(f"a later reboot tries it{' if that passes' * is_in_doubt}")
-            return Situation(WAITING, f"{new} waits for {what}", later, _FLEET)
+            return Situation(WAITING, f"{new} waits for {what}", later, FLEET)
 
 
 def _stalled_rollout_advice(fleet: FleetJson) -> str:

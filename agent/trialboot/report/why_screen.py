@@ -8,6 +8,7 @@ from trialboot.core.cause import unwrap_kernel_line
 from trialboot.core.timeline_tags import BLESSINGS, TimelineTag, read_tag
 from trialboot.core.timestamp import format_short_time
 from trialboot.core.words import Control, Outcome, Phase
+from trialboot.report.advice import HELD, OBSERVING, OK, RECOVERED, Situation
 from trialboot.report.blame import (
     describe_what_ends_failure,
     failure_reasons,
@@ -53,14 +54,7 @@ from trialboot.report.rows import (
     way_back_rows,
 )
 from trialboot.report.screens import Screen
-from trialboot.report.situation import (
-    HELD,
-    OBSERVING,
-    OK,
-    RECOVERED,
-    Situation,
-    most_urgent_situation,
-)
+from trialboot.report.situation import most_urgent_situation
 from trialboot.report.state_types import (
     BlameJson,
     FailureJson,

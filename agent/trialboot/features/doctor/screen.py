@@ -12,6 +12,7 @@ from trialboot.features.doctor.rules import recovery
 from trialboot.features.doctor.rules.diagnosis import Diagnosis
 from trialboot.features.doctor.rules.facts import DoctorRow, Severity, note
 from trialboot.features.doctor.rules.recovery import RecoveryAnswer, assess_recovery_per_failure
+from trialboot.report.advice import WATCH
 from trialboot.report.layout import (
     Block,
     Cell,
@@ -25,7 +26,6 @@ from trialboot.report.layout import (
     warning_text,
 )
 from trialboot.report.rows import WOULD, Row
-from trialboot.report.situation import WATCH
 
 _ANSWERS: Final[Mapping[RecoveryAnswer, Cell]] = {
     RecoveryAnswer.YES: success_text("yes"),
