@@ -1,6 +1,9 @@
 """Reads from the state why a boot failed, and whether that counts against its change."""
 
+from collections.abc import Iterable
+
 from trialboot.core.cause import sort_cause_first
+from trialboot.core.update import MAX_VERSIONS, Dependency, dependency_name
 from trialboot.core.words import SHARED, Control, Outcome
 from trialboot.report.state_types import FailureJson, ObservedBootJson, State, VerdictJson
 
@@ -35,3 +38,11 @@ def describe_what_ends_failure(failed: FailureJson) -> str:
     if not ends or failed["in_doubt"] or failed["recalled"]:
         return ""
     return f"after {', '.join(ends)}, or «trialboot retry»"
+
+
+def describe_retry_after_cni_upgrade(depends_on: Iterable[str]) -> str:
+    """Return that a new image of the CNI ends a failure with these dependencies; or empty."""
+    agents = [*map(dependency_name, Dependency.CNI.select(depends_on))]
+    if any(agents.count(each) < MAX_VERSIONS for each in agents):
+        return "after an upgrade of the CNI, this update gets a new trial by itself"
+    return ""

@@ -29,7 +29,10 @@ from trialboot.report.advice import (
     NothingToDo,
     Situation,
 )
-from trialboot.report.blame import shared_fault_status_of_last_failure
+from trialboot.report.blame import (
+    describe_retry_after_cni_upgrade,
+    shared_fault_status_of_last_failure,
+)
 from trialboot.report.loss_advice import REBOOT_IN_TURN, build_accept_command
 from trialboot.report.next_boot import (
     describe_wait_for_contract,
@@ -253,13 +256,21 @@ def _advise_on_failed_update(state: State, text: str) -> Situation:
     brought, differences = state.get("brought"), state.get("differences")
     advice = (differences and differences["undo"]) or (brought and brought.get("advice"))
     is_by_hand = differences and differences["undo"]
+    cni = _cni_upgrade_hint(state)
     if brought and not is_by_hand and not _needs_action(brought):
-        wait = NothingToDo("the next kernel is tried when it is installed")
+        wait = NothingToDo(f"the next kernel is tried when it is installed{cni}")
         return Situation(RECOVERED, text, wait, WHY)
     todo, command = advice or "install a newer version of what failed", WHY
     if brought and f"«{brought.get('undo')}»" in todo:
         todo, command = todo.replace(f"«{brought['undo']}»", "this command"), brought["undo"]
-    return Situation(RECOVERED, text, todo, command)
+    return Situation(RECOVERED, text, f"{todo}{cni}", command)
+
+
+def _cni_upgrade_hint(state: State) -> str:
+    failed = state["condemned"][-1] if state["condemned"] else None
+    depends_on = failed.get("depends_on", ()) if failed else ()  # not in older states
+    retry = describe_retry_after_cni_upgrade(depends_on)
+    return retry and f"; {retry}"
 
 
 def _armed_situation(state: State) -> Situation:

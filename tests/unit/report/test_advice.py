@@ -4,6 +4,7 @@ from dataclasses import replace
 
 import pytest
 
+from tests.unit.core.trial.updates import KERNEL, NIC, failing, rolled_back, update
 from tests.unit.report.states import (
     NEW,
     PROVEN,
@@ -15,6 +16,7 @@ from tests.unit.report.states import (
     state,
     trial,
 )
+from trialboot.core.update import MAX_VERSIONS
 from trialboot.core.verify.verdict import Check, CheckAnswer, Verdict
 from trialboot.core.words import Phase
 from trialboot.report.advice import NothingToDo
@@ -80,3 +82,28 @@ def test_wait_for_a_baseline_is_recognised_in_an_older_state():
     older = awaiting_baseline()
     del older["next"]["baseline_wait"]
     assert most_urgent_situation(older) == most_urgent_situation(awaiting_baseline())
+
+
+NEWER = "install a newer version of what failed"
+CNI = "; after an upgrade of the CNI, this update gets a new trial by itself"
+
+
+@pytest.mark.parametrize(
+    ("part", "check", "todo"),
+    [(KERNEL, "agents", NEWER + CNI), (KERNEL, "devices", NEWER), (NIC, "agents", NEWER)],
+)
+def test_cni_upgrade_is_advised_if_the_failure_depends_on_the_cni(part, check, todo):
+    assert most_urgent_situation(state(rolled_back(update(part), failing(check)))).todo == todo
+
+
+def test_cni_upgrade_is_mentioned_while_waiting_for_the_next_kernel():
+    back = state(rolled_back(update(KERNEL), failing("agents")))
+    back["brought"] = {"needs_action": False}
+    wait = NothingToDo(f"the next kernel is tried when it is installed{CNI}")
+    assert most_urgent_situation(back).todo == wait
+
+
+def test_cni_upgrade_is_not_advised_after_too_many_images():
+    back = state(rolled_back(update(KERNEL), failing("agents")))
+    back["condemned"][-1]["depends_on"] = [f"cni cilium {n}" for n in range(MAX_VERSIONS)]
+    assert most_urgent_situation(back).todo == NEWER

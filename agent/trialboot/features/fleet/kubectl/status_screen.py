@@ -10,6 +10,7 @@ from typing import Final
 
 from trialboot.core.facts import Unknown
 from trialboot.core.gate.board import ENOUGH, Board, Budget, Gate, Rules
+from trialboot.core.gate.entries import Rejected
 from trialboot.core.timestamp import Timestamp, format_short_time, seconds_between
 from trialboot.features.fleet.board_reports import format_change, render_board_error_rows
 from trialboot.features.fleet.kubectl.budget_rows import (
@@ -17,6 +18,7 @@ from trialboot.features.fleet.kubectl.budget_rows import (
     render_budget_rows,
     warn_of_missing_budget,
 )
+from trialboot.features.fleet.rules.evidence import reports_for_change_parts
 from trialboot.features.fleet.rules.messages import NAME, NAMESPACE
 from trialboot.features.fleet.rules.overview import (
     ChangeProgress,
@@ -25,6 +27,7 @@ from trialboot.features.fleet.rules.overview import (
     summarize_changes,
 )
 from trialboot.features.fleet.rules.settings import find_recalled_change_part
+from trialboot.report.blame import describe_retry_after_cni_upgrade
 from trialboot.report.layout import (
     Block,
     Cell,
@@ -95,6 +98,7 @@ def render_status_screen(
             most=4,
         ),
         *advise_on_blocked_drain(found),
+        *advise_on_cni_upgrade(found, board),
         dimmed_text(_OLDER) if has_older else "",
         "",
         Command(command) if command else recommend_settings(board) if board else "",
@@ -112,6 +116,33 @@ def advise_on_blocked_drain(found: Iterable[NodeRolloutStatus]) -> Iterator[Bloc
         )
         yield ""
         yield Table([("drain", advice)], most=5)
+
+
+def advise_on_cni_upgrade(
+    found: Iterable[NodeRolloutStatus], board: Board | None
+) -> Iterator[Block]:
+    """Yield a row for each stopped update that a new image of the CNI would start again."""
+    stages = {RolloutStage.FAILED, RolloutStage.BLOCKED}
+    stopped = dict.fromkeys(each.parts for each in found if each.stage in stages and each.parts)
+    rows = [
+        ("retried", f"{format_change(parts)}: {retry}")
+        for parts in stopped
+        if board and (retry := _describe_retry(board, parts))
+    ]
+    if rows:
+        yield ""
+        yield Table(rows, most=5)
+
+
+def _describe_retry(board: Board, parts: Sequence[str]) -> str:
+    """Return the advice on the CNI, unless a recall or another failure would stop the update."""
+    retries = [
+        describe_retry_after_cni_upgrade(report.depends_on)
+        for report in reports_for_change_parts(board, parts)
+        if isinstance(report, Rejected)
+    ]
+    is_recalled = find_recalled_change_part(board.rules, parts)
+    return retries[0] if retries and all(retries) and not is_recalled else ""
 
 
 def _abbreviate_change(parts: Sequence[str]) -> str:

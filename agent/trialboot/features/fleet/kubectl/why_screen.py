@@ -15,6 +15,7 @@ from trialboot.features.fleet.board_reports import (
 from trialboot.features.fleet.kubectl.status_screen import (
     TONES,
     advise_on_blocked_drain,
+    advise_on_cni_upgrade,
     format_stage_details,
 )
 from trialboot.features.fleet.rules.cluster_nodes import ClusterNode
@@ -55,6 +56,7 @@ def render_why_screen(
         "",
         Table([row for row in rows if row[1]], most=6),
         *advise_on_blocked_drain([standing]),
+        *advise_on_cni_upgrade([standing], board),
         "",
         *(_render_change_reports(standing, board, now) if board and standing.parts else ()),
         "",

@@ -1,12 +1,21 @@
 """What `kubectl trialboot` shows at each stage of a rollout; `make renew` rewrites the texts."""
 
+from dataclasses import replace
 from pathlib import Path
 
 import pytest
 
 from tests.unit import recorded
 from tests.unit.features.fleet.kubectl.laptop import Laptop
-from tests.unit.features.fleet.rules.clusters import NEW, RECOVERED, REFUSED, SAMPLES, node
+from tests.unit.features.fleet.rules.clusters import (
+    FAILURE,
+    NEW,
+    RECOVERED,
+    REFUSED,
+    SAMPLES,
+    data,
+    node,
+)
 from tests.unit.features.fleet.rules.samples import at
 
 HERE = Path(__file__).parent
@@ -58,3 +67,24 @@ def test_escape_sequences_from_nodes_are_not_printed() -> None:
     for line in ("status", "why w1"):
         assert laptop.type(line) == 0
         assert "\x1b" not in laptop.text
+
+
+BY_CNI = replace(FAILURE, depends_on=("cni cilium 1",))
+
+
+@pytest.mark.parametrize("line", ["status", "why w1", "why w2"])
+@pytest.mark.parametrize(
+    ("board", "is_advised"),
+    [
+        (data(BY_CNI), True),
+        (data(FAILURE), False),
+        (data(BY_CNI, replace(FAILURE, node="w3")), False),
+        (data(BY_CNI, recall=NEW), False),
+    ],
+)
+def test_cni_upgrade_is_advised_if_nothing_else_stops_the_update(line, board, is_advised) -> None:
+    laptop = Laptop("failed")
+    laptop.board = board
+    laptop.type(line)
+    row = f"kernel {NEW}: after an upgrade of the CNI, this update gets a new trial by itself"
+    assert " ".join(laptop.text.split()).count(row) == is_advised
