@@ -30,6 +30,7 @@ from trialboot.report.summary import is_verdict_worse
 
 
 def trial_or_rollback_situation(state: State, progress: VerifyProgress | None) -> Situation:
+    """Return the situation of a node that is not at rest."""
     if state["mode"] == "observe":
         return Situation(WAITING, "the boot loader is being given back to this host")
     if state["phase"] == Phase.TRIAL:
@@ -137,5 +138,6 @@ def _stranded_situation(state: State) -> Situation:
 
 
 def other_packages_hint(state: State) -> str:
+    """Return a clause that points to other changed packages; empty if there are none."""
     others = state.get("other_packages")  # not in older states
     return ", or in the other packages" if others and others["count"] != 0 else ""

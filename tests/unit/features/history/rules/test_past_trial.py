@@ -144,8 +144,8 @@ def test_reason_for_boot_outcome_prefers_a_failure_to_a_sound_verdict() -> None:
 def test_rollback_by_hand_is_not_said_to_have_happened_by_itself() -> None:
     boot = failed(why="rolled back by the operator: packet loss")
     assert format_trial_headline(PastTrial(boot=boot, after=(past(End.RECOVERED),)), "n1") == (
-        "The operator rolled back 6.1-b on n1, and the node rolled back to 6.1-a, which has passed "
-        "its checks."
+        "The operator rolled back 6.1-b on n1, and the node rolled back to 6.1-a, which has "
+        "passed its checks."
     )
 
 
