@@ -9,6 +9,7 @@ from trialboot.core.boot_set import BootSet
 from trialboot.core.cause import KERNEL_REPORTS
 from trialboot.core.command_line import find_removed_arguments
 from trialboot.core.nextboot.change import Change, Kind, make_change
+from trialboot.core.nextboot.firmware_parts import part_subject
 from trialboot.core.timestamp import NEVER, Timestamp
 from trialboot.core.words import Area, Risk
 
@@ -56,6 +57,35 @@ def compare_boot_sets(good: BootSet, tried: BootSet) -> tuple[Change, ...]:
 def compare_releases(good: str, tried: str) -> tuple[Change, ...]:
     """Return the change of the kernel, if nothing else is known of two boot sets."""
     return () if good == tried else (make_change(Kind.KERNEL_SWITCHED, "release", good, tried),)
+
+
+def convert_parts_to_changes(parts: Iterable[str]) -> Iterator[Change]:
+    """Yield the changes that the parts of an `Update` show. A kernel counts as rebuilt."""
+    added, removed = [], []
+    for part in parts:
+        match part.split(" "):
+            case ["argument", word, *_]:
+                added.append(word)
+            case ["no", "argument", word, *_]:
+                removed.append(word)
+            case _:
+                yield _convert_file_part(part)
+    if added or removed:
+        yield make_change(Kind.COMMAND_LINE, "command line", " ".join(removed), " ".join(added))
+
+
+def _convert_file_part(part: str) -> Change:
+    word, subject, version = part.partition(" ")[0], part_subject(part), part.rpartition(" ")[2]
+    rows = {
+        "kernel": (Kind.KERNEL_REBUILT, "image of the kernel", "", version),
+        "firmware": (Kind.FIRMWARE_USED, subject, "", version),
+        "microcode": (Kind.MICROCODE, subject, "", version),
+        "module": (Kind.MODULE_VERSION, subject, "?", version),
+        "no": (Kind.MODULE_MISSING, part.removeprefix("no module "), "present", "missing"),
+        "modules": (Kind.MODULE_FILES, _UNNAMED, "", version),
+        "devicetree": (Kind.DEVICE_TREE, "device tree", "", version),
+    }
+    return make_change(*rows.get(word, (Kind.INITRD_REBUILT, f"{word} of {subject}", "", version)))
 
 
 def is_new_kernel(change: Change) -> bool:

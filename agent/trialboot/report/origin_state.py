@@ -8,13 +8,15 @@ from trialboot.core.differences import (
     advise_on_arguments,
     compare_boot_sets,
     compare_releases,
+    convert_parts_to_changes,
     name_differences,
 )
+from trialboot.core.nextboot.change import Change
 from trialboot.core.origin import BootSetOrigin, find_boot_set_origin
 from trialboot.core.packages.transaction import Journal
 from trialboot.core.trial.outlook import Outlook
 from trialboot.core.trial.state import Trial
-from trialboot.core.trial.values import Choice
+from trialboot.core.trial.values import Choice, Condemned
 from trialboot.report.state_types import BlameJson, OriginJson
 
 _MAX_NAMES: Final = 40
@@ -29,7 +31,7 @@ def find_blamed_differences(
     """
     if not trial.condemned or trial.condemned[-1].is_shared:
         return None
-    failed, good, tried = trial.condemned[-1], trial.known_good, trial.candidate
+    failed = trial.condemned[-1]
     found = recorded or Differences(release=failed.release, changes=(), until=failed.at)
     changes = found.changes
     if (
@@ -40,11 +42,22 @@ def find_blamed_differences(
         and isinstance(outlook.changes, tuple)
     ):
         changes = outlook.changes or changes  # the history has only the first rows
-    if not changes and good and tried and tried.boot_set.fingerprint == failed.fingerprint:
-        changes = compare_boot_sets(good, tried.boot_set)
-    changes = changes or compare_releases(good.release if good else "", failed.release)
+    changes = changes or _reconstruct_changes(trial, failed)
     # A clock may be wrong early in a boot, so the failure is the safer limit.
     return replace(found, changes=changes, until=failed.at, reasons=failed.reasons)
+
+
+def _reconstruct_changes(trial: Trial, failed: Condemned) -> tuple[Change, ...]:
+    """Return the changes of a failure that the trial's record alone shows."""
+    good = trial.known_good
+    # A boot set that fails its soak becomes the previous one, and has no blame until a snapshot.
+    for tried in (trial.candidate.boot_set if trial.candidate else None, trial.previous):
+        if good and tried and tried.fingerprint == failed.fingerprint:
+            return compare_boot_sets(good, tried)
+    kernel = compare_releases(good.release if good else "", failed.release)
+    parts = failed.blame.parts if failed.blame else ()
+    others = (part for part in parts if not (kernel and part.startswith("kernel ")))
+    return (*kernel, *convert_parts_to_changes(others))
 
 
 def differences_to_json(differences: Differences | None, runs: Journal) -> BlameJson:

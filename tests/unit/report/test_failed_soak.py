@@ -1,0 +1,26 @@
+"""What `why` says an update changed, once it has failed its soak."""
+
+from dataclasses import replace
+
+from tests.unit.core.trial.samples import AT, GOOD, booted, seen
+from tests.unit.core.trial.updates import after, passes, update
+from tests.unit.report.shown import why
+from tests.unit.report.states import state
+from trialboot.core.trial.events import Recalled
+from trialboot.core.trial.state import without_previous
+
+BAD = replace(
+    update("argument a=1"),
+    boot_set=replace(GOOD.boot_set, command_line=f"{GOOD.boot_set.command_line} a=1"),
+)
+FAILED = Recalled(at=AT, fingerprint=BAD.boot_set.fingerprint, why="pods crash", in_soak=True)
+CHANGED = "changed argument a=1 (new)"
+
+
+def test_argument_is_named_before_the_next_snapshot():
+    assert CHANGED in why(state(after(passes(BAD), FAILED), outlook=None))
+
+
+def test_argument_is_named_when_only_the_failure_is_left():
+    back = after(passes(BAD), FAILED, seen(BAD), booted(GOOD, "back"))
+    assert CHANGED in why(state(without_previous(back), outlook=None))
