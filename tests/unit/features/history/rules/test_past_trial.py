@@ -35,7 +35,7 @@ WENT_BACK = (
     "The trial of 6.1-new on n failed, and the node rolled back by itself to 6.1-good, "
     "which has passed its checks."
 )
-GOES_BACK = "The trial of 6.1-new on n failed, and the node rolls back to 6.1-good."
+ROLLS_BACK = "The trial of 6.1-new on n failed, and the node rolls back to 6.1-good."
 SENTENCES = {
     "a trial is told from its start": "6.1-new is on trial on n, and has no verdict yet.",
     "a sound candidate is blessed": ("6.1-new was tried on n, passed and became the known-good."),
@@ -44,9 +44,9 @@ SENTENCES = {
     ),
     "observe mode ends a trial": "The trial of 6.1-new on n was cut short, without a decision.",
     "a verdict is unsure": "It is not known if 6.1-new keeps the network of n.",
-    "a candidate is worse": GOES_BACK,
+    "a candidate is worse": ROLLS_BACK,
     "the known-good is proven after a rollback": WENT_BACK,
-    "the known-good is not proven yet": GOES_BACK.replace("goes", "went"),
+    "the known-good is not proven yet": ROLLS_BACK.replace("rolls", "rolled"),
     "the known-good fails too": (
         "The trial of 6.1-new on n decided nothing: 6.1-good had the same fault; "
         "the node needs a human."
