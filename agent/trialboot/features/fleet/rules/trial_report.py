@@ -24,7 +24,11 @@ from trialboot.core.trial.state import Trial, is_permission_spent, summarize_ver
 from trialboot.core.trial.values import Condemned
 from trialboot.core.verify.verdict import Verdict
 from trialboot.core.words import Control, Outcome, Phase, short_fingerprint
-from trialboot.features.fleet.rules.evidence import count_doubts, is_confirmed_success
+from trialboot.features.fleet.rules.evidence import (
+    count_doubts,
+    find_kernel_part,
+    is_confirmed_success,
+)
 from trialboot.features.fleet.rules.soak import (
     SoakObservation,
     advance_soak,
@@ -132,7 +136,8 @@ def _find_failure_of_permitted_trial(trial: Trial, claim: Claim) -> Condemned | 
     """Return the failure of the candidate that had permission; None if it has not failed.
 
     A package run between the permission and the boot changes the candidate's fingerprint. So the
-    first failure since the permission counts too, unless the candidate has proven itself.
+    first failure since the permission counts too, unless the candidate has proven itself. That of
+    another kernel does not: the one before it may fail its probation meanwhile.
     """
     for failed in trial.condemned:
         if failed.fingerprint == claim.fingerprint:
@@ -140,7 +145,9 @@ def _find_failure_of_permitted_trial(trial: Trial, claim: Claim) -> Condemned | 
     proven = (trial.known_good, trial.previous)
     if any(good and good.fingerprint == claim.fingerprint for good in proven):
         return None
-    return next((failed for failed in trial.condemned if failed.at >= claim.at), None)
+    kernel = find_kernel_part(claim.candidate).split()[1:2]
+    releases = kernel or [good.release for good in proven if good][:1]
+    return next((x for x in trial.condemned if x.at >= claim.at and x.release in releases), None)
 
 
 def _is_permitted_trial_in_progress(trial: Trial, claim: Claim, now: Timestamp) -> bool:

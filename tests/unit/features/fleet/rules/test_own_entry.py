@@ -171,7 +171,7 @@ def test_failure_is_not_written_if_cohort_has_enough_failures() -> None:
 
 
 def test_failure_of_permitted_trial_is_reported_even_if_candidate_files_changed() -> None:
-    failed = replace(trials.condemned(trials.OTHER), at=at(10))
+    failed = replace(trials.condemned(trials.OTHER), at=at(10), release="2")
     trial = flat_replace(trials.BACK, candidate=trials.OTHER, condemned=(failed,))
     booted = short_fingerprint(trials.OTHER.boot_set.fingerprint)
     assert say(trial, TRYING) == replace(BAD, at=at(10), boot_set=booted, unwell=True)
@@ -400,3 +400,17 @@ def test_entry_with_earlier_reports_survives_round_trip() -> None:
     entry = goes(FAILED, replace(BAD, unless=(FIRMWARE,)))
     read: Board = parse_board({"node.me": serialize_entry(entry)}, "1")
     assert (read.entries, read.unread) == ((entry,), ())
+
+
+@pytest.mark.parametrize(
+    ("part", "release", "is_reported"),
+    [(KERNEL, "1", False), (FIRMWARE, "1", False), (FIRMWARE, trials.GOOD.boot_set.release, True)],
+)
+def test_failure_of_another_kernel_is_not_held_against_the_permitted_update(
+    part, release, is_reported
+) -> None:
+    failed = replace(trials.condemned(trials.OTHER), at=at(10), release=release)
+    trial = flat_replace(trials.BACK, candidate=trials.OTHER, condemned=(failed,))
+    claim = replace(CLAIM, candidate=replace(CLAIM.candidate, parts=(part,)))
+    entry = build_own_entry(board(), ThisNode(node="me", trial=trial, claim=claim), now=at(60))
+    assert (entry is not None) is is_reported
