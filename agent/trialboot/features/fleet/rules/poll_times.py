@@ -117,7 +117,9 @@ def _poll_intervals_for_reports(
 ) -> Iterator[float]:
     trial, claim = known.trial, known.membership.claim
     for report in last.entry.all_reports if last.entry else ():
-        if isinstance(report, Soaking):
+        if last.boot != trial.boot and _is_watching(report, last, claim, now):
+            yield 0.0  # servers must not take the time of a hang for the age of its success
+        elif isinstance(report, Soaking):
             yield _soak_poll_interval(report, last, trial, known.membership.looked_at)
         elif _awaits_load(report, last, claim, now) or _may_go_back(report, trial):
             yield max(_spacing(known), _idle_poll_interval(report, last, now))

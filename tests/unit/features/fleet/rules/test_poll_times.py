@@ -251,3 +251,9 @@ def test_spacing_stretches_the_polls_of_waiting_and_updated_nodes() -> None:
     )
     for known in (WAITING, updated):
         assert seconds_until_next_poll(replace(known, asked=spaced), now=at(60)) == 5000
+
+
+def test_node_that_watches_a_success_polls_at_once_after_a_reset() -> None:
+    last = Looked(boot="the boot before", entry=replace(SOUND, boot="its digest"))
+    known = replace(IDLE, trial=BLESSED, membership=replace(SEEN, claim=CLAIM), last=last)
+    assert seconds_until_next_poll(known, now=at(60)) == 0
