@@ -30,9 +30,13 @@ def list_rollbacks(world):
     return [name for _, name, text in world.log if text == "reboots into kernel 0"]
 
 
-@pytest.mark.parametrize("seed", [*range(10), 354, 431])
+@pytest.mark.parametrize("seed", [*range(10), 354, 431, 1146])
 def test_drawn_world_keeps_all_laws(seed):
     assert play_world(seed).laws == []
+
+
+def test_reset_after_a_late_hang_neither_frees_the_servers_nor_stops_the_next_kernel():
+    assert play_world(136, is_late=True).laws == []
 
 
 @pytest.mark.parametrize("fault", [Fault.ONE_APP, Fault.VOLUMES])

@@ -36,6 +36,11 @@ class ChangeEvidence:
         """The number of nodes in its cohort that have proven it under load."""
         return count_distinct_nodes(each for each in self.proven if not each.idle)
 
+    @property
+    def works_somewhere(self) -> bool:
+        """Whether a node of any cohort has proven it under load."""
+        return any(not each.idle for each in self.successes)
+
 
 def gather_evidence(
     board: Board, node: str, candidate: Candidate, now: Timestamp, late: float = 0.0

@@ -14,6 +14,7 @@ from trialboot.features.fleet.rules.evidence import (
     count_distinct_nodes,
     count_doubts,
     is_same_cohort,
+    list_blamed,
 )
 
 PAUSE: Final = 3600.0
@@ -66,16 +67,28 @@ def find_failures(
         if each not in failures
     }
     single = [*sources.values()]
-    final = [each for each in single if not (evidence.loaded and will_retry(each, now))]
+    final = [each for each in single if not _is_second_trial_awaited(each, evidence, now)]
     is_batch = evidence.loaded or all(will_retry(each, now) for each in final)
     passed = [e for e in evidence.against if isinstance(e, Passed) and e.doubted]
     count = 0 if is_batch else len(final)
-    final += () if evidence.loaded else passed  # a second trial without load has shown little
+    if not evidence.loaded:  # a second trial without load has shown little
+        final += (
+            e for e in passed if is_same_cohort(e, candidate) or not evidence.works_somewhere
+        )
     if max(count, _count_incidents(final)) > 1:
         return [*failures, *final]
     clean = count_distinct_nodes(each for each in evidence.successes if not each.doubted)
     is_series = _count_incidents([*single, *passed]) > max(2, min(clean, budget_size(board)))
     return [*failures, *passed, *single] if is_series else failures
+
+
+def _is_second_trial_awaited(doubt: Entry, evidence: ChangeEvidence, now: Timestamp) -> bool:
+    """Return whether a doubt does not count yet, because the change has worked under load.
+
+    For applications any cohort will do: drains pass one broken pod on from node to node.
+    """
+    has_worked = evidence.works_somewhere if list_blamed(doubt) else evidence.loaded > 0
+    return has_worked and will_retry(doubt, now)
 
 
 def _count_incidents(doubts: Iterable[Entry]) -> int:

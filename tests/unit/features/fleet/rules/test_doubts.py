@@ -223,3 +223,30 @@ def test_slot_stays_after_a_doubt_even_if_the_outage_is_over() -> None:
         why_keep_fleetlock_slot(trial, CLAIM, now=NOW, uptime=86400)
         == f"{over.release} did not pass here: bad"
     )
+
+
+@pytest.mark.parametrize(
+    ("blamed", "idle", "expected"),
+    [(("web",), False, GO), (("web",), True, FAILED), ((), False, FAILED)],
+)
+def test_pod_that_fails_on_two_nodes_gets_a_second_trial_if_others_have_load(
+    blamed, idle, expected
+):
+    doubts = (replace(each, blamed=blamed) for each in (retrying("a"), retrying("x", 200)))
+    assert answer(replace(says("b", Said.SOUND, like="mlx"), idle=idle), *doubts) is expected
+
+
+@pytest.mark.parametrize(
+    ("like", "idle", "expected"),
+    [("mlx", False, GO), ("mlx", True, FAILED), ("ice", False, FAILED)],
+)
+def test_passed_second_trial_stops_no_other_cohort_once_the_change_has_had_load(
+    like, idle, expected
+):
+    second = replace(
+        says("a", Said.SOUND, 200, like=like), idle=True, rechecked=True, doubted=at(10)
+    )
+    assert (
+        answer(replace(says("b", Said.SOUND, like="gpu"), idle=idle), second, retrying("x"))
+        is expected
+    )
