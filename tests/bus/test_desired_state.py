@@ -103,10 +103,10 @@ def test_inapplicable_commands_are_rejected_with_reason(machine: Machine) -> Non
     machine.remembers(Decision(trial=EARNED))
     machine.script(snapshot=[outlook()], verify=[judgement(Outcome.SOUND)])
     machine.runs()
-    assert "there is nothing to go back to" in machine.ask("WhyNot", ["roll-back", "no"])
+    assert "there is nothing to roll back to" in machine.ask("WhyNot", ["roll-back", "no"])
     assert "«soon» is not a time" in machine.ask("WhyNot", ["hold", "freeze", "soon"])
     assert machine.ask("WhyNot", ["hold", "freeze", ""]) == ""
-    with pytest.raises(HostError, match="there is nothing to go back to"):
+    with pytest.raises(HostError, match="there is nothing to roll back to"):
         machine.ask("RollBack", "no")
     with pytest.raises(HostError, match="is the known-good already"):
         machine.ask("Bless", "yes")

@@ -199,7 +199,7 @@ class FleetPollScheduler:
         why = why_recall_impossible(trial, recall) if recall else ""
         what = f"{recall.part} is recalled" if recall and recall.part else "its soak stays bad"
         self._publisher.set_trouble(
-            "recall", why and f"{what}, but this node cannot go back: {why}"
+            "recall", why and f"{what}, but this node cannot roll back: {why}"
         )
         if recall and not why:
             self._recall(make_recall_event(recall, self._host.timestamp()))

@@ -81,7 +81,7 @@ def _build_warning_clauses(of: _Rows) -> list[str]:
         _describe_affected_modules(of[Kind.MODULE_REJECTED], "not signed as it demands"),
         _describe_rehearsal_refusals(of),
         *(
-            f"the libraries of {row.module} would not go back with a rollback"
+            f"the libraries of {row.module} would not be rolled back"
             for row in of[Kind.MODULE_VERSION]
             if row.why
         ),

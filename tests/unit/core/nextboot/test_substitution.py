@@ -70,9 +70,9 @@ def test_extra_initrds_never_change_because_that_would_cost_each_such_node_a_tri
 @pytest.mark.parametrize(
     ("files", "revision", "parts", "why"),
     [
-        ((("a", "2"),), "cpu 0x2", ["microcode cpu 0x2"], ["for this processor 0x1 → 0x2"]),
-        ((), "cpu gone", ["microcode cpu gone"], ["for this processor 0x1 → none"]),
-        ((("a", "2"),), "cpu 0x1", [], ["not for this processor"]),
+        ((("a", "2"),), "cpu 0x2", ["microcode cpu 0x2"], ["for this CPU 0x1 → 0x2"]),
+        ((), "cpu gone", ["microcode cpu gone"], ["for this CPU 0x1 → none"]),
+        ((("a", "2"),), "cpu 0x1", [], ["not for this CPU"]),
         ((("a", "2"),), "", ["microcode a 2"], [""]),
         ((("a", "1"),), "", [], []),
         (BLIND, "", [], []),

@@ -184,7 +184,7 @@ def test_failed_bless_after_observe_mode_leaves_nothing_pinned(running: Choice) 
 
 NOT_ARMED = "this host is not armed: its boot loader is its own (trialboot arm)"
 NOT_KNOWN = "what runs is not known yet: try again in a moment"
-NONE_BEFORE = "no boot set from before the known-good is kept: there is nothing to go back to"
+NONE_BEFORE = "no boot set from before the known-good is kept: there is nothing to roll back to"
 LEFT_ALREADY = "a rollback was made already (phase condemned): see «trialboot why»"
 LEADS_BACK = "what runs is not the known-good: a reboot leads back to that"
 UNPROVEN = replace(BLESSED, condemned=(condemned(GOOD),))

@@ -297,7 +297,7 @@ def test_recall_is_applied_or_reported_as_impossible(desk: FleetDesk) -> None:
     desk.decision = Decision(trial=flat_replace(BLESSED, previous=None))
     desk.later(20)
     (trouble,) = desk.publisher.trouble_lines
-    assert trouble.startswith("recall: kernel 2 is recalled, but this node cannot go back")
+    assert trouble.startswith("recall: kernel 2 is recalled, but this node cannot roll back")
     assert desk.recalls == []
     desk.decision = Decision(trial=BLESSED)
     desk.later(2 * DAY)

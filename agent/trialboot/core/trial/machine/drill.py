@@ -187,7 +187,7 @@ def _describe_drill_result(event: Booted, drill: Drill, *, is_back: bool) -> str
     """Return in one sentence how a drill has ended."""
     failure = drill.failure.display_name
     if is_back and drill.cut_off and not drill.left:
-        return f"the drill has failed: after a {failure} this host did not go back by itself"
+        return f"the drill has failed: after a {failure} this host did not roll back by itself"
     if is_back and event.failed_at:
         return f"this host survives a {failure}{_describe_downtime(event.failed_at, event.at)}"
     if is_back:

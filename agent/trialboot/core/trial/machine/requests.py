@@ -188,7 +188,7 @@ def _why_no_rollback_target(trial: Trial) -> str:
         return f"a rollback was made already (phase {trial.phase}): see «trialboot why»"
     if trial.running is None or not is_known_good(trial, trial.running):
         return "what runs is not the known-good: a reboot leads back to that"
-    return "no boot set from before the known-good is kept: there is nothing to go back to"
+    return "no boot set from before the known-good is kept: there is nothing to roll back to"
 
 
 # --- bless --------------------------------------------------------------------------------------
