@@ -187,9 +187,7 @@ def _describe_microcode_revision(before: BootDetail, after: BootDetail) -> str:
     if not (old and new):
         return ""
     return (
-        "not for this CPU"
-        if old == new
-        else f"for this CPU {old} → {new}".replace(GONE, "none")
+        "not for this CPU" if old == new else f"for this CPU {old} → {new}".replace(GONE, "none")
     )
 
 

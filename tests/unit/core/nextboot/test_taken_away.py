@@ -146,5 +146,5 @@ def test_new_nvidia_driver_warns_that_its_libraries_stay(file):
     rows = list_boot_changes(BEFORE, after, taken)
     assert rows[0].risk is Risk.DANGER
     assert "keeps the module 550.90, but not its libraries" in rows[0].why
-    assert "the libraries of nvidia would not go back" in summarize_changes(rows)
+    assert "the libraries of nvidia would not be rolled back" in summarize_changes(rows)
     assert not list_objections(rows)
