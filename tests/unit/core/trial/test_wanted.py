@@ -264,3 +264,8 @@ def test_links_that_leave_the_tree_are_not_taken_for_the_same_file():
     good, own = (replace(GOOD, installed={"a": f"-> /etc/{x}"}, in_initrd={}) for x in "12")
     update = derive(good, own)[2]
     assert (len(update.parts), update.repacked, update.plain_names) == (1, (), ())
+
+
+def test_repacked_file_is_recognised_without_the_file_that_came_with_it():
+    trial = failed(GOOD, replace(GOOD, installed={"a": "new", "b.zst": "1.zst"}), "ice: a is bad")
+    assert is_stopped(trial, replace(GOOD, installed=CHANGES["compressed"]))
