@@ -34,6 +34,8 @@ def retry_command(host: Host) -> int:
         print_message_to_stderr(
             "trialboot starts afresh on this host; «trialboot status» shows what follows"
         )
+    elif state["probation"] and state["probation"]["abrupt_ends"]:
+        print_message_to_stderr("the crashes and resets on probation no longer count")
     else:
         print_message_to_stderr("nothing has failed here: there is nothing to retry")
     return 0

@@ -17,6 +17,7 @@ from tests.host.conftest import run_inside
 from tests.unit.boot_hosts import controlled_fedora, controlled_systemd_boot
 from tests.unit.cli.shell import BUS, Shell
 from tests.unit.core.verify.samples import contract
+from tests.unit.features.fleet.rules.nodes import CRASHED
 from tests.unit.report.states import NEW, PROVEN, REFUSED, condemned, outlook, state, told, trial
 from tests.unit.workers.debian_host import NEW as NEW_RELEASE
 from tests.unit.workers.debian_host import OLD as OLD_RELEASE
@@ -363,6 +364,7 @@ def test_invalid_port_is_rejected(shell: Shell, port: str) -> None:
             Trial(report_only="not JSON"),
             "trialboot starts afresh on this host; «trialboot status» shows",
         ),
+        (CRASHED, "the crashes and resets on probation no longer count\n"),
         (trial(Phase.STEADY), "nothing has failed here: there is nothing to retry\n"),
     ],
 )
