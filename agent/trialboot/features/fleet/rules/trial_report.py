@@ -17,6 +17,7 @@ from trialboot.core.gate.entries import (
     Trying,
     Undecided,
 )
+from trialboot.core.nextboot.firmware_parts import is_merged_part, select_firmware_parts
 from trialboot.core.timestamp import NEVER, Timestamp, seconds_between
 from trialboot.core.trial.machine.doubt import first_doubt
 from trialboot.core.trial.machine.probation import why_crashes_block_fleet
@@ -137,7 +138,7 @@ def _find_failure_of_permitted_trial(trial: Trial, claim: Claim) -> Condemned | 
 
     A package run between the permission and the boot changes the candidate's fingerprint. So the
     first failure since the permission counts too, unless the candidate has proven itself. That of
-    another kernel does not: the one before it may fail its probation meanwhile.
+    another update does not: the one before it may fail its probation meanwhile.
     """
     for failed in trial.condemned:
         if failed.fingerprint == claim.fingerprint:
@@ -145,9 +146,18 @@ def _find_failure_of_permitted_trial(trial: Trial, claim: Claim) -> Condemned | 
     proven = (trial.known_good, trial.previous)
     if any(good and good.fingerprint == claim.fingerprint for good in proven):
         return None
-    kernel = find_kernel_part(claim.candidate).split()[1:2]
-    releases = kernel or [good.release for good in proven if good][:1]
-    return next((x for x in trial.condemned if x.at >= claim.at and x.release in releases), None)
+    later = (failed for failed in trial.condemned if failed.at >= claim.at)
+    return next((each for each in later if _may_be_failure_of(claim, each, trial)), None)
+
+
+def _may_be_failure_of(claim: Claim, failed: Condemned, trial: Trial) -> bool:
+    """Return whether a failure has the permitted kernel and, if that is known, firmware."""
+    if kernel := find_kernel_part(claim.candidate):
+        return failed.release == kernel.split()[1]
+    named = {x for x in select_firmware_parts(claim.candidate.parts) if not is_merged_part(x)}
+    if failed.blame and named and named.isdisjoint(failed.blame.parts):
+        return False
+    return trial.known_good is None or failed.release == trial.known_good.release
 
 
 def _is_permitted_trial_in_progress(trial: Trial, claim: Claim, now: Timestamp) -> bool:

@@ -37,6 +37,7 @@ from trialboot.core.trial.events import Retried, RolledBack
 from trialboot.core.trial.machine.step import step
 from trialboot.core.trial.outlook import Outlook
 from trialboot.core.trial.state import Trial
+from trialboot.core.trial.values import Blame
 from trialboot.core.words import Answer, Phase, Said, short_fingerprint
 from trialboot.features.fleet.rules.decision import decide_permission
 from trialboot.features.fleet.rules.messages import MAX_BYTES, parse_board, serialize_entry
@@ -403,13 +404,20 @@ def test_entry_with_earlier_reports_survives_round_trip() -> None:
 
 
 @pytest.mark.parametrize(
-    ("part", "release", "is_reported"),
-    [(KERNEL, "1", False), (FIRMWARE, "1", False), (FIRMWARE, trials.GOOD.boot_set.release, True)],
+    ("part", "release", "blame", "is_reported"),
+    [
+        (KERNEL, "1", None, False),
+        (FIRMWARE, "1", None, False),
+        (FIRMWARE, "6.1-good", None, True),
+        (FIRMWARE, "6.1-good", Blame(parts=(FIRMWARE,)), True),
+        (FIRMWARE, "6.1-good", Blame(parts=("microcode cpu 0x1",)), False),
+        ("firmware x20 ab", "6.1-good", Blame(parts=(FIRMWARE,)), True),
+    ],
 )
-def test_failure_of_another_kernel_is_not_held_against_the_permitted_update(
-    part, release, is_reported
+def test_failure_of_another_update_is_not_held_against_the_permitted_one(
+    part, release, blame, is_reported
 ) -> None:
-    failed = replace(trials.condemned(trials.OTHER), at=at(10), release=release)
+    failed = replace(trials.condemned(trials.OTHER), at=at(10), release=release, blame=blame)
     trial = flat_replace(trials.BACK, candidate=trials.OTHER, condemned=(failed,))
     claim = replace(CLAIM, candidate=replace(CLAIM.candidate, parts=(part,)))
     entry = build_own_entry(board(), ThisNode(node="me", trial=trial, claim=claim), now=at(60))
