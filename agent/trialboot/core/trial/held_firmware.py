@@ -11,6 +11,7 @@ from typing import ClassVar, Final
 from trialboot.core.boot_set import BootSet
 from trialboot.core.nextboot.firmware_parts import (
     FIRMWARE,
+    GONE,
     group_by_content,
     has_other_version,
     is_merged_part,
@@ -99,12 +100,15 @@ def choose_parts_to_hold(
 
 
 def find_moved_parts(failure: FirmwareFailure, installed: InstalledFirmware) -> set[str]:
-    """Return the parts in use that load all of a failure's firmware from other files."""
+    """Return the parts in use that are a suspect under another path, or all suspects repacked."""
     if installed.changed.issuperset(failure.parts) or installed.cohort in failure.works_on:
         return set()
+    left = (x for x in failure.parts if x.startswith(FIRMWARE) and x not in installed.changed)
+    stored = {part.rpartition(" ")[2] for part in left} - {GONE}
+    moved = {part for part in installed.used if part.rpartition(" ")[2] in stored}
     contents = {*(failure.contents or group_by_content(failure.parts))}
     present = group_by_content(installed.used, installed.plain_names)
-    return {x for each in contents for x in present[each]} if contents <= present.keys() else set()
+    return moved.union(*(present[x] for x in contents)) if contents <= present.keys() else moved
 
 
 def _with_whole_chains(parts: set[str], chains: Collection[Collection[str]]) -> set[str]:

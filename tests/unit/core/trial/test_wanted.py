@@ -269,3 +269,10 @@ def test_links_that_leave_the_tree_are_not_taken_for_the_same_file():
 def test_repacked_file_is_recognised_without_the_file_that_came_with_it():
     trial = failed(GOOD, replace(GOOD, installed={"a": "new", "b.zst": "1.zst"}), "ice: a is bad")
     assert is_stopped(trial, replace(GOOD, installed=CHANGES["compressed"]))
+
+
+@pytest.mark.parametrize("others", [{}, {"b": "1"}])
+def test_moved_file_is_recognised_from_a_report_that_has_only_its_stored_hash(others):
+    failures = failed_elsewhere(replace(GOOD, installed=CHANGES["compressed"] | others))
+    moved = replace(GOOD, installed={"a.zst": "-> a2.zst", "a2.zst": "new.zst"})
+    assert derive(GOOD, moved, FRESH, failures)[1].installed == GOOD.installed
