@@ -14,7 +14,6 @@ from trialboot.features.fleet.rules.evidence import (
     count_distinct_nodes,
     count_doubts,
     is_same_cohort,
-    list_blamed,
 )
 
 PAUSE: Final = 3600.0
@@ -49,8 +48,8 @@ def find_failures(
 ) -> list[Entry]:
     """Return the reports that stop a candidate.
 
-    Another cohort's local doubts count as one. Once the change has worked under load, a node's own
-    second trial is awaited.
+    Another cohort's local doubts count as one. Once the change has worked under load anywhere, a
+    node's own second trial is awaited: drains pass one broken pod on from node to node.
     """
     doubts = find_doubts(board, evidence, now)
     local = (each for each in doubts if isinstance(each, Failed) and each.local)
@@ -67,7 +66,7 @@ def find_failures(
         if each not in failures
     }
     single = [*sources.values()]
-    final = [each for each in single if not _is_second_trial_awaited(each, evidence, now)]
+    final = [each for each in single if not (evidence.works_somewhere and will_retry(each, now))]
     is_batch = evidence.loaded or all(will_retry(each, now) for each in final)
     passed = [e for e in evidence.against if isinstance(e, Passed) and e.doubted]
     count = 0 if is_batch else len(final)
@@ -80,15 +79,6 @@ def find_failures(
     clean = count_distinct_nodes(each for each in evidence.successes if not each.doubted)
     is_series = _count_incidents([*single, *passed]) > max(2, min(clean, budget_size(board)))
     return [*failures, *passed, *single] if is_series else failures
-
-
-def _is_second_trial_awaited(doubt: Entry, evidence: ChangeEvidence, now: Timestamp) -> bool:
-    """Return whether a doubt does not count yet, because the change has worked under load.
-
-    For applications any cohort will do: drains pass one broken pod on from node to node.
-    """
-    has_worked = evidence.works_somewhere if list_blamed(doubt) else evidence.loaded > 0
-    return has_worked and will_retry(doubt, now)
 
 
 def _count_incidents(doubts: Iterable[Entry]) -> int:

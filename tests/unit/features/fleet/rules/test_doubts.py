@@ -225,15 +225,11 @@ def test_slot_stays_after_a_doubt_even_if_the_outage_is_over() -> None:
     )
 
 
-@pytest.mark.parametrize(
-    ("blamed", "idle", "expected"),
-    [(("web",), False, GO), (("web",), True, FAILED), ((), False, FAILED)],
-)
-def test_pod_that_fails_on_two_nodes_gets_a_second_trial_if_others_have_load(
-    blamed, idle, expected
-):
-    doubts = (replace(each, blamed=blamed) for each in (retrying("a"), retrying("x", 200)))
-    assert answer(replace(says("b", Said.SOUND, like="mlx"), idle=idle), *doubts) is expected
+@pytest.mark.parametrize("own", [retrying("x", 200), retrying("x", 599).as_kind(Trying)])
+@pytest.mark.parametrize(("idle", "expected"), [(False, GO), (True, FAILED)])
+def test_two_doubts_get_their_second_trials_if_any_cohort_has_had_load(own, idle, expected):
+    success = replace(says("b", Said.SOUND, like="mlx"), idle=idle)
+    assert answer(success, retrying("a"), own) is expected
 
 
 @pytest.mark.parametrize(
@@ -247,6 +243,6 @@ def test_passed_second_trial_stops_no_other_cohort_once_the_change_has_had_load(
         says("a", Said.SOUND, 200, like=like), idle=True, rechecked=True, doubted=at(10)
     )
     assert (
-        answer(replace(says("b", Said.SOUND, like="gpu"), idle=idle), second, retrying("x"))
+        answer(replace(says("b", Said.SOUND, like="gpu"), idle=idle), second, doubt("c"))
         is expected
     )
