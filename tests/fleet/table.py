@@ -31,8 +31,8 @@ NOTES: Final = """\
 All is simulated. Stopped: good updates that needed a person, of those that met one accident at
 most, and of those that met more. Days: until a good kernel or a later one ran on all nodes.
 Windows: the same for 95 % of those without an accident / of all.
-Trials: the most of a kernel that fails with proof / in doubt / only under load. Silent days:
-behind without an alert."""
+Trials: the most of a kernel that fails conclusively / inconclusively / only under load. Silent
+days: behind without an alert."""
 
 
 def play_year(nodes: int, rebooter: Rebooter, seed: int) -> Report:
