@@ -1,5 +1,6 @@
 """The load test under a real systemd: its sandboxes let it load, and nothing of it stays."""
 
+import os
 import re
 from collections.abc import Iterator
 from dataclasses import replace
@@ -68,7 +69,8 @@ PROCESSES = ("ps", "-eo", "args")
 def machine(debian: Installed, tmp_path: Path) -> Iterator[Machine]:
     """A running machine with our package in it, whose daemon does not run."""
     debian.run("systemctl", "mask", "trialbootd.service")
-    with Machine(debian.place, tmp_path, may_bpf=True) as booted:
+    # systemd-nspawn mounts one folder for each name, and deletes it when any such machine ends.
+    with Machine(debian.place, tmp_path, may_bpf=True, name=f"node-{os.getpid()}") as booted:
         yield booted
 
 
