@@ -348,3 +348,12 @@ def test_bad_file_stays_held_back_once_a_package_compresses_it(burnt, content, i
     burnt.install_firmware({f"{ICE}.xz": lzma.compress(content, check=lzma.CHECK_CRC32)})
     assert burnt.settle().held_firmware == ((ICE, f"{ICE}.xz") if is_held else ())
     assert burnt.trial.phase is Phase.ARMED
+
+
+def test_compressing_a_file_changes_nothing_that_a_kernels_failure_depends_on(server):
+    server.install_next()
+    before = server.settle().wanted.update.dependencies
+    server.host.path(f"/lib/firmware/{ICE}").unlink()
+    packed = lzma.compress(GOOD_ICE.encode(), check=lzma.CHECK_CRC32)
+    server.install_firmware({f"{ICE}.xz": packed})
+    assert server.settle().wanted.update.dependencies == before
