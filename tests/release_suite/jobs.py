@@ -42,12 +42,23 @@ _LONG_SYSTEM: Final = (*_PYTEST, "-m", "system and long")
 _DEEPER: Final = ("env", "TRIALBOOT_EXPLORE_DEPTH=5")
 _OLDEST: Final = ("env", "TRIALBOOT_WITHOUT_OLDEST=1", "packaging/test-oldest")
 
-_CHURN: Final = "tests/system/cluster/test_churn.py"
+
+def _cluster_files(*names: str) -> tuple[str, ...]:
+    return tuple(f"tests/system/cluster/test_{name}.py" for name in names)
+
+
+# The cluster's tests take hours, and another machine can resume only between jobs.
+_SOAKS: Final = _cluster_files("soak", "cni_upgrade")
+_ROLLOUTS: Final = _cluster_files("fleet", "rollout", "second_trial")
+_CHURN: Final = _cluster_files("churn")
+_IN_OTHER_JOBS: Final = tuple(f"--ignore={file}" for file in (*_SOAKS, *_ROLLOUTS, *_CHURN))
 
 JOBS: Final = (
-    Job("cluster", (*_LONG_SYSTEM, f"--ignore={_CHURN}", "tests/system/cluster")),
+    Job("cluster", (*_LONG_SYSTEM, *_IN_OTHER_JOBS, "tests/system/cluster")),
+    Job("cluster-rollouts", (*_LONG_SYSTEM, *_ROLLOUTS)),
+    Job("cluster-soaks", (*_LONG_SYSTEM, *_SOAKS)),
     # Each kind of churn, at the first of its two moments.
-    Job("churn", (*_LONG_SYSTEM, "-k", "not 35-", _CHURN)),
+    Job("churn", (*_LONG_SYSTEM, "-k", "not 35-", *_CHURN)),
     *_booted_jobs(),
     _machine_job("signed-grub", "tests/vm/test_carriers_under_uefi.py"),
     Job("rules", (*_DEEPER, *_PYTEST, "-m", "deep", "--ignore=tests/interleavings")),
