@@ -55,7 +55,9 @@ def change(machine: Machine, host: Host, script: str) -> None:
     source.write_bytes(text + b"\n" * (-len(text) % 512))
     console = folder / "console"
     console.unlink(missing_ok=True)
-    line += " rw panic=-1 init=/bin/sh -- /dev/disk/by-id/virtio-script"
+    # Without KVM, a second CPU sometimes runs a stale copy of code that the kernel has just
+    # patched, and the kernel panics with "Oops: int3". Nothing here needs two.
+    line += " nr_cpus=1 rw panic=-1 init=/bin/sh -- /dev/disk/by-id/virtio-script"
     words = [
         *image.board(),
         *(word for disk in machine.disks for word in qemu.disk(disk, "qcow2", "writeback")),
