@@ -63,4 +63,6 @@ def test_faulty_kernel_is_rolled_back(trial_of: Callable[[str], Trial], case: st
     assert trial.booted == [trial.release, trial.known_good], trial.why
     assert trial.state["phase"] == "recovered"
     assert re.search(CASES[case][1], trial.reasons[0]), trial.reasons
+    if trial.fault == faults.RULES_REFUSED:
+        assert "the API server's Service does not connect" in trial.reasons[1], trial.reasons
     assert (trial.on_board, trial.is_cordoned) == ("worse", False)
