@@ -19,15 +19,13 @@ class Job:
 
 _PYTEST: Final = (sys.executable, "-m", "pytest", "-v", "-ra")
 _GUESTS: Final = ("env", "TRIALBOOT_GUESTS=bookworm trixie")
-_FIRST_ON_A_CORE: Final = ("nice", "--adjustment=-10")
-"""Without it, the cluster's many processes leave a guest only half a core."""
 _LONGEST: Final = ("whole-node", "volume", "arm64", "e100", "debian-13", "dnf", "last-release")
 """They start first, so that no core is idle at the end."""
 
 
 def _machine_job(name: str, *tests: str) -> Job:
     options = ("--capture=tee-sys", "-m", "vm")
-    return Job(name, (*_FIRST_ON_A_CORE, *_GUESTS, *_PYTEST, *options, *tests))
+    return Job(name, ("tests/vm/with-priority", *_GUESTS, *_PYTEST, *options, *tests))
 
 
 def _booted_jobs() -> list[Job]:
