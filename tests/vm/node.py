@@ -116,6 +116,18 @@ class Guest(Machine):
         """How often the serial console saw this kernel start."""
         return self.serial().count(f"Linux version {release}")
 
+    def log(self, boot: str, unit: str) -> str:
+        """Return a unit's journal of one boot. Each line begins with its Unix time."""
+        words = f"journalctl -b {boot.replace('-', '')} -u '{unit}' -o short-unix --no-pager"
+        return self.exec(words).stdout
+
+    def time_of_log_line(self, boot: str, unit: str, text: str) -> float:
+        """Return the Unix time at which a unit first logged a text in a boot."""
+        log = self.log(boot, unit)
+        line = next((line for line in log.splitlines() if text in line), None)
+        assert line, log
+        return float(line.split()[0])
+
     # --- waiting for it
 
     def wait_state(

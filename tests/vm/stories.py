@@ -15,6 +15,7 @@ from tests.vm.hosts import BASE, Host
 from tests.vm.image import Image
 from tests.vm.node import OWNERSHIP, Guest, Node, Say, kept_disk, steady_disk
 from tests.vm.releases import NEXT, USUAL
+from trialboot.daemon.reboots import NODE_LIMIT
 
 GOOD, BAD = USUAL, NEXT
 BOOT_ORDER = "/root/boot-order"
@@ -49,7 +50,7 @@ def fail_and_go_back(node: Node) -> None:
     node.wait_cluster("a cordon with our receipt", lambda: node.is_cordoned() and node.ownership())
     node.say(f"the API server has the cordon, with receipt: {node.ownership()['reason']}")
     fall_back(node, trial)
-    assert_failure_was_told(node)
+    assert_failure_was_reported(node, trial)
     recover(node)
     assert_reasons(node)
     node.show("why")
@@ -177,8 +178,18 @@ def disarm(node: Node) -> None:
     node.wait_state("the host's own loader", lambda s: s["pinned"] is False)
 
 
-def assert_failure_was_told(node: Node) -> None:
-    """The cluster heard of the failed trial before the node left it."""
+def assert_failure_was_reported(node: Node, trial_boot: str) -> None:
+    """Check, just after a rollback, that the API server gets the failure exactly once.
+
+    It may come after the reboot only if the rollback has waited for it as long as it may. On a
+    busy host an emulated guest can need that long to start the worker.
+    """
+    if not node.events("TrialFailed"):
+        began = node.time_of_log_line(trial_boot, "trialbootd", "rebooting into the known-good")
+        ended = node.time_of_log_line(trial_boot, "systemd-logind", "System is rebooting")
+        assert ended - began >= NODE_LIMIT, node.log(trial_boot, "trialboot*")
+        node.say(f"the rollback had waited {ended - began:.0f} s for its report, which comes now")
+        node.wait_cluster("the Event that was kept on disk", lambda: node.events("TrialFailed"))
     (failed,) = node.events("TrialFailed")
     assert failed["type"] == "Warning"
     node.say(f"the API server has the Event {failed['reason']}")

@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import re
 from datetime import datetime
 
 import pytest
@@ -38,7 +37,7 @@ def test_rollback_happens_before_cni_starts_if_kernel_refuses_bpf_object(node: N
     stories.fall_back(node, trial)
     stories.repair_cni(node, COMPILES)  # at its usual pace again
     node.exec("systemctl restart --no-block testcni.service")
-    stories.assert_failure_was_told(node)
+    stories.assert_failure_was_reported(node, trial)
     stories.recover(node)
     reasons = stories.reasons(node)
     assert "bpf_sock.o" in reasons[0], reasons
@@ -56,26 +55,11 @@ def _kept(node: Node) -> set[str]:
 
 def _assert_it_came_first(node: Node, trial: str) -> None:
     """It had ended before the CNI was started, and the kernel was left before the CNI was up."""
-    tested = _seconds(node, trial, "trialboot-load-test", "Finished ")
-    began = _seconds(node, trial, "testcni", "Starting ")
-    node.say(
-        f"in the trial: tested {tested:.1f} s after the kernel's start, the CNI at {began:.1f} s"
-    )
+    tested = node.time_of_log_line(trial, "trialboot-load-test", "Finished ")
+    began = node.time_of_log_line(trial, "testcni", "Starting ")
+    node.say(f"in the trial: the load test ended {began - tested:.1f} s before the CNI started")
     assert tested < began
-    assert "node is ready" not in _log(node, trial, "testcni")
-
-
-def _seconds(node: Node, boot: str, unit: str, said: str) -> float:
-    """When a unit said something in a boot: seconds since its kernel started."""
-    log = _log(node, boot, unit)
-    line = next((line for line in log.splitlines() if said in line), None)
-    assert line, log
-    return float(re.match(r"\[ *([0-9.]+)\]", line)[1])  # type: ignore[index]  # a match or a failed test
-
-
-def _log(node: Node, boot: str, unit: str) -> str:
-    words = f"journalctl -b {boot.replace('-', '')} -u {unit} -o short-monotonic --no-pager"
-    return node.exec(words).stdout
+    assert "node is ready" not in node.log(trial, "testcni")
 
 
 def _assert_at_once(node: Node) -> None:

@@ -11,7 +11,8 @@ from pathlib import Path
 
 import pytest
 
-from tests.vm import loaderfiles, stories
+from tests.vm import atrest, loaderfiles, stories
+from tests.vm.hosts import BASE
 from tests.vm.node import Node
 
 pytestmark = pytest.mark.vm
@@ -94,6 +95,28 @@ def test_rollback_works_during_api_outage_and_cordon_is_delivered_later(armed: N
     armed.reboot_into(armed.good)
     armed.say("rebooted once more: still the known-good")
     assert armed.wait_judged()["phase"] == "recovered"
+    stories.assert_left_once(armed)
+
+
+_NODE_WORKER_HANGS_ON_CANDIDATE = """\
+mkdir -p /etc/systemd/system/trialboot-node.service.d
+cat > /etc/systemd/system/trialboot-node.service.d/hang.conf << 'UNIT'
+[Service]
+ExecStartPre=/bin/sh -c 'case %v in 7.*) sleep infinity ;; esac'
+UNIT
+"""
+
+
+@pytest.mark.long
+def test_failure_is_reported_after_rollback_if_node_worker_hangs(armed: Node) -> None:
+    atrest.change(armed, BASE, _NODE_WORKER_HANGS_ON_CANDIDATE)
+    trial = armed.boot()
+    armed.assert_runs(armed.newer)
+    stories.fall_back(armed, trial)
+    assert not armed.events("TrialFailed")
+    stories.assert_failure_was_reported(armed, trial)
+    stories.recover(armed)
+    assert len(armed.events("TrialFailed")) == 1
     stories.assert_left_once(armed)
 
 
