@@ -92,7 +92,7 @@ test-stories: set-up-machines
 	deb=$$(packaging/build-deb build) && TRIALBOOT_DEB=$$deb TRIALBOOT_GUESTS=bookworm $(MAKE) --jobs=2 --keep-going BUILT=$$deb test-incident test-beside-incident
 
 test-incident:
-	tests/vm/with-priority $(VM_TESTS) -m "vm and not long" -k breaks_cni tests/vm/test_stories.py
+	$(VM_TESTS) -m "vm and not long" -k breaks_cni tests/vm/test_stories.py
 
 test-rehearsals:
 	$(VM_TESTS) -m "vm and not long" tests/vm/test_rehearsals.py

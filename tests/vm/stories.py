@@ -181,8 +181,8 @@ def disarm(node: Node) -> None:
 def assert_failure_was_reported(node: Node, trial_boot: str) -> None:
     """Check, just after a rollback, that the API server gets the failure exactly once.
 
-    It may come after the reboot only if the rollback has waited for it as long as it may. On a
-    busy host an emulated guest can need that long to start the worker.
+    It may come after the reboot only if the rollback has waited for it as long as it may. An
+    emulated guest can need that long, because two other workers start at the same moment.
     """
     if not node.events("TrialFailed"):
         began = node.time_of_log_line(trial_boot, "trialbootd", "rebooting into the known-good")
