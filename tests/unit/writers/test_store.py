@@ -24,11 +24,13 @@ from trialboot.core.facts import BootId, EntryId, Unknown
 from trialboot.core.gate.board import Candidate, Claim, Membership, Waiting
 from trialboot.core.trial.actions import ForgetOnce, Keep, Reboot, UpdateNode
 from trialboot.core.trial.events import Judgement
+from trialboot.core.trial.execution.observed import Observed
 from trialboot.core.trial.machine.step import step
 from trialboot.core.trial.node import DesiredState, Notice
 from trialboot.core.trial.policy import Policy
+from trialboot.core.trial.queries.behind import Behind, Wait
 from trialboot.core.trial.state import Decision, Trial
-from trialboot.core.verify.losses import LastLosses
+from trialboot.core.verify.losses import Acceptance, LastLosses, Losses
 from trialboot.core.verify.verdict import Verdict
 from trialboot.core.words import Outcome, Phase
 from trialboot.host import records
@@ -505,3 +507,26 @@ def test_damaged_record_of_waiting_update_reads_as_none(host: Host) -> None:
     host.path(places.STATE).mkdir(parents=True, exist_ok=True)
     host.path(status_records.BEHIND).write_text("{")
     assert status_records.load_behind(host) is None
+
+
+def test_record_of_waiting_update_is_read_back(host: Host) -> None:
+    behind = Behind(since=AT, release="7.2.0", reason=Wait.REBOOT, why="waits")
+    status_records.BEHIND.save(host, behind)
+    assert status_records.load_behind(host) == behind
+
+
+def test_records_of_losses_are_read_back(host: Host) -> None:
+    accepted = (Acceptance(subject="link: eth1", at=AT),)
+    last = LastLosses(trial=Losses(at=AT, subjects=("link: eth2",)))
+    loss_records.ACCEPTED.save(host, accepted)
+    loss_records.LOSSES.save(host, last)
+    assert loss_records.load_acceptances(host) == accepted
+    assert loss_records.load_last_losses(host) == last
+
+
+def test_observed_boots_are_read_back_unless_their_record_is_damaged(host: Host) -> None:
+    observed = Observed(entry="Linux 6.1", unproven=BootId("boot-1"))
+    status_records.OBSERVED.save(host, observed)
+    assert status_records.load_observed(host) == observed
+    host.path(status_records.OBSERVED).write_text("{")
+    assert status_records.load_observed(host) == Observed()
