@@ -18,6 +18,7 @@ from trialboot.core.verify.network.running import check_cni_agents
 from trialboot.core.verify.sample.cluster_view import ClusterView, PodContainer
 from trialboot.core.verify.sample.exit_errors import find_exit_error
 from trialboot.core.verify.sample.facts import Observation
+from trialboot.core.verify.verdict import CheckAnswer
 
 PROMISE = CniPromise(agents=("flanneld",))
 UP, DOWN = view(), Unknown("no answer")
@@ -76,6 +77,17 @@ def test_server_that_has_never_answered_is_an_outage() -> None:
 def test_own_error_leads_unless_a_refusal_is_decisive(refusal: str, cause: str) -> None:
     down = agent("flanneld", age=0, restarts=3, error="no VXLAN", refusals=(refusal,))
     assert check_cni_agents(PROMISE, cni("flannel", down)).reasons[0] == cause
+
+
+def test_agent_that_was_never_restarted_is_not_said_to_keep_exiting() -> None:
+    down = agent("flanneld", age=0, restarts=0, error="no VXLAN")
+    check = check_cni_agents(PROMISE, cni("flannel", down))
+    assert check.reasons == ("flanneld does not run, it did before",)
+
+
+def test_error_of_an_earlier_run_does_not_fail_an_agent_that_stays_up() -> None:
+    up = agent("flanneld", age=600, restarts=3, error="no VXLAN")
+    assert check_cni_agents(PROMISE, cni("flannel", up)).answer is CheckAnswer.PASS
 
 
 @pytest.mark.parametrize(("uid", "error"), [("uid-a", "no VXLAN"), ("uid-b", "")])

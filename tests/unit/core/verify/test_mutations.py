@@ -18,6 +18,7 @@ from tests.mutation.mutants import Mutant, mutants_of
 from tests.unit.core.verify import (
     test_amendments,
     test_answers,
+    test_crash_loops,
     test_doubt,
     test_earlier_failures,
     test_extras,
@@ -119,6 +120,7 @@ TABLES = (
     test_false_alarms, test_incidents, test_moves, test_reach, test_routes, test_running,
     test_verdict, test_answers, test_earlier_failures, test_amendments, test_work,
     test_host_checks, test_host_promises, test_moving_addresses, test_doubt, test_extras,
+    test_crash_loops,
 )  # fmt: skip
 
 
