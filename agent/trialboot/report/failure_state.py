@@ -39,7 +39,7 @@ def failure_to_json(failed: Condemned, trial: Trial, outlook: Outlook | None) ->
 
 def _describe_other_versions(suspects: list[str]) -> list[str]:
     firmware = select_firmware_parts(suspects)
-    ends = [_describe_other_version(part) for part in suspects if part not in firmware]
+    ends = [_describe_other_version(part) for part in sorted({*suspects} - {*firmware})]
     if firmware:
         names = format_truncated_name_list([*map(name_file_or_microcode, firmware)])
         ends.append(f"another version of {names}")

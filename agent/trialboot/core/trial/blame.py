@@ -35,14 +35,15 @@ def assign_blame(
     """Return what the failure of an update is blamed on; `verdict` is what has ended it."""
     errors = list_kernel_errors(failed)
     named = tuple(each for each in update.requests if _find_lines(each.name, errors))
-    innocent = {*update.repacked}.difference(*(each.parts for each in named))
+    repacked = {*update.repacked}
+    innocent = repacked.difference(*(each.parts for each in named))
     if failed.programs:  # no firmware takes part in the verifier's decision
         innocent.update(select_firmware_parts(update.parts))
     return Blame(
         parts=update.parts,
         named=named,
         # If the packing itself is at fault, another packing may work.
-        plain_names=tuple(x for x in update.plain_names if x[0] not in update.repacked),
+        plain_names=tuple(x for x in update.plain_names if x[0] not in repacked),
         cleared=() if innocent.issuperset(update.parts) else tuple(sorted(innocent)),
         depends_on=tuple(_select_dependencies(failed, update.dependencies, verdict)),
         may_split=may_split,
