@@ -80,11 +80,29 @@ def wait_until(node: Node, is_reached: Callable[[dict[str, Any]], object]) -> No
         time.sleep(1)
 
 
+def fail_trial_and_roll_back(node: Node) -> None:
+    """Boot the update without the large network, and then the known-good with it."""
+    network = (node.place / "srv/network").read_text()
+    write(node.place, "srv/network", "route del default\n")
+    node.boot()
+    assert node.booted.release == NEW
+    end = time.monotonic() + 300
+    while not node.machine.asks_for_reboot():
+        assert time.monotonic() < end, node.ask("status")[1]
+        time.sleep(1)
+    write(node.place, "srv/network", network)
+    write(node.place, "etc/trialboot/trialboot.toml", SETTINGS)
+    node.boot()
+    wait_until(node, lambda state: state["phase"] == "recovered")
+    node.shut_down(timeout=180)
+
+
 def peaks(place: Path) -> dict[str, float]:
     """Return the highest peak of each of our units, in MiB."""
     journal = roots.chroot_run(
         place, ("journalctl", "--directory=/var/log/journal", "--output=cat")
     )
+    assert "trialbootd.service: Failed" not in journal, "a daemon that is killed logs no peak"
     found = re.findall(r"peak of (trialboot[a-z-]*@?).*\.service: (\d+)", journal)
     return {unit: int(size) / 1024 for unit, size in sorted(found, key=lambda row: int(row[1]))}
 
@@ -121,6 +139,7 @@ def test_systemd_units_stay_below_memory_limits_on_large_node(
             wait_until(node, lambda state: state["phase"] == "armed" and state["next"]["once"])
             wait_until(node, lambda state: (state["verdict"] or {}).get("outcome") == "worse")
             node.shut_down(timeout=180)
+            fail_trial_and_roll_back(node)
         measured = peaks(place)
     rows = (f"{unit}: {size:.0f} of {limit(unit)} MiB" for unit, size in sorted(measured.items()))
     print(*rows, sep="\n")

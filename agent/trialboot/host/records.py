@@ -4,6 +4,7 @@ A record whose loss would change a verdict, a reboot, a cordon or what is armed 
 same content. The copy is read if the record itself is missing or damaged.
 """
 
+import io
 import json
 import stat
 from contextlib import suppress
@@ -90,9 +91,14 @@ def serialize_record(value: object, *, is_large: bool = False) -> bytes:
     A large record is written on one line, because indenting it would take ten times as long.
     """
     record, indent = {"format": FORMAT, "value": value}, None if is_large else 1
-    text = json.dumps(record, default=to_shallow_json, ensure_ascii=False, indent=indent)
+    encoder = json.JSONEncoder(default=to_shallow_json, ensure_ascii=False, indent=indent)
+    # With indentation, `encode` keeps a list of all pieces: five times the size of the file.
+    pieces = [encoder.encode(record)] if is_large else encoder.iterencode(record)
+    content = io.BytesIO()
     # Bytes of a name that are not UTF-8 become JSON escapes, which `load` reverses.
-    return f"{text}\n".encode("utf-8", "backslashreplace")
+    content.writelines(piece.encode("utf-8", "backslashreplace") for piece in pieces)
+    content.write(b"\n")
+    return content.getvalue()
 
 
 def load(host: Host, path: str, kind: type[_T]) -> _T | Unknown | None:
