@@ -6,20 +6,35 @@ import time
 from tests.system.cluster.controlplane import requests_of_trialboot
 from tests.system.cluster.running import STEADY, Cluster
 
+VERIFY = "trialboot-verify.service"
 MOST_REQUESTS = 5
 MOST_MIB = 20.0
 AFTERMATH_SECONDS = 5
 """Workers that a verdict starts have sent their requests by then."""
 
 
-def test_verification_outside_trial_sends_few_api_requests(cluster: Cluster) -> None:
+def record_verification(cluster: Cluster) -> list[str] | None:
+    """Run a verification and list its requests; None if the daemon has begun one of its own."""
     node = cluster.nodes[STEADY]
-    cluster.wait("it rests", lambda: not node.state()["verifying"])
+
+    def rests() -> bool:
+        job = node.machine.run(("systemctl", "show", "--value", "-p", "Job", VERIFY))
+        return not (job.strip() or node.state()["verifying"])
+
+    cluster.wait("it rests", rests)
     before = len(requests_of_trialboot(cluster.folder, STEADY))
-    node.machine.run(("systemctl", "start", "trialboot-verify.service"), timeout=200)
+    node.machine.run(("systemctl", "start", VERIFY), timeout=200)
     time.sleep(AFTERMATH_SECONDS)
     requests = requests_of_trialboot(cluster.folder, STEADY)[before:]
     sent = [f"{request['verb']} {request['requestURI']}" for request in requests]
+    return sent if rests() else None
+
+
+def test_verification_outside_trial_sends_few_api_requests(cluster: Cluster) -> None:
+    sent = record_verification(cluster)
+    if sent is None:  # after its own verification, the daemon pauses for a minute or more
+        sent = record_verification(cluster)
+    assert sent is not None, "the daemon verifies without a pause"
     print("requests of a verification at rest:", *sent, sep="\n  ")
     assert cluster.outcome(STEADY) == "sound"
     assert 0 < len(sent) <= MOST_REQUESTS
