@@ -26,7 +26,11 @@ def _reach_trial(node: Node) -> None:
 
 def _reach_failure(node: Node) -> None:
     node.boot()
-    assert node.wait_until(lambda: node.events("TrialFailed"), stories.ROLLBACK_SECONDS)
+    # The Event may come only after the rollback, but the decision is stored before it.
+    assert node.wait_until(
+        lambda: node.events("TrialFailed") or node.trial()["phase"] == "condemned",
+        stories.ROLLBACK_SECONDS,
+    )
     assert not node.starts_of(node.good)
 
 
