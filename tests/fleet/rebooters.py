@@ -17,7 +17,6 @@ from trialboot.core.language import Word
 from trialboot.core.trial.state import is_last_failure_a_shared_fault
 from trialboot.core.trial.values import AT_REST
 from trialboot.core.words import Outcome, Phase
-from trialboot.features.fleet.rules.dead_pods import find_drain_to_unblock
 
 PACKAGING: Final = Path(__file__).parents[2] / "packaging"
 NIGHT: Final = 14 * HOUR
@@ -118,7 +117,7 @@ class Kured:
         self._lock: Host | None = None
         self._locked_at = 0.0
         self._blocked: dict[Host, float] = {}
-        """Since when each host's drains have failed, while it wanted to roll back."""
+        """Since when each host's drains have failed."""
         self._rebooted: set[Host] = set()
         self._alerting: set[Host] = set()
         self._broken_since: dict[Host, float] = {}
@@ -231,11 +230,8 @@ class Kured:
         """Drain a host and reboot it. After a timeout kured uncordons it, and frees the lock."""
         site = self._site
         waited = site.agenda.seconds - since
-        if waited and host.node.trial.wants_reboot:
-            self._unblock_rollback(host)
-        elif waited and find_drain_to_unblock(host.node.trial, host.node.work, host.node.asked):
-            for pod in [pod for pod in host.pods if pod.state]:
-                site.scheduler.evict(pod)
+        if waited:
+            self._call_person(host)
         if not site.drain(host):
             self._blocked.pop(host, None)
             site.soon(MINUTE, 5 * MINUTE + self._period, partial(self._reboot, host))
@@ -247,14 +243,15 @@ class Kured:
             pause = min(6 * HOUR, max(5 * MINUTE, waited / 2))
             site.agenda.after(pause, partial(self._drain, host, since))
 
-    def _unblock_rollback(self, host: Host) -> None:
-        """Delete a host's dead pods, as it does itself. For the others an alert calls a person."""
+    def _call_person(self, host: Host) -> None:
+        """Let a person free a drain that has failed for hours, if it would repair something."""
         site, now = self._site, self._site.agenda.seconds
-        is_overdue = now - self._blocked.setdefault(host, now) >= _OPERATOR_COMES
-        if is_overdue:
-            site.excuses.add("a person freed a rollback from a healthy pod's disruption budget")
-        for pod in [pod for pod in host.pods if pod.state or is_overdue]:
-            site.scheduler.evict(pod)
+        if not (host.node.trial.wants_reboot or any(pod.state for pod in host.pods)):
+            return
+        if now - self._blocked.setdefault(host, now) >= _OPERATOR_COMES:
+            site.excuses.add("a person freed a drain from a disruption budget")
+            for pod in list(host.pods):
+                site.scheduler.evict(pod)
 
     def _reboot(self, host: Host) -> None:
         """Run the reboot command. If it fails, kured starts anew, and undoes its cordon."""

@@ -13,14 +13,9 @@ from tests.fakes.kube_cluster import BOARD_PATH, MERGE
 from tests.system.kubeserver import MANIFEST
 from tests.unit.cluster.desired_states import NOTICE, PROVEN, TRIAL
 from tests.unit.features.fleet.board_requests import entry
-from tests.unit.features.fleet.rules.answers import GO, NO
-from tests.unit.features.fleet.rules.nodes import RECALLED, WAITING, this_node
-from tests.unit.features.fleet.rules.pod_objects import pod
 from trialboot.cluster.api import Api, ConflictError
 from trialboot.core.errors import ClusterAwayError, RefusedError
-from trialboot.core.known_work import Application, KnownWork, UsualWork
 from trialboot.core.words import Said
-from trialboot.features.fleet.bad_soak import handle_bad_soak
 from trialboot.features.fleet.board_client import (
     read_board,
     supports_admission_policies,
@@ -110,57 +105,6 @@ def test_kubelet_credential_reads_other_nodes_but_writes_neither_them_nor_its_ro
         labels = {"metadata": {"labels": {"node-role.kubernetes.io/worker": ""}}}
         with pytest.raises(RefusedError, match="not allowed to modify labels"):
             api.patch("/api/v1/nodes/node-a", labels, MERGE)
-
-
-def test_dead_pod_is_deleted_once_it_has_blocked_kureds_drain(host, kube):
-    pods, merge = "/api/v1/namespaces/default/pods", {"Content-Type": MERGE}
-    budget = {
-        "metadata": {"name": "web"},
-        "spec": {"minAvailable": 2, "selector": {"matchLabels": {"app": "web"}}},
-    }
-    assert (
-        kube.ask("POST", "/apis/policy/v1/namespaces/default/poddisruptionbudgets", budget)[0]
-        == 201
-    )
-    states = {"crashed": "waiting"}
-    for name, ready in (("crashed", "False"), ("dead", "False"), ("healthy", "True")):
-        made = pod(
-            name, ready=ready, state=states.get(name, "running"), since="2020-01-01T00:00:00Z"
-        )
-        assert kube.ask("POST", pods, made)[0] == 201
-        assert (
-            kube.ask("PATCH", f"{pods}/{name}/status", {"status": made["status"]}, merge)[0] == 200
-        )
-    eviction = {"apiVersion": "policy/v1", "kind": "Eviction", "metadata": {"name": "dead"}}
-    assert kube.ask("POST", f"{pods}/dead/eviction", eviction)[0] == 429
-    path = "/api/v1/nodes/node-a?fieldManager=kured"
-    fields = kube.ask("PATCH", path, {"spec": {"unschedulable": True}}, merge)[1]["metadata"][
-        "managedFields"
-    ]
-
-    def deleted_after_poll(turn, trial=RECALLED):
-        web = Application(name="web", revisions=("1",), works=False, has_volumes=False)
-        work = KnownWork(usual=UsualWork(at="", applications=(web,)))
-        with Api(host) as api:
-            handle_bad_soak(
-                api, this_node(trial, node="node-a", work=work), replace(GO, return_turn=turn)
-            )
-        every = (
-            one["metadata"]
-            for one in kube.ask("GET", pods)[1]["items"]
-            if one["metadata"].get("labels")
-        )
-        return [one["name"] for one in every if "deletionTimestamp" in one]
-
-    assert deleted_after_poll(GO.permission) == deleted_after_poll(None, WAITING) == []
-    aged = [{**one, "time": "2020-01-01T00:00:00Z"} for one in fields]
-    patch = {"metadata": {"managedFields": aged, "labels": {"a": "b"}}}  # times alone are ignored
-    assert kube.ask("PATCH", "/api/v1/nodes/node-a", patch, merge)[0] == 200
-    assert deleted_after_poll(None) == deleted_after_poll(NO.permission) == []
-    assert deleted_after_poll(None, WAITING) == ["crashed"]
-    assert deleted_after_poll(GO.permission) == ["crashed", "dead"]
-    assert [one["reason"] for one in found(kube, "event")] == ["DeadPodDeleted"] * 2
-    kube.ask("DELETE", pods, {"gracePeriodSeconds": 0})
 
 
 # --- the fleet's board, as the manifest makes it ------------------------------------------------
