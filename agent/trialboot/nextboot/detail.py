@@ -11,8 +11,8 @@ from trialboot.core.formats.microcode import find_revisions
 from trialboot.core.kernel import Kernel
 from trialboot.core.loaders.menu import CANDIDATE, CANDIDATE_WORD, Menu, MenuEntry
 from trialboot.core.nextboot.facts import ModuleTree
-from trialboot.core.nextboot.firmware_parts import GONE
 from trialboot.core.nextboot.snapshot import BootDetail, Snapshot
+from trialboot.core.part import GONE
 from trialboot.host.bind_mounts import MODULES
 from trialboot.host.door import Host
 from trialboot.host.hashes import MODULE_ENDINGS, Cache, Links, cached_sha256, hash_tree

@@ -8,7 +8,6 @@ from trialboot.core.kernel import Kernel
 from trialboot.core.nextboot.change import Change, Kind, make_change, sort_by_risk
 from trialboot.core.nextboot.facts import Module, Setting
 from trialboot.core.nextboot.firmware_changes import changes_for_missing_firmware, firmware_changes
-from trialboot.core.nextboot.firmware_parts import GONE
 from trialboot.core.nextboot.kernel_config import CNI_OPTIONS
 from trialboot.core.nextboot.module_changes import (
     dkms_changes,
@@ -26,6 +25,7 @@ from trialboot.core.nextboot.taken_away import (
     changes_for_lost_controllers,
     find_essential_drivers,
 )
+from trialboot.core.part import GONE
 from trialboot.core.words import Risk
 
 # These options only control how modules are checked on loading: they affect no CNI program.

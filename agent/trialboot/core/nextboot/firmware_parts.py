@@ -4,20 +4,17 @@ These names are equal on all hosts, and stay the same from one kernel to the nex
 """
 
 import hashlib
-import re
 from collections.abc import Iterable
 from typing import Final
 
 from trialboot.core.facts import Unknown
 from trialboot.core.nextboot.change import Change, Kind
 from trialboot.core.nextboot.snapshot import BootDetail
+from trialboot.core.part import GONE, Part, PartKind, parse_part, select_parts
 from trialboot.core.update import PlainNames
 from trialboot.core.words import SHOWN_DIGITS
 
-FIRMWARE, MICROCODE = "firmware ", "microcode "
-GONE: Final = "gone"
 _MAY_BE_USED: Final = frozenset({Kind.FIRMWARE_USED, Kind.FIRMWARE_NOT_KNOWN})
-_MERGED: Final = re.compile(r"firmware x[0-9]+ [0-9a-f]+")
 
 
 def name_used_firmware(after: BootDetail, rows: Iterable[Change]) -> list[str]:
@@ -28,7 +25,18 @@ def name_used_firmware(after: BootDetail, rows: Iterable[Change]) -> list[str]:
 def name_firmware_files(boot: BootDetail, paths: Iterable[str]) -> list[str]:
     """Name these files as a boot set has them."""
     files = dict(boot.firmware.files)
-    return [f"{FIRMWARE}{path} {files.get(path, GONE)[:SHOWN_DIGITS]}" for path in paths]
+    return [name_firmware_file(path, files.get(path, GONE)) for path in paths]
+
+
+def name_firmware_file(path: str, content: str) -> str:
+    """Name a file by the hash of its content."""
+    return str(Part(PartKind.FIRMWARE, path, content[:SHOWN_DIGITS]))
+
+
+def name_microcode_revision(boot: BootDetail) -> str:
+    """Name the revision that a boot set has for this processor."""
+    processor, _, revision = boot.microcode_revision.rpartition(" ")
+    return str(Part(PartKind.MICROCODE, processor, revision))
 
 
 def find_changed_microcode_files(before: BootDetail, after: BootDetail) -> dict[str, str]:
@@ -44,13 +52,13 @@ def name_changed_microcode(before: BootDetail, after: BootDetail) -> list[str]:
     """Name this processor's new revision or, if that is not known, each changed file."""
     files, revision = find_changed_microcode_files(before, after), after.microcode_revision
     if files and revision:
-        return [] if revision == before.microcode_revision else [f"{MICROCODE}{revision}"]
-    return [f"{MICROCODE}{name} {content}" for name, content in files.items()]
+        return [] if revision == before.microcode_revision else [name_microcode_revision(after)]
+    return [str(Part(PartKind.MICROCODE, name, content)) for name, content in files.items()]
 
 
 def select_firmware_parts(parts: Iterable[str]) -> tuple[str, ...]:
     """Return those parts of a change that are firmware or microcode."""
-    return tuple(part for part in parts if part.startswith((FIRMWARE, MICROCODE)))
+    return select_parts(parts, PartKind.FIRMWARE, PartKind.MICROCODE)
 
 
 def group_by_content(parts: Iterable[str], plain_names: PlainNames = ()) -> dict[str, set[str]]:
@@ -67,12 +75,13 @@ def group_by_content(parts: Iterable[str], plain_names: PlainNames = ()) -> dict
 
 def is_merged_part(part: str) -> bool:
     """Return whether a part stands for more firmware files than the board has room for."""
-    return _MERGED.fullmatch(part) is not None
+    found = parse_part(part)
+    return found.kind is PartKind.FIRMWARE and bool(found.merged)
 
 
 def part_subject(part: str) -> str:
     """Return the path or the processor that a part is about; empty for a merged one."""
-    return "" if is_merged_part(part) else part.partition(" ")[2].rpartition(" ")[0]
+    return parse_part(part).subject
 
 
 def has_other_version(parts: Iterable[str], failed: Iterable[str]) -> bool:
@@ -83,4 +92,5 @@ def has_other_version(parts: Iterable[str], failed: Iterable[str]) -> bool:
 
 def name_file_or_microcode(part: str) -> str:
     """Return the path that a firmware part is about, or `microcode`."""
-    return part_subject(part) if part.startswith(FIRMWARE) else MICROCODE.strip()
+    found = parse_part(part)
+    return found.subject if found.kind is PartKind.FIRMWARE else str(found.kind)

@@ -15,13 +15,13 @@ from trialboot.core.nextboot.facts import Module
 from trialboot.core.nextboot.firmware_changes import index_firmware_files, list_requests_by_driver
 from trialboot.core.nextboot.firmware_files import requested_name
 from trialboot.core.nextboot.firmware_parts import (
-    FIRMWARE,
-    GONE,
     name_changed_microcode,
+    name_firmware_file,
     name_used_firmware,
     part_subject,
 )
 from trialboot.core.nextboot.snapshot import BootDetail
+from trialboot.core.part import GONE, Part, PartKind, parse_part, select_parts
 from trialboot.core.update import Dependency, FirmwareRequest, PlainNames, Update
 from trialboot.core.words import SHOWN_DIGITS
 
@@ -59,23 +59,23 @@ def name_changed_parts(
     parts = [part for found in name_parts_by_kind(before, after, rows).values() for part in found]
     parts += name_changed_microcode(before, after)
     if old.devicetree != new.devicetree:
-        parts.append(f"devicetree {new.devicetree[:SHOWN_DIGITS] or GONE}")
+        parts.append(_name(PartKind.DEVICE_TREE, "", new.devicetree[:SHOWN_DIGITS] or GONE))
     if old.kernel == new.kernel and old.modules != new.modules:
-        parts.append(f"modules {new.release} {new.modules[:SHOWN_DIGITS]}")
+        parts.append(_name(PartKind.MODULES, new.release, new.modules[:SHOWN_DIGITS]))
     if not parts and old.initrd != new.initrd:
-        parts.append(f"initrd {new.release} {new.initrd[:SHOWN_DIGITS]}")
+        parts.append(_name(PartKind.INITRD, new.release, new.initrd[:SHOWN_DIGITS]))
     return tuple(sorted(parts))
 
 
 def name_parts_by_kind(
     before: BootDetail, after: BootDetail, rows: Iterable[Change]
-) -> dict[str, list[str]]:
+) -> dict[PartKind, list[str]]:
     """Name the parts outside the initrd that are equal on all hosts with the same packages."""
     return {
-        "kernel": _name_kernel_changes(before, after),
-        "firmware": name_used_firmware(after, rows),
-        "module": _name_module_changes(before, after),
-        "argument": _name_cmdline_changes(before, after),
+        PartKind.KERNEL: _name_kernel_changes(before, after),
+        PartKind.FIRMWARE: name_used_firmware(after, rows),
+        PartKind.MODULE: _name_module_changes(before, after),
+        PartKind.ARGUMENT: _name_cmdline_changes(before, after),
     }
 
 
@@ -103,23 +103,28 @@ def short_digest(texts: Iterable[str]) -> str:
     return hashlib.sha256("\n".join(texts).encode("utf-8", "replace")).hexdigest()[:SHOWN_DIGITS]
 
 
+def _name(kind: PartKind, subject: str, version: str = "") -> str:
+    return str(Part(kind, subject, version))
+
+
 def _name_kernel_changes(before: BootDetail, after: BootDetail) -> list[str]:
     """Name the kernel by its banner: an image that the host has signed has another hash."""
     old, new = before.boot_set, after.boot_set
     is_same_build = bool(after.build) and before.build == after.build
     if old.kernel == new.kernel or (old.release == new.release and is_same_build):
         return []
-    return [f"kernel {new.release} {after.build or new.kernel[:SHOWN_DIGITS]}"]
+    return [_name(PartKind.KERNEL, new.release, after.build or new.kernel[:SHOWN_DIGITS])]
 
 
 def _name_module_changes(before: BootDetail, after: BootDetail) -> list[str]:
     """Name changed out-of-tree modules in use, and module files that were added or removed."""
     old, new = _out_of_tree_modules(before), _out_of_tree_modules(after)
-    changed = [f"module {name} {new[name]}" for name in new if old.get(name) != new[name]]
-    gone = [f"no module {name}" for name in old.keys() - new.keys()]
+    changed = [_name(PartKind.MODULE, x, new[x]) for x in new if old.get(x) != new[x]]
+    gone = [_name(PartKind.NO_MODULE, name) for name in old.keys() - new.keys()]
     is_same_kernel = before.boot_set.release == after.boot_set.release
     if is_same_kernel and before.modules.names != after.modules.names:
-        changed.append(f"modules {after.boot_set.release} {short_digest(after.modules.names)}")
+        names = short_digest(after.modules.names)
+        changed.append(_name(PartKind.MODULES, after.boot_set.release, names))
     return [*changed, *gone]
 
 
@@ -135,7 +140,10 @@ def _out_of_tree_modules(boot: BootDetail) -> Mapping[str, str]:
 def _name_cmdline_changes(before: BootDetail, after: BootDetail) -> list[str]:
     """Name the added and removed kernel arguments. The others differ from host to host."""
     old, new = ({*_public_words(boot.boot_set.command_line)} for boot in (before, after))
-    return [*(f"argument {word}" for word in new - old), *(f"no argument {w}" for w in old - new)]
+    return [
+        *(_name(PartKind.ARGUMENT, word) for word in new - old),
+        *(_name(PartKind.NO_ARGUMENT, word) for word in old - new),
+    ]
 
 
 def _public_words(command_line: str) -> Iterator[str]:
@@ -158,7 +166,7 @@ def _list_requests(
     loaded: tuple[Module, ...] | Unknown,
 ) -> Iterator[FirmwareRequest]:
     indexes = old, new = index_firmware_files(before), index_firmware_files(after)
-    by_path = {part_subject(part): part for part in parts if part.startswith(FIRMWARE)}
+    by_path = {part_subject(part): part for part in select_parts(parts, PartKind.FIRMWARE)}
     known, asked = (
         {name for names in list_requests_by_driver(boot, loaded).values() for name in names}
         for boot in (before, after)
@@ -181,7 +189,7 @@ def _compare_contents(
     changed: set[str] = set()
     for each in requests:
         if content := new(each.name) if each.is_installed else GONE:
-            plain = f"{FIRMWARE}{each.name} {content[:SHOWN_DIGITS]}"
+            plain = name_firmware_file(each.name, content)
             pairs.update((part, plain) for part in each.parts)
         if not content or content != old(each.name):
             changed.update(each.parts)
@@ -199,13 +207,13 @@ def _make_content_finder(boot: BootDetail) -> Callable[[str], str]:
 def list_requests_by_path(parts: Iterable[str]) -> tuple[FirmwareRequest, ...]:
     """Return the requests that lead to changed files without a link."""
     found: dict[str, list[str]] = {}
-    for part in (each for each in parts if each.startswith(FIRMWARE)):
+    for part in select_parts(parts, PartKind.FIRMWARE):
         found.setdefault(requested_name(part_subject(part)), []).append(part)
     return tuple(
         FirmwareRequest(
             name=name,
             parts=tuple(same),
-            is_installed=not all(each.endswith(GONE) for each in same),
+            is_installed=any(parse_part(each).version != GONE for each in same),
         )
         for name, same in found.items()
     )

@@ -10,13 +10,12 @@ from typing import ClassVar, Final
 
 from trialboot.core.boot_set import BootSet
 from trialboot.core.nextboot.firmware_parts import (
-    FIRMWARE,
-    GONE,
     group_by_content,
     has_other_version,
     is_merged_part,
     select_firmware_parts,
 )
+from trialboot.core.part import GONE, PartKind, parse_part, select_parts
 from trialboot.core.trial.blame import list_suspect_contents, list_suspects
 from trialboot.core.trial.machine.doubt import open_doubts
 from trialboot.core.trial.state import Trial
@@ -103,9 +102,9 @@ def find_moved_parts(failure: FirmwareFailure, installed: InstalledFirmware) -> 
     """Return the parts in use that are a suspect under another path, or all suspects repacked."""
     if installed.changed.issuperset(failure.parts) or installed.cohort in failure.works_on:
         return set()
-    left = (x for x in failure.parts if x.startswith(FIRMWARE) and x not in installed.changed)
-    stored = {part.rpartition(" ")[2] for part in left} - {GONE}
-    moved = {part for part in installed.used if part.rpartition(" ")[2] in stored}
+    left = select_parts({*failure.parts} - installed.changed, PartKind.FIRMWARE)
+    stored = {parse_part(part).version for part in left} - {GONE}
+    moved = {part for part in installed.used if parse_part(part).version in stored}
     contents = {*(failure.contents or group_by_content(failure.parts))}
     present = group_by_content(installed.used, installed.plain_names)
     return moved.union(*(present[x] for x in contents)) if contents <= present.keys() else moved
@@ -124,5 +123,5 @@ def _find_installed_parts(failure: FirmwareFailure, installed: InstalledFirmware
     if is_mended or installed.cohort in failure.works_on:
         return set()
     if any(map(is_merged_part, parts & installed.on_board)):
-        parts.update(part for part in installed.used if part.startswith(FIRMWARE))
+        parts.update(select_parts(installed.used, PartKind.FIRMWARE))
     return parts & installed.used

@@ -23,6 +23,7 @@ from trialboot.core.nextboot.initrd_copies import (
 from trialboot.core.nextboot.parts import describe_update, find_needed_files, name_initrd
 from trialboot.core.nextboot.snapshot import BootDetail
 from trialboot.core.nextboot.substitution import Substitution
+from trialboot.core.part import PartKind, select_parts
 from trialboot.core.trial.held_firmware import (
     THIS_NODE,
     FirmwareFailure,
@@ -129,7 +130,7 @@ def _has_accepted_failed_firmware(facts: FirmwareFacts) -> bool:
     if not failed or good.boot_set.release == facts.own.detail.boot_set.release:
         return False
     files = firmware_parts.name_firmware_files(good, map(firmware_parts.part_subject, failed))
-    return not failed.isdisjoint((*files, f"{firmware_parts.MICROCODE}{good.microcode_revision}"))
+    return not failed.isdisjoint((*files, firmware_parts.name_microcode_revision(good)))
 
 
 def _differs_only_in_firmware(good: BootSet, other: BootSet) -> bool:
@@ -157,8 +158,7 @@ def _make_plan(
     facts: FirmwareFacts, source: BootFirmware, held: Collection[str]
 ) -> tuple[BootDetail, Substitution]:
     own, old = facts.own, source.detail
-    named = (part for part in held if part.startswith(firmware_parts.FIRMWARE))
-    files = tuple(map(firmware_parts.part_subject, named))
+    files = tuple(map(firmware_parts.part_subject, select_parts(held, PartKind.FIRMWARE)))
     plan = Substitution(entry=facts.entry, source=old.boot_set, files=files)
     if files:
         kept = find_loaded_firmware(source, own, list_requests_by_driver(old, facts.loaded))

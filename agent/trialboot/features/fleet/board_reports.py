@@ -1,10 +1,10 @@
 """Formats the board's reports on a change, for `trialboot fleet` and `kubectl trialboot`."""
 
-import re
 from collections.abc import Iterable, Mapping
 from types import MappingProxyType
 from typing import Final
 
+from trialboot.core.part import Part, PartKind, parse_part
 from trialboot.core.timestamp import format_short_time
 from trialboot.core.words import Said
 from trialboot.report.layout import (
@@ -38,22 +38,21 @@ _SPECIAL: Final[Mapping[str, ColoredText]] = MappingProxyType(
     }
 )
 """The words for the flags of a report. Older state files lack these keys."""
-_MANY: Final = re.compile(r"(\w+) x(\d+) [0-9a-f]+")
-"""Matches the summary that `rules/identity.py` writes if an entry has too many parts."""
-_WITH_DIGEST: Final = ("kernel ", "firmware ", "initrd ", "modules ")
+_WITH_DIGEST: Final = (PartKind.KERNEL, PartKind.FIRMWARE, PartKind.INITRD, PartKind.MODULES)
 """Parts whose text after the name only distinguishes builds."""
 
 
 def format_change_part(part: str) -> str:
     """Return a part of a candidate in readable form."""
-    if many := _MANY.fullmatch(part):
-        return f"{many[2]} changes of kind {many[1]}"
-    return " ".join(part.split(" ")[:2]) if part.startswith(_WITH_DIGEST) else part
+    found = parse_part(part)
+    if found.merged:
+        return f"{found.merged} changes of kind {found.kind}"
+    return str(Part(found.kind, found.subject)) if found.kind in _WITH_DIGEST else part
 
 
 def format_change(parts: Iterable[str]) -> str:
     """Return all parts of a candidate in readable form, the kernel first."""
-    ordered = sorted(parts, key=lambda part: not part.startswith("kernel "))
+    ordered = sorted(parts, key=lambda part: parse_part(part).kind is not PartKind.KERNEL)
     return ", ".join(map(format_change_part, ordered))
 
 

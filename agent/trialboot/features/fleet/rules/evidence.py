@@ -7,6 +7,7 @@ from typing import Final
 from trialboot.core.gate.board import Board, Candidate, Rules
 from trialboot.core.gate.entries import Entry, Failed, Passed, Proven, Rejected, Soaking, Trying
 from trialboot.core.nextboot.firmware_parts import has_other_version, select_firmware_parts
+from trialboot.core.part import PartKind, parse_part, select_parts
 from trialboot.core.timestamp import Timestamp, seconds_between
 from trialboot.features.fleet.rules.suspects import (
     has_cni_changed_since,
@@ -114,13 +115,18 @@ def is_final_failure(report: Entry) -> bool:
 def is_only_firmware(candidate: Candidate) -> bool:
     """Return whether a change is firmware or microcode, and at most the initrd around it."""
     firmware = select_firmware_parts(candidate.parts)
-    others = (part for part in candidate.parts if part not in firmware)
-    return bool(firmware) and all(part.startswith("initrd ") for part in others)
+    initrds = select_parts(candidate.parts, PartKind.INITRD)
+    return bool(firmware) and len(firmware) + len(initrds) == len(candidate.parts)
 
 
 def find_kernel_part(candidate: Candidate) -> str:
     """Return the part that names a change's kernel; empty if it keeps the kernel."""
-    return next((part for part in candidate.parts if part.startswith("kernel ")), "")
+    return next(iter(select_parts(candidate.parts, PartKind.KERNEL)), "")
+
+
+def find_kernel_release(candidate: Candidate) -> str:
+    """Return the release of a change's kernel; empty if it keeps the kernel."""
+    return parse_part(find_kernel_part(candidate)).subject
 
 
 def select_living_successes(

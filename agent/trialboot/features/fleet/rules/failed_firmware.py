@@ -11,7 +11,7 @@ from trialboot.core.trial.held_firmware import FirmwareFailure
 from trialboot.features.fleet.rules.budget import is_silent
 from trialboot.features.fleet.rules.evidence import (
     count_distinct_nodes,
-    find_kernel_part,
+    find_kernel_release,
     is_final_failure,
     is_only_firmware,
     is_same_cohort,
@@ -51,7 +51,7 @@ def _describe_failure(
     failure = FirmwareFailure(
         parts=select_firmware_parts(report.candidate.parts),
         is_proven=is_final_failure(report) and is_only_firmware(report.candidate),
-        release="".join(find_kernel_part(report.candidate).split()[1:2]),
+        release=find_kernel_release(report.candidate),
         contents=report.contents if isinstance(report, Failed) else (),
     )
     same = [each for each in reports if {*failure.parts} <= {*each.candidate.parts}]

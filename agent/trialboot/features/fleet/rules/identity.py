@@ -14,17 +14,18 @@ from trialboot.core.nextboot.facts import Driver, Interface
 from trialboot.core.nextboot.firmware_parts import name_changed_microcode
 from trialboot.core.nextboot.parts import name_parts_by_kind, short_digest
 from trialboot.core.nextboot.snapshot import BootDetail
+from trialboot.core.part import Part, PartKind
 from trialboot.core.verify.learned.contract import CniPromise, Contract
 from trialboot.features.fleet.rules.messages import json_size, replace_unprintable
 
 MAX_OF_A_KIND: Final = 12
 """The maximum number of parts of one kind. More are merged into one part with a digest."""
-ROOM: Final[Mapping[str, int]] = {
-    "kernel": 220,
-    "microcode": 80,
-    "firmware": 1200,
-    "module": 600,
-    "argument": 600,
+ROOM: Final[Mapping[PartKind, int]] = {
+    PartKind.KERNEL: 220,
+    PartKind.MICROCODE: 80,
+    PartKind.FIRMWARE: 1200,
+    PartKind.MODULE: 600,
+    PartKind.ARGUMENT: 600,
 }
 """The bytes that each kind of part may use in an entry. Parts that need more are merged too."""
 
@@ -59,7 +60,8 @@ def identify_changed_parts(
     )
     # Releases up to 0.5.0 know new microcode only as a new initrd: that part is shared with them.
     parts = parts or [_identify_initrd_change(after, packages)]
-    parts += _collapse_to_digest_if_oversized("microcode", name_changed_microcode(before, after))
+    microcode = name_changed_microcode(before, after)
+    parts += _collapse_to_digest_if_oversized(PartKind.MICROCODE, microcode)
     return tuple(sorted(parts))
 
 
@@ -106,15 +108,16 @@ def compute_hardware_id(processor: str | Unknown, devices: Iterable[Driver] | Un
 # --- what differs -------------------------------------------------------------------------------
 
 
-def _collapse_to_digest_if_oversized(kind: str, found: Iterable[str]) -> list[str]:
+def _collapse_to_digest_if_oversized(kind: PartKind, found: Iterable[str]) -> list[str]:
     parts = sorted({replace_unprintable(part) for part in found})
     if len(parts) <= MAX_OF_A_KIND and sum(map(json_size, parts)) <= ROOM[kind]:
         return parts
-    return [f"{kind} x{len(parts)} {short_digest(parts)}"]
+    return [str(Part(kind, version=short_digest(parts), merged=len(parts)))]
 
 
 def _identify_initrd_change(after: BootDetail, packages: Iterable[Package] | Unknown) -> str:
     """Name the locally built initrd by the packages from which it is built."""
     known = () if isinstance(packages, Unknown) else packages
     makers = sorted({f"{p.name} {p.version}" for p in known if _MAKES_INITRDS.fullmatch(p.name)})
-    return f"initrd {replace_unprintable(after.boot_set.release)} {short_digest(makers)}"
+    release = replace_unprintable(after.boot_set.release)
+    return str(Part(PartKind.INITRD, release, short_digest(makers)))

@@ -10,6 +10,7 @@ from typing import Final
 from trialboot.core.duration import parse_duration
 from trialboot.core.facts import Unknown
 from trialboot.core.gate.board import Budget, Gate, Rules
+from trialboot.core.part import Part, PartKind, parse_part
 
 SHIPPED_BUDGET: Final = Budget(10, is_percent=True)
 SHIPPED: Final = {"budget": str(SHIPPED_BUDGET), "servers_wait": "1d"}
@@ -101,7 +102,7 @@ def split_recall_setting(setting: str) -> list[str]:
 
 def matches_recall(recall: str, part: str) -> bool:
     """Return whether a recall names a part: by its first words, or a release's start."""
-    ends = "[ .+~_-]*" if recall.startswith("kernel ") else " *"
+    ends = "[ .+~_-]*" if parse_part(recall).kind is PartKind.KERNEL else " *"
     return f"{part} ".startswith(f"{recall} ") or fnmatchcase(f"{part} ", f"{recall}{ends}")
 
 
@@ -191,7 +192,7 @@ def _parse_recall_item(text: str) -> str | Unknown:
     """Return one recalled part; empty for a blank. A bare release names a kernel."""
     part = " ".join(text.split())
     if _RELEASE.fullmatch(part):
-        return f"kernel {part}"
+        return str(Part(PartKind.KERNEL, part))
     if part and not _PART.fullmatch(part):
         return Unknown(
             f"{_truncate_and_quote(part)} is not a change such as «kernel 6.12.9», so nobody goes"

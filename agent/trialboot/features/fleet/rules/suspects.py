@@ -7,11 +7,11 @@ from typing import Final
 from trialboot.core.candidate import Candidate
 from trialboot.core.gate.entries import Entry, Failed, Rejected
 from trialboot.core.nextboot.firmware_parts import (
-    FIRMWARE,
     has_other_version,
     is_merged_part,
     select_firmware_parts,
 )
+from trialboot.core.part import PartKind, select_parts
 from trialboot.core.trial.blame import list_dependencies, list_suspect_contents, list_suspects
 from trialboot.core.trial.state import Trial, list_withdrawn_failures
 from trialboot.core.trial.values import Condemned
@@ -28,7 +28,7 @@ def limit_report_to_suspects(report: Failed, failed: Condemned, trial: Trial) ->
     if not (failed.blame and suspects):
         return report
     cleared = {*failed.blame.parts} - suspects
-    if not any(part.startswith(FIRMWARE) for part in suspects):
+    if not select_parts(suspects, PartKind.FIRMWARE):
         cleared.update(filter(is_merged_part, report.candidate.parts))
     # The second trial after a doubt repeats the whole update.
     parts = tuple(

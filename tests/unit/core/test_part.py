@@ -1,0 +1,41 @@
+"""A part and its text."""
+
+import pytest
+
+from trialboot.core.part import Part, PartKind, parse_part, select_parts
+
+PARTS = {
+    "kernel 6.12.9-amd64 #1 SMP Debian": Part(PartKind.KERNEL, "6.12.9-amd64", "#1 SMP Debian"),
+    "kernel 6.12.9": Part(PartKind.KERNEL, "6.12.9"),
+    "firmware brcm/Pi 4 Model B.txt 12ab": Part(
+        PartKind.FIRMWARE, "brcm/Pi 4 Model B.txt", "12ab"
+    ),
+    "firmware ice.pkg": Part(PartKind.FIRMWARE, "ice.pkg"),
+    "firmware x228 12ab": Part(PartKind.FIRMWARE, version="12ab", merged=228),
+    "microcode 06-55-04 0x2": Part(PartKind.MICROCODE, "06-55-04", "0x2"),
+    "module ice 1.2 (oem)": Part(PartKind.MODULE, "ice", "1.2 (oem)"),
+    "module zfs ": Part(PartKind.MODULE, "zfs"),
+    "no module zfs": Part(PartKind.NO_MODULE, "zfs"),
+    "modules 6.1 12ab": Part(PartKind.MODULES, "6.1", "12ab"),
+    "argument key=*** #1f": Part(PartKind.ARGUMENT, "key=***", "#1f"),
+    "no argument quiet": Part(PartKind.NO_ARGUMENT, "quiet"),
+    "initrd 6.1 12ab": Part(PartKind.INITRD, "6.1", "12ab"),
+    "devicetree gone": Part(PartKind.DEVICE_TREE, version="gone"),
+    "return to 6.1": Part(PartKind.OTHER, "return to 6.1"),
+    "no firmware": Part(PartKind.OTHER, "no firmware"),
+    "kernel": Part(PartKind.OTHER, "kernel"),
+    "": Part(PartKind.OTHER),
+}
+
+
+@pytest.mark.parametrize(("text", "part"), PARTS.items())
+def test_a_part_is_read_from_the_text_that_it_writes(text, part):
+    assert (parse_part(text), str(part)) == (part, text)
+
+
+def test_parts_are_selected_by_their_whole_kind():
+    assert select_parts(PARTS, PartKind.MODULE, PartKind.NO_ARGUMENT) == (
+        "module ice 1.2 (oem)",
+        "module zfs ",
+        "no argument quiet",
+    )
