@@ -1,7 +1,9 @@
 """Reboots the host, normally through logind: it respects inhibitors and the shutdown order.
 
 Before systemd 257, logind lets root bypass all locks unless it is asked to check them; since then
-it blocks root too, unless it is asked to skip them (org.freedesktop.login1(5)).
+it blocks root too, unless it is asked to skip them (org.freedesktop.login1(5)). systemd 257 asks
+polkit before it skips a lock, even for root, and takes a missing polkit for a refusal. systemd
+itself knows no locks, so a rollback that has waited long enough asks it for the same shutdown.
 
 systemd itself starts a staged kernel only if the call asks for it, and ours do not. But the init
 scripts of kexec-tools may stage the newest kernel at each shutdown, and start what is staged: in
@@ -10,6 +12,7 @@ The masks are in /run and end with the boot.
 """
 
 import os
+from contextlib import suppress
 from typing import Final
 
 from trialboot.core.errors import HostError
@@ -39,16 +42,19 @@ def list_shutdown_inhibitors(host: Host) -> tuple[ShutdownLock, ...]:
 def request_reboot_from_logind(host: Host, *, past_locks: bool = False) -> None:
     """Request a reboot through the boot loader from logind.
 
-    Raises `HostError` with the text of its refusal.
+    With `past_locks`, ask systemd if logind refuses. Raises `HostError` with the last refusal.
     """
     mask_kexec_units(host)
     if not past_locks:
         host.call(*_LOGIND_MANAGER, "RebootWithFlags", _CHECK, signature="t")
         return
-    try:
-        host.call(*_LOGIND_MANAGER, "RebootWithFlags", _SKIP, signature="t")
-    except HostError:  # an older logind does not know the flag, and lets root bypass all locks
-        host.call(*_LOGIND_MANAGER, "RebootWithFlags", 0, signature="t")
+    # logind comes first, because only it gives the kubelet time to end the pods. An older logind
+    # does not know the flag, and lets root bypass all locks.
+    for flags in (_SKIP, 0):
+        with suppress(HostError):
+            host.call(*_LOGIND_MANAGER, "RebootWithFlags", flags, signature="t")
+            return
+    host.call(*MANAGER, "StartUnit", "reboot.target", "replace-irreversibly", signature="ss")
 
 
 def mask_kexec_units(host: Host) -> None:

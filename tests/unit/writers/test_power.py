@@ -55,6 +55,17 @@ def test_no_unit_is_masked_without_kexec_tools(tmp_path: Path) -> None:
     assert manager.asked == [("RebootWithFlags", 16)]
 
 
+def test_systemd_reboots_past_a_lock_that_logind_will_not_skip(manager: Manager) -> None:
+    manager.refuses = "RebootWithFlags"
+    request_reboot_from_logind(manager.host, past_locks=True)
+    assert manager.asked == [
+        *MASKED,
+        ("RebootWithFlags", 16),
+        ("RebootWithFlags", 0),
+        ("StartUnit", "reboot.target", "replace-irreversibly"),
+    ]
+
+
 @pytest.mark.parametrize("refused", ["MaskUnitFiles", "Reload"])
 def test_reboot_is_aborted_if_masking_kexec_units_fails(manager: Manager, refused: str) -> None:
     manager.refuses = refused
