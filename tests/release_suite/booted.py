@@ -164,11 +164,11 @@ UPGRADES: Final = (
     ),
     Row(
         "last-release",
-        ("trialboot 0.6.0 to this package, after a rollback",),
+        ("trialboot 0.7.0 to this package, after a rollback",),
         (
             story(
                 *("upgrade_story", "upgrade_from_older_release_keeps_state_vault_and_contract"),
-                "bookworm-0.6.0",
+                "bookworm-0.7.0",
             ),
         ),
     ),

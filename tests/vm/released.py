@@ -250,6 +250,11 @@ _RELEASES: Final = (
         commit="8e04f22df93fe16d5f77c618815ec692650284ac",
         life=(_use_more, _bless, _hear, _condemn),
     ),
+    Release(
+        version="0.7.0",
+        commit="8b15449b2ce649a178c47af433ff2a6c087b7dd7",
+        life=(_use_more, _bless, _hear, _condemn),
+    ),
 )
 RELEASES: Final = MappingProxyType({release.version: release for release in _RELEASES})
 

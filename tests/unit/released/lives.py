@@ -19,6 +19,9 @@ Of 0.5.0, `hung`, `in-doubt` and `observed` are from its daemon and workers on t
 
 Of 0.6.0, `rolled-back` (bad firmware) and `armed` (the next kernel, without that firmware) are
 from the tour's node, with a given failure of another node. `accepted` is from its `accept`.
+
+Of 0.7.0, `rolled-back` and `armed` are from the same story, and `probation` is from a good kernel
+on the tour's node. `board` is from its fleet worker, with the fake API server.
 """
 
 from pathlib import Path

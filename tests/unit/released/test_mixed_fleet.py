@@ -6,6 +6,7 @@
 import json
 import os
 import random
+import re
 import subprocess
 import sys
 from dataclasses import replace
@@ -85,9 +86,10 @@ def asks(older: Path, *entries: Entry | None) -> Any:
 def test_an_older_node_waits_for_who_tries_and_keeps_off_what_failed(older: Path) -> None:
     failed, proven = says("new", Said.WORSE), says("new", Said.SOUND, 0, "kernel 1")
     tries_it = joined(says("new", Said.TRYING), says("new", Said.WORSE, 0, "kernel 1"))
-    silent = "new is silent: it is not back from its trial, and may hang"  # after ten hours
-    why = silent if is_0_6_or_newer(older) else "new tries it first"
-    assert asks(older, tries_it)[:3] == [[], "wait", why]
+    silent = "new is (silent|not reporting): it is not back from its trial, and may hang"
+    unread, answer, why, _ = asks(older, tries_it)  # after ten hours
+    assert (unread, answer) == ([], "wait")
+    assert re.fullmatch(silent if is_0_6_or_newer(older) else "new tries it first", why)
     beside = joined(proven, failed, says("new", Said.NEXT, 0, "kernel 3"))
     assert asks(older, beside)[:3] == [[], "failed", "it failed on new"]
 

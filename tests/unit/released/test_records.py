@@ -59,6 +59,7 @@ KINDS: Final[dict[str, Any]] = {
     "boot-duration": float,
     "brought-firmware": tuple[BroughtFirmware, ...],
     "cluster-services": ClusterView,
+    "cluster-size": int,
     "contracts": tuple[Contract, ...],
     "counters": tuple[tuple[str, int], ...],
     "decision": Decision,
