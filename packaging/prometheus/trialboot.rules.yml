@@ -16,11 +16,18 @@ groups:
       - record: cluster:trialboot_alerts_pause_kured
         expr: group by (cluster) (max_over_time(trialboot_kured_paused_by_alerts[1h]) == 1)
 
-      # A rollback that gets a second trial needs nobody.
+      # A rollback that gets a second trial needs nobody. If the rest of the update is armed, a reboot
+      # ends the alert, so it must not pause kured.
       - alert: TrialbootRecovered
         expr: |
           (
-            trialboot_phase{phase="recovered"} == 1
+            (
+              trialboot_phase{phase="recovered"} == 1
+              or on (cluster, job, instance) (
+                label_replace(trialboot_rolled_back == 1, "phase", "recovered", "", "")
+                unless on (cluster) cluster:trialboot_alerts_pause_kured
+              )
+            )
             unless on (cluster, job, instance) trialboot_second_trial_pending == 1
             unless on (cluster, job, instance) (
               trialboot_boot_set_info{state="candidate"}
@@ -433,8 +440,10 @@ groups:
       - alert: TrialbootNotBack
         expr: |
           up == 0
-          and on (cluster, job, instance)
-          last_over_time(trialboot_phase{phase=~"armed|trial|condemned"}[6h]) == 1
+          and on (cluster, job, instance) (
+            last_over_time(trialboot_phase{phase=~"armed|trial|condemned"}[6h]) == 1
+            or last_over_time(trialboot_rolled_back[6h]) * last_over_time(trialboot_reboot_pending[6h]) == 1
+          )
         for: 20m
         labels:
           severity: critical
@@ -455,8 +464,10 @@ groups:
             or
             up == 0 and on (cluster, job) trialboot_info
           )
-          unless on (cluster, job, instance)
-          last_over_time(trialboot_phase{phase=~"armed|trial|condemned"}[6h]) == 1
+          unless on (cluster, job, instance) (
+            last_over_time(trialboot_phase{phase=~"armed|trial|condemned"}[6h]) == 1
+            or last_over_time(trialboot_rolled_back[6h]) * last_over_time(trialboot_reboot_pending[6h]) == 1
+          )
         for: 20m
         labels:
           severity: warning

@@ -16,6 +16,7 @@ from tests.fakes.recipes import alert_filters_of
 from tests.unit.packaging.alert_rules import GATE, ROOT, RULES, promtool, rules
 from tests.unit.packaging.fleet import (
     ARMED,
+    FAILED,
     HEALTHY,
     JUST_STARTED,
     NEW,
@@ -78,14 +79,21 @@ def series(instance: str, story: Story, every: int) -> list[dict[str, str]]:
 
 
 def play(
-    folder: Path, stories: Mapping[str, Story], *, quiet: int, then: Sequence[str], every: int = 1
+    folder: Path,
+    stories: Mapping[str, Story],
+    *,
+    quiet: int,
+    then: Sequence[str],
+    every: int = 1,
+    since: int = 0,
 ) -> None:
     """Assert that nothing fires up to a minute, and what does from the next one to the end.
 
     `then` names each as `ALERT INSTANCE`, or `ALERT` if it is about the cluster.
-    `every` is the time between two scrapes, in minutes.
+    `every` is the time between two scrapes, in minutes. What fires before the minute `since` is
+    ignored.
     """
-    ever = f'count_over_time(ALERTS{{alertstate="firing"}}[{quiet + 1}m])'
+    ever = f'count_over_time(ALERTS{{alertstate="firing"}}[{quiet + 1 - since}m])'
     now = 'count by (alertname, instance) (ALERTS{alertstate="firing"})'
     fired = [dict(zip(("alertname", "instance"), alert.split(), strict=False)) for alert in then]
     wanted = [
@@ -145,6 +153,26 @@ def test_each_node_fault_fires_only_the_matching_alert(tmp_path: Path, alert: st
     after, story = TROUBLES[alert]
     stories = {"worker-7": [(BEFORE, HEALTHY), *story], "worker-8": [(3 * BEFORE, HEALTHY)]}
     play(tmp_path, stories, quiet=BEFORE + after - 1, then=[f"{alert} worker-7"])
+
+
+REST_WAITS: Final = {
+    **node(Phase.ARMED, trial={"condemned": (FAILED,)}),
+    "rest_waits": True,
+}
+JUST_RECOVERED: Final = {
+    **REST_WAITS,
+    "story": [{"at": FAILED.at, "boot": "b", "text": "recovered: it has passed its checks"}],
+}
+
+
+def test_alert_for_a_rollback_lasts_while_the_rest_of_the_update_is_armed(tmp_path: Path) -> None:
+    stories = {"worker-7": [(9, HEALTHY), (15, JUST_RECOVERED), (15, REST_WAITS)]}
+    play(tmp_path, stories, quiet=8, then=["TrialbootRecovered worker-7"])
+
+
+def test_node_lost_in_a_trial_right_after_its_rollback_is_not_back(tmp_path: Path) -> None:
+    stories = {"worker-7": [(1, JUST_RECOVERED), (50, GONE)]}
+    play(tmp_path, stories, quiet=20, then=["TrialbootNotBack worker-7"], since=2)
 
 
 def test_alert_for_dead_daemon_fires_if_metrics_are_an_hour_old(tmp_path: Path) -> None:

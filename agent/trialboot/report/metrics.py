@@ -17,12 +17,14 @@ from trialboot.core.gate.freshness import OFFER_LASTS
 from trialboot.core.language import Word
 from trialboot.core.packages.transaction import RunState
 from trialboot.core.plain_text import escape_to_single_line
+from trialboot.core.timeline_tags import TimelineTag, read_tag
 from trialboot.core.timestamp import Timestamp, seconds_between
 from trialboot.core.verify.check_name import CheckName
 from trialboot.core.verify.verdict import CheckAnswer
 from trialboot.core.words import Level, Outcome, Phase, Risk
 from trialboot.report.blame import is_change_to_blame
 from trialboot.report.state_types import FleetJson, State
+from trialboot.report.summary import is_rolled_back
 
 _Samples: TypeAlias = Mapping[tuple[str, ...], float]
 """A number for each combination of a metric's labels."""
@@ -33,6 +35,8 @@ CHECKS: Final = tuple(
 """All checks except the two that never fail and end with the first contract."""
 MAX_CONDEMNED: Final = 8
 """How many releases of failed boot sets are exported. A node remembers all of them."""
+RECOVERED_LASTS: Final = 900.0
+"""Seconds for which the phase `recovered` is exported at least, so that a scrape sees it."""
 _ANSWERS: Final = {str(CheckAnswer.PASS): 1.0, str(CheckAnswer.FAIL): 0.0}
 _EPOCH: Final = Timestamp("1970-01-01T00:00:00Z")
 _ENDS: Final = ("blessed", "condemned", "recovered", "stranded")
@@ -88,6 +92,19 @@ def _build_metric_family(metric: Metric, state: _TimedState) -> Any:
 def _one_hot_samples(values: type[Word], current: str | None) -> _Samples:
     """Return a sample for each possible value: 1 for the current one, 0 for the others."""
     return {(str(value),): value == current for value in values}
+
+
+def _phase_samples(state: _TimedState) -> _Samples:
+    """Return the phase. The rest of a failed update is armed seconds after the recovery.
+
+    Showing `recovered` until its trial would hide `armed` from `TrialbootNotBack`, and showing
+    both would break each query that joins on the phase.
+    """
+    ends = (x["at"] for x in state["story"] if read_tag(x["text"]) is TimelineTag.RECOVERED)
+    is_recent = is_rolled_back(state) and any(
+        state["now"] < seconds_between(_EPOCH, at) + RECOVERED_LASTS for at in ends
+    )
+    return _one_hot_samples(Phase, Phase.RECOVERED if is_recent else state["phase"])
 
 
 def _info_metric_samples(state: State) -> _Samples:
@@ -215,9 +232,14 @@ METRICS: Final = (
     ),
     Metric(
         "trialboot_phase",
-        "1 for the current phase",
-        lambda state: _one_hot_samples(Phase, state["phase"]),
+        "1 for the current phase; `recovered` lasts 15 minutes at least, unless a fix arrives",
+        _phase_samples,
         ("phase",),
+    ),
+    Metric(
+        "trialboot_rolled_back",
+        "1 from the end of a rollback until a fix arrives, or the next trial boots",
+        is_rolled_back,
     ),
     Metric(
         "trialboot_verdict",

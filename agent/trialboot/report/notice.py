@@ -20,7 +20,7 @@ from trialboot.report.next_boot import (
 )
 from trialboot.report.observed import bad_change_that_runs, describe_observed_boot
 from trialboot.report.state_types import State, present
-from trialboot.report.summary import is_verdict_worse
+from trialboot.report.summary import is_rolled_back, is_verdict_worse
 from trialboot.report.wrapping import WIDTH, wrap_text
 
 MAX_NOTICE: Final = 4
@@ -78,7 +78,7 @@ def build_login_notice_lines(state: State) -> list[str]:
         return []
     is_calm = state["phase"] in {Phase.STEADY, Phase.ARMED}
     more = "status" if state["report_only"] or is_verdict_worse(state) else "next"
-    end = f"more: trialboot {more if is_calm else 'why'}"
+    end = f"more: trialboot {more if is_calm and not is_rolled_back(state) else 'why'}"
     return [f"{_PREFIX}{line}" for line in (*lines[:MAX_NOTICE], end)]
 
 
@@ -112,6 +112,8 @@ def _notices_when_steady_or_armed(state: State) -> Iterator[str]:
         bad = bad_change_that_runs(state)
         what = describe_observed_boot(bad) if bad else "this node is worse than before"
         yield f"{what}: {cause}"
+    if is_rolled_back(state):
+        yield _describe_last_failure(state)
     if failed := failure_that_boots_next(state):
         yield f"No reboot: it would load {failed['release']}, which has failed here."
 
@@ -121,9 +123,10 @@ def _notices_during_or_after_trial(state: State) -> Iterator[str]:
     if state["phase"] == Phase.TRIAL:
         yield (f"a reboot now rolls back to the known-good {format_boot_set(state['known_good'])}")
     elif state["condemned"]:
-        failed = state["condemned"][-1]
-        why = summarize_cause(failure_reasons(failed))
-        yield (
-            f"{'failed' if is_change_to_blame(failed) else 'not passed'}: "
-            f"{failed['release']}: {why}"
-        )
+        yield _describe_last_failure(state)
+
+
+def _describe_last_failure(state: State) -> str:
+    failed = state["condemned"][-1]
+    how = "failed" if is_change_to_blame(failed) else "not passed"
+    return f"{how}: {failed['release']}: {summarize_cause(failure_reasons(failed))}"

@@ -49,6 +49,7 @@ WOULD: Final[Mapping[str, ColoredText]] = {
     NOT_TRIED: warning_text(PHRASES[NOT_TRIED]),
 }
 AT_REST: Final = frozenset({Phase.STEADY, Phase.ARMED, Phase.RECOVERED})
+REST_IS_TRIED: Final = "the update is tried again without its suspect firmware"
 _AFTER_FAILURE: Final = frozenset({Phase.CONDEMNED, Phase.RECOVERED, Phase.STRANDED})
 _TURNING_POINTS: Final = {TimelineTag.ARMED, TimelineTag.TRIAL, TimelineTag.FAILED, *BLESSINGS}
 """The tags of the moments that begin or end a trial."""
@@ -110,6 +111,8 @@ def boot_set_if_last_trial_failed(state: State) -> FailureJson | None:
     if not state["condemned"]:
         return None
     failed: FailureJson = state["condemned"][-1]
+    if state.get("rest_waits"):  # not in older states
+        return failed
     turn = last_trial_start_or_end_event(state)
     if failed.get("recalled") or failed.get("in_soak"):  # not in older states
         is_last = any(moment["text"] == failed["why"] for moment in state["story"])

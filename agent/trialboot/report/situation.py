@@ -48,11 +48,16 @@ from trialboot.report.observed import bad_change_that_runs, describe_observed_bo
 from trialboot.report.progress import VerifyProgress
 from trialboot.report.rows import (
     AT_REST,
+    REST_IS_TRIED,
     boot_set_display_name,
     format_month_day_time,
 )
 from trialboot.report.state_types import FleetJson, ObservedBootJson, OriginJson, State, present
-from trialboot.report.summary import has_excess_crashes_on_probation, is_verdict_worse
+from trialboot.report.summary import (
+    has_excess_crashes_on_probation,
+    is_rolled_back,
+    is_verdict_worse,
+)
 from trialboot.report.trial_situation import (
     describe_as_failed_or_in_doubt,
     other_packages_hint,
@@ -285,9 +290,13 @@ def _armed_situation(state: State) -> Situation:
     # Another server may be down.
     must_reserve = must_reserve or (fleet and fleet.get("control_plane"))
     drain = "" if state["cluster"]["cordoned"] is None else "drain this node and "
+    word, text = READY, f"the next reboot tries {new}"
+    if is_rolled_back(state):
+        word = RECOVERED
+        text = f"{describe_as_failed_or_in_doubt(state)}; {REST_IS_TRIED}"
     return Situation(
-        READY,
-        f"the next reboot tries {new}",
+        word,
+        text,
         f"{drain}reboot when it suits you; a failed trial rolls back",
         REBOOT_IN_TURN if must_reserve else "systemctl reboot",
     )

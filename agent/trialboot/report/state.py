@@ -31,6 +31,7 @@ from trialboot.core.trial.boot_end import Ends
 from trialboot.core.trial.execution.observed import Observed, ObservedBoot, Would
 from trialboot.core.trial.machine.doubt import first_doubt
 from trialboot.core.trial.machine.drill import CUT_OFF
+from trialboot.core.trial.machine.failures import is_rest_of_last_failure
 from trialboot.core.trial.outlook import Outlook
 from trialboot.core.trial.queries.behind import Behind
 from trialboot.core.trial.queries.may_reboot import (
@@ -177,6 +178,7 @@ def build_state_json(view: StateSources) -> State:
         "candidate": _boot_choice_to_json(trial.candidate),
         "failed_before": _why_candidate_failed_before(trial),
         "condemned": [failure_to_json(item, trial, view.outlook) for item in trial.condemned],
+        "rest_waits": _does_rest_of_last_failure_wait(view),
         "second_trial": _second_trial_to_json(view),
         "behind": to_json_without_type_tags(view.behind),
         "observed": _observed_to_json(view),
@@ -263,6 +265,13 @@ def _why_candidate_failed_before(trial: Trial) -> str:
     wanted = trial.candidate.boot_set.fingerprint if trial.candidate else None
     blamed = (failed for failed in trial.forgiven if not (failed.is_shared or failed.in_doubt))
     return next((failed.why for failed in blamed if failed.fingerprint == wanted), "")
+
+
+def _does_rest_of_last_failure_wait(view: StateSources) -> bool:
+    trial = view.trial
+    wanted = trial.candidate or (view.outlook.wanted if view.outlook else None)
+    waits = trial.pinned and trial.phase in {Phase.ARMED, Phase.STEADY}
+    return waits and isinstance(wanted, Choice) and is_rest_of_last_failure(trial, wanted)
 
 
 def _other_package_changes_to_json(view: StateSources) -> OtherPackagesJson | None:

@@ -409,6 +409,8 @@ class State(BlameJson, _NewerParts):
     candidate: ChoiceJson | None
     failed_before: str
     condemned: list[FailureJson]
+    rest_waits: bool
+    """The update that failed last waits for a trial without its failed firmware."""
     second_trial: SecondTrialJson | None
     behind: BehindJson | None
     losses: LossesJson | None

@@ -24,12 +24,20 @@ def has_excess_crashes_on_probation(state: State) -> bool:
     return bool(probation and probation.get("holds_fleet"))
 
 
+def is_rolled_back(state: State) -> bool:
+    """Return whether the node is back from a failed trial, and no fix has arrived since."""
+    if state.get("rest_waits"):  # not in older states
+        last = state["condemned"][-1]
+        return not (last["recalled"] or last["in_soak"])
+    return state["phase"] == Phase.RECOVERED
+
+
 def monitoring_exit_code(state: State) -> int:
     """Return `BAD` if the node or the rollback is broken, `LOOK` for lesser problems."""
     damage = state["next"] and state["next"]["damage"]
     if state["phase"] in _BAD_PHASES or is_verdict_worse(state) or damage:
         return BAD
-    waits = (state["phase"] == Phase.RECOVERED, state["refused"], state["report_only"])
+    waits = (is_rolled_back(state), state["refused"], state["report_only"])
     needs_look = any((*waits, state["trouble"], state.get("half_installed")))
     needs_look = (
         needs_look or has_excess_crashes_on_probation(state) or bool(state.get("wants_reboot"))

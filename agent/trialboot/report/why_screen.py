@@ -8,7 +8,7 @@ from trialboot.core.cause import unwrap_kernel_line
 from trialboot.core.timeline_tags import BLESSINGS, TimelineTag, read_tag
 from trialboot.core.timestamp import format_short_time
 from trialboot.core.words import Control, Outcome, Phase
-from trialboot.report.advice import HELD, OBSERVING, OK, RECOVERED, Situation
+from trialboot.report.advice import HELD, OBSERVING, OK, READY, RECOVERED, Situation
 from trialboot.report.blame import (
     describe_what_ends_failure,
     failure_reasons,
@@ -36,6 +36,7 @@ from trialboot.report.observed import (
 )
 from trialboot.report.progress import VerifyProgress
 from trialboot.report.rows import (
+    REST_IS_TRIED,
     Row,
     boot_set_display_name,
     boot_set_if_last_trial_failed,
@@ -187,7 +188,7 @@ def _with_failure_as_headline(
     situation: Situation, state: State, failed: FailureJson
 ) -> Situation:
     """Return the situation with the failure as its subject."""
-    word = RECOVERED if situation.word in {OK, OBSERVING, HELD} else situation.word
+    word = RECOVERED if situation.word in {OK, READY, OBSERVING, HELD} else situation.word
     return situation._replace(
         word=word, text=_describe_how_trial_ended(boot_set_display_name(state, failed), failed)
     )
@@ -206,7 +207,9 @@ def _failed_trial_rows(state: State, failed: FailureJson, *, verbose: bool) -> I
     reasons = failure_reasons(failed)
     yield from _main_cause_and_other_reason_rows(reasons, verbose=verbose)
     yield "result", _describe_rollback_result(state)
-    if ends := describe_what_ends_failure(failed):
+    if state.get("rest_waits"):  # not in older states
+        yield "next", REST_IS_TRIED
+    elif ends := describe_what_ends_failure(failed):
         yield "retried", ends
     if compared := _COMPARED.get(failed.get("control")):
         yield "compared", compared

@@ -1,10 +1,12 @@
 """Steady nodes with a known-good, from which the stories of the screens start."""
 
+from dataclasses import replace
 from pathlib import Path
 
 from tests.fakes.folder import write
+from tests.unit.core.trial.faults import worse_by
 from tests.unit.loaders.host_folder import UUID
-from tests.unit.scenarios.node import NEW, OLD
+from tests.unit.scenarios.node import ICE, NEW, OLD
 from tests.unit.screens.life import Life, life
 from tests.unit.screens.verdicts import (
     SOUND,
@@ -52,6 +54,19 @@ def rolled_back(root: Path, verdict: Verdict) -> Life:
     node.upgrade(NEW)
     node.observe_changes()
     for each in (verdict, SOUND):
+        node.restart()
+        node.judge(each)
+    return node
+
+
+def armed_with_the_rest_of_a_failed_update(root: Path) -> Life:
+    """One run of apt has brought a kernel and firmware, and the NIC was lost in their trial."""
+    node = steady_with_a_known_good(root)
+    node.second_trial = True
+    node.install_firmware({ICE: "bad ice"})
+    node.upgrade(NEW)
+    node.observe_changes()
+    for each in (replace(worse_by("link eth0 (ice) is gone"), in_doubt=False), SOUND):
         node.restart()
         node.judge(each)
     return node

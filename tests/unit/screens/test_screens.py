@@ -26,6 +26,7 @@ from tests.unit.scenarios.node import NEW, OLD
 from tests.unit.screens.life import Life, Load, life
 from tests.unit.screens.reader import Terminal, as_nobody, terminal_of
 from tests.unit.screens.steady_nodes import (
+    armed_with_the_rest_of_a_failed_update,
     observed_update,
     rolled_back,
     steady_with_a_known_good,
@@ -457,6 +458,9 @@ def armed_for_a_second_trial(root: Path) -> Life:
     return node
 
 
+story(armed_with_the_rest_of_a_failed_update)
+
+
 # --- observe mode -------------------------------------------------------------------------------
 
 
@@ -793,7 +797,8 @@ def _is_known_good(node: Life, load: Load, found: re.Match[str]) -> bool:
 
 
 def _is_switched(node: Life, load: Load, found: re.Match[str]) -> bool:
-    is_kept, is_trial = load.kernel.startswith("/trialboot/"), found[2] != "without"
+    is_kept = load.kernel.startswith("/trialboot/") and load.title != "trialboot: candidate"
+    is_trial = found[2] != "without"
     return not is_kept and node.release_of(load) == found[1] and load.once == is_trial
 
 

@@ -38,6 +38,7 @@ from trialboot.core.trial.blame import find_failure, list_suspects
 from trialboot.core.trial.boot_end import Ending
 from trialboot.core.trial.events import Recalled, Retried, RolledBack
 from trialboot.core.trial.machine.doubt import open_doubts
+from trialboot.core.trial.machine.failures import is_rest_of_last_failure
 from trialboot.core.trial.machine.step import step
 from trialboot.core.trial.queries.next_reboot import why_change_held_back
 from trialboot.core.update import MAX_VERSIONS, FirmwareRequest
@@ -209,3 +210,28 @@ def test_later_kernel_is_not_said_to_have_failed_for_an_argument():
     outlook = replace(OUTLOOK, wanted=update(KERNEL, "argument a"))
     why = why_change_held_back(rolled_back(update("argument a")), outlook)
     assert why.endswith("would boot with what has failed here: argument a")
+
+
+def of_failed_release(wanted, failed):
+    release = failed.condemned[-1].release
+    return replace(wanted, boot_set=replace(wanted.boot_set, release=release))
+
+
+def test_story_keeps_a_failure_until_the_rest_of_its_update_boots():
+    failed = rolled_back(update(KERNEL, NIC))
+    rest = of_failed_release(NEW, failed)
+    armed = after(failed, replace(seen(rest), at=add_seconds(AT, 60)))
+    assert is_rest_of_last_failure(armed, rest)
+    assert armed.story[:-1] == failed.story
+    on_trial = after(armed, replace(booted(rest), at=add_seconds(AT, 120)))
+    assert on_trial.story[:-1] == armed.story[-1:]
+    for story in (on_trial.story, failed.story + on_trial.story):
+        assert not is_rest_of_last_failure(replace(on_trial, story=story), rest)
+
+
+def test_fix_and_known_good_are_not_the_rest_of_a_failed_update():
+    failed = rolled_back(update(KERNEL, NIC))
+    fixed = of_failed_release(update(KERNEL, f"{NIC}2"), failed)
+    undone = replace(GOOD, update=NEW.update)
+    assert not any(is_rest_of_last_failure(failed, x) for x in (NEW, fixed, undone, GOOD))
+    assert len(after(failed, seen(fixed)).story) == 1

@@ -156,7 +156,8 @@ def _on_snapshot_at_rest(
         return _refuse_boot_set(
             trial, event.at, replace(wanted, obstacles=(why,)), head=TimelineTag.POSTPONED
         )
-    return _arm_candidate(replace(trial, story=()), event.at, wanted)
+    story = trial.story if failures.is_rest_of_last_failure(trial, wanted) else ()
+    return _arm_candidate(replace(trial, story=story), event.at, wanted)
 
 
 def _on_snapshot_while_armed(

@@ -5,7 +5,7 @@ from dataclasses import replace
 from trialboot.core.facts import Unknown
 from trialboot.core.timeline_tags import TimelineTag
 from trialboot.core.trial.events import FALLBACK, PICKED, Booted
-from trialboot.core.trial.machine import doubt, drill
+from trialboot.core.trial.machine import doubt, drill, failures
 from trialboot.core.trial.machine.ending import end_trial_as_failed, mark_stranded
 from trialboot.core.trial.machine.node_updates import make_node_update_action
 from trialboot.core.trial.policy import Policy
@@ -83,6 +83,7 @@ def _on_boot_while_armed(trial: Trial, event: Booted, running: Choice) -> Decisi
     release, digits = running.boot_set.release, short_fingerprint(running.boot_set.fingerprint)
     armed = (x for x in (trial.candidate, trial.replaced) if x and x.boot_set == running.boot_set)
     candidate = replace(running, update=next((each.update for each in armed), None))
+    trial = failures.without_story_of_last_failure(trial)
     trial = replace(trial, stage=Started(Phase.TRIAL, candidate), lost=None)
     trial = with_timeline_entry(
         trial, event.at, TimelineTag.TRIAL.with_details(f"{release} has booted ({digits})")

@@ -2,9 +2,12 @@
 
 from collections.abc import Collection, Mapping
 from dataclasses import replace
+from itertools import dropwhile
 from typing import Final
 
 from trialboot.core.boot_set import Fingerprint
+from trialboot.core.nextboot.firmware_parts import part_subject, select_firmware_parts
+from trialboot.core.timeline_tags import BLESSINGS, TimelineTag, read_tag
 from trialboot.core.timestamp import Timestamp
 from trialboot.core.trial import blame
 from trialboot.core.trial.state import (
@@ -13,7 +16,7 @@ from trialboot.core.trial.state import (
     with_timeline_entry,
     without_candidate,
 )
-from trialboot.core.trial.values import AT_REST, Blame, Choice, Condemned
+from trialboot.core.trial.values import AT_REST, Blame, Choice, Condemned, TimelineEntry
 from trialboot.core.update import Dependency, Update, dependency_name
 from trialboot.core.words import Phase
 
@@ -42,6 +45,37 @@ def find_ended_blame(trial: Trial, candidate: Choice) -> Blame | None:
     """Return the blame for an update's last failure, if a changed dependency has ended that."""
     failed = blame.find_failure(list_withdrawn_failures(trial), candidate)
     return failed.blame if failed and failed.blame and failed.blame.ended_by else None
+
+
+def is_rest_of_last_failure(trial: Trial, wanted: Choice) -> bool:
+    """Return whether a boot set is the update of the last trial without its failed firmware.
+
+    trialboot derives that boot set by itself, so it is no fix, and the rollback is still news.
+    """
+    if not trial.condemned or wanted.update is None or wanted.boot_set == trial.known_good:
+        return False
+    failed = trial.condemned[-1]
+    since = _list_moments_since_failure(trial, failed)
+    if not since or any(read_tag(x.text) in {TimelineTag.TRIAL, *BLESSINGS} for x in since):
+        return False
+    suspects, present = (
+        {*map(part_subject, select_firmware_parts(parts))}
+        for parts in (blame.list_suspects(failed, trial.condemned), wanted.update.parts)
+    )
+    return wanted.boot_set.release == failed.release and not suspects <= present
+
+
+def _list_moments_since_failure(trial: Trial, failed: Condemned) -> tuple[TimelineEntry, ...]:
+    """Return the story from a failure on; empty if the story is that of a later trial."""
+    places = [place for place, moment in enumerate(trial.story) if moment.at == failed.at]
+    return trial.story[places[-1] :] if places else ()
+
+
+def without_story_of_last_failure(trial: Trial) -> Trial:
+    """Drop the failed trial that the story has kept while the rest of its update was armed."""
+    since = _list_moments_since_failure(trial, trial.condemned[-1]) if trial.condemned else ()
+    story = tuple(dropwhile(lambda x: read_tag(x.text) is not TimelineTag.ARMED, since))
+    return replace(trial, story=story or trial.story)
 
 
 def with_missing_blame(trial: Trial, updates: Mapping[Fingerprint, Update | None]) -> Trial:
