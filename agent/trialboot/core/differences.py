@@ -9,7 +9,7 @@ from trialboot.core.boot_set import BootSet
 from trialboot.core.cause import KERNEL_REPORTS
 from trialboot.core.command_line import find_removed_arguments
 from trialboot.core.nextboot.change import Change, Kind, make_change
-from trialboot.core.nextboot.firmware_parts import part_subject
+from trialboot.core.part import Part, PartKind, parse_part
 from trialboot.core.timestamp import NEVER, Timestamp
 from trialboot.core.words import Area, Risk
 
@@ -62,30 +62,30 @@ def compare_releases(good: str, tried: str) -> tuple[Change, ...]:
 def convert_parts_to_changes(parts: Iterable[str]) -> Iterator[Change]:
     """Yield the changes that the parts of an `Update` show. A kernel counts as rebuilt."""
     added, removed = [], []
-    for part in parts:
-        match part.split(" "):
-            case ["argument", word, *_]:
-                added.append(word)
-            case ["no", "argument", word, *_]:
-                removed.append(word)
-            case _:
-                yield _convert_file_part(part)
+    for part in map(parse_part, parts):
+        if part.kind is PartKind.ARGUMENT:
+            added.append(part.subject)
+        elif part.kind is PartKind.NO_ARGUMENT:
+            removed.append(part.subject)
+        else:
+            yield _convert_file_part(part)
     if added or removed:
         yield make_change(Kind.COMMAND_LINE, "command line", " ".join(removed), " ".join(added))
 
 
-def _convert_file_part(part: str) -> Change:
-    word, subject, version = part.partition(" ")[0], part_subject(part), part.rpartition(" ")[2]
+def _convert_file_part(part: Part) -> Change:
+    subject, version = part.subject, part.version
     rows = {
-        "kernel": (Kind.KERNEL_REBUILT, "image of the kernel", "", version),
-        "firmware": (Kind.FIRMWARE_USED, subject, "", version),
-        "microcode": (Kind.MICROCODE, subject, "", version),
-        "module": (Kind.MODULE_VERSION, subject, "?", version),
-        "no": (Kind.MODULE_MISSING, part.removeprefix("no module "), "present", "missing"),
-        "modules": (Kind.MODULE_FILES, _UNNAMED, "", version),
-        "devicetree": (Kind.DEVICE_TREE, "device tree", "", version),
+        PartKind.KERNEL: (Kind.KERNEL_REBUILT, "image of the kernel", "", version),
+        PartKind.FIRMWARE: (Kind.FIRMWARE_USED, subject, "", version),
+        PartKind.MICROCODE: (Kind.MICROCODE, subject, "", version),
+        PartKind.MODULE: (Kind.MODULE_VERSION, subject, "?", version),
+        PartKind.NO_MODULE: (Kind.MODULE_MISSING, subject, "present", "missing"),
+        PartKind.MODULES: (Kind.MODULE_FILES, _UNNAMED, "", version),
+        PartKind.DEVICE_TREE: (Kind.DEVICE_TREE, "device tree", "", version),
     }
-    return make_change(*rows.get(word, (Kind.INITRD_REBUILT, f"{word} of {subject}", "", version)))
+    initrd = (Kind.INITRD_REBUILT, f"{part.kind} of {subject}", "", version)
+    return make_change(*rows.get(part.kind, initrd))
 
 
 def is_new_kernel(change: Change) -> bool:

@@ -4,6 +4,7 @@ from typing import Final
 
 from trialboot.core.nextboot.firmware_parts import name_file_or_microcode, select_firmware_parts
 from trialboot.core.nextboot.sentence import format_truncated_name_list
+from trialboot.core.part import Part, PartKind, parse_part
 from trialboot.core.trial import blame
 from trialboot.core.trial.outlook import Outlook
 from trialboot.core.trial.state import Trial
@@ -47,17 +48,19 @@ def _describe_other_versions(suspects: list[str]) -> list[str]:
 
 
 def _describe_other_version(part: str) -> str:
-    match part.split(" ", 2):
-        case ["argument", name, *_]:
+    match parse_part(part):
+        case Part(PartKind.ARGUMENT, name):
             return f"the removal of the argument {name}"
-        case ["no", kind, name]:
-            return f"the return of the {kind} {name}"
-        case ["module", name, *_]:
+        case Part(PartKind.NO_ARGUMENT, name):
+            return f"the return of the argument {name}"
+        case Part(PartKind.NO_MODULE, name):
+            return f"the return of the module {name}"
+        case Part(PartKind.MODULE, name):
             return f"another version of the module {name}"
-        case ["modules", *_]:
+        case Part(PartKind.MODULES):
             return "other modules"
-        case _:
-            return f"another {part.partition(' ')[0]}"
+        case other:
+            return f"another {other.kind}"
 
 
 def _describe_dependencies(dependencies: tuple[str, ...]) -> list[str]:

@@ -14,6 +14,7 @@ from trialboot.core.differences import (
 from trialboot.core.nextboot.change import Change
 from trialboot.core.origin import BootSetOrigin, find_boot_set_origin
 from trialboot.core.packages.transaction import Journal
+from trialboot.core.part import PartKind, parse_part
 from trialboot.core.trial.outlook import Outlook
 from trialboot.core.trial.state import Trial
 from trialboot.core.trial.values import Choice, Condemned
@@ -56,7 +57,7 @@ def _reconstruct_changes(trial: Trial, failed: Condemned) -> tuple[Change, ...]:
             return compare_boot_sets(good, tried)
     kernel = compare_releases(good.release if good else "", failed.release)
     parts = failed.blame.parts if failed.blame else ()
-    others = (part for part in parts if not (kernel and part.startswith("kernel ")))
+    others = (part for part in parts if not (kernel and parse_part(part).kind is PartKind.KERNEL))
     return (*kernel, *convert_parts_to_changes(others))
 
 

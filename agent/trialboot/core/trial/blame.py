@@ -11,6 +11,7 @@ from typing import Final
 from trialboot.core.cause import KERNEL_REPORTS
 from trialboot.core.differences import names_word
 from trialboot.core.nextboot.firmware_parts import group_by_content, select_firmware_parts
+from trialboot.core.part import PartKind, select_parts
 from trialboot.core.trial.values import Blame, Choice, Condemned
 from trialboot.core.update import Dependency, FirmwareRequest, Update, find_changed_dependency
 from trialboot.core.verify.check_name import CheckName
@@ -23,7 +24,13 @@ _BELOW_THE_CNI: Final = frozenset(
 """If one of these checks fails, the host itself is broken, and the CNI's faults are symptoms."""
 _BESIDE_THE_CNI: Final = frozenset({CheckName.RESOURCES, CheckName.SERVICES})
 """A broken CNI can fail these checks, but not only these."""
-_CODE: Final = ("kernel ", "module", "no module ", "devicetree ")
+_CODE: Final = (
+    PartKind.KERNEL,
+    PartKind.MODULE,
+    PartKind.MODULES,
+    PartKind.NO_MODULE,
+    PartKind.DEVICE_TREE,
+)
 """The parts that may work in another build of the kernel, or with other firmware."""
 _UNUSABLE_INITRD: Final = re.compile(r"Unable to mount root fs|No working init found")
 """The kernel's panics if it finds nothing to run in the initrd."""
@@ -143,7 +150,7 @@ def list_dependencies(failed: Condemned, others: Sequence[Condemned] = ()) -> tu
     found: list[str] = []
     if not _is_firmware_to_blame(failed, others):
         found += (*Dependency.CNI.select(tried), *Dependency.PROGRAMS.select(tried))
-    if any(part.startswith(_CODE) for part in list_suspects(failed, others)):
+    if select_parts(list_suspects(failed, others), *_CODE):
         drivers = Dependency.DRIVER.select(tried)
         found += Dependency.KERNEL.select(tried)
         found += (each for each in drivers if _find_lines(each.split()[1], failed.reasons))

@@ -18,7 +18,7 @@ from trialboot.core.timestamp import Timestamp, seconds_between
 from trialboot.features.fleet.rules.evidence import (
     DAY,
     RECENT_DAYS,
-    find_kernel_part,
+    find_kernel_release,
     list_blamed,
     shares_part,
 )
@@ -122,9 +122,9 @@ def _list_results_without(
     for own in board.reports_by(this.node):  # two kernels with one bug must not excuse each other
         if isinstance(own, Passed) or (isinstance(own, Failed) and own.unwell):
             results = {one: works for one, works in results.items() if one not in own.blamed}
-    kernel = find_kernel_part(report.candidate).split()[1:2]
+    kernel = find_kernel_release(report.candidate)
     boot_sets = (trial.running and trial.running.boot_set, trial.known_good, trial.previous)
-    if kernel and trial.running and all(one.release not in kernel for one in boot_sets if one):
+    if kernel and trial.running and all(one.release != kernel for one in boot_sets if one):
         return {one: True for one, works in list_results(work.earlier).items() if works} | results
     awaits_it = isinstance(this.wanted, Candidate) and shares_part(report, this.wanted.parts)
     return results if awaits_it else {}

@@ -27,7 +27,7 @@ from trialboot.core.verify.verdict import Verdict
 from trialboot.core.words import Control, Outcome, Phase, short_fingerprint
 from trialboot.features.fleet.rules.evidence import (
     count_doubts,
-    find_kernel_part,
+    find_kernel_release,
     is_confirmed_success,
 )
 from trialboot.features.fleet.rules.soak import (
@@ -152,8 +152,8 @@ def _find_failure_of_permitted_trial(trial: Trial, claim: Claim) -> Condemned | 
 
 def _may_be_failure_of(claim: Claim, failed: Condemned, trial: Trial) -> bool:
     """Return whether a failure has the permitted kernel and, if that is known, firmware."""
-    if kernel := find_kernel_part(claim.candidate):
-        return failed.release == kernel.split()[1]
+    if release := find_kernel_release(claim.candidate):
+        return failed.release == release
     named = {x for x in select_firmware_parts(claim.candidate.parts) if not is_merged_part(x)}
     if failed.blame and named and named.isdisjoint(failed.blame.parts):
         return False
