@@ -31,7 +31,7 @@ from trialboot.core.verify.learned.contract import (
     current_cni_promise,
     promise_matches_any_pattern,
 )
-from trialboot.core.verify.learned.network_summary import summarize_network
+from trialboot.core.verify.learned.network_summary import PAIR_KINDS, summarize_network
 from trialboot.core.verify.learned.promises import MacOrigins, NodeLink, PodPorts, PromisedSysctl
 from trialboot.core.verify.learned.services import check_services
 from trialboot.core.verify.network import reach, routing
@@ -130,12 +130,16 @@ def _check_links(case: ComparisonContext) -> Check:
     if isinstance(now, Unknown):
         return make_check(CheckName.LINKS, undecided=[f"links: {now.why}"])
     present = {link.name: link for link in now}
-    failed, notes = [], [f"link {old} is now {new}" for old, new in case.renames]
+    failed = []
+    notes = [
+        f"new link {new} has replaced {old}"
+        if old in case.replaced
+        else f"link {old} is now {new}"
+        for old, new in case.renames
+    ]
     for promised in case.contract.links:
         link = present.get(promised.name)
-        # A link from the operator's `add` has neither a kind nor an MTU.
-        added = not promised.kind and not promised.mtu
-        if link is None or (not added and promised.kind != link.kind):
+        if link is None or not _is_of_promised_kind(link, promised):
             words = f"link {promised.name} ({promised.kind or 'device'}) is gone or has no carrier"
             if is_ephemeral_link(case, promised) and not promise_matches_any_pattern(
                 promised, case.pinned
@@ -166,6 +170,12 @@ def _check_links(case: ComparisonContext) -> Check:
     devices = {link.name for link in empty_if_unknown(case.network.links)}
     is_gone = any(x.subject in clear and x.name not in devices for x in case.contract.links)
     return replace(check, clear=clear, is_proof=is_gone)
+
+
+def _is_of_promised_kind(link: NodeLink, promised: NodeLink) -> bool:
+    # A link from the operator's `add` has neither a kind nor an MTU.
+    is_added = not promised.kind and not promised.mtu
+    return is_added or link.kind == promised.kind or {link.kind, promised.kind} == PAIR_KINDS
 
 
 def _find_pods_detached_from_bridge(

@@ -1042,7 +1042,7 @@ WORSE_STILL: dict[str, Story] = {
         "eBPF cil_from_netdev is missing at dev:ens3 ingress (skb)",
         notes=("link eth0 is now ens3",),
     ),
-    "another device came in place of the old one": worse(
+    "another device came in place of the old one, without its address": worse(
         CILIUM,
         renamed(CILIUM, "eth0", "ens3").mapped(
             "links", lambda x: replace(nic("ens3", 7)) if x.name == "ens3" else x

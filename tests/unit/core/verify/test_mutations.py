@@ -18,6 +18,7 @@ from tests.mutation.mutants import Mutant, mutants_of
 from tests.unit.core.verify import (
     test_amendments,
     test_answers,
+    test_cni_versions,
     test_crash_loops,
     test_doubt,
     test_earlier_failures,
@@ -29,6 +30,7 @@ from tests.unit.core.verify import (
     test_moves,
     test_moving_addresses,
     test_reach,
+    test_replaced_cards,
     test_routes,
     test_running,
     test_verdict,
@@ -52,6 +54,7 @@ from trialboot.core.verify.network import (
     datapath,
     network_policy,
     reach,
+    replaced_cards,
     routing,
     running,
 )
@@ -63,7 +66,7 @@ pytestmark = [pytest.mark.deep, pytest.mark.long]
 LAW = (
     checks, comparison, contracts, datapath, network_summary, promises, reach, route_summary,
     routing, running, sysctls, verdict, cluster_checks, cluster_promises, host_checks,
-    host_promises, network_policy, old_faults, usual_work,
+    host_promises, network_policy, old_faults, usual_work, replaced_cards,
 )  # fmt: skip
 STRIDE = int(os.environ.get("TRIALBOOT_MUTATIONS", "10"))
 LEAST = 1300
@@ -120,7 +123,7 @@ TABLES = (
     test_false_alarms, test_incidents, test_moves, test_reach, test_routes, test_running,
     test_verdict, test_answers, test_earlier_failures, test_amendments, test_work,
     test_host_checks, test_host_promises, test_moving_addresses, test_doubt, test_extras,
-    test_crash_loops,
+    test_crash_loops, test_replaced_cards, test_cni_versions,
 )  # fmt: skip
 
 

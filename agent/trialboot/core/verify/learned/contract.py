@@ -25,6 +25,7 @@ from trialboot.core.verify.learned.host_promises import (
     HostMount,
     KernelHealth,
     RaidMembers,
+    group_devices_by_model,
     learn_device_promises,
     learn_kernel_health_promises,
     learn_mount_promises,
@@ -63,6 +64,7 @@ from trialboot.core.verify.sample.facts import (
     Observation,
     empty_if_unknown,
 )
+from trialboot.core.verify.sample.host_facts import HostState
 
 FORMAT: Final = 2
 """Format 1 had no CNI, neighbours, sysctls, pod routes or MACs; its files can still be read."""
@@ -103,7 +105,7 @@ class Contract:
 
     SKIPS_UNKNOWN: ClassVar[bool] = True
     LEFT_OUT: ClassVar[frozenset[str]] = frozenset(
-        {"policies", "static_routes", "virtual_functions", "services"}
+        {"policies", "static_routes", "virtual_functions", "services", "cards"}
     )
 
     format: int
@@ -147,6 +149,8 @@ class Contract:
     """The bus addresses of the links that are SR-IOV functions."""
     services: tuple[str, ...] = ()
     """The services that ran. One that fails is named, but never judged."""
+    cards: tuple[NodeLink, ...] = ()
+    """All network cards, also unused ones. Not a promise: it shows which card is new."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -212,6 +216,7 @@ def with_non_network_promises(
     """
     virtual = {x.address for x in empty_if_unknown(seen.host.devices) if x.is_virtual_function}
     parts: dict[str, Any] = {
+        "cards": tuple(sorted({*fresh.cards, *_list_cards_without_driver(seen.host)})),
         "virtual_functions": tuple(link.bus for link in fresh.links if link.bus in virtual),
         "services": learn_services(seen.services, old.services if old else ()),
         **learn_cluster_promises(seen.cluster),
@@ -225,6 +230,14 @@ def with_non_network_promises(
     }
     parts |= {name: getattr(old, name, ()) for name in parts if isinstance(parts[name], Unknown)}
     return replace(fresh, **parts)
+
+
+def _list_cards_without_driver(host: HostState) -> Iterator[NodeLink]:
+    """Yield the network cards that have no link. Another kernel may give them one."""
+    for model, devices in group_devices_by_model(empty_if_unknown(host.devices)).items():
+        for device in devices:
+            if model.startswith("network ") and not device.driver:
+                yield NodeLink(name=device.address, kind="", bus=device.address)
 
 
 def cni_promise_if_agents_stable(cni: Cni) -> CniPromise | Unknown:

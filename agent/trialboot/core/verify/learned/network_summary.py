@@ -42,7 +42,10 @@ TUNNEL: Final = "tun"
 _PROCESS_OWNED_KINDS: Final = frozenset({TUNNEL, "macvtap", "ipvtap"})
 _KUBE_VIP: Final = "vip-"
 """The prefix of the device that kube-vip makes on the node that holds an address from DHCP."""
-_CONTAINERS: Final = frozenset({"veth", "netkit"})
+PAIR_KINDS: Final = frozenset({"veth", "netkit"})
+"""Kinds of links that lead into a container. Cilium can choose between them by the kernel."""
+_CARD_KINDS: Final = frozenset({"", "vlan", "veth", "macvlan"})
+"""Kinds of links that go with a network card, or stand for one in a node that is a container."""
 _HOOKS_WITHOUT_NAMESPACE: Final = frozenset({"netfilter", "sockmap"})
 """Hooks for which bpf(2) does not show the network namespace: a pod's looks like the node's."""
 _LINK_LOCAL: Final = ("169.254.", "fe80:", "ff00:")
@@ -74,6 +77,8 @@ class NetworkSummary:
     pod_ports: tuple[PodPorts, ...]
     addresses: tuple[str, ...]
     """The node's own addresses: those on the links that its default routes use."""
+    cards: tuple[NodeLink, ...]
+    """The node's network cards, also those that are down."""
 
 
 def summarize_network(
@@ -134,12 +139,13 @@ def summarize_network(
         gateways=_summarize_if_known(network.gateways, route_summary.summarize_gateways),
         pod_ports=_count_pod_bridge_ports(empty_if_unknown(network.links), pod_class_if_settled),
         addresses=route_summary.uplink_addresses(network),
+        cards=_list_cards(empty_if_unknown(network.links), pod_class),
     )
 
 
 def _pod_class_for_link(link: Link, own: frozenset[str]) -> str | None:
     named = classify_pod_link(link.name)
-    if named or not link.elsewhere or link.kind not in _CONTAINERS:
+    if named or not link.elsewhere or link.kind not in PAIR_KINDS:
         return named
     if link.name in own:
         return None  # the node itself is a container, as with kind
@@ -257,6 +263,14 @@ def _summarize_node_links(
     )
 
 
+def _list_cards(links: tuple[Link, ...], class_of: PodClass) -> tuple[NodeLink, ...]:
+    return tuple(
+        NodeLink(name=link.name, kind=link.kind, mac=link.permanent_mac or link.mac, bus=link.bus)
+        for link in sorted(links)
+        if link.kind in _CARD_KINDS and class_of(link.name) is None
+    )
+
+
 def _is_persistent_link(link: Link, bridges: set[str], plain: set[str]) -> bool:
     """Return whether a link exists without pods; a bridge does if it has a node link as a port.
 
@@ -289,7 +303,8 @@ def _summarize_pod_mac_origins(
     origins: dict[str, set[str]] = {}
     for link in links:
         pods = class_of(link.name)
-        if pods and link.mac_origin:
+        # In its usual mode netkit carries no Ethernet, and its MAC is all zeros.
+        if pods and link.mac_origin and (link.kind != "netkit" or link.mac.strip("0:")):
             origins.setdefault(pods, set()).add(link.mac_origin)
     return tuple(
         sorted(MacOrigins(pods=pods, origins=tuple(sorted(o))) for pods, o in origins.items())

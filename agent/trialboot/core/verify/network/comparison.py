@@ -1,7 +1,7 @@
 """Shared by the network checks: a contract paired with a sample, and which losses are excused.
 
-A changed CNI is not blamed for what it no longer attaches. A renamed interface is compared under
-its new name.
+A changed CNI is not blamed for what it no longer attaches. A renamed or replaced interface is
+compared under its new name.
 """
 
 from collections import Counter
@@ -10,7 +10,6 @@ from dataclasses import dataclass, replace
 from operator import attrgetter
 from typing import Final, TypeVar
 
-from trialboot.core.facts import Unknown
 from trialboot.core.verify.learned.contract import (
     NO_AMENDMENTS,
     NO_CNI,
@@ -38,12 +37,16 @@ from trialboot.core.verify.learned.sysctls import (
     links_with_newly_strict_rp_filter,
     rename_sysctl_interface,
 )
+from trialboot.core.verify.network.replaced_cards import find_replaced_cards
 from trialboot.core.verify.sample.cni import (
+    KUBELETS,
     PROFILES,
+    SERVICE_PROXIES,
     CniProfile,
     bpf_program_owner,
     detect_cni_profiles,
     is_per_peer_link,
+    is_same_image,
     is_temporary_link,
     owners_of_pod_network_programs,
 )
@@ -54,6 +57,8 @@ CHANGED: Final = "the CNI itself was changed"
 ITS_LINK: Final = "its link comes with pods, programs or other nodes"
 SPARE: Final = "a spare link: it had no routable address"
 _LOOPBACK: Final = "lo"
+_BESIDE_THE_CNI: Final = (*SERVICE_PROXIES, *KUBELETS)
+"""Agents whose upgrade changes nothing that the CNI attaches or routes."""
 _P = TypeVar("_P", bound=Promise)
 
 
@@ -81,6 +86,8 @@ class ComparisonContext:
     profiles: tuple[CniProfile, ...]
     """The profiles of `owners`, with what they need on this node."""
     renames: tuple[tuple[str, str], ...]
+    replaced: frozenset[str]
+    """The old names among `renames` whose card was replaced."""
     promised_links: Mapping[str, NodeLink]
     """The links of the contract by name: there may be thousands, and as many routes on them."""
     present_links: frozenset[str]
@@ -112,9 +119,8 @@ def build_comparison_context(
         young,
         frozenset(link.name for link in contract.links),
     )
-    renames = (
-        {} if isinstance(now.links, Unknown) else _detect_link_renames(contract.links, now.links)
-    )
+    replaced = find_replaced_cards(contract, now, network)
+    renames = _detect_link_renames(contract.links, empty_if_unknown(now.links), replaced)
     programs = [role.program for role in (*contract.roles, *(p.role for p in contract.pod_roles))]
     profiles = detect_cni_profiles(contract.cni.plugins, contract.cni.agents)
     owners = owners_of_pod_network_programs(programs, (profile.name for profile in profiles))
@@ -141,6 +147,7 @@ def build_comparison_context(
             if p.name in owners
         ),
         renames=tuple(renames.items()),
+        replaced=frozenset(replaced),
         promised_links={link.name: link for link in contract.links},
         present_links=frozenset(link.name for link in empty_if_unknown(now.links)),
         default_links=uplinks,
@@ -169,22 +176,19 @@ def has_cni_changed(promised: CniPromise, now: CniPromise) -> bool:
         return True
     before, after = dict(promised.images), dict(now.images)
     return any(
-        not _is_same_image(image, after[name]) for name, image in before.items() if name in after
+        not is_same_image(image, after[name])
+        for name, image in before.items()
+        if name in after and name not in _BESIDE_THE_CNI
     )
 
 
-def _is_same_image(one: str, other: str) -> bool:
-    """Compare two images by digest only, because runtimes write the rest differently."""
-    return one.rpartition("@")[2] == other.rpartition("@")[2]
-
-
 def _were_all_agent_pods_replaced(promised: CniPromise, now: CniPromise) -> bool:
-    """Return whether an agent has only new pods, which suggests that its ConfigMap changed.
+    """Return whether a CNI's agent has only new pods, as after a change of its ConfigMap.
 
     On trial a new pod excuses nothing. A kubelet that shuts down gracefully (KEP-2000) ends its
     pods, so each reboot creates new ones. So does an operator who deletes a failing agent's pod.
     """
-    before, after = set(promised.pods), set(now.pods)
+    before, after = {one for one in promised.pods if one[0] not in _BESIDE_THE_CNI}, set(now.pods)
     in_both = {agent for agent, _ in before} & {agent for agent, _ in after}
     return in_both != {agent for agent, _ in before & after}
 
@@ -193,14 +197,14 @@ def _were_all_agent_pods_replaced(promised: CniPromise, now: CniPromise) -> bool
 
 
 def _detect_link_renames(
-    promised: tuple[NodeLink, ...], present: tuple[NodeLink, ...]
+    promised: tuple[NodeLink, ...], present: tuple[NodeLink, ...], replaced: Mapping[str, str]
 ) -> dict[str, str]:
     """Map old device names to new ones. Devices are matched by MAC, then by bus address.
 
-    If a device has taken the name of a lost one, nothing is mapped, because that would hide the
-    loss.
+    `replaced` cards are matched already. If a device has taken the name of a lost one, nothing is
+    mapped, because that would hide the loss.
     """
-    same: dict[str, str] = {}
+    same = dict(replaced)
     for address in (attrgetter("mac"), attrgetter("bus")):
         before = _index_links_by_address(
             address, [link for link in promised if link.name not in same]

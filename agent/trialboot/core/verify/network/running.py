@@ -17,6 +17,7 @@ from trialboot.core.verify.sample.cni import (
     PROGRAMS,
     bpf_program_owner,
     detect_cni_profiles,
+    is_same_image,
 )
 from trialboot.core.verify.sample.facts import (
     Agent,
@@ -203,8 +204,8 @@ def _new_ongoing_refusals(promise: CniPromise, processes: Sequence[Agent]) -> li
 
 def _has_new_image(promise: CniPromise, agent: Agent) -> bool:
     """Return whether an agent's image is known to differ from those in the contract."""
-    before = {image.rpartition("@")[2] for name, image in promise.images if name == agent.name}
-    return bool(before and agent.image) and agent.image.rpartition("@")[2] not in before
+    before = [image for name, image in promise.images if name == agent.name]
+    return bool(before and agent.image) and not any(is_same_image(x, agent.image) for x in before)
 
 
 def _why_agent_check_idle(agents: Sequence[object]) -> str:

@@ -263,6 +263,17 @@ def is_inter_node_link(link: str) -> bool:
     return bool(_TO_OTHER_NODES.fullmatch(link))
 
 
+def is_same_image(one: str, other: str) -> bool:
+    """Compare two images by digest or, unless both have one, by their last name and their tag.
+
+    Runtimes spell the registry differently, and a mirror has another one.
+    """
+    (name, _, digest), (other_name, _, other_digest) = one.partition("@"), other.partition("@")
+    if digest and other_digest:
+        return digest == other_digest
+    return name.rpartition("/")[2] == other_name.rpartition("/")[2]
+
+
 def detect_cni_profiles(
     plugins: tuple[str, ...], agents: tuple[str, ...] = ()
 ) -> tuple[CniProfile, ...]:
