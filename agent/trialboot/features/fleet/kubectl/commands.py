@@ -23,6 +23,7 @@ from trialboot.features.fleet.kubectl.status_screen import (
     render_status_screen,
 )
 from trialboot.features.fleet.kubectl.why_screen import render_why_screen
+from trialboot.features.fleet.rules.cluster_nodes import ClusterNode
 from trialboot.features.fleet.rules.messages import entry_key
 from trialboot.features.fleet.rules.overview import (
     NodeRolloutStatus,
@@ -85,19 +86,21 @@ def resume_rollout(kubectl: Kubectl) -> list[Block]:
 
 
 def request_retry(kubectl: Kubectl, name: str, confirm: Confirm) -> list[Block]:
-    """Request `trialboot retry` on a node; of a deleted Node, remove the entry."""
+    """Request `trialboot retry` on a node; of a node that has left, remove the entry."""
     nodes, stored = read_nodes(kubectl), read_stored_board(kubectl)
     board = stored.board if stored else None
     entry = board.entry_for_node(name) if board else None
-    if stored and entry_key(name) in stored.data and all(node.name != name for node in nodes):
-        confirm([f"{name} is not in the cluster. Its entry, with any failure, will be removed."])
+    node = next((each for each in nodes if each.name == name), None)
+    if stored and entry_key(name) in stored.data and not (node and node.summary):
+        confirm([_explain_removal_of_entry(name, node)])
         patch_board(kubectl, {entry_key(name): None}, stored.board.version)
         return [Headline(Tone.GOOD, "REMOVED", f"no node waits for {name} any more")]
     standing = _find_node_status(derive_node_statuses(nodes, board, kubectl.timestamp()), name)
     summary = standing.node.summary
     if summary is None:
         raise TrialbootError(
-            f"{name} is not armed, or has trialboot 0.3.0 or older: run «trialboot retry» there"
+            f"{name} has no entry on the rollout board, and is not armed or has trialboot 0.3.0 "
+            "or older: run «trialboot retry» there"
         )
     reports = (each for each in entry.all_reports if each.why) if entry else ()
     reasons = dict.fromkeys(filter(None, (summary.failure, *(each.why for each in reports))))
@@ -112,6 +115,15 @@ def request_retry(kubectl: Kubectl, name: str, confirm: Confirm) -> list[Block]:
     annotate_node(kubectl, name, RETRY, summary.token)
     text = f"{name} reads this after its next verification, normally within 10 minutes"
     return [Headline(Tone.GOOD, "REQUESTED", text)]
+
+
+def _explain_removal_of_entry(name: str, node: ClusterNode | None) -> str:
+    """Return the question before an entry is removed whose author cannot be asked to do it."""
+    what = "Its entry, with any failure, will be removed."
+    if node is None:
+        return f"{name} is not in the cluster. {what}"
+    older = " If it has trialboot 0.3.0 or older, also run «trialboot retry» there."
+    return f"{name} does not report as an armed node. {what}{older if node.reason else ''}"
 
 
 def recall_change(kubectl: Kubectl, change: str, confirm: Confirm) -> list[Block]:

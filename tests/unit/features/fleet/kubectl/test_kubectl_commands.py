@@ -57,7 +57,8 @@ def test_recall_added_concurrently_during_confirmation_is_kept() -> None:
         ("gone", "retry w1", "nothing was done"),
         ("failed", "retry w2 --yes", "nothing has failed on w2"),
         ("failed", "retry w9 --yes", "has no node 'w9'"),
-        ("older_releases", "retry w1 --yes", "0.3.0 or older"),
+        ("older_releases", "retry w1", "0.3.0 or older"),
+        ("not_armed", "retry w1 --yes", "has no entry"),
         ("steady", f"recall {NEW}", "nothing was done"),
         ("steady", "recall linux-image --yes", "is not one update"),
         ("steady", f"recall {NEW}, oops --yes", "is not one update"),
@@ -70,3 +71,16 @@ def test_rejected_plugin_command_changes_nothing_in_cluster(
     laptop = Laptop(sample)
     assert (laptop.type(line), laptop.patches) == (1, 0)
     assert error in " ".join(laptop.text.split())
+
+
+def test_failure_of_a_node_without_the_package_can_be_withdrawn() -> None:
+    laptop = Laptop("failed")
+    left = laptop.nodes[0]
+    left["metadata"]["annotations"] = {}
+    del left["status"]["conditions"][1:]
+    laptop.type("why w1")
+    assert "kubectl trialboot retry w1" in laptop.text
+    assert (laptop.type("retry w1"), "node.w1" in laptop.board) == (1, True)
+    assert (laptop.type("retry w1 --yes"), "node.w1" in laptop.board) == (0, False)
+    laptop.type("status")
+    assert "STOPPED" not in laptop.text
