@@ -21,6 +21,7 @@ from tests.fakes.kube_answers import (
     stale,
     unknown,
 )
+from tests.fakes.kube_evictions import DisruptionBudget, answer_dry_run
 
 MERGE: Final = "application/merge-patch+json"
 STRATEGIC: Final = "application/strategic-merge-patch+json"
@@ -40,6 +41,7 @@ _LABEL_VALUE: Final = re.compile(r"(([A-Za-z0-9][-A-Za-z0-9_.]{0,61})?[A-Za-z0-9
 _TABLE: Final = "application/json;as=Table;v=v1;g=meta.k8s.io"
 _PROTECTED: Final = re.compile('"(trying|worse|refused|unwell|doubted)"')
 _EVENTS: Final = "/api/v1/namespaces/default/events"
+_EVICTION: Final = re.compile(f"{_DEFAULT}/pods/([^/]+)/eviction")
 
 
 @dataclass
@@ -51,17 +53,29 @@ class Pods:
     found: dict[str, Body] = field(default_factory=dict)
     changes: list[tuple[int, Body | None, Body | None]] = field(default_factory=list)
     """The version of each change, and the pod before and after it."""
+    budgets: dict[str, DisruptionBudget] = field(default_factory=dict)
 
-    def add(self, name: str, node: str = "", *, owner: str = "ReplicaSet", size: int = 0) -> None:
+    def add(
+        self,
+        name: str,
+        node: str = "",
+        *,
+        owner: str = "ReplicaSet",
+        size: int = 0,
+        volume: Body | None = None,
+    ) -> None:
         """Create a pod that runs on a node, or waits for one. `Node` owns static pods."""
         of = {"apiVersion": "apps/v1", "kind": owner, "name": f"{name}-owner", "uid": "1"}
         metadata: Body = {"name": name, "namespace": "default", "ownerReferences": [of]}
+        metadata["labels"] = {"app": name.partition("-")[0]}
         if owner == "Node":
             metadata["annotations"] = {"kubernetes.io/config.mirror": "x"}
         elif size:
             metadata["annotations"] = {"padding": "x" * size}
         status = {"phase": "Running" if node else "Pending", "conditions": []}
-        spec = {"nodeName": node} if node else {}
+        spec: Body = {"nodeName": node} if node else {}
+        if volume:
+            spec["volumes"] = [{"name": "data", **volume}]
         spec["restartPolicy"] = "Never" if owner == "Job" else "Always"
         self._keep(name, {"metadata": metadata, "spec": spec, "status": status})
 
@@ -71,6 +85,15 @@ class Pods:
         for part, values in patch.items():
             pod[part].update(values)
         self._keep(name, pod)
+
+    def report_ready(self, name: str) -> None:
+        """Report that a pod is Ready, as its kubelet does."""
+        ready = {"type": "Ready", "status": "True"}
+        self.change(name, {"status": {"conditions": [ready]}})
+
+    def set_budget(self, name: str, budget: DisruptionBudget) -> None:
+        """Create or replace a PodDisruptionBudget, with the status that its controller finds."""
+        self.budgets[name] = budget
 
     def evict(self, name: str) -> None:
         """Ask a pod to end, as the Eviction API does. It is there until `end`."""
@@ -236,6 +259,8 @@ class Cluster:
         answer = answers.get((asked.method, asked.path))
         if answer is None and asked.method == "GET" and asked.path.startswith("/api/v1/nodes"):
             answer = self._read_other_nodes
+        if asked.method == "POST" and _EVICTION.fullmatch(asked.path):
+            answer = self._dry_run_eviction
         if answer is None or node == user:
             raise unknown(f"what {user} is told for {asked.method} {asked.path}")
         return answer(node, asked)
@@ -296,6 +321,15 @@ class Cluster:
             return Success(200, self.pods.watched(node, int(asked.query["resourceVersion"])))
         return Success(200, self.pods.listed(asked.query, str(self.version)))
 
+    def _dry_run_eviction(self, node: str, asked: Asked) -> Success:
+        name = asked.path.split("/")[-2]
+        pod = self.pods.found.get(name)
+        if pod is None:
+            raise not_found(name, "pods")
+        if pod["spec"].get("nodeName") != node or asked.query.get("dryRun") != "All":
+            raise unknown("what is said to a node that evicts a pod, or asks about another's")
+        return answer_dry_run(pod, self.pods.budgets)
+
     def _list_dns(self, _node: str, asked: Asked) -> Success:
         if asked.query.get("labelSelector") != "k8s-app=kube-dns":
             raise unknown("other Services than that of DNS")
@@ -351,7 +385,7 @@ class Cluster:
         old = self.nodes[name]
         new = _patched(old, patch)
         if new != old:
-            _own_cordon(old, new, manager)
+            _own_cordon(old, new, manager, self.now())
             new["metadata"]["resourceVersion"] = self.next_version()
             self.nodes[name] = new
         return new
@@ -403,12 +437,12 @@ def _merged(old: list[Body], changed: list[Body]) -> list[Body]:
     return [*new, *old]
 
 
-def _own_cordon(old: Body, new: Body, manager: str) -> None:
+def _own_cordon(old: Body, new: Body, manager: str, now: str) -> None:
     """Keep in managedFields who has set `spec.unschedulable`: nothing else there is asked for."""
     before, after = (node["spec"].get("unschedulable") for node in (old, new))
     if before != after:
         owned = {"f:spec": {"f:unschedulable": {}}}
-        owner = {"manager": manager, "operation": "Update", "fieldsV1": owned}
+        owner = {"manager": manager, "operation": "Update", "time": now, "fieldsV1": owned}
         new["metadata"]["managedFields"] = [owner] if after else []
 
 

@@ -11,12 +11,14 @@ from urllib.parse import urlencode
 
 from tests.fakes.kube_answers import Asked, Body, Refused, Success
 from tests.fakes.kube_cluster import BOARD, BOARD_PATH, MERGE, NAMESPACE, SYSTEM, Cluster, Pods
+from tests.fakes.kube_evictions import DisruptionBudget
 from tests.system.kubeserver import KubeServer
 from trialboot.features.fleet.rules.cluster_nodes import parse_node_table
 
 _NODES: Final = "/api/v1/nodes"
 _PODS: Final = "/api/v1/namespaces/default/pods"
 _EVENTS: Final = "/api/v1/namespaces/default/events"
+_BUDGETS: Final = "/apis/policy/v1/namespaces/default/poddisruptionbudgets"
 _BINDINGS: Final = f"/apis/rbac.authorization.k8s.io/v1/namespaces/{NAMESPACE}/rolebindings"
 _DNS: Final = (f"{SYSTEM}/services/kube-dns", f"{SYSTEM}/endpoints/kube-dns")
 _AT_ONCE: Final = {"gracePeriodSeconds": 0}
@@ -46,7 +48,7 @@ class Real:
     def empty(self) -> None:
         self.versions.clear()
         self._has_role = self._server.ask("GET", f"{_BINDINGS}/{BOARD}")[0] == 200
-        for path in (_NODES, _PODS, _EVENTS, BOARD_PATH, *_DNS):
+        for path in (_NODES, _PODS, _BUDGETS, _EVENTS, BOARD_PATH, *_DNS):
             self.do("DELETE", path, _AT_ONCE)
 
     def give_role(self, *, is_given: bool) -> None:
@@ -80,13 +82,24 @@ class TwinPods(Pods):
         super().__init__(now=fake.now, next_version=fake.next_version)
         self._real = real
 
-    def add(self, name: str, node: str = "", *, owner: str = "ReplicaSet", size: int = 0) -> None:
-        super().add(name, node, owner=owner, size=size)
+    def add(self, name: str, node: str = "", **more: Any) -> None:
+        super().add(name, node, **more)
         pod = self.found[name]
         metadata = {key: it for key, it in pod["metadata"].items() if key != "resourceVersion"}
         spec = {**pod["spec"], "containers": [{"name": "c", "image": "i"}]}
         self._real.do("POST", _PODS, {"metadata": metadata, "spec": spec})
         self._real.do("PATCH", f"{_PODS}/{name}/status", {"status": pod["status"]})
+
+    def report_ready(self, name: str) -> None:
+        super().report_ready(name)
+        self._real.do("PATCH", f"{_PODS}/{name}/status", {"status": self.found[name]["status"]})
+
+    def set_budget(self, name: str, budget: DisruptionBudget) -> None:
+        super().set_budget(name, budget)
+        self._real.do("DELETE", f"{_BUDGETS}/{name}")
+        self._real.do("POST", _BUDGETS, {"metadata": {"name": name}, "spec": budget.spec})
+        if budget.is_processed:  # no controller runs here
+            self._real.do("PATCH", f"{_BUDGETS}/{name}/status", {"status": budget.status})
 
     def evict(self, name: str) -> None:
         super().evict(name)
@@ -261,7 +274,7 @@ def _pod(pod: Body) -> Any:
         "owner": metadata["ownerReferences"][0]["kind"],
         "annotations": metadata.get("annotations"),
         "ends": "deletionTimestamp" in metadata,
-        "why": [condition["reason"] for condition in conditions],
+        "why": [condition["reason"] for condition in conditions if "reason" in condition],
     }
 
 

@@ -1,9 +1,11 @@
 """Implements `trialboot kured`: the commands for kured's sentinel, reboot and init container."""
 
 from collections.abc import Callable
+from contextlib import suppress
 from functools import partial
 from typing import Final
 
+from trialboot.cli.daemon import call_daemon
 from trialboot.cli.may_reboot import (
     print_answer,
     query_daemon_status,
@@ -11,15 +13,17 @@ from trialboot.cli.may_reboot import (
     wait_for_yes,
     with_reasons,
 )
+from trialboot.cli.reboot_request import is_reboot_requested
 from trialboot.cli.refresh import read_state_after_board_poll, read_state_after_spaced_board_poll
+from trialboot.core.drain import LOOK_LATER, must_leave_lock_to_others
+from trialboot.core.errors import HostError
 from trialboot.core.gate.freshness import has_offer_expired
-from trialboot.core.timestamp import seconds_between
+from trialboot.core.timestamp import Timestamp, seconds_between
 from trialboot.core.words import Answer, Phase
 from trialboot.host.door import Host
 from trialboot.report.next_boot import is_reboot_safe_but_not_a_trial
 from trialboot.report.state_types import State
 from trialboot.writers.kured_note import note_caller
-from trialboot.writers.reboot_flag import is_reboot_requested_beyond_kernel
 
 RESERVE_WAIT: Final = 120.0
 """Seconds for which a drained node waits for a yes, before kured has to uncordon it again."""
@@ -60,20 +64,33 @@ def kured_command(
 
 
 def _read_for_sentinel(host: Host, read: Callable[[], State]) -> State:
-    """Return the state after a poll, if one is due. An old yes would cause a needless drain."""
+    """Return the sentinel's answer after a poll, if one is due."""
     state = read_state_after_spaced_board_poll(host, read)
+    state, seen_at = answer_for_sentinel(state, host.timestamp()), state["cluster"].get("seen_at")
+    is_old = seen_at and abs(seconds_between(seen_at, host.timestamp())) >= LOOK_LATER
+    if state["may_reboot"]["answer"] and is_old:  # nothing else tells the node of kured's drain
+        with suppress(HostError):
+            call_daemon(host, "LookAtNode")
+    return state
+
+
+def answer_for_sentinel(state: State, now: Timestamp) -> State:
+    """Return the result of `answer_for_kured`, but with a no if a drain would be in vain."""
+    if not state["may_reboot"]["answer"]:
+        return state
+    drain = state["cluster"].get("blocked_drain")  # not in older states
+    if drain and must_leave_lock_to_others(drain["kured_at"], now):
+        return with_reasons(state, "this node's drain is blocked, so other nodes go first")
     fleet = state.get("fleet")
     if fleet and fleet["at"] and fleet["answer"] == Answer.GO and state["phase"] == Phase.ARMED:
-        age = seconds_between(fleet["at"], host.timestamp())
-        if state["may_reboot"]["answer"] and has_offer_expired(
-            spacing=fleet.get("spacing", 0), age=age
-        ):
+        age = seconds_between(fleet["at"], now)
+        if has_offer_expired(spacing=fleet.get("spacing", 0), age=age):
             return with_reasons(state, "this node offers its reboot again after its next poll")
     return state
 
 
 def _read_answer_for_kured(host: Host, *, reboot_required: bool) -> State:
-    is_requested = reboot_required and is_reboot_requested_beyond_kernel(host)
+    is_requested = reboot_required and is_reboot_requested(host)
     return answer_for_kured(query_daemon_status(host), is_requested=is_requested)
 
 

@@ -50,7 +50,7 @@ def read_state_after_spaced_board_poll(host: Host, read: Callable[[], State]) ->
             and state.get("wants_reboot")
             and not any(each.get("recalled") for each in state["condemned"][-1:])
         ):
-            return fleet["at"]  # a poll also unblocks the drain
+            return fleet["at"]  # its applications are down, so it must not miss its turn
         at = _last_board_poll_time_if_waiting(state)
         interval = sentinel_poll_interval(
             spacing=fleet.get("spacing", 0) if fleet else 0,

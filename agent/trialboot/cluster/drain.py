@@ -97,10 +97,15 @@ def is_evicted(pod: _Table, since: Timestamp) -> bool:
     )
 
 
-def is_pod_awaiting_eviction(pod: _Table) -> bool:
-    """Return whether a drain still has to evict the pod."""
+def is_pod_drained(pod: _Table) -> bool:
+    """Return whether a drain waits for a pod to go."""
     metadata = dict_or_empty(pod.get("metadata"))
     owners = [owner.get("kind") for owner in dicts_or_empty(metadata.get("ownerReferences"))]
     is_fixed = "DaemonSet" in owners or _MIRROR in dict_or_empty(metadata.get("annotations"))
     is_over = dict_or_empty(pod.get("status")).get("phase") in {"Succeeded", "Failed"}
-    return not (is_fixed or is_over or metadata.get("deletionTimestamp"))
+    return not is_fixed and (not is_over or "deletionTimestamp" in metadata)
+
+
+def is_pod_awaiting_eviction(pod: _Table) -> bool:
+    """Return whether a drain still has to evict the pod."""
+    return is_pod_drained(pod) and not dict_or_empty(pod.get("metadata")).get("deletionTimestamp")

@@ -1,7 +1,8 @@
 """Removes the cordon that kured set for its reboot, which kured would do 30 to 90 seconds later.
 
-kured removes a cordon only if it has set it. The Node's field managers show the same: cordoning a
-node that is cordoned already sends no request, and so changes no manager.
+After a reboot kured removes a cordon only if it has set it; after a failed drain it removes any.
+The Node's field managers show whose it is: cordoning a node that is cordoned already sends no
+request, and so changes no manager.
 """
 
 from typing import Final
@@ -34,11 +35,19 @@ def has_recent_kured_cordon(node: Body, now: Timestamp) -> bool:
 
 def find_start_of_kured_cordon(node: Body) -> Timestamp:
     """Return when kured cordoned a Node; empty unless that cordon is its alone."""
-    managers = [
+    is_kureds = [entry.get("manager") for entry in _list_cordon_managers(node)] == [_MANAGER]
+    return find_start_of_cordon(node) if is_kureds else NEVER
+
+
+def find_start_of_cordon(node: Body) -> Timestamp:
+    """Return when whoever has cordoned a Node last wrote to it; empty without a cordon."""
+    times = (parse_rfc3339_time(str(entry.get("time"))) for entry in _list_cordon_managers(node))
+    return min(times, default=NEVER)
+
+
+def _list_cordon_managers(node: Body) -> list[Body]:
+    return [
         entry
         for entry in dicts_or_empty(dict_or_empty(node.get("metadata")).get("managedFields"))
         if "f:unschedulable" in dict_or_empty(dict_or_empty(entry.get("fieldsV1")).get("f:spec"))
     ]
-    if [entry.get("manager") for entry in managers] != [_MANAGER]:
-        return NEVER
-    return parse_rfc3339_time(str(managers[0].get("time")))

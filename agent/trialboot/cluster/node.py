@@ -229,6 +229,13 @@ def build_event_body(node: str, notice: Notice) -> Body:
     }
 
 
+def create_event(api: Api, node: str, notice: Notice) -> None:
+    """Create an Event, unless an earlier attempt has. Raises `ClusterError`."""
+    answer = api.request("POST", _EVENTS, build_event_body(node, notice))
+    if answer.body.get("reason") != "AlreadyExists":
+        raise_for_status(answer)
+
+
 def _resolve_credential_user_name(api: Api) -> str:
     """Return the user name that the credential has in the cluster.
 
@@ -306,9 +313,7 @@ def _create_unsent_events(
         if notice.key in done:
             continue
         try:
-            answer = api.request("POST", _EVENTS, build_event_body(name, notice))
-            if answer.body.get("reason") != "AlreadyExists":  # an earlier attempt has created it
-                raise_for_status(answer)
+            create_event(api, name, notice)
             created.add(notice.key)
         except ClusterError as error:
             trouble.append(type(error)(f"event {notice.reason}: {error}"))

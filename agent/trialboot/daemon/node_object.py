@@ -9,6 +9,7 @@ from collections.abc import Callable
 from dataclasses import replace
 from typing import Final
 
+from trialboot.core.drain import LOOK_LATER, LOOK_SOON
 from trialboot.core.errors import StoreError
 from trialboot.core.timestamp import NEVER, Timestamp
 from trialboot.core.trial.execution.reboot_cordon import AFTER_BOOT, desired_state_after_boot
@@ -147,6 +148,11 @@ class NodeReconciler:
         if self._wants_cordon:
             return SOON  # somebody may drain the node, especially if it waits for an operator
         seen = node_records.load_delivered_state(self._host)
-        if isinstance(seen, node_records.Delivered) and (seen.cordoned or seen.ready is False):
-            return SOON if self._host.uptime() < AFTER_BOOT else RARELY
-        return DAILY
+        if not isinstance(seen, node_records.Delivered):
+            return DAILY
+        is_out = seen.cordoned or seen.ready is False
+        if is_out and self._host.uptime() < AFTER_BOOT:
+            return SOON
+        if seen.drain:
+            return LOOK_SOON if seen.cordoned or seen.drain.blockers else LOOK_LATER
+        return RARELY if is_out else DAILY

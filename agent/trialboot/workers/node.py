@@ -13,17 +13,21 @@ from ipaddress import ip_address
 from typing import Final
 from urllib.parse import urlsplit
 
-from trialboot.cluster.api import SOCKET_SECONDS, Api
+from trialboot.cluster.api import SOCKET_SECONDS, Api, Body
+from trialboot.cluster.blocked_drain import look_at_drain
 from trialboot.cluster.credential import has_traces_of_kubelet
 from trialboot.cluster.drain import DrainProgress, PodsSeen, check_pods_for_signs_of_drain
+from trialboot.cluster.kured import find_start_of_cordon
 from trialboot.cluster.node import (
     NodeUpdate,
+    create_event,
     reconcile_node,
     remove_condition_and_labels,
     resolve_node_name,
 )
 from trialboot.config import Config, read_config
 from trialboot.core import places
+from trialboot.core.drain import Drain
 from trialboot.core.errors import (
     ClusterAwayError,
     ClusterError,
@@ -34,7 +38,7 @@ from trialboot.core.errors import (
 from trialboot.core.facts import ApiServer, Unknown
 from trialboot.core.timestamp import Timestamp
 from trialboot.core.trial.execution.reboot_cordon import AFTER_BOOT, AHEAD, OBSERVING
-from trialboot.core.trial.node import DesiredState
+from trialboot.core.trial.node import DesiredState, Notice
 from trialboot.core.trial.outlook import Outlook
 from trialboot.core.trial.queries.downtime import Absence, update_downtime
 from trialboot.features.fleet.node_labels import decide_labels_patch, is_retry_requested
@@ -45,6 +49,7 @@ from trialboot.host.door import Host
 from trialboot.host.output import print_error
 from trialboot.host.record_repair import repair_record
 from trialboot.host.records import Record
+from trialboot.report.drain import describe_blocked_drain
 from trialboot.workers import service
 from trialboot.writers.store import (
     boot_records,
@@ -86,6 +91,7 @@ def work(host: Host, *, timeout: float = SOCKET_SECONDS) -> None:
         _record_api_reachability(host, api),
     ):
         name = resolve_node_name(api, config.node.name or None)
+        watch = _DrainWatch(host, api, summary, before)
         result = reconcile_node(
             api,
             name,
@@ -93,7 +99,7 @@ def work(host: Host, *, timeout: float = SOCKET_SECONDS) -> None:
             boot=boot,
             done=_keys_of_events_not_to_resend(before, desired).union(sent),
             drain=cache(lambda: _poll_drain_progress(host, api, name)),
-            labels=partial(decide_labels_patch, summary=summary),
+            labels=watch.look_and_decide_labels,
             asks_retry=partial(is_retry_requested, summary=summary),
             has_left=summary is None,
         )
@@ -112,6 +118,7 @@ def work(host: Host, *, timeout: float = SOCKET_SECONDS) -> None:
         whose=result.whose,
         ready=result.ready,
         notices=notices,
+        drain=watch.drain,
     )
     if delivered != before:
         node_records.save_delivered_state(host, delivered)
@@ -119,6 +126,47 @@ def work(host: Host, *, timeout: float = SOCKET_SECONDS) -> None:
             print_error(_OVERRULED)
     if why:
         raise RefusedError(why)
+
+
+class _DrainWatch:
+    """Finds out what blocks a drain, once the cordon is settled and before the summary is sent."""
+
+    def __init__(self, host: Host, api: Api, summary: NodeSummary | None, before: object) -> None:
+        self._host, self._api, self._summary = host, api, summary
+        self.drain: Drain | None = None
+        if summary and isinstance(before, node_records.Delivered):
+            self.drain = before.drain_in_boot(host.boot_id())
+
+    def look_and_decide_labels(self, node: Body) -> Body | None:
+        """Return the patch for the Node's labels, with the blockers in its summary."""
+        summary = self._summary
+        if summary:
+            try:
+                self._look(node, summary)
+            except ClusterError as error:
+                print_error(f"what blocks a drain is looked at again later: {error}")
+            summary = replace(summary, blockers=self.drain.blockers if self.drain else ())
+        return decide_labels_patch(node, summary)
+
+    def _look(self, node: Body, summary: NodeSummary) -> None:
+        """Update `drain`, and create one Event for each blocked drain."""
+        self.drain = look_at_drain(
+            self._host,
+            self._api,
+            node,
+            self.drain,
+            wants_rollback=bool(summary.returns),
+            has_update=summary.waits,
+        )
+        if self.drain and self.drain.blockers and (since := find_start_of_cordon(node)):
+            notice = Notice(
+                key=f"DrainBlocked-{since}",
+                kind="Warning",
+                reason="DrainBlocked",
+                message=describe_blocked_drain(self.drain.blockers),
+                at=self._api.server_time(),
+            )
+            create_event(self._api, node["metadata"]["name"], notice)
 
 
 def _note_if_without_cluster(host: Host, config: Config, *, was_node: bool) -> bool:

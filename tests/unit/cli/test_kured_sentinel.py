@@ -7,11 +7,15 @@ import pytest
 from tests.fakes import kured
 from tests.unit.cli.shell import Shell
 from tests.unit.report.states import NEW, state, trial
+from trialboot.core.drain import DRAIN_PAUSE, LOOK_LATER
 from trialboot.core.errors import HostError
 from trialboot.core.gate.board import Asked, Permission
+from trialboot.core.packages.change import PackageChange
+from trialboot.core.packages.transaction import Transaction
 from trialboot.core.timestamp import add_seconds
 from trialboot.core.words import Answer, Phase
 from trialboot.workers import render
+from trialboot.writers.store.package_records import JOURNAL
 
 
 @pytest.mark.parametrize("against", [(), ("a package run is under way (apt)",)])
@@ -88,6 +92,54 @@ def test_sentinel_says_no_if_the_poll_for_an_old_yes_does_not_end(shell: Shell) 
     shell.daemon = state(trial(Phase.ARMED, candidate=NEW), asked=Asked(at=at, permission=go))
     shell.daemon["next"]["boots_another"] = True
     assert shell.run("kured", "sentinel") == 1
+
+
+@pytest.mark.parametrize(
+    ("step", "age", "code"),
+    [("sentinel", 120, 1), ("sentinel", DRAIN_PAUSE, 0), ("reserve", 0, 0)],
+)
+def test_sentinel_leaves_the_lock_to_others_after_a_blocked_drain(
+    shell: Shell, step: str, age: float, code: int
+) -> None:
+    shell.daemon = state(trial(Phase.ARMED, candidate=NEW))
+    shell.daemon["next"]["boots_another"] = True
+    at = add_seconds(shell.host.timestamp(), -age)
+    shell.daemon["cluster"]["blocked_drain"] = {"blockers": [], "kured_at": at}
+    assert shell.run("kured", step) == code
+
+
+@pytest.mark.parametrize(
+    ("is_due", "age", "looks"), [(True, LOOK_LATER, True), (True, 60, False), (False, 9000, False)]
+)
+def test_node_looks_for_a_drain_only_now_and_then_while_its_sentinel_says_yes(
+    shell: Shell, age: float, *, is_due: bool, looks: bool
+) -> None:
+    shell.daemon = state(trial(Phase.ARMED, candidate=NEW))
+    shell.daemon["next"]["boots_another"] = is_due
+    shell.daemon["cluster"]["seen_at"] = add_seconds(shell.host.timestamp(), -age)
+    shell.run("kured", "sentinel")
+    assert ("LookAtNode" in shell.asked) is looks
+
+
+@pytest.mark.parametrize(
+    ("name", "has_dnf", "code"),
+    [("glibc", True, 0), ("containerd", True, 0), ("vim", True, 1), ("systemd", False, 1)],
+)
+def test_host_with_dnf_reboots_for_the_packages_of_needs_restarting(
+    shell: Shell, name: str, code: int, *, has_dnf: bool
+) -> None:
+    shell.daemon = state(trial(Phase.STEADY))
+    shell.daemon["next"]["boots_another"] = False
+    shell.write("/proc/sys/kernel/random/boot_id", "this\n")
+    shell.write("/etc/dnf/plugins/needs-restarting.d/own.conf", "runc\ncontainerd\n")
+    if has_dnf:
+        shell.write("/usr/bin/dnf", "")
+    change = PackageChange(name=name, architecture="x86_64", before="1", after="2")
+    run = Transaction(key="k", manager="dnf", boot="this", opened_at=9.0, changes=(change,))
+    JOURNAL.save(shell.host, (run,))
+    assert shell.run("kured", "sentinel") == 1
+    assert shell.run(*kured.sentinel()[1:]) == code
+    assert shell.run("kured", "reserve", "--reboot-required") == code
 
 
 def reports_paused_kured(shell: Shell, *command: str) -> bool:

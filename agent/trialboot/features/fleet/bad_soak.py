@@ -1,17 +1,12 @@
 """Announces a failing soak with an Event."""
 
-import http.client
-from typing import Final
-
-from trialboot.cluster.api import Api, raise_for_status
-from trialboot.cluster.node import build_event_body
+from trialboot.cluster.api import Api
+from trialboot.cluster.node import create_event
 from trialboot.core.errors import ClusterError
 from trialboot.core.gate.board import Asked
 from trialboot.core.trial.node import Notice
 from trialboot.features.fleet.rules.own_entry import ThisNode
 from trialboot.host.output import print_error
-
-_EVENTS: Final = "/api/v1/namespaces/default/events"
 
 
 def handle_bad_soak(api: Api, this: ThisNode, asked: Asked) -> None:
@@ -26,8 +21,6 @@ def handle_bad_soak(api: Api, this: ThisNode, asked: Asked) -> None:
         at=api.server_time(),
     )
     try:
-        answer = api.request("POST", _EVENTS, build_event_body(this.node, notice))
-        if answer.status != http.client.CONFLICT:
-            raise_for_status(answer)
+        create_event(api, this.node, notice)
     except ClusterError as error:
         print_error(f"an Event has to wait: {error}")

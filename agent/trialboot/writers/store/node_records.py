@@ -3,6 +3,7 @@
 from dataclasses import dataclass, replace
 from typing import ClassVar, Final
 
+from trialboot.core.drain import Drain
 from trialboot.core.facts import ApiServer, Unknown
 from trialboot.core.places import RUN, STATE
 from trialboot.core.trial.node import DesiredState, Notice
@@ -22,6 +23,7 @@ class Delivered:
     """What the API server has accepted, as far as we know."""
 
     STORED_KEYS: ClassVar[dict[str, str]] = {"desired": "wish"}
+    LEFT_OUT: ClassVar[frozenset[str]] = frozenset({"drain"})
 
     desired: DesiredState
     cordoned: bool
@@ -31,6 +33,12 @@ class Delivered:
     ready: bool | None = None
     """Whether the Node was ready at that moment; None without a Ready condition."""
     notices: tuple[str, ...] = ()
+    drain: Drain | None = None
+    """The drain that is being watched in the boot of `desired`."""
+
+    def drain_in_boot(self, boot: str) -> Drain | None:
+        """Return the drain, unless a reboot has ended it."""
+        return self.drain if self.desired.boot == boot else None
 
 
 DELIVERED: Final = Record(f"{STATE}/delivered.json", Delivered)

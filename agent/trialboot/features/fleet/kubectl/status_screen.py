@@ -8,6 +8,7 @@ from math import ceil
 from types import MappingProxyType
 from typing import Final
 
+from trialboot.core.drain import Blocker
 from trialboot.core.facts import Unknown
 from trialboot.core.gate.board import ENOUGH, Board, Budget, Gate, Rules
 from trialboot.core.gate.entries import Rejected
@@ -28,6 +29,7 @@ from trialboot.features.fleet.rules.overview import (
 )
 from trialboot.features.fleet.rules.settings import find_recalled_change_part
 from trialboot.report.blame import describe_retry_after_cni_upgrade
+from trialboot.report.drain import choose_remedy, describe_blocker
 from trialboot.report.layout import (
     Block,
     Cell,
@@ -106,16 +108,20 @@ def render_status_screen(
 
 
 def advise_on_blocked_drain(found: Iterable[NodeRolloutStatus]) -> Iterator[Block]:
-    """Yield the remedy if a node that waits for its rollback is being drained."""
-    nodes = (each.node for each in found)
-    if names := [n.name for n in nodes if n.is_cordoned and n.summary and n.summary.returns]:
-        advice = (
-            f"if the drain of {format_node_names(names)} does not end, look for a disruption "
-            "budget that allows no disruption («kubectl get pdb -A»). Set its "
-            "unhealthyPodEvictionPolicy to AlwaysAllow, or delete its pods that are not Ready"
-        )
+    """Yield what blocks the drains of a few nodes, each with the command that helps."""
+    blocked = [(each.node.name, pods) for each in found if (pods := list_blockers(each))]
+    for name, blockers in blocked[:MAX_OF_A_STAGE]:
+        todo, command, is_for_node = choose_remedy(blockers)
+        rows = [("drain", f"{name}: {describe_blocker(each)}") for each in blockers]
         yield ""
-        yield Table([("drain", advice)], most=5)
+        yield Table([*rows, ("to do", todo)], most=5)
+        yield Command(command, f"On {name}, run:" if is_for_node else "Run:")
+
+
+def list_blockers(standing: NodeRolloutStatus) -> tuple[Blocker, ...]:
+    """Return what blocks a node's drain. A node that is down cannot have withdrawn its report."""
+    node = standing.node
+    return node.summary.blockers if node.summary and node.is_ready else ()
 
 
 def advise_on_cni_upgrade(
@@ -164,6 +170,7 @@ def format_stage_details(standing: NodeRolloutStatus, now: Timestamp) -> str:
         until,
         _describe_time_behind(standing, now),
         "a retry is requested" if node.is_retry_requested else "",
+        "its drain is blocked" if is_calm and list_blockers(standing) else "",
         "cordoned" if is_calm and node.is_cordoned else "",
         "" if node.is_ready else "not Ready",
     )
@@ -234,6 +241,7 @@ def _headlines_by_urgency(
     """Yield each true headline, the most urgent first. There is always one."""
     rules = board.rules if board else Rules()
     yield from _headlines_for_urgent_nodes(fleet, rules)
+    yield from _blocked_drain_headlines(fleet)
     yield from _bad_soak_headlines(fleet)
     if rules.gate is Gate.CLOSED:
         busy = fleet.format_stage_counts(
@@ -274,6 +282,17 @@ def _headlines_for_urgent_nodes(fleet: _NodesByStage, rules: Rules) -> Iterator[
     if isinstance(rules.gate, Unknown):
         text = "no node begins a trial, because of a mistake on the board"
         yield Headline(Tone.BAD, "NEEDS YOU", text), _EDIT_BOARD
+
+
+def _blocked_drain_headlines(fleet: _NodesByStage) -> Iterator[_Answer]:
+    """Yield the headline for rollbacks that wait for a person. `advise_on_blocked_drain` helps."""
+    stages = (RolloutStage.ROLLING_BACK, RolloutStage.RECALLED)
+    if nodes := [*filter(list_blockers, fleet.nodes_in_stages(*stages))]:
+        names = _format_node_names_from_statuses(nodes)
+        yield (
+            Headline(Tone.BAD, "NEEDS YOU", f"a blocked drain keeps {names} from rolling back"),
+            "",
+        )
 
 
 def _bad_soak_headlines(fleet: _NodesByStage) -> Iterator[_Answer]:

@@ -55,7 +55,6 @@ def render_why_screen(
         Headline(TONES[stage], stage.upper(), f"{node.name}: {detail}" if detail else node.name),
         "",
         Table([row for row in rows if row[1]], most=6),
-        *advise_on_blocked_drain([standing]),
         *advise_on_cni_upgrade([standing], board),
         "",
         *(_render_change_reports(standing, board, now) if board and standing.parts else ()),
@@ -64,7 +63,7 @@ def render_why_screen(
         "",
         Table(render_board_error_rows(board.unread if board else ())),
         "",
-        _suggested_command(standing, board),
+        *([*advise_on_blocked_drain([standing])] or [_suggested_command(standing, board)]),
     ]
 
 
@@ -105,7 +104,9 @@ def _render_events(events: Sequence[Mapping[str, Any]]) -> list[Block]:
 def _suggested_command(standing: NodeRolloutStatus, board: Board | None) -> Block:
     node, stage = standing.node, standing.stage
     retry = f"kubectl trialboot retry {node.name}"
-    if stage is RolloutStage.GONE:
+    reports = board.reports_by(node.name) if board else ()
+    has_left_failure = stage is RolloutStage.UNARMED and any(each.why for each in reports)
+    if stage is RolloutStage.GONE or has_left_failure:
         return Command(retry, "If the update was not to blame:")
     if stage is RolloutStage.FAILED and not node.is_retry_requested:
         label = "If the update was not to blame"

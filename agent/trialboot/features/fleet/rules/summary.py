@@ -13,6 +13,7 @@ from hashlib import sha256
 from typing import Any, Final
 
 from trialboot.core.candidate import Candidate
+from trialboot.core.drain import Blocker, parse_blockers
 from trialboot.core.facts import Unknown
 from trialboot.core.gate.armed import candidate_if_armed, time_when_candidate_was_armed
 from trialboot.core.masking import mask_json
@@ -71,6 +72,8 @@ class NodeSummary:
     behind_since: Timestamp = NEVER
     behind_reason: str = ""
     """`behind_since` and `behind_reason` are those of `Behind`; empty if it is up to date."""
+    blockers: tuple[Blocker, ...] = ()
+    """The pods that block this node's drain."""
 
     @property
     def candidate(self) -> Candidate:
@@ -169,7 +172,8 @@ def parse_summary(text: str) -> NodeSummary | None:
         return None
     values = _filter_valid_summary_fields(found)
     times = {key: parse_rfc3339_time(values.get(key, "")) for key in ("since", "behind_since")}
-    return NodeSummary(**{**values, "phase": phase, **times})
+    blockers = parse_blockers(found.get("blockers"))
+    return NodeSummary(**{**values, "phase": phase, **times, "blockers": blockers})
 
 
 def _filter_valid_summary_fields(found: Mapping[str, Any]) -> dict[str, Any]:

@@ -4,6 +4,7 @@ from dataclasses import replace
 from typing import Any, NamedTuple
 
 from tests.unit.features.fleet.rules.samples import altered, at, says
+from trialboot.core.drain import Blocker
 from trialboot.core.gate.entries import Entry
 from trialboot.core.words import Phase, Said
 from trialboot.features.fleet.rules.messages import entry_key, serialize_entry
@@ -32,6 +33,16 @@ class Sample(NamedTuple):
 
     nodes: list[dict[str, Any]]
     board: dict[str, str] | None
+
+
+BLOCKER = Blocker(
+    namespace="shop",
+    pod="web-5d8f7c-x2x9k",
+    budget="web",
+    why="it needs 2 healthy pods and has 1 currently",
+    is_ready=False,
+    is_replaceable=True,
+)
 
 
 def node(
@@ -131,7 +142,11 @@ SAMPLES = {
             node(
                 "w1",
                 replace(
-                    RECOVERED, failure=DEAD, returns=f"{NEW} has failed its soak", in_doubt=True
+                    RECOVERED,
+                    failure=DEAD,
+                    returns=f"{NEW} has failed its soak",
+                    in_doubt=True,
+                    blockers=(BLOCKER,),
                 ),
                 kernel=NEW,
                 cordoned=True,

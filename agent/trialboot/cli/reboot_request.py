@@ -1,0 +1,31 @@
+"""Reads whether a package that is no part of a boot set, such as libc, asks for a reboot."""
+
+from collections.abc import Iterator
+from contextlib import suppress
+from typing import Final
+
+from trialboot.core.errors import HostError
+from trialboot.core.packages.reboot_hint import is_reboot_hinted
+from trialboot.host.door import Host
+from trialboot.writers.reboot_flag import is_reboot_requested_beyond_kernel
+from trialboot.writers.store.package_records import JOURNAL
+
+_DNF: Final = "/usr/bin/dnf"
+_ADDED: Final = "/etc/dnf/plugins/needs-restarting.d"
+"""Each line of a .conf file here names one more package whose update needs a reboot."""
+
+
+def is_reboot_requested(host: Host) -> bool:
+    """Return whether /run/reboot-required asks for such a reboot, or dnf would."""
+    if is_reboot_requested_beyond_kernel(host):
+        return True
+    journal = JOURNAL.load(host) if host.exists(_DNF) else None
+    return isinstance(journal, tuple) and is_reboot_hinted(
+        journal, host.boot_id(), _read_added_packages(host)
+    )
+
+
+def _read_added_packages(host: Host) -> Iterator[str]:
+    for file in host.path(_ADDED).glob("*.conf"):
+        with suppress(HostError):
+            yield from map(str.strip, host.read_text(f"{_ADDED}/{file.name}").splitlines())
