@@ -12,8 +12,10 @@ import yaml
 from tests.fleet.agenda import DAY, HOUR, MINUTE, WEEK
 from tests.fleet.faults import OF_DAEMONSET
 from tests.fleet.site import Host, Site
+from trialboot.core.drain import DRAIN_PAUSE, must_leave_lock_to_others
 from trialboot.core.duration import parse_duration
 from trialboot.core.language import Word
+from trialboot.core.timestamp import Timestamp
 from trialboot.core.trial.state import is_last_failure_a_shared_fault
 from trialboot.core.trial.values import AT_REST
 from trialboot.core.words import Outcome, Phase
@@ -24,6 +26,8 @@ NIGHT: Final = 14 * HOUR
 SUNDAY: Final = NIGHT + 2 * DAY
 WINDOW: Final = 5 * HOUR
 _OPERATOR_COMES: Final = 4 * HOUR
+_GAP: Final = 3.0
+"""Seconds for which kured's lock is free between a failed drain and the same node's next."""
 
 
 class Rebooter(Word):
@@ -118,6 +122,10 @@ class Kured:
         self._locked_at = 0.0
         self._blocked: dict[Host, float] = {}
         """Since when each host's drains have failed."""
+        self._given_up: dict[Host, Timestamp] = {}
+        """When each host's last drain was given up. Only a person ends the pause sooner."""
+        self._freed: set[Host] = set()
+        """The hosts whose blockers a person removes."""
         self._rebooted: set[Host] = set()
         self._alerting: set[Host] = set()
         self._broken_since: dict[Host, float] = {}
@@ -208,50 +216,86 @@ class Kured:
         if not hosts:
             return
         first = site.random.randrange(len(hosts))
-        reserve = "--no-reserve" not in self._values["rebootSentinelCommand"]
-        ready = (
-            one
-            for one in (*hosts[first:], *hosts[:first])
-            if one.is_at_rest and not one.is_drained
-        )
-        host = next((one for one in ready if one.node.may_reboot(reserve=reserve)), None)
-        is_open = not self._has_window or (site.agenda.seconds - SUNDAY) % WEEK < WINDOW
-        if host and is_open and not self._is_paused():
-            self._lock, self._locked_at = host, site.agenda.seconds
-            lasts = parse_duration(self._values.get("lockTtl", "")) or inf
-            site.agenda.after(lasts, partial(self._unlock, self._locked_at))
-            self._drain(host, self._locked_at)
-        else:
+        host = next(filter(self._ask_sentinel, (*hosts[first:], *hosts[:first])), None)
+        if not (host and self._lock_and_drain(host)):
             self._ask_in(self._pause)
             is_recent = site.agenda.seconds - site.updates[-1].at < 2 * DAY
-            self._pause = min(3 * self._pause, HOUR if is_open and is_recent else 12 * HOUR)
+            self._pause = min(3 * self._pause, HOUR if self._is_open and is_recent else 12 * HOUR)
+
+    def _ask_sentinel(self, host: Host) -> bool:
+        if not host.is_at_rest or host.is_drained:
+            return False
+        if must_leave_lock_to_others(self._given_up.get(host), self._site.agenda.timestamp()):
+            return False
+        reserve = "--no-reserve" not in self._values["rebootSentinelCommand"]
+        return host.node.may_reboot(reserve=reserve)
+
+    @property
+    def _is_open(self) -> bool:
+        return not self._has_window or (self._site.agenda.seconds - SUNDAY) % WEEK < WINDOW
+
+    def _lock_and_drain(self, host: Host) -> bool:
+        """Begin a drain, unless the window or an alert forbids it; return whether it has begun."""
+        agenda = self._site.agenda
+        if not self._is_open or self._is_paused():
+            return False
+        self._lock, self._locked_at = host, agenda.seconds
+        lasts = parse_duration(self._values.get("lockTtl", "")) or inf
+        agenda.after(lasts, partial(self._unlock, self._locked_at))
+        self._drain(host, self._locked_at)
+        return True
 
     def _drain(self, host: Host, since: float) -> None:
-        """Drain a host and reboot it. After a timeout kured uncordons it, and frees the lock."""
+        """Drain a host and reboot it, or give up after the timeout."""
         site = self._site
         waited = site.agenda.seconds - since
-        if waited:
-            self._call_person(host)
-        if not site.drain(host):
+        left = (parse_duration(self._values.get("drainTimeout", "")) or inf) - waited
+        if site.drain(host) and host in self._freed:
+            site.excuses.add("a person freed a drain from a disruption budget")
+            for pod in [*host.pods]:
+                site.scheduler.evict(pod)
+            site.scheduler.place()
+        if not host.pods:
             self._blocked.pop(host, None)
+            self._freed.discard(host)
             site.soon(MINUTE, 5 * MINUTE + self._period, partial(self._reboot, host))
-        elif waited >= (parse_duration(self._values.get("drainTimeout", "")) or inf):
-            site.note(host.name, f"cannot evict {host.pods[0].app.name}")
-            site.uncordon(host)
-            self._unlock(since)
+            return
+        if host not in self._blocked:
+            self._blocked[host] = since
+            self._call_person(host, since)
+        if left < 1:
+            self._give_up(host, since)
         else:
-            pause = min(6 * HOUR, max(5 * MINUTE, waited / 2))
+            pause = min(6 * HOUR, left, max(5 * MINUTE, waited / 2))
             site.agenda.after(pause, partial(self._drain, host, since))
 
-    def _call_person(self, host: Host) -> None:
-        """Let a person free a drain that has failed for hours, if it would repair something."""
-        site, now = self._site, self._site.agenda.seconds
-        if not (host.node.trial.wants_reboot or any(pod.state for pod in host.pods)):
+    def _give_up(self, host: Host, since: float) -> None:
+        """Free the lock, and uncordon. kured's next tick is overdue, so this host asks first."""
+        site = self._site
+        site.note(host.name, f"cannot evict {host.pods[0].app.name}")
+        site.uncordon(host)
+        self._unlock(since)
+        self._given_up[host] = site.agenda.timestamp()
+        site.agenda.after(DRAIN_PAUSE, partial(self._on_change, None))
+        others = sum(one is not host for one in _outdated(site))
+        is_first = site.random.random() >= others * _GAP / self._period
+        if is_first and not self._lock and self._ask_sentinel(host):
+            self._lock_and_drain(host)
+
+    def _call_person(self, host: Host, since: float) -> None:
+        self._site.agenda.after(_OPERATOR_COMES, partial(self._free_drain, host, since))
+
+    def _free_drain(self, host: Host, since: float) -> None:
+        """Let a person free a drain that keeps failing, if the reboot may repair something."""
+        site = self._site
+        if self._blocked.get(host) != since or host not in site.hosts:
             return
-        if now - self._blocked.setdefault(host, now) >= _OPERATOR_COMES:
-            site.excuses.add("a person freed a drain from a disruption budget")
-            for pod in list(host.pods):
-                site.scheduler.evict(pod)
+        if not (host.node.trial.wants_reboot or any(pod.state for pod in host.pods)):
+            self._call_person(host, since)
+            return
+        self._freed.add(host)
+        self._given_up.pop(host, None)
+        self._on_change(None)
 
     def _reboot(self, host: Host) -> None:
         """Run the reboot command. If it fails, kured starts anew, and undoes its cordon."""

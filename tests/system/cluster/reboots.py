@@ -2,7 +2,8 @@
 
 Its pods are real, with our init container. While a pod's main container runs, the stand-in does
 for that node what kured would. Its period is shorter, and it releases its lock at once where kured
-takes 30 to 90 seconds.
+takes 30 to 90 seconds. After a failed drain it uncordons, whoever has cordoned. kured then asks
+the same node again within seconds, so no other node gets the lock here before that answer.
 """
 
 import signal
@@ -31,6 +32,9 @@ class Kured:
         self.window: set[str] = set()
         """The nodes for which the reboot window is open."""
         self.concurrency = 1
+        self.drain_timeout: str = values.values()["configuration"]["drainTimeout"]
+        self.given_up: list[str] = []
+        """The nodes whose drains have failed."""
         self.lock: dict[str, bool] = {}
         """The nodes that hold the lock, and whether each was cordoned before."""
         self.wanted: Counter[str] = Counter()
@@ -114,10 +118,8 @@ class Kured:
             self._release(name)
             while not (yield from self._acquire(name)):
                 yield from _sleep(_PERIOD_SECONDS if name in self.window else 0)
-            cordon = {"spec": {"unschedulable": True}}
-            cluster.patch(f"/api/v1/nodes/{name}?fieldManager=kured", cordon)
-            drain = (*cluster.server.kubectl_words(), *_DRAIN, name)
-            assert (yield from self._run(name, drain)) == 0, f"the drain of {name} has failed"
+            if not (yield from self._drain(name)):
+                continue
             cluster.note(f"{name} is drained")
             reboot = cluster.nodes[name].machine.words(values.reboot_command())
             # A signal comes from the shutdown.
@@ -127,17 +129,37 @@ class Kured:
                 return
             cluster.note(f"{name}: the reboot command has failed")
 
+    def _drain(self, name: str) -> Generator[None, None, bool]:
+        """Drain a node, again and again while it wants a reboot; return whether that worked."""
+        cluster = self._cluster
+        while True:
+            cordon = {"spec": {"unschedulable": True}}
+            cluster.patch(f"/api/v1/nodes/{name}?fieldManager=kured", cordon)
+            drain = (*cluster.server.kubectl_words(), *_DRAIN, f"--timeout={self.drain_timeout}")
+            if (yield from self._run(name, (*drain, name))) == 0:
+                return True
+            cluster.note(f"{name}: the drain has failed")
+            self.given_up.append(name)
+            cluster.uncordon(name)
+            self.lock[name] = False
+            if not (yield from self._is_due(name)):
+                return False
+
     def _acquire(self, name: str) -> Generator[None, None, bool]:
-        """Take the lock, if window, sentinel and alerts allow it; kured asks in this order."""
+        """Take the lock, if a reboot is due and the lock is free."""
+        if not (yield from self._is_due(name)) or len(self.lock) >= self.concurrency:
+            return False
+        self.lock[name] = self._cluster.is_cordoned(name)
+        return True
+
+    def _is_due(self, name: str) -> Generator[None, None, bool]:
+        """Return whether window, sentinel and alerts allow a reboot; kured asks in this order."""
         if name not in self.window or not (yield from self._ask_sentinel(name)):
             return False
         alerts = self._prometheus.query("ALERTS")
         if alerts is None or any(map(values.pauses_for, alerts)):
             self._cluster.note(f"{name}: kured pauses: {alerts or 'Prometheus does not answer'}")
             return False
-        if len(self.lock) >= self.concurrency:
-            return False
-        self.lock[name] = self._cluster.is_cordoned(name)
         return True
 
     def _release(self, name: str) -> None:

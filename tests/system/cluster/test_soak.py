@@ -3,12 +3,12 @@
 import time
 from collections.abc import Iterator
 from functools import partial
-from typing import Any
 
 import pytest
 
 from tests.system import toys
-from tests.system.cluster import faults, registry
+from tests.system.cluster import faults
+from tests.system.cluster.applications import DEPLOYMENTS, deployment
 from tests.system.cluster.reboots import Kured
 from tests.system.cluster.running import QUICK, TRYING, Cluster, is_ready
 from tests.system.cluster.silence import frozen, waits_because
@@ -17,39 +17,7 @@ from trialboot.core.verify.cluster.usual_work import START_SECONDS
 pytestmark = pytest.mark.long
 
 APPLICATIONS = ("mail", "search", "shop")
-DEPLOYMENTS = "/apis/apps/v1/namespaces/default/deployments"
-HOST = "kubernetes.io/hostname"
 SOAK_SECONDS = 60
-
-
-def deployment(name: str, *, works_if: str = "[ ! -e /faults/applications ]") -> dict[str, Any]:
-    """Return a Deployment whose pods spread over the nodes that try changes."""
-    selector = {"matchLabels": {"app": name}}
-    spread = {"maxSkew": 1, "topologyKey": HOST, "whenUnsatisfiable": "DoNotSchedule"}
-    terms = [{"matchExpressions": [{"key": HOST, "operator": "In", "values": TRYING}]}]
-    required = {"requiredDuringSchedulingIgnoredDuringExecution": {"nodeSelectorTerms": terms}}
-    container = {
-        "name": name,
-        "image": f"{registry.ADDRESS}/busybox:1",
-        "command": ["busybox", "sh", "-c", f"{works_if} && exec busybox sleep inf"],
-        "volumeMounts": [{"name": "faults", "mountPath": "/faults"}],
-    }
-    pod = {
-        "terminationGracePeriodSeconds": 1,
-        "affinity": {"nodeAffinity": required},
-        "topologySpreadConstraints": [
-            {**spread, "nodeTaintsPolicy": "Honor", "labelSelector": selector}
-        ],
-        "containers": [container],
-        "volumes": [{"name": "faults", "hostPath": {"path": "/run/played/faults"}}],
-    }
-    spec = {
-        "replicas": len(TRYING),
-        "strategy": {"type": "Recreate"},
-        "selector": selector,
-        "template": {"metadata": {"labels": {"app": name}}, "spec": pod},
-    }
-    return {"metadata": {"name": name}, "spec": spec}
 
 
 @pytest.fixture(scope="module")
