@@ -1,14 +1,17 @@
 """Defines a candidate as other nodes know it."""
 
 from dataclasses import dataclass, field, replace
-from typing import ClassVar
+from typing import ClassVar, Final
+
+_MAX_STORED: Final = 1000
+"""The most `unmerged` parts in a record. The daemon holds several copies of it."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Candidate:
     """A changed boot set, named by values that are equal on all nodes with the same packages."""
 
-    LEFT_OUT: ClassVar[frozenset[str]] = frozenset({"cni"})
+    LEFT_OUT: ClassVar[frozenset[str]] = frozenset({"cni", "unmerged", "loads_firmware"})
 
     parts: tuple[str, ...]
     """What it changes on this node, sorted: `kernel 6.12.1 #1 SMP ...`, `firmware PATH HASH`."""
@@ -20,10 +23,20 @@ class Candidate:
     """
     cni: tuple[str, ...] = field(default=(), compare=False)
     """The images of the asking node's CNI, as in `Rejected.depends_on`."""
+    unmerged: tuple[str, ...] = field(default=(), compare=False)
+    """What its merged parts stand for. Only the node itself knows that."""
+    loads_firmware: bool = field(default=False, compare=False)
+    """Its trial loads the firmware files that it names. Up to 0.7.0 a stale copy could pass."""
 
     def to_stored_form(self) -> "Candidate":
         """Return it without `cni`, which each snapshot reads anew."""
-        return replace(self, cni=())
+        unmerged = self.unmerged if len(self.unmerged) <= _MAX_STORED else ()
+        return replace(self, cni=(), unmerged=unmerged)
+
+    @property
+    def all_parts(self) -> tuple[str, ...]:
+        """Each name by which a failure or a recall can concern it."""
+        return (*self.parts, *self.unmerged)
 
     @property
     def network_cohort(self) -> str:

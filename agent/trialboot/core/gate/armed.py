@@ -2,6 +2,7 @@
 
 from trialboot.core.facts import Unknown
 from trialboot.core.gate.board import Asked, Candidate, Membership, Waiting
+from trialboot.core.part import PartKind, parse_part, select_parts
 from trialboot.core.timestamp import NEVER, Timestamp
 from trialboot.core.trial.machine.doubt import first_doubt
 from trialboot.core.trial.outlook import Outlook
@@ -19,9 +20,18 @@ def armed_candidate_if_pinned(decision: Decision) -> Choice | None:
 
 def wanted_boot_set_as_fleet_candidate(outlook: Outlook) -> Candidate | None:
     """Return `Outlook.wanted` as named in the fleet; None if nothing changes, or if not known."""
+    parts = outlook.parts
+    if not parts:
+        return None
     update = outlook.wanted.update if isinstance(outlook.wanted, Choice) else None
-    cni = Dependency.CNI.select(update.dependencies) if update else ()
-    return Candidate(parts=outlook.parts, like=outlook.like, cni=cni) if outlook.parts else None
+    is_merged = any(parse_part(part).merged for part in parts)
+    return Candidate(
+        parts=parts,
+        like=outlook.like,
+        cni=Dependency.CNI.select(update.dependencies) if update else (),
+        unmerged=tuple(x for x in update.parts if x not in parts) if update and is_merged else (),
+        loads_firmware=bool(select_parts(parts, PartKind.FIRMWARE)),
+    )
 
 
 def time_when_candidate_was_armed(trial: Trial) -> Timestamp:

@@ -84,10 +84,17 @@ def part_subject(part: str) -> str:
     return parse_part(part).subject
 
 
+def prefer_named_files(parts: Iterable[str]) -> tuple[str, ...]:
+    """Return the firmware and microcode among some parts, merged only if no file is named."""
+    firmware = select_firmware_parts(parts)
+    named = tuple(part for part in firmware if not is_merged_part(part))
+    return named if select_parts(named, PartKind.FIRMWARE) else firmware
+
+
 def has_other_version(parts: Iterable[str], failed: Iterable[str]) -> bool:
     """Return whether a change has another version of some firmware or microcode that failed."""
     own = {part_subject(part): part for part in select_firmware_parts(parts)}
-    return any(own.get(part_subject(part), part) != part for part in select_firmware_parts(failed))
+    return any(own.get(part_subject(part), part) != part for part in prefer_named_files(failed))
 
 
 def name_file_or_microcode(part: str) -> str:

@@ -4,8 +4,8 @@ Suspects are held back if their failure would otherwise stop the whole update. U
 suspicion they stay out of the next kernel's trial only, and then get a trial of their own.
 """
 
-from collections.abc import Collection, Iterator
-from dataclasses import dataclass
+from collections.abc import Collection, Iterable, Iterator
+from dataclasses import dataclass, replace
 from typing import ClassVar, Final
 
 from trialboot.core.boot_set import BootSet
@@ -16,6 +16,7 @@ from trialboot.core.nextboot.firmware_parts import (
     select_firmware_parts,
 )
 from trialboot.core.part import GONE, PartKind, parse_part, select_parts
+from trialboot.core.recalls import matches_recall
 from trialboot.core.trial.blame import list_suspect_contents, list_suspects
 from trialboot.core.trial.machine.doubt import open_doubts
 from trialboot.core.trial.state import Trial
@@ -28,7 +29,7 @@ THIS_NODE: Final = "this node"
 class FirmwareFailure:
     """The firmware and microcode among the suspects of a failure, here or on the board."""
 
-    LEFT_OUT: ClassVar[frozenset[str]] = frozenset({"contents"})
+    LEFT_OUT: ClassVar[frozenset[str]] = frozenset({"contents", "works_with", "recall"})
 
     parts: tuple[str, ...]
     is_proven: bool
@@ -38,8 +39,12 @@ class FirmwareFailure:
     node: str = THIS_NODE
     works_on: tuple[str, ...] = ()
     """The cohorts for which it does not count, because they have proven that firmware."""
+    works_with: tuple[tuple[str, str], ...] = ()
+    """Further such cohorts, each with a merged part. Only their nodes know if it has the files."""
     contents: tuple[str, ...] = ()
     """The keys of `group_by_content` for its parts; may be empty if those are plain files."""
+    recall: str = ""
+    """The operator's words instead of `parts`: each node finds the files that they name."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -77,6 +82,18 @@ def list_own_failures(trial: Trial, installed: Collection[str]) -> Iterator[Firm
             )
 
 
+def resolve_recalls(
+    failures: Iterable[FirmwareFailure], parts: Collection[str]
+) -> Iterator[FirmwareFailure]:
+    """Yield the failures, and in place of a recall one for each of these parts that it names."""
+    for failure in failures:
+        if failure.recall:
+            named = (part for part in parts if matches_recall(failure.recall, part))
+            yield from (replace(failure, parts=(part,), recall="") for part in named)
+        else:
+            yield failure
+
+
 def choose_parts_to_hold(
     failures: Collection[FirmwareFailure],
     installed: InstalledFirmware,
@@ -100,7 +117,7 @@ def choose_parts_to_hold(
 
 def find_moved_parts(failure: FirmwareFailure, installed: InstalledFirmware) -> set[str]:
     """Return the parts in use that are a suspect under another path, or all suspects repacked."""
-    if installed.changed.issuperset(failure.parts) or installed.cohort in failure.works_on:
+    if installed.changed.issuperset(failure.parts) or _has_passed_in_cohort(failure, installed):
         return set()
     left = select_parts({*failure.parts} - installed.changed, PartKind.FIRMWARE)
     stored = {parse_part(part).version for part in left} - {GONE}
@@ -108,6 +125,11 @@ def find_moved_parts(failure: FirmwareFailure, installed: InstalledFirmware) -> 
     contents = {*(failure.contents or group_by_content(failure.parts))}
     present = group_by_content(installed.used, installed.plain_names)
     return moved.union(*(present[x] for x in contents)) if contents <= present.keys() else moved
+
+
+def _has_passed_in_cohort(failure: FirmwareFailure, installed: InstalledFirmware) -> bool:
+    own = ((installed.cohort, part) for part in installed.on_board)
+    return installed.cohort in failure.works_on or any(each in failure.works_with for each in own)
 
 
 def _with_whole_chains(parts: set[str], chains: Collection[Collection[str]]) -> set[str]:
@@ -120,7 +142,7 @@ def _find_installed_parts(failure: FirmwareFailure, installed: InstalledFirmware
     if failure.node == THIS_NODE:
         return parts if parts <= installed.changed else set()
     is_mended = has_other_version(installed.changed | installed.on_board, parts)
-    if is_mended or installed.cohort in failure.works_on:
+    if is_mended or _has_passed_in_cohort(failure, installed):
         return set()
     if any(map(is_merged_part, parts & installed.on_board)):
         parts.update(select_parts(installed.used, PartKind.FIRMWARE))

@@ -31,6 +31,7 @@ from trialboot.core.trial.held_firmware import (
     choose_parts_to_hold,
     find_moved_parts,
     list_own_failures,
+    resolve_recalls,
 )
 from trialboot.core.trial.state import Trial, is_failed_boot_set
 
@@ -114,7 +115,8 @@ def _choose(trial: Trial, facts: FirmwareFacts, base: BootDetail) -> tuple[dict[
     )
     if facts.elsewhere and (change := facts.identify(base, own, rows)):
         installed = replace(installed, on_board=frozenset(change.parts), cohort=change.like)
-    failures = (*list_own_failures(trial, update.parts), *facts.elsewhere)
+    elsewhere = resolve_recalls(facts.elsewhere, sorted(used | installed.on_board))
+    failures = (*list_own_failures(trial, update.parts), *elsewhere)
     held = choose_parts_to_hold(failures, installed, facts.good.detail.boot_set, own.boot_set)
     is_moved = any(find_moved_parts(each, installed) for each in failures)
     return held, used <= held.keys() and not is_moved
@@ -126,11 +128,13 @@ def _has_accepted_failed_firmware(facts: FirmwareFacts) -> bool:
     Firmware that fails in some boots only can pass here before it fails on another node.
     """
     good = facts.good.detail
-    failed = {part for each in facts.elsewhere if each.is_proven for part in each.parts}
-    if not failed or good.boot_set.release == facts.own.detail.boot_set.release:
+    proven = [each for each in facts.elsewhere if each.is_proven]
+    if not proven or good.boot_set.release == facts.own.detail.boot_set.release:
         return False
-    files = firmware_parts.name_firmware_files(good, map(firmware_parts.part_subject, failed))
-    return not failed.isdisjoint((*files, firmware_parts.name_microcode_revision(good)))
+    paths = {firmware_parts.part_subject(part) for each in proven for part in each.parts}
+    files = firmware_parts.name_firmware_files(good, paths.union(dict(good.firmware.files)))
+    kept = {*files, firmware_parts.name_microcode_revision(good)}
+    return any(not kept.isdisjoint(each.parts) for each in resolve_recalls(proven, kept))
 
 
 def _differs_only_in_firmware(good: BootSet, other: BootSet) -> bool:

@@ -92,3 +92,24 @@ def test_failed_parts_are_replaced_while_they_are_installed(failure, present, re
 def test_suspicion_of_another_node_gives_a_failed_kernel_no_second_trial():
     failures = [SUSPECT, replace(SUSPECT, node="b", release="")]
     assert not choose_parts_to_hold(failures, installed(NIC, CPU), GOOD, replace(BAD, release="2"))
+
+
+MANY, OTHERS = "firmware x20 ab", "firmware x30 cd"
+
+
+@pytest.mark.parametrize(
+    ("parts", "on_board", "chosen"),
+    [((NIC,), MANY, [NIC]), ((NIC, MANY), MANY, [GPU, NIC]), ((NIC, MANY), OTHERS, [NIC])],
+)
+def test_named_file_is_held_back_among_any_others(parts, on_board, chosen):
+    failure, present = replace(THERE, parts=parts), installed(NIC, GPU, on_board=[on_board])
+    assert [*choose_parts_to_hold([failure], present, GOOD, BAD)] == chosen
+
+
+@pytest.mark.parametrize(
+    ("passed", "chosen"), [(("c", MANY), []), (("c", OTHERS), [NIC]), (("d", MANY), [NIC])]
+)
+def test_file_is_not_held_back_if_the_same_merged_part_has_passed_in_the_cohort(passed, chosen):
+    failure = replace(THERE, parts=(NIC,), works_with=(passed,))
+    present = replace(installed(NIC, GPU, on_board=[MANY]), cohort="c")
+    assert [*choose_parts_to_hold([failure], present, GOOD, BAD)] == chosen

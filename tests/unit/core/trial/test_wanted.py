@@ -194,6 +194,16 @@ def test_image_is_known_by_its_digest():
     assert one == same != other
 
 
+@pytest.mark.parametrize("installed", [CHANGES["changed"], CHANGES["compressed"]])
+def test_recalled_file_is_held_back_although_no_node_has_named_it(installed):
+    recall = FirmwareFailure(parts=(), recall="firmware a", is_proven=True, release="", node="b")
+    own = rebuilt(replace(GOOD, installed=installed), kernel=1)
+    assert derive(GOOD, own, FRESH, (recall,))[1].installed == GOOD.installed
+    accepted = replace(own, kernel=0)
+    assert derive(accepted, own, FRESH, (recall,), GOOD)[1].installed == GOOD.installed
+    assert not derive(GOOD, own, FRESH, (replace(recall, recall="firmware b"),))[0].held
+
+
 def test_failed_file_stays_held_back_behind_a_new_link():
     moved = replace(GOOD, installed=CHANGES["linked"])
     for known in ((failed(GOOD, BAD),), (FRESH, failed_elsewhere(BAD))):

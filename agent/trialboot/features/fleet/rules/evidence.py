@@ -6,12 +6,17 @@ from typing import Final
 
 from trialboot.core.gate.board import Board, Candidate, Rules
 from trialboot.core.gate.entries import Entry, Failed, Passed, Proven, Rejected, Soaking, Trying
-from trialboot.core.nextboot.firmware_parts import has_other_version, select_firmware_parts
+from trialboot.core.nextboot.firmware_parts import (
+    has_other_version,
+    is_merged_part,
+    select_firmware_parts,
+)
 from trialboot.core.part import PartKind, parse_part, select_parts
 from trialboot.core.timestamp import Timestamp, seconds_between
 from trialboot.features.fleet.rules.suspects import (
     has_cni_changed_since,
     list_reports_on_same_split,
+    list_suspect_firmware,
 )
 
 DAY: Final = 86400.0
@@ -47,9 +52,11 @@ def gather_evidence(
     board: Board, node: str, candidate: Candidate, now: Timestamp, late: float = 0.0
 ) -> ChangeEvidence:
     """Return the evidence. Real work in the node's cohort outweighs trouble in others."""
-    reports = reports_for_change_parts(board, candidate.parts)
+    reports = reports_for_change_parts(board, candidate.all_parts)
     others = tuple(each for each in reports if each.node != node)
-    covering = (each for each in others if {*candidate.parts} <= {*each.candidate.parts})
+    covering = (
+        each for each in others if {*candidate.parts} <= {*list_tested_parts(each, candidate)}
+    )
     successes = tuple(select_living_successes(board, covering, now))
     alike = (each for each in successes if each.candidate.like == candidate.like)
     proven = tuple(each for each in alike if seconds_between(each.at, now) >= late)
@@ -68,6 +75,18 @@ def gather_evidence(
     return ChangeEvidence(others=others, successes=successes, proven=proven, against=against)
 
 
+def list_tested_parts(report: Entry, candidate: Candidate) -> tuple[str, ...]:
+    """Return the parts for which a success counts: firmware files only if it has loaded them.
+
+    For a candidate of an older release, which may not load them either, all parts count.
+    """
+    parts = report.candidate.parts
+    if report.candidate.loads_firmware or not candidate.loads_firmware:
+        return parts
+    files = select_parts(parts, PartKind.FIRMWARE)
+    return tuple(part for part in parts if part not in files)
+
+
 def _applies_to(report: Entry, candidate: Candidate, *, is_gone: bool) -> bool:
     """Return whether trouble with a report's change is evidence against one that shares a part.
 
@@ -80,7 +99,7 @@ def _applies_to(report: Entry, candidate: Candidate, *, is_gone: bool) -> bool:
         return False
     tried, wanted = find_kernel_part(report.candidate), find_kernel_part(candidate)
     if is_gone and (
-        has_other_version(candidate.parts, report.candidate.parts)
+        has_other_version(candidate.all_parts, report.candidate.parts)
         or has_cni_changed_since(report, candidate)
     ):
         return False
@@ -91,10 +110,12 @@ def _is_explained_by_firmware(board: Board, report: Entry, candidate: Candidate)
     """Return whether a kernel had firmware that fails alone, and that the candidate lacks."""
     if isinstance(report, Proven) or not find_kernel_part(report.candidate):
         return False
-    lacked = {*select_firmware_parts(report.candidate.parts)}.difference(candidate.parts)
+    lacked = {*select_firmware_parts(report.candidate.parts)}.difference(candidate.all_parts)
     alone = (e for e in board.reports if is_final_failure(e) and is_only_firmware(e.candidate))
     return bool(lacked) and any(
-        lacked.issuperset(select_firmware_parts(each.candidate.parts)) for each in alone
+        lacked.issuperset(list_suspect_firmware(each))
+        or any(map(is_merged_part, lacked.intersection(each.candidate.parts)))
+        for each in alone
     )
 
 

@@ -2,10 +2,12 @@
 
 from collections.abc import Iterator, Sequence
 from dataclasses import replace
+from typing import Final
 
 from trialboot.core.gate.board import ENOUGH, Board
 from trialboot.core.gate.entries import Entry, Failed, Proven
-from trialboot.core.nextboot.firmware_parts import select_firmware_parts
+from trialboot.core.nextboot.firmware_parts import is_merged_part, select_firmware_parts
+from trialboot.core.part import PartKind, select_parts
 from trialboot.core.timestamp import Timestamp
 from trialboot.core.trial.held_firmware import FirmwareFailure
 from trialboot.features.fleet.rules.budget import is_silent
@@ -18,7 +20,9 @@ from trialboot.features.fleet.rules.evidence import (
     reports_for_change_parts,
     select_living_successes,
 )
-from trialboot.features.fleet.rules.settings import find_recalled_change_part
+from trialboot.features.fleet.rules.suspects import list_suspect_firmware
+
+_OPERATOR: Final = "the operator's word"
 
 
 def list_firmware_failures(board: Board, node: str, now: Timestamp) -> tuple[FirmwareFailure, ...]:
@@ -26,16 +30,14 @@ def list_firmware_failures(board: Board, node: str, now: Timestamp) -> tuple[Fir
     named = {
         part
         for report in board.reports
-        if board.rules.recall or not isinstance(report, Proven)
+        if not isinstance(report, Proven)
         for part in report.candidate.parts
     }
-    parts = sorted(select_firmware_parts(named))
     recalls = (
-        FirmwareFailure(parts=(part,), is_proven=True, release="", node="the operator's word")
-        for part in parts
-        if find_recalled_change_part(board.rules, (part,))
+        FirmwareFailure(parts=(), recall=words, is_proven=True, release="", node=_OPERATOR)
+        for words in select_firmware_parts(board.rules.recall)
     )
-    reports = reports_for_change_parts(board, parts)
+    reports = reports_for_change_parts(board, select_firmware_parts(named))
     troubles = (
         each
         for each in reports
@@ -49,21 +51,37 @@ def _describe_failure(
     board: Board, report: Entry, reports: Sequence[Entry], now: Timestamp
 ) -> FirmwareFailure:
     failure = FirmwareFailure(
-        parts=select_firmware_parts(report.candidate.parts),
+        parts=list_suspect_firmware(report),
         is_proven=is_final_failure(report) and is_only_firmware(report.candidate),
         release=find_kernel_release(report.candidate),
         contents=report.contents if isinstance(report, Failed) else (),
     )
     same = [each for each in reports if {*failure.parts} <= {*each.candidate.parts}]
-    cohorts = _find_cleared_cohorts(board, report, same, now)
-    return replace(failure, node=report.node, works_on=tuple(sorted(cohorts)))
+    cohorts = {*_find_cleared_cohorts(board, report, same, now)}
+    passed = {x for e in board.reports if isinstance(e, Proven) for x in e.candidate.parts}
+    works_with = (
+        (like, part)
+        for part in filter(is_merged_part, passed)
+        for like in _find_cleared_cohorts(
+            board, report, (*same, *reports_for_change_parts(board, (part,))), now
+        )
+        if like not in cohorts
+    )
+    return replace(
+        failure,
+        node=report.node,
+        works_on=tuple(sorted(cohorts)),
+        works_with=tuple(sorted(works_with)),
+    )
 
 
 def _find_cleared_cohorts(
     board: Board, report: Entry, same: Sequence[Entry], now: Timestamp
 ) -> Iterator[str]:
     """Yield the cohorts whose successes with the same firmware outweigh a report."""
-    successes = [each for each in select_living_successes(board, same, now) if not each.idle]
+    has_files = select_parts(report.candidate.parts, PartKind.FIRMWARE)
+    loaded = (each for each in same if each.candidate.loads_firmware or not has_files)
+    successes = [each for each in select_living_successes(board, loaded, now) if not each.idle]
     is_rare = count_distinct_nodes(filter(is_final_failure, same)) < board.rules.failures
     for like, candidate in {each.candidate.like: each.candidate for each in successes}.items():
         count = count_distinct_nodes(each for each in successes if each.candidate.like == like)

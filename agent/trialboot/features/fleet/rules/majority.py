@@ -16,6 +16,7 @@ from trialboot.features.fleet.rules.evidence import (
     count_days,
     count_distinct_nodes,
     find_kernel_part,
+    list_tested_parts,
     select_living_successes,
     shares_part,
 )
@@ -42,7 +43,7 @@ def wait_for_majority_of_servers(
     running = [each for each in others if isinstance(each, Trying | Passed)]
     successes = select_living_successes(board, running, now)
     old = [each for each in successes if _has_run_for(wait, board, each, now)]
-    aged = {part for each in old for part in each.candidate.parts}
+    aged = _find_aged_parts(old, running, candidate)
     young = [part for part in candidate.parts if part not in aged]
     servers = () if isinstance(board.nodes.servers, Unknown) else board.nodes.servers
     passed = (each for each in board.reports_by(node) if isinstance(each, Passed))
@@ -64,6 +65,18 @@ def wait_for_majority_of_servers(
     may_yield = find_kernel_part(candidate) and not is_chosen
     if may_yield and (behind := _find_server_behind(own, running, servers, now)):
         yield FleetWait.SERVER_BEHIND.answer(behind)
+
+
+def _find_aged_parts(
+    old: Sequence[Proven], running: Sequence[Trying | Passed], candidate: Candidate
+) -> set[str]:
+    """Return the parts of old successes, but no firmware that was first loaded after them.
+
+    While no node is known to load a file, none could end the wait for it.
+    """
+    aged = {part for each in old for part in list_tested_parts(each, candidate)}
+    loaded = {part for each in running for part in list_tested_parts(each, candidate)}
+    return aged | ({part for each in old for part in each.candidate.parts} - loaded)
 
 
 def _running_since(report: Trying | Passed) -> Timestamp:

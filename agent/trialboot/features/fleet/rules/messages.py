@@ -115,7 +115,8 @@ def _parse_report(key: str, found: Mapping[str, Any]) -> Entry | Unknown:
         return Unknown(f"«{said}» needs `parts`, and `at` as in 2026-01-31T12:00:00Z")
     hardware = _string_or_empty(found, "hardware")
     like += f".{hardware}" if like and hardware else ""
-    candidate = Candidate(parts=parts, like=replace_unprintable(like))
+    loads = found.get("loads_firmware") is True
+    candidate = Candidate(parts=parts, like=replace_unprintable(like), loads_firmware=loads)
     soaking = found.get("soaking") is True and said is Said.TRYING and bool(time and parts)
     stored = StoredEntry(
         node=_entry_author(key),
@@ -202,6 +203,7 @@ def _entry_to_dict(report: Entry) -> dict[str, Any]:
         "parts": list(
             _truncate_parts_to_size_limit(map(replace_unprintable, entry.candidate.parts))
         ),
+        "loads_firmware": entry.candidate.loads_firmware,
         "why": _truncate_reason(entry.why),
         "set": entry.boot_set,
         "unless": list(entry.unless),

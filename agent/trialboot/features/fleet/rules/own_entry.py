@@ -421,7 +421,7 @@ def narrow_failure_to_allow_candidate(bad: Entry, wanted: Candidate | None) -> E
     parts = bad.candidate.parts
     if wanted is None or wanted.parts == parts or not isinstance(bad, Rejected):
         return bad
-    rest = tuple(part for part in parts if part not in wanted.parts)
+    rest = tuple(sorted({*parts}.difference(wanted.all_parts)))
     if rest:
         return replace(bad, candidate=replace(bad.candidate, parts=rest))
     return replace(bad, unless=tuple(part for part in wanted.parts if part not in parts))

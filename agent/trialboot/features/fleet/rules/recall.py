@@ -18,6 +18,7 @@ from trialboot.core.gate.board import (
     Rules,
 )
 from trialboot.core.gate.entries import RETURN, Entry, Failed, Returned, Returning
+from trialboot.core.recalls import matches_recall
 from trialboot.core.timestamp import Timestamp, seconds_between
 from trialboot.core.trial.events import Recalled
 from trialboot.core.trial.machine.probation import why_cannot_recall_now
@@ -26,7 +27,7 @@ from trialboot.core.words import Answer, Outcome, Said
 from trialboot.features.fleet.rules.bad_soak import find_expected_follower
 from trialboot.features.fleet.rules.evidence import count_distinct_nodes
 from trialboot.features.fleet.rules.quorum import why_quorum_waits
-from trialboot.features.fleet.rules.settings import find_recalled_change_part, matches_recall
+from trialboot.features.fleet.rules.settings import find_recalled_change_part
 from trialboot.features.fleet.rules.trial_report import is_returning_from_soak
 from trialboot.features.fleet.rules.waits import FleetWait
 
@@ -41,7 +42,7 @@ def find_recall_of_known_good(rules: Rules, trial: Trial, claim: Claim | None) -
     good = trial.known_good
     if good is None:
         return None
-    tried = claim.candidate.parts if claim and claim.fingerprint == good.fingerprint else ()
+    tried = claim.candidate.all_parts if claim and claim.fingerprint == good.fingerprint else ()
     part = find_recalled_change_part(rules, (f"kernel {good.release}", *tried))
     return Recall(fingerprint=good.fingerprint, part=part) if part else None
 

@@ -4,13 +4,13 @@ import re
 from collections.abc import Iterable, Mapping
 from dataclasses import replace
 from difflib import get_close_matches
-from fnmatch import fnmatchcase
 from typing import Final
 
 from trialboot.core.duration import parse_duration
 from trialboot.core.facts import Unknown
 from trialboot.core.gate.board import Budget, Gate, Rules
-from trialboot.core.part import Part, PartKind, parse_part
+from trialboot.core.part import Part, PartKind
+from trialboot.core.recalls import matches_recall
 
 SHIPPED_BUDGET: Final = Budget(10, is_percent=True)
 SHIPPED: Final = {"budget": str(SHIPPED_BUDGET), "servers_wait": "1d"}
@@ -28,6 +28,13 @@ _LIMITS: Final = {
     "soak": "a day at least",
 }
 """The settings that a misspelt key must not lift, and what they then are."""
+_STOPS: Final = ("gate", "recall", "first")
+"""The settings that stop trials. A key that resembles one of them stops all."""
+_REMARKS: Final = frozenset(
+    {"by", "comment", "comments", "description", "note", "notes", "old", "owner", "reason", "why"}
+)
+"""A key with one of these words, such as `budget_comment`, is meant for people."""
+_KEY_WORD: Final = re.compile(r"[A-Z]?[a-z]+|[A-Z]+")
 _FAILURES: Final = re.compile(r"[1-9][0-9]{0,5}")
 _BUDGET: Final = re.compile(r"(0|[1-9][0-9]{0,5})|([1-9]?[0-9]|100) ?%")
 _KINDS: Final = "kernel|firmware|microcode|modules?|argument|initrd|no module|no argument"
@@ -42,6 +49,7 @@ _BETWEEN_WORDS: Final = re.compile(r"""[\s,;"']+""")
 _NODE_PATTERN: Final = re.compile(r"([a-z0-9.*?-]|\[!?[a-z0-9.-]+\])+")
 _LIST: Final = re.compile(r"(?s)\[((?:[^\[\]]|\[[^\[\]]*\])*)\]")
 _LONGEST_QUOTE: Final = 40
+_SIMILAR: Final = 0.75
 
 
 def parse_rollout_rules(data: Mapping[str, str]) -> tuple[Rules, dict[str, Unknown]]:
@@ -54,7 +62,9 @@ def parse_rollout_rules(data: Mapping[str, str]) -> tuple[Rules, dict[str, Unkno
     recall = [*map(_parse_recall_item, split_recall_setting(data.get("recall", "")))]
     unread = next((each for each in recall if isinstance(each, Unknown)), None)
     strange = {key: _describe_unknown_setting(key) for key in data if key not in _SETTINGS}
-    misspelled = next((key for key in strange if key.lower() in _SETTINGS), "")
+    intended = {key: _find_intended_setting(key) for key in strange}
+    stops = (key for key in strange if key.lower() in _SETTINGS or intended[key] in _STOPS)
+    misspelled = next(stops, "")
     first = _split_words(_without_decoration(data.get("first", "")))
     found = {
         "first": _find_invalid_node_name(first),
@@ -67,7 +77,7 @@ def parse_rollout_rules(data: Mapping[str, str]) -> tuple[Rules, dict[str, Unkno
         **strange,
     }
     if misspelled:
-        gate = Unknown(f"«{misspelled}» on the board must be «{misspelled.lower()}»")
+        gate = Unknown(f"«{misspelled}» on the board must be «{intended[misspelled]}»")
     elif unread:
         gate = Unknown(f"recall: {unread.why}")
     rules = Rules(
@@ -79,8 +89,8 @@ def parse_rollout_rules(data: Mapping[str, str]) -> tuple[Rules, dict[str, Unkno
         servers_wait=_CAREFUL_SOAK if isinstance(wait, Unknown) else wait,
         recall=tuple(each for each in recall if isinstance(each, str)),
     )
-    for key in strange:
-        rules = _with_careful_limit(rules, _find_intended_limit(key))
+    for name in intended.values():
+        rules = _with_careful_limit(rules, name)
     return rules, {key: value for key, value in found.items() if isinstance(value, Unknown)}
 
 
@@ -98,12 +108,6 @@ def split_recall_setting(setting: str) -> list[str]:
         is_list = len(releases) > 1 and all(map(_RELEASE.fullmatch, releases))
         texts += releases if is_list else [text]
     return [text for text in texts if text]
-
-
-def matches_recall(recall: str, part: str) -> bool:
-    """Return whether a recall names a part: by its first words, or a release's start."""
-    ends = "[ .+~_-]*" if parse_part(recall).kind is PartKind.KERNEL else " *"
-    return f"{part} ".startswith(f"{recall} ") or fnmatchcase(f"{part} ", f"{recall}{ends}")
 
 
 def find_recalled_change_part(rules: Rules, parts: Iterable[str]) -> str:
@@ -132,11 +136,23 @@ def _find_invalid_node_name(patterns: list[str]) -> Unknown | None:
     return Unknown(f"{_truncate_and_quote(odd)} cannot be the name of a Node") if odd else None
 
 
-def _find_intended_limit(key: str) -> str:
-    """Return the limit that an unknown key resembles; or empty."""
-    word = key.lower()
-    contained = [name for name in _LIMITS if name in word]
-    return next(iter(contained or get_close_matches(word, _LIMITS, cutoff=0.75)), "")
+def _find_intended_setting(key: str) -> str:
+    """Return the setting that an unknown key resembles; or empty."""
+    whole, words = key.lower(), [word.lower() for word in _KEY_WORD.findall(key)]
+    if whole in _SETTINGS:
+        return whole
+    if not _REMARKS.isdisjoint(words):
+        return ""
+    limits = [name for name in _LIMITS if name in whole]
+    limits += get_close_matches(whole, _LIMITS, cutoff=_SIMILAR)
+    # These names are short: `date` and `gateway` are no slips, and must not stop a rollout.
+    stops = (
+        name
+        for word in words
+        for name in get_close_matches(word, _STOPS, cutoff=_SIMILAR)
+        if name[0] == word[0]
+    )
+    return next(iter((*limits, *stops)), "")
 
 
 def _with_careful_limit(rules: Rules, name: str) -> Rules:
@@ -149,9 +165,10 @@ def _with_careful_limit(rules: Rules, name: str) -> Rules:
 
 
 def _describe_unknown_setting(key: str) -> Unknown:
-    if key.lower() in _SETTINGS:
-        return Unknown(f"the setting is «{key.lower()}», and nobody goes until it is renamed")
-    if name := _find_intended_limit(key):
+    name = _find_intended_setting(key)
+    if key.lower() in _SETTINGS or name in _STOPS:
+        return Unknown(f"the setting is «{name}», and nobody goes until it is renamed")
+    if name:
         return Unknown(f"no such setting, so «{name}» counts as {_LIMITS[name]}")
     return Unknown("no such setting")
 

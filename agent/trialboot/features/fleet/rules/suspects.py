@@ -1,6 +1,7 @@
 """Carries a node's record of a failure to the board: its suspects, its CNI and its withdrawal."""
 
-from collections.abc import Iterable
+import posixpath
+from collections.abc import Collection, Iterable
 from dataclasses import replace
 from typing import Final
 
@@ -9,6 +10,8 @@ from trialboot.core.gate.entries import Entry, Failed, Rejected
 from trialboot.core.nextboot.firmware_parts import (
     has_other_version,
     is_merged_part,
+    part_subject,
+    prefer_named_files,
     select_firmware_parts,
 )
 from trialboot.core.part import PartKind, select_parts
@@ -17,30 +20,69 @@ from trialboot.core.trial.state import Trial, list_withdrawn_failures
 from trialboot.core.trial.values import Condemned
 from trialboot.core.update import Dependency, dependency_name, find_changed_dependency
 from trialboot.core.words import short_fingerprint
+from trialboot.features.fleet.rules.identity import MAX_OF_A_KIND, ROOM
+from trialboot.features.fleet.rules.messages import json_size
 
 _MAX_CONTENTS: Final = 12
 """The most digests that an entry has room for."""
 
 
-def limit_report_to_suspects(report: Failed, failed: Condemned, trial: Trial) -> Failed | None:
-    """Return a report without the parts that its failure has cleared; None if none is left."""
+def limit_report_to_suspects(
+    report: Failed, failed: Condemned, trial: Trial, *, is_new: bool = False
+) -> Failed | None:
+    """Return a report without the parts that its failure has cleared; None if none is left.
+
+    One that `is_new` also names the suspect files behind a merged part, which stays for nodes that
+    know no other name. Later it only loses parts, so that those which a new trial has go for good.
+    """
     suspects = list_suspects(failed, trial.condemned)
     if not (failed.blame and suspects):
         return report
     cleared = {*failed.blame.parts} - suspects
-    if not select_parts(suspects, PartKind.FIRMWARE):
-        cleared.update(filter(is_merged_part, report.candidate.parts))
+    files = select_parts(suspects, PartKind.FIRMWARE)
+    merged = [*filter(is_merged_part, report.candidate.parts)]
+    if not files:
+        cleared.update(merged)
     # The second trial after a doubt repeats the whole update.
     parts = tuple(
         x for x in report.candidate.parts if x not in cleared or not failed.is_conclusive
     )
+    if merged and is_new and failed.is_conclusive:
+        parts = tuple(sorted({*parts, *_select_files_to_name(files, merged)}))
     images = Dependency.CNI.select(list_dependencies(failed, trial.condemned))
     newest = sorted({dependency_name(each): each for each in images}.values())
-    candidate = replace(report.candidate, parts=parts)
+    candidate = replace(report.candidate, parts=parts, unmerged=())
     report = replace(report, candidate=candidate, depends_on=tuple(newest))
     contents = list_suspect_contents(failed, select_firmware_parts(suspects))
-    is_useful = failed.blame.plain_names and len(contents) <= _MAX_CONTENTS
-    return replace(report, contents=contents if is_useful else ()) if parts else None
+    is_useful = bool(failed.blame.plain_names)
+    if merged and any(part in suspects for part in select_parts(parts, PartKind.FIRMWARE)):
+        is_useful = {*files} <= {*parts}
+    has_room = len(contents) <= _MAX_CONTENTS
+    return replace(report, contents=contents if is_useful and has_room else ()) if parts else None
+
+
+def _select_files_to_name(files: Collection[str], merged: Collection[str]) -> list[str]:
+    """Return the files that fit into an entry beside a merged part, the smallest folders first.
+
+    A folder is named whole or not at all, or other nodes would mix two versions of its files.
+    """
+    folders: dict[str, list[str]] = {}
+    for part in sorted(files):
+        folders.setdefault(posixpath.dirname(part_subject(part)), []).append(part)
+    named: list[str] = []
+    for folder in sorted(folders.values(), key=len):
+        more = [*named, *folder]
+        if len(more) > MAX_OF_A_KIND:
+            break
+        if sum(map(json_size, (*merged, *more))) <= ROOM[PartKind.FIRMWARE]:
+            named = more
+    return named
+
+
+def list_suspect_firmware(report: Entry) -> tuple[str, ...]:
+    """Return a report's firmware and microcode, without a merged part if each suspect is named."""
+    is_named = isinstance(report, Failed) and report.contents
+    return (prefer_named_files if is_named else select_firmware_parts)(report.candidate.parts)
 
 
 def is_report_withdrawn(report: Entry, trial: Trial) -> bool:
@@ -81,7 +123,7 @@ def list_reports_on_same_split(
 def _lacks_only_firmware(candidate: Candidate, report: Entry) -> bool:
     if not isinstance(report, Failed):
         return False
-    lacked = {*report.candidate.parts}.difference(candidate.parts)
+    lacked = {*report.candidate.parts}.difference(candidate.all_parts)
     is_shared = len(lacked) < len(report.candidate.parts)
-    is_mended = has_other_version(candidate.parts, lacked)
+    is_mended = has_other_version(candidate.all_parts, lacked)
     return is_shared and not is_mended and 0 < len(lacked) == len(select_firmware_parts(lacked))

@@ -12,6 +12,7 @@ from tests.unit.features.fleet.rules.samples import FIRMWARE, KERNEL, altered, a
 from trialboot.core.facts import Unknown
 from trialboot.core.gate.board import Candidate, NodeFacts, Rules
 from trialboot.core.nextboot.facts import Driver
+from trialboot.core.trial.held_firmware import resolve_recalls
 from trialboot.core.trial.state import Trial
 from trialboot.core.words import Answer, Phase, Said
 from trialboot.features.fleet.rules.decision import decide_permission
@@ -32,7 +33,8 @@ def answer(found, *parts, like="ice", **more):
 
 
 def proofs(count, *parts, like="ice"):
-    return [says(f"{like}{n}", Said.SOUND, n, *parts, like=like) for n in range(count)]
+    tried = Candidate(parts=parts or (KERNEL,), like=like, loads_firmware=True)
+    return [altered(says(f"{like}{n}", Said.SOUND, n), candidate=tried) for n in range(count)]
 
 
 @pytest.mark.parametrize(
@@ -62,8 +64,9 @@ def test_failures_and_silences_with_firmware_are_listed(report, found):
 )
 def test_successes_clear_firmware_for_their_own_kind(report, count, limit, is_cleared):
     entries = (*proofs(count, FIRMWARE), *proofs(1, FIRMWARE, like="b"), *proofs(1, CPU, like="c"))
-    idle = altered(says("i", Said.SOUND, 0, FIRMWARE, like="d"), idle=True)
-    found = board(report, idle, *entries, rules=Rules(failures=limit))
+    idle = altered(*proofs(1, FIRMWARE, like="d"), idle=True)
+    unloaded = says("e", Said.SOUND, 0, FIRMWARE, like="e")
+    found = board(report, idle, unloaded, *entries, rules=Rules(failures=limit))
     (failure,) = list_firmware_failures(found, "me", at(600))
     assert failure.works_on == ("b", "ice")[: 1 + is_cleared]
 
@@ -76,9 +79,9 @@ def test_node_at_rest_looks_whether_those_who_clear_firmware_are_alive():
 
 
 def test_recalled_microcode_is_left_behind():
-    rules = parse_board({"recall": "microcode 06-55-07"}, "1").rules
-    found = board(*proofs(1, FIRMWARE, CPU), rules=rules)
-    assert [each.parts for each in list_firmware_failures(found, "me", at(600))] == [(CPU,)]
+    rules = parse_board({"recall": "microcode 06-55-07, 6.12.9"}, "1").rules
+    failures = list_firmware_failures(board(rules=rules), "me", at(600))
+    assert [each.parts for each in resolve_recalls(failures, (FIRMWARE, CPU))] == [(CPU,)]
 
 
 def test_kernel_is_not_blamed_for_firmware_that_fails_alone():

@@ -84,7 +84,7 @@ def test_parse_errors_state_the_problem_and_fallback_value() -> None:
 
 
 def test_unknown_setting_is_reported() -> None:
-    assert board(gat="closed").unread == ("gat: no such setting",)
+    assert board(door="closed").unread == ("door: no such setting",)
 
 
 def test_entry_is_serialized_as_expected_json_and_parsed_back() -> None:

@@ -55,6 +55,24 @@ def test_misspelt_limit_counts_as_an_invalid_one(data: dict[str, str], rules: Ru
     assert (board.rules, len(board.unread)) == (rules, 1)
 
 
+@pytest.mark.parametrize(
+    "key",
+    ["recalls", "recalled", "recal", "recallKernel", "gates", "gaet", "frist", "first_nodes"],
+)
+def test_misspelt_stop_stops_all_trials(key: str) -> None:
+    permission = decide_permission(parse_board({key: "x"}, "1"), "me", NEW, now=at(0))
+    assert not permission.is_granted
+    assert f"«{key}» on the board must be" in permission.why
+
+
+@pytest.mark.parametrize(
+    "key", ["budget_comment", "recall-reason", "gateClosedBy", "date", "gateway", "aggregate"]
+)
+def test_remark_or_other_word_changes_no_rule(key: str) -> None:
+    board = parse_board({"budget": "5", key: "x"}, "1")
+    assert (board.rules, board.unread) == (Rules(budget=Budget(5)), (f"{key}: no such setting",))
+
+
 @pytest.mark.parametrize("text", ["0", "0%"])
 def test_budget_of_zero_starts_no_trial(text: str) -> None:
     board = parse_board({"budget": text}, "1")

@@ -43,8 +43,8 @@ def answer(found, node, candidate=ALONE):
 @pytest.mark.parametrize(
     ("verdict", "parts"),
     [
-        (WORSE, (MERGED, KERNEL)),
-        (logged("ice.pkg is bad"), (MERGED,)),
+        (WORSE, (NIC, MERGED, KERNEL)),
+        (logged("ice.pkg is bad"), (NIC, MERGED)),
         (replace(WORSE, refused_programs="1"), (KERNEL,)),
         (replace(IN_DOUBT, refused_programs="1"), (MERGED, KERNEL)),
     ],

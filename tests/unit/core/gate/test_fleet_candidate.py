@@ -1,0 +1,33 @@
+"""What a node knows of its own update beyond the names on the board."""
+
+from dataclasses import replace
+
+from tests.unit.core.trial.outlooks import OUTLOOK
+from tests.unit.core.trial.updates import GPU, KERNEL, NIC, update
+from trialboot.core.candidate import Candidate
+from trialboot.core.gate.armed import wanted_boot_set_as_fleet_candidate
+from trialboot.core.record import parse_record, to_json_value
+
+MERGED = "firmware x2 ab"
+
+
+def named(*parts):
+    outlook = replace(OUTLOOK, wanted=update(KERNEL, NIC, GPU))
+    return wanted_boot_set_as_fleet_candidate(replace(outlook, parts=parts))
+
+
+def test_candidate_knows_the_files_behind_a_merged_part():
+    assert named(MERGED, KERNEL).all_parts == (MERGED, KERNEL, GPU, NIC)
+    assert named(KERNEL).all_parts == (KERNEL,)
+    assert named() is None
+
+
+def test_only_a_candidate_with_firmware_says_that_it_loads_it():
+    assert [named(part).loads_firmware for part in (NIC, MERGED, KERNEL)] == [True, True, False]
+
+
+def test_record_keeps_those_files_unless_there_are_thousands():
+    few = named(MERGED, KERNEL)
+    stored = parse_record(Candidate, to_json_value(few))
+    assert (stored.unmerged, stored.loads_firmware) == (few.unmerged, True)
+    assert "unmerged" not in to_json_value(replace(few, unmerged=(NIC,) * 1001))
