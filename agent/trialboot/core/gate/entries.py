@@ -220,7 +220,10 @@ class Failed(Rejected):
     blamed: tuple[str, ...] = ()
     """As in `Passed`, if the soak has failed."""
     contents: tuple[str, ...] = ()
-    """Digests of the suspect firmware as drivers get it, if some of it is compressed or linked."""
+    """Digests of the suspect firmware as drivers get it, if some of it is compressed or linked.
+
+    Beside a merged part and named files they also say that those files are all the suspects.
+    """
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)

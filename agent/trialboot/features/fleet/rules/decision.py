@@ -44,6 +44,7 @@ from trialboot.features.fleet.rules.evidence import (
     is_only_firmware,
     is_same_cohort,
     is_waiting_for_work,
+    list_tested_parts,
     select_living_successes,
     shares_part,
 )
@@ -150,7 +151,7 @@ def _grant(asked: _Question, *, reserved: bool) -> Permission:
 
 def _obey_operator(asked: _Question) -> Iterator[Permission]:
     rules = asked.board.rules
-    if part := find_recalled_change_part(rules, asked.candidate.parts):
+    if part := find_recalled_change_part(rules, asked.candidate.all_parts):
         yield _failed(f"the operator has recalled {part}")
     if isinstance(rules.gate, Unknown):
         yield FleetWait.GATE_UNKNOWN.answer(why=rules.gate.why)
@@ -179,7 +180,8 @@ def grant_by_operator_override(permission: Permission) -> Permission:
 def _stop_for_failures(asked: _Question) -> Iterator[Permission]:
     for own in asked.board.reports_by(asked.node):
         is_final = isinstance(own, Failed) and own.doubts != 1
-        if is_final and own.candidate.parts == asked.candidate.parts:
+        tried = {*own.candidate.parts}
+        if is_final and {*asked.candidate.parts} <= tried <= {*asked.candidate.all_parts}:
             yield _failed(f"{_describe_failure(own, 'this node')}; «trialboot retry» forgives it")
     failures = find_failures(asked.board, asked.evidence, asked.candidate, asked.now)
     if (count := count_distinct_nodes(failures)) >= asked.failure_limit:
@@ -275,7 +277,7 @@ def _start_singly(asked: _Question) -> Iterator[Permission]:
     busy = [each for each in evidence.others if _holds_turn(asked, each)]
     for part in candidate.parts:
         trying = [each for each in busy if shares_part(each, (part,))]
-        proofs = [each for each in loaded if part in each.candidate.parts]
+        proofs = [each for each in loaded if part in list_tested_parts(each, candidate)]
         alike = [each for each in trying if not proofs or is_same_cohort(each, candidate)]
         if alike and all(each.candidate.like != candidate.like for each in proofs):
             yield _wait_for_node(asked, alike[0])

@@ -117,7 +117,7 @@ def build_failure_report(trial: Trial, failed: Condemned, entry: Entry) -> Entry
         unwell=is_last
         and (trial.phase is Phase.CONDEMNED or is_returning_from_soak(trial, failed)),
     )
-    return limit_report_to_suspects(report, failed, trial)
+    return limit_report_to_suspects(report, failed, trial, is_new=isinstance(entry, Trying))
 
 
 def is_returning_from_soak(trial: Trial, failed: Condemned) -> bool:
