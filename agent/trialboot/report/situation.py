@@ -33,6 +33,7 @@ from trialboot.report.blame import (
     describe_retry_after_cni_upgrade,
     shared_fault_status_of_last_failure,
 )
+from trialboot.report.drain_state import blocked_drain_situations
 from trialboot.report.loss_advice import REBOOT_IN_TURN, build_accept_command
 from trialboot.report.next_boot import (
     describe_wait_for_contract,
@@ -89,6 +90,7 @@ def most_urgent_situation(state: State, progress: VerifyProgress | None = None) 
 
 def _situations_at_rest(state: State) -> Iterator[Situation]:
     """Yield what is true of a node outside a trial, the most urgent first; never nothing."""
+    yield from blocked_drain_situations(state)
     yield from _broken_node_situations(state)
     if state["mode"] == "observe" and state["pinned"]:
         yield Situation(WAITING, "the boot loader is being given back to this host")

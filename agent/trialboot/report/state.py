@@ -53,6 +53,7 @@ from trialboot.core.trial.values import Choice
 from trialboot.core.verify.verdict import CheckAnswer, Verdict, is_check_idle
 from trialboot.core.words import Control, Outcome, Phase
 from trialboot.report.crashes import crashes_to_json, probation_to_json
+from trialboot.report.drain_state import blocked_drain_to_json
 from trialboot.report.failure_state import failure_to_json
 from trialboot.report.fleet_state import fleet_answer_to_json
 from trialboot.report.origin_state import differences_to_json, find_blamed_differences
@@ -209,6 +210,7 @@ def build_state_json(view: StateSources) -> State:
             "cordoned": view.delivered.cordoned if view.delivered else None,
             "foreign_cordon": view.delivered.foreign if view.delivered else None,
             "whose_cordon": view.delivered.whose if view.delivered else "",
+            "blocked_drain": blocked_drain_to_json(view.delivered, trial.boot),
             "seen_at": view.node_seen_at,
             "waiting": view.waiting,
         },

@@ -323,6 +323,13 @@ class TimelineEntryJson(TypedDict):
     text: str
 
 
+class BlockedDrainJson(TypedDict):
+    """What blocks the drain of this node: the fields of `core.drain.Drain`."""
+
+    blockers: list[dict[str, str | bool]]
+    kured_at: Timestamp | None
+
+
 class ClusterJson(TypedDict):
     """The cordon of this node."""
 
@@ -330,6 +337,7 @@ class ClusterJson(TypedDict):
     cordoned: bool | None
     foreign_cordon: bool | None
     whose_cordon: str
+    blocked_drain: BlockedDrainJson | None
     seen_at: Timestamp
     waiting: bool
 

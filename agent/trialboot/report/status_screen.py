@@ -10,6 +10,8 @@ from trialboot.report.blame import (
     is_change_to_blame,
     verdict_reasons_and_evidence,
 )
+from trialboot.report.drain import describe_blocker
+from trialboot.report.drain_state import read_blockers
 from trialboot.report.layout import (
     Block,
     Cell,
@@ -78,6 +80,7 @@ def build_status_screen(
         *(_behind_rows(state, verbose=verbose) if is_full else ()),
         *_accepted_loss_rows(state, verbose=verbose),
         *_cluster_rows(state, verbose=verbose),
+        *labeled_rows("drain", [*map(describe_blocker, read_blockers(state))]),
         *(_mode_and_protection_rows(state, verbose=verbose) if is_full else ()),
         *trouble_rows(state, verbose=verbose),
     ]

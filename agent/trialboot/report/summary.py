@@ -42,6 +42,7 @@ def monitoring_exit_code(state: State) -> int:
     needs_look = (
         needs_look or has_excess_crashes_on_probation(state) or bool(state.get("wants_reboot"))
     )
+    needs_look = needs_look or bool(state["cluster"].get("blocked_drain"))
     is_unsure = state["verdict"] is not None and state["verdict"]["outcome"] == Outcome.UNSURE
     return LOOK if needs_look or is_unsure else FINE
 

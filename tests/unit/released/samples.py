@@ -21,6 +21,7 @@ from tests.unit.report.states import (
     trial,
 )
 from trialboot.core.boot_set import Fingerprint
+from trialboot.core.drain import Blocker, Drain
 from trialboot.core.facts import BootId, EntryId, ProgramSize, Unknown
 from trialboot.core.gate.entries import (
     CONTROL,
@@ -105,13 +106,19 @@ def busy() -> dict[str, Any]:
         hold=Hold(at=AT, why="w"),
         drilled=Drilled(failure=Failure.PANIC, at=AT, boot=boot, survived=True, text="t"),
     )
+    blocker = Blocker(namespace="n", pod="p", budget="b", why="w")
     kernel = PackageChange(name="linux-image-6.1-new", architecture="amd64", before="", after="1")
     run = Transaction(key="k", manager="apt", boot=boot, opened_at=1.0, time=AT, changes=(kernel,))
     return state(
         made,
         transactions=(run,),
         outlook=outlook(damage=("d",), evidence=("e",), not_seen=("n",), rehearsed="r"),
-        delivered=Delivered(desired=WISH, cordoned=True, foreign=False),
+        delivered=Delivered(
+            desired=replace(WISH, boot=made.boot),
+            cordoned=True,
+            foreign=False,
+            drain=Drain(blockers=(blocker,), kured_at=AT),
+        ),
         trouble=("t",),
         against_reboot=("r",),
         boot_duration=1.0,

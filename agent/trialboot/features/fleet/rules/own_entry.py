@@ -109,6 +109,8 @@ class ThisNode:
     """Why no further reboot is requested for the candidate; or empty."""
     leaves: bool = False
     """`may-reboot` asks for the control plane's turn."""
+    is_undrainable: bool = False
+    """A drain of this node was given up, and its blockers are still there."""
     second_trial: bool = True
     """The setting `boot.second_trial`."""
     last: Entry | None = None
