@@ -14,16 +14,10 @@ from trialboot.core.nextboot.firmware_parts import group_by_content, select_firm
 from trialboot.core.part import PartKind, select_parts
 from trialboot.core.trial.values import Blame, Choice, Condemned
 from trialboot.core.update import Dependency, FirmwareRequest, Update, find_changed_dependency
-from trialboot.core.verify.check_name import CheckName
+from trialboot.core.verify.check_name import CheckName, Layer, traits_of
 from trialboot.core.verify.firmware_failures import is_missing_file
 from trialboot.core.verify.verdict import CheckAnswer, Verdict
 
-_BELOW_THE_CNI: Final = frozenset(
-    {CheckName.DEVICES, CheckName.GATEWAY, CheckName.KERNEL, CheckName.MOUNTS, CheckName.RAIDS}
-)
-"""If one of these checks fails, the host itself is broken, and the CNI's faults are symptoms."""
-_BESIDE_THE_CNI: Final = frozenset({CheckName.RESOURCES, CheckName.SERVICES})
-"""A broken CNI can fail these checks, but not only these."""
 _CODE: Final = (
     PartKind.KERNEL,
     PartKind.MODULE,
@@ -78,10 +72,12 @@ def _select_dependencies(
     checks = verdict.checks if verdict else ()
     faults = {each.name: each.reasons for each in checks if each.answer is CheckAnswer.FAIL}
     errors = list_kernel_errors(failed)
-    is_beside = bool(faults) and _BESIDE_THE_CNI.issuperset(faults)
+    layers = {traits_of(name).layer for name in faults}
     # A panic has no reasons, and a soak begins only after the CNI has passed its checks.
     is_by_verdict = bool(failed.reasons) and not failed.recalled
-    if failed.programs or (is_by_verdict and _BELOW_THE_CNI.isdisjoint(faults) and not is_beside):
+    if failed.programs or (
+        is_by_verdict and Layer.HOST not in layers and layers != {Layer.BESIDE}
+    ):
         yield from Dependency.CNI.select(present)
     yield from (f"{Dependency.PROGRAMS} {each}" for each in failed.programs)
     yield from Dependency.KERNEL.select(present)

@@ -5,6 +5,7 @@ from dataclasses import replace
 from typing import Final
 
 from trialboot.core.timestamp import Timestamp
+from trialboot.core.verify.check_name import When, traits_of
 from trialboot.core.verify.learned.contract import Contract, line_matches_any_pattern
 from trialboot.core.verify.losses import Losses, fewest_subjects, uncovered_subjects
 from trialboot.core.verify.network.comparison import ComparisonContext
@@ -17,7 +18,6 @@ _MADE_BY_HAND: Final = frozenset(
     {"bridge", "dummy", "gre", "gretap", "ipvlan", "macvlan", "sit", "vlan", "vrf", "wireguard"}
 )
 """Kinds of links that people add with ip(8)."""
-_OF_HOST: Final = ("device: ", "mount: ", "raid: ", "resource: ", "workload: ")
 _FILTERED: Final = subjects_for_ping_groups(Group.DNS, Group.EGRESS, Group.FULL_SIZE)
 
 
@@ -90,11 +90,16 @@ def describe_losses(verdict: Verdict, case: ComparisonContext, at: Timestamp) ->
         (route.destination, route.table) == ("default", MAIN) and route.link in case.present_links
         for route in empty_if_unknown(case.network.routes)
     )
-    kinds = (*_OF_HOST, "link: ") if has_uplink else _OF_HOST
+    kinds = ("workload: ", "link: ") if has_uplink else ("workload: ",)
+    never, sometimes = (
+        broken_subjects(x for x in verdict.checks if traits_of(x.name).acceptable is when)
+        for when in (When.NEVER, When.SOMETIMES)
+    )
+    needed = never | {one for one in sometimes - extras if not one.startswith(kinds)}
     return Losses(
         at=at,
         subjects=subjects,
-        may_be_intended=all(one in extras or one.startswith(kinds) for one in subjects)
+        may_be_intended=needed.isdisjoint(subjects)
         and broken.isdisjoint({"link: lo", "mount: /"})
         and not any(line_matches_any_pattern(one, case.pinned) for one in broken),
     )

@@ -4,7 +4,7 @@ from collections.abc import Callable, Collection, Sequence
 from dataclasses import dataclass, replace
 from typing import Final
 
-from trialboot.core.verify.check_name import CheckName
+from trialboot.core.verify.check_name import CheckName, Rank, When, traits_of
 from trialboot.core.verify.verdict import (
     NOT_TRIED,
     Check,
@@ -24,16 +24,6 @@ LONGEST_WORK: Final = 1200.0
 after 30 minutes, and needs the rest for a last round of the slow checks."""
 _SHORTEST_COMPARISON: Final = 90.0
 """Seconds that the known-good gets at least to lose a fault of the candidate."""
-_CAUSES: Final = (
-    CheckName.DEVICES,
-    CheckName.MOUNTS,
-    CheckName.RAIDS,
-    CheckName.GATEWAY,
-    CheckName.CLUSTER,
-)
-"""Checks whose failure explains those of later ones, and of all other checks."""
-_SYMPTOMS: Final = (CheckName.NODE, CheckName.WORKLOADS, CheckName.RESOURCES)
-"""Checks whose failure is explained by that of any other check."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -252,15 +242,20 @@ def _make_sound_verdict(sample: Sample) -> Verdict:
 
 
 def _shows_proof(sample: Sample) -> bool:
-    failed = (check for check in sample.checks if check.answer is CheckAnswer.FAIL)
-    return bool(sample.refusals) or any(check.is_proof for check in failed)
+    return bool(sample.refusals) or any(map(_has_failed_conclusively, sample.checks))
+
+
+def _has_failed_conclusively(check: Check) -> bool:
+    when = traits_of(check.name).conclusive
+    is_conclusive = check.is_proof if when is When.SOMETIMES else when is When.ALWAYS
+    return check.answer is CheckAnswer.FAIL and is_conclusive
 
 
 def _make_worse_verdict(samples: Sequence[Sample], patience: VerdictTimeLimits) -> Verdict:
     """Return a worse verdict. It is in doubt unless a proof is conclusive, or has lasted."""
     sample = samples[-1]
     failed = [check for check in sample.checks if check.answer is CheckAnswer.FAIL]
-    has_cause = any(check.name in _CAUSES for check in failed)
+    has_cause = any(traits_of(check.name).rank < Rank.ORDINARY for check in failed)
     failed.sort(key=lambda check: _root_cause_sort_key(check, has_cause=has_cause))
     refusals = (
         reason
@@ -273,7 +268,7 @@ def _make_worse_verdict(samples: Sequence[Sample], patience: VerdictTimeLimits) 
         reasons=tuple(dict.fromkeys((*sample.refusals, *refusals, *reasons))),
         checks=sample.checks,
         in_doubt=not (
-            any(check.is_proof and check.conclusive for check in failed)
+            any(check.conclusive and _has_failed_conclusively(check) for check in failed)
             or _is_true_for_all_recent_samples(samples, patience.settle, _shows_proof)
         ),
     )
@@ -281,12 +276,13 @@ def _make_worse_verdict(samples: Sequence[Sample], patience: VerdictTimeLimits) 
 
 def _root_cause_sort_key(check: Check, *, has_cause: bool) -> tuple[int, ...]:
     """Return the key that sorts a failure before those which it explains."""
+    rank = traits_of(check.name).rank
     return (
         not check.conclusive,
         # The runtime's refusal explains why agents do not run.
-        check.name in _SYMPTOMS and (has_cause or not check.clear),
+        rank is Rank.SYMPTOM and (has_cause or not check.clear),
         not check.clear,
-        _CAUSES.index(check.name) if check.name in _CAUSES else len(_CAUSES),
+        min(rank, Rank.ORDINARY),
         check.name != CheckName.AGENTS,  # links, routes and programs come from the agents
     )
 

@@ -54,7 +54,8 @@ def samples(checks: dict[int, Check]) -> list[Sample]:
 
 
 def worse(*broken: str, clear: tuple[str, ...] = ()) -> Verdict:
-    checks = (replace(LATE, broken=broken, clear=clear),)
+    names = {one: "policy" if one == POLICY else LATE.name for one in broken}
+    checks = tuple(replace(LATE, name=names[one], broken=(one,), clear=clear) for one in broken)
     return Verdict(outcome=Outcome.WORSE, reasons=(), checks=checks, in_doubt=True)
 
 

@@ -272,7 +272,14 @@ def test_failed_service_is_named_until_it_is_repaired_or_reset() -> None:
 def test_only_what_a_node_can_spare_is_offered(after, broken, is_offered) -> None:
     pinned = Amendments(pin=("mount: /pinned",))
     case = build_comparison_context(promise(TWO_CARDS), after.network, pinned)
-    assert describe_losses(failing(*broken), case, "").may_be_intended is is_offered
+    names = {"mount": "mounts", "resource": "resources"}
+    checks = tuple(
+        replace(check, name=names.get(one.partition(":")[0], check.name))
+        for one in broken
+        for check in failing(one).checks
+    )
+    verdict = replace(failing(*broken), checks=checks)
+    assert describe_losses(verdict, case, "").may_be_intended is is_offered
 
 
 @pytest.mark.parametrize("name", ["aws", "cilium", "flannel"])

@@ -10,7 +10,7 @@ from dataclasses import replace
 from typing import Final
 
 from trialboot.core.facts import ApiServer, Unknown
-from trialboot.core.verify.check_name import CheckName
+from trialboot.core.verify.check_name import CheckName, When, traits_of
 from trialboot.core.verify.learned.contract import Contract
 from trialboot.core.verify.network.comparison import ComparisonContext, build_comparison_context
 from trialboot.core.verify.network.pings import (
@@ -105,16 +105,28 @@ def mark_if_cause_may_be_external(
     """Mark a worse verdict if all that is broken may have its cause outside this node."""
     if verdict.outcome is not Outcome.WORSE:
         return verdict
+    return replace(verdict, elsewhere=not list_own_faults(verdict.checks, server, contract, seen))
+
+
+def list_own_faults(
+    checks: Sequence[Check],
+    server: ApiServer | Unknown | None,
+    contract: Contract,
+    seen: Observation,
+) -> set[str]:
+    """Return the broken subjects whose cause cannot lie outside this node."""
     remote = (mount for mount in contract.mounts if mount.is_remote)
-    of_cluster = (*contract.workloads, *contract.resources, *contract.policies, *remote)
-    outside = {*(one.subject for one in of_cluster), *OTHER_NODES}
+    outside = {*(one.subject for one in (*contract.workloads, *remote)), *OTHER_NODES}
     if isinstance(server, ApiServer) and not server.answered:
         outside |= {CheckName.CLUSTER, *_subjects_needing_api_server(contract, seen)}
-    clear = {subject for check in verdict.checks for subject in check.clear}
-    rest = broken_subjects(verdict.checks) - (outside - clear)
+    clear = {subject for check in checks for subject in check.clear}
     # An array that runs has lost a disk, and the node works without that.
-    rest -= clear.intersection(raid.subject for raid in contract.raids)
-    return replace(verdict, elsewhere=all(map(is_ping_failure_possibly_external, rest)))
+    outside = (outside - clear) | clear.intersection(raid.subject for raid in contract.raids)
+    never, sometimes = (
+        broken_subjects(check for check in checks if traits_of(check.name).elsewhere is when)
+        for when in (When.NEVER, When.SOMETIMES)
+    )
+    return never | {x for x in sometimes - outside if not is_ping_failure_possibly_external(x)}
 
 
 def mark_ping_loss_as_clear_failure(
