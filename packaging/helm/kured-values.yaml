@@ -13,7 +13,8 @@ configuration:
   # A node's turn comes at any time, and kured's default is an hour.
   period: 5m
   # A drain that a disruption budget blocks must give up the lock: the node that breaks the other
-  # replicas needs it to roll back. kured uncordons, and tries again. Raise it for slower drains.
+  # replicas needs it to roll back. kured uncordons, and the node asks again an hour later.
+  # Raise it for slower drains.
   drainTimeout: 30m
   forceReboot: false
   # A deleted node would keep the lock for ever. The rollout board still holds a bad change back;
