@@ -81,7 +81,7 @@ from trialboot.verify.work_store import load_known_work
 from trialboot.workers import service
 from trialboot.writers import reboot_flag
 from trialboot.writers.fleet_firmware import save_fleet_firmware_failures
-from trialboot.writers.store import boot_records, fleet_records, trial_records
+from trialboot.writers.store import boot_records, fleet_records, node_records, trial_records
 from trialboot.writers.store.request_records import REBOOT_INTENT
 
 _NO_BOARD: Final = Permission(answer=Answer.OFF, why="this cluster has no board")
@@ -193,7 +193,12 @@ def _read_local_node_state(host: Host, config: Config, api: Api, trial: Trial) -
         second_trial=config.boot.second_trial,
     )
     ends = boot_records.load_boot_ends(host)
-    return replace(this, work=load_known_work(host), ends=ends.ends if ends else ())
+    return replace(
+        this,
+        work=load_known_work(host),
+        ends=ends.ends if ends else (),
+        is_undrainable=node_records.was_drain_given_up(host),
+    )
 
 
 def _has_new_reason_to_reboot(host: Host, trial: Trial) -> bool:

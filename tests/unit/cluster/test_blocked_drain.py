@@ -104,6 +104,19 @@ def test_blockers_outlast_an_outage_but_not_a_reboot(host, server):
     assert node_records.load_delivered_state(host).drain is None
 
 
+def test_drain_counts_as_given_up_from_the_uncordon_until_its_blockers_are_gone(host, server):
+    def is_given_up() -> bool:
+        node.work(host)
+        return node_records.was_drain_given_up(host)
+
+    server.cordon_as("kured")
+    assert not is_given_up()
+    server.uncordon_as("kured")
+    assert is_given_up()
+    server.cluster.pods.set_budget("keep-web", replace(SHORT, has=2))
+    assert not is_given_up()
+
+
 def test_refusals_are_normal_early_in_a_drain(host, server):
     pass_minutes(server, 2)
     assert blockers_of_kureds_drain(host, server) == ()

@@ -87,3 +87,11 @@ def is_desired_state_delivered(host: Host) -> bool:
     """Return whether the API server has accepted the whole desired state, as far as we know."""
     desired, delivered = load_desired_state(host), load_delivered_state(host)
     return desired is None or (isinstance(delivered, Delivered) and delivered.desired == desired)
+
+
+def was_drain_given_up(host: Host) -> bool:
+    """Return whether this node is uncordoned after a drain whose blockers are still there."""
+    delivered = load_delivered_state(host)
+    if not isinstance(delivered, Delivered) or delivered.cordoned or not delivered.drain:
+        return False
+    return bool(delivered.drain.blockers) and delivered.desired.boot == host.boot_id()

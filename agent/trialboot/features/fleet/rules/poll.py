@@ -11,7 +11,7 @@ from typing import ClassVar, Final
 from trialboot.core.facts import BootId, Unknown
 from trialboot.core.gate.armed import candidate_if_armed
 from trialboot.core.gate.board import Board, Candidate, Claim, NodeFacts, Permission, Rules
-from trialboot.core.gate.entries import Entry, Passed, Proven, Requested
+from trialboot.core.gate.entries import Entry, Passed, Proven, Requested, Returning
 from trialboot.core.timestamp import Timestamp, seconds_between
 from trialboot.core.trial.state import Trial
 from trialboot.core.words import Answer
@@ -134,6 +134,8 @@ def decide_entry_and_permission(board: Board, this: ThisNode, *, now: Timestamp)
     )
     if answers := build_control_report(board, this, now):
         entry = _with_report_replaced(entry, answers, is_control_report)
+    if this.is_undrainable:  # no other node must wait for its reboot
+        entry = _with_report_replaced(entry, None, lambda e: isinstance(e, Requested | Returning))
     result = replace(result, entry=entry, return_turn=turn)
     return _with_quorum_turn(result, board, this, now) if this.is_control_plane else result
 

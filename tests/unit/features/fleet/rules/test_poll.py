@@ -7,6 +7,7 @@ import pytest
 from tests.unit.core.trial import samples as trials
 from tests.unit.core.trial.flat import flat_replace
 from tests.unit.features.fleet.rules.answers import GO, NO
+from tests.unit.features.fleet.rules.nodes import RECALLED
 from tests.unit.features.fleet.rules.own_entries import (
     BLESSED,
     BROKEN,
@@ -224,3 +225,18 @@ def test_armed_candidate_needs_explicit_permission_once_board_was_seen(
     trial: Trial, asked: Asked | None, *, seen: bool, why: str
 ) -> None:
     assert why_no_permission(trial, asked, seen=seen) == why
+
+
+@pytest.mark.parametrize(
+    "this",
+    [
+        pytest.param(CALLING, id="it has asked for its reboot"),
+        pytest.param(replace(WAITING, is_control_plane=False), id="it goes before the servers"),
+        pytest.param(ThisNode(node="me", trial=RECALLED, claim=None), id="it is to roll back"),
+    ],
+)
+def test_node_that_cannot_be_drained_gives_up_its_place_but_may_still_reboot(this) -> None:
+    before = look(this)
+    assert before.entry
+    after = look(replace(this, is_undrainable=True), before.entry)
+    assert after == replace(before, entry=None)
