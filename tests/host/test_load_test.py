@@ -16,6 +16,7 @@ import pytest
 
 from tests.bpf.objects import TOO_LARGE, build
 from tests.fakes.folder import folder_host
+from tests.unit.readers.cni.nodes import Node
 from trialboot.core.facts import BootId, Unknown
 from trialboot.core.trial.events import Judgement
 from trialboot.core.verify.verdict import Verdict
@@ -280,10 +281,7 @@ def test_unused_and_duplicate_bpf_objects_in_cni_image_are_not_kept(
 ) -> None:
     host = _node(tmp_path, "6.12.1", {"bpf_sock.o": build("small_enough")})
     shipped = {"a.o": build("cilium"), "b.o": build("cilium") + b"\0", "c.o": build("set_retval")}
-    folder = tmp_path / "proc/12/root/usr/lib/calico/bpf"
-    folder.mkdir(parents=True)
-    (tmp_path / "proc/12/comm").write_text("calico-node\n")
-    (tmp_path / "proc/12/status").write_text("CapEff:\t000001ffffffffff\n")
+    folder = Node(tmp_path).calico(12, "calico")
     for name, content in shipped.items():
         (folder / name).write_bytes(content)
     judgement = Judgement(

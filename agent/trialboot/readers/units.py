@@ -5,14 +5,15 @@ systemd does not know agents that a container runtime started.
 
 from collections import Counter
 from collections.abc import Sequence
+from contextlib import suppress
 from dataclasses import replace
-from typing import Any
+from typing import Any, Final
 
 from trialboot.core.errors import HostError
 from trialboot.core.facts import Unknown
 from trialboot.core.verify.network.running import LOOPING_SECONDS, RESTARTS_THAT_PROVE
-from trialboot.core.verify.sample.cni import KUBELET_UNITS
-from trialboot.core.verify.sample.exit_errors import find_exit_error
+from trialboot.core.verify.sample.cni import KUBELET_UNITS, RKE2_UNITS
+from trialboot.core.verify.sample.exit_errors import RKE2_KUBELET_EXIT, find_exit_error
 from trialboot.core.verify.sample.facts import (
     Agent,
     Cni,
@@ -25,8 +26,11 @@ from trialboot.core.verify.sample.facts import (
 from trialboot.core.verify.sample.refusals import extract_refusal_quote, select_refusal_quotes
 from trialboot.host.door import Host
 from trialboot.host.processes import find_live_processes_by_name, truncate_process_name
-from trialboot.host.reading import sanitize_line
+from trialboot.host.reading import read_tail, sanitize_line
 from trialboot.host.systemd import MANAGER, is_booted_with_systemd, read_unit_property
+
+_RKE2_KUBELET_LOG: Final = "/var/lib/rancher/rke2/agent/logs/kubelet.log"
+_LOG_BYTES: Final = 64 << 10
 
 
 def read_unit_states(host: Host, names: Sequence[str]) -> tuple[Unit, ...] | Unknown:
@@ -82,7 +86,7 @@ def read_kernel_refusals_from_journal(
 
 
 def with_exiting_kubelet(host: Host, cni: Cni, promised: Sequence[str]) -> Cni:
-    """Add its service and its error to a promised kubelet that systemd keeps restarting.
+    """Add its service and its error to a promised kubelet that systemd or RKE2 keeps restarting.
 
     Between two runs it has no process. One that is not promised may be waiting for its cluster.
     """
@@ -91,26 +95,48 @@ def with_exiting_kubelet(host: Host, cni: Cni, promised: Sequence[str]) -> Cni:
     for name in sorted(KUBELET_UNITS.keys() & promised):
         down = Agent(name=name, age=0.0, restarts=None, image="")
         agent = next((one for one in cni.agents if one.name == name), down)
-        if agent.age >= LOOPING_SECONDS or agent.restarts == 0:
-            continue
-        units = read_unit_states(host, [f"{one}.service" for one in KUBELET_UNITS[name]])
-        for unit in empty_if_unknown(units):
-            if unit.restarts >= RESTARTS_THAT_PROVE:
-                error = _read_last_error(host, unit.name)
-                agent = replace(agent, restarts=unit.restarts, unit=unit.name, error=error)
-                return replace(cni, agents=(agent, *(x for x in cni.agents if x.name != name)))
+        if agent.age < LOOPING_SECONDS and (exiting := _read_kubelet_exits(host, agent)):
+            return replace(cni, agents=(exiting, *(x for x in cni.agents if x.name != name)))
     return cni
 
 
-def _read_last_error(host: Host, unit: str) -> str:
-    """Quote the last error of a service itself; `--unit` would add systemd's lines about it."""
+def _read_kubelet_exits(host: Host, agent: Agent) -> Agent | None:
+    """Return a kubelet with its service, restarts and error; None unless it keeps exiting."""
+    names = [x for x in KUBELET_UNITS[agent.name] if agent.restarts != 0 or x in RKE2_UNITS]
+    for unit in empty_if_unknown(read_unit_states(host, [f"{one}.service" for one in names])):
+        if unit.restarts >= RESTARTS_THAT_PROVE:
+            error = parse_last_error(_read_own_log(host, unit.name))
+            return replace(agent, restarts=unit.restarts, unit=unit.name, error=error)
+        if unit.name.removesuffix(".service") in RKE2_UNITS and unit.state != UnitState.INACTIVE:
+            lines = _read_own_log(host, unit.name).splitlines()
+            exits = [line for line in lines if RKE2_KUBELET_EXIT in line]
+            if len(exits) >= RESTARTS_THAT_PROVE:
+                return replace(
+                    agent,
+                    restarts=len(exits),
+                    unit=unit.name,
+                    error=parse_last_error(_read_rke2_kubelet_log(host) or exits[-1]),
+                    is_restarted_inside=True,
+                )
+    return None
+
+
+def _read_own_log(host: Host, unit: str) -> str:
+    """Return the last lines of a service itself; `--unit` would add systemd's lines about it."""
     options = ("--output=cat", "--lines=1000", "--no-pager", "--quiet")
     try:
-        return parse_last_error(
-            host.run(["journalctl", "--boot", f"_SYSTEMD_UNIT={unit}", *options])
-        )
+        return host.run(["journalctl", "--boot", f"_SYSTEMD_UNIT={unit}", *options])
     except HostError:
         return ""
+
+
+def _read_rke2_kubelet_log(host: Host) -> str:
+    """Return the end of the log of RKE2's kubelet; empty if it has written none in this boot."""
+    path = host.path(_RKE2_KUBELET_LOG)
+    with suppress(OSError, HostError):
+        if path.lstat().st_mtime >= host.now().timestamp() - host.uptime():
+            return read_tail(path, _LOG_BYTES).decode(errors="replace")
+    return ""
 
 
 def parse_last_error(log: str) -> str:

@@ -1,11 +1,15 @@
-"""The error of a kubelet that systemd keeps restarting."""
+"""The error of a kubelet that systemd or RKE2 keeps restarting."""
 
+from dataclasses import replace
 from pathlib import Path
+from typing import Any
 
 import pytest
 
 from tests.fakes.folder import folder_host
 from tests.unit.core.verify.nodes import agent, cni
+from tests.unit.readers.cni.nodes import BEGAN, Node
+from trialboot.core.verify.sample.facts import Agent
 from trialboot.readers.units import parse_last_error, with_exiting_kubelet
 
 FAILED = 'E0101 12:00:00.1   7 run.go:72] "command failed" err="swap is on"'
@@ -43,3 +47,46 @@ def test_only_a_promised_kubelet_is_looked_for(
     host = folder_host(tmp_path, call=lambda *_: restarts)
     down = agent("kubelet", age=0.0, restarts=3, unit="kubelet.service")
     assert with_exiting_kubelet(host, cni("a"), [promised]) == cni("a", *[down] * found)
+
+
+def under_rke2(node: Node, exits: int, *running: Agent) -> tuple[Agent, ...]:
+    """Read the kubelet of a node whose rke2-agent stays up, and has logged so many exits."""
+
+    def call(_name: str, path: str, _interface: str, member: str, *words: Any) -> Any:
+        if member == "LoadUnit":
+            return words[0]
+        state = "activating" if path == "rke2-agent.service" else "inactive"
+        return state if words[-1] == "ActiveState" else 0
+
+    def run(command: list[str]) -> str:
+        assert "_SYSTEMD_UNIT=rke2-agent.service" in command
+        return 'level=error msg="Kubelet exited: exit status 1"\nlevel=info msg="a"\n' * exits
+
+    host = replace(node.host, call=call, run=run)
+    agents = with_exiting_kubelet(host, cni("a", *running), ["kubelet"]).agents
+    assert isinstance(agents, tuple)
+    return agents
+
+
+@pytest.mark.parametrize("running", [(), (agent("kubelet", age=1.0),)])
+@pytest.mark.parametrize(
+    ("written", "error"),
+    [
+        (BEGAN + 60, '"command failed" err="swap is on"'),
+        (BEGAN - 60, '"Kubelet exited: exit status 1"'),
+    ],
+)
+def test_kubelet_that_rke2_keeps_restarting_is_quoted_from_its_log_of_this_boot(
+    tmp_path: Path, running: tuple[Agent, ...], written: float, error: str
+) -> None:
+    node = Node(tmp_path)
+    node.write("/var/lib/rancher/rke2/agent/logs/kubelet.log", f"{FAILED}\n{NOISE}\n", written)
+    (found,) = under_rke2(node, 3, *running)
+    assert (found.unit, found.restarts, found.error) == ("rke2-agent.service", 3, error)
+    assert found.is_restarted_inside
+
+
+@pytest.mark.parametrize(("exits", "age"), [(2, 1.0), (9, 120.0)])
+def test_kubelet_of_rke2_may_exit_twice_or_recover(tmp_path: Path, exits: int, age: float) -> None:
+    kubelet = agent("kubelet", age=age)
+    assert under_rke2(Node(tmp_path), exits, kubelet) == (kubelet,)

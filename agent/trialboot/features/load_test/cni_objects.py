@@ -16,9 +16,10 @@ from pathlib import Path
 from typing import Final
 
 from trialboot.core.errors import HostError
-from trialboot.core.verify.sample.cni import PROFILES
+from trialboot.core.verify.sample.cni import PROFILES, CniProfile
 from trialboot.host.door import Host
-from trialboot.host.processes import find_pids_by_name
+from trialboot.readers.cni.agent_processes import find_agent_processes
+from trialboot.readers.cni.pods import read_pods_with_logs
 
 LARGEST: Final = 16 << 20
 MAX_BYTES: Final = 128 << 20
@@ -70,34 +71,51 @@ def read_compiled_objects(host: Host) -> tuple[tuple[CompiledObject, ...], tuple
 
 def _open_object_files(host: Host, left_out: list[str]) -> Iterator[tuple[str, int]]:
     """Open possible object files: `/PATH` of the host, or `AGENT:/PATH` in an agent's image."""
-    for profile in PROFILES:
-        for pattern in profile.host_objects:
+    try:
+        agents = find_agent_processes(host, read_pods_with_logs(host))
+    except HostError:  # no /proc
+        agents = []
+    for profile in (one for one in PROFILES if one.objects):
+        pids = [one.process.pid for one in agents if one.agent in profile.agents]
+        has_any = False
+        for opened in _open_objects_of_cni(host, profile, pids, left_out):
+            has_any = True
+            yield opened
+        if pids and not has_any:
+            left_out.append(
+                f"{profile.agents[0]} runs, but no {' or '.join(profile.objects)} is readable"
+            )
+
+
+def _open_objects_of_cni(
+    host: Host, profile: CniProfile, pids: list[int], left_out: list[str]
+) -> Iterator[tuple[str, int]]:
+    for pattern in profile.host_objects:
+        parts = pattern.strip("/").split("/")
+        wild = next(number for number, part in enumerate(parts) if _WILD & set(part))
+        # /var/run is a link on every host.
+        base = Path(os.path.realpath(host.path("/".join(parts[:wild]))))
+        yield from _open_matching_files_in_folder(base, parts[wild:], pattern, left_out)
+    if profile.agent_objects and (root := _find_privileged_root(host, pids)):
+        for pattern in profile.agent_objects:
             parts = pattern.strip("/").split("/")
-            wild = next(number for number, part in enumerate(parts) if _WILD & set(part))
-            # /var/run is a link on every host.
-            base = Path(os.path.realpath(host.path("/".join(parts[:wild]))))
-            yield from _open_matching_files_in_folder(base, parts[wild:], pattern, left_out)
-        if profile.agent_objects and (root := _find_proc_root_of_agent(host, profile.agents)):
-            for pattern in profile.agent_objects:
-                parts = pattern.strip("/").split("/")
-                yield from _open_matching_files_in_folder(
-                    root, parts, f"{profile.agents[0]}:{pattern}", left_out
-                )
+            yield from _open_matching_files_in_folder(
+                root, parts, f"{profile.agents[0]}:{pattern}", left_out
+            )
 
 
-def _find_proc_root_of_agent(host: Host, names: tuple[str, ...]) -> Path | None:
-    """Return the root folder of the first process with such a name and CAP_SYS_ADMIN.
+def _find_privileged_root(host: Host, pids: list[int]) -> Path | None:
+    """Return the root folder of the first of these processes that has CAP_SYS_ADMIN.
 
     Any pod may use the name of an agent. A process with CAP_SYS_ADMIN could load programs itself,
     so it gains nothing from us.
     """
-    with suppress(HostError):  # no /proc
-        for pid in find_pids_by_name(host, names):
-            process = host.path(f"/proc/{pid}")
-            with suppress(OSError):
-                has = _CAPABILITIES.search((process / "status").read_bytes())
-                if has and int(has[1], 16) & _SYS_ADMIN:
-                    return process / "root"
+    for pid in pids:
+        process = host.path(f"/proc/{pid}")
+        with suppress(OSError):
+            has = _CAPABILITIES.search((process / "status").read_bytes())
+            if has and int(has[1], 16) & _SYS_ADMIN:
+                return process / "root"
     return None
 
 

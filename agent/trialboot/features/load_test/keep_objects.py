@@ -5,6 +5,7 @@ from collections.abc import Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass, replace
 
 from trialboot.core.facts import Unknown
+from trialboot.core.verify.sample.cni import PROFILES, bpf_program_owner
 from trialboot.features.load_test import object_store
 from trialboot.features.load_test.cni_objects import CompiledObject, read_compiled_objects
 from trialboot.features.load_test.load_test import (
@@ -68,6 +69,7 @@ def keep_objects_for_load_test(
         are_whole = all(
             isinstance(object_store.read_stored_object(host, one.digest), bytes) for one in known
         )
+        is_same &= before.cnis_without_objects == _find_cnis_without_objects(known, loaded)
         if is_same and are_whole and select_objects_for_used_programs(known) == known:
             return before
         controls = {one.digest: one for one in known}
@@ -85,10 +87,19 @@ def keep_objects_for_load_test(
         boot=host.boot_id(), release=running.release, version=running.version,
         seen=seen.hexdigest(), objects=kept, probes=ask.probe(host),
         left_out=(*left_out, *(f"{count} {why}" for why, count in reasons.items() if count)),
+        cnis_without_objects=_find_cnis_without_objects(kept, loaded),
     )  # fmt: skip
     MANIFEST.save(host, manifest)
     object_store.delete_objects_except(host, {one.digest for one in kept})
     return manifest
+
+
+def _find_cnis_without_objects(
+    kept: Sequence[KeptObject], loaded: Iterable[LoadedProgram]
+) -> tuple[str, ...]:
+    """Return the CNIs that have loaded programs and should have objects, if none is kept."""
+    owners = {bpf_program_owner(program.name) for program in loaded}
+    return () if kept else tuple(x.name for x in PROFILES if x.objects and x.name in owners)
 
 
 def _format_object_for_manifest_hash(found: _ObjectUsage) -> str:

@@ -7,10 +7,11 @@ from collections.abc import Sequence
 from contextlib import suppress
 from datetime import datetime
 from pathlib import Path
-from typing import Final
+from typing import Final, NamedTuple
 
+from trialboot.core.verify.network.running import LOOPING_SECONDS
 from trialboot.core.verify.sample.cni import REFUSAL
-from trialboot.core.verify.sample.exit_errors import find_exit_error
+from trialboot.core.verify.sample.exit_errors import FELIX_EXIT, FELIX_WAITS, find_exit_error
 from trialboot.core.verify.sample.refusals import (
     RefusalStreak,
     extract_refusal_quote,
@@ -23,12 +24,23 @@ from trialboot.readers.cni.pods import BootTimeSpan, ContainerLog
 
 _NEWEST: Final = 2
 _TAIL: Final = 256 << 10
+_TAIL_OF_MANY_STARTS: Final = 4 << 20
+"""Felix logs so much while it starts that the usual tail may show only its last exit."""
 _LAST_LINES: Final = 500
 _DOCKER: Final = re.compile(r"(?:/(?!\.\.?/)[^/]+)+/containers/([0-9a-f]{64})/\1-json\.log")
 _CRI: Final = re.compile(r"(\S+) std(?:out|err) \S+ (.*)")
 _TIMESTAMP: Final = re.compile(
     r"(\d{4}-\d\d-\d\dT\d\d:\d\d:\d\d)(?:\.\d+)?(?:Z|([-+]\d\d:\d\d))", re.ASCII
 )
+
+
+class FelixExits(NamedTuple):
+    """How felix has exited in the newest run of its container."""
+
+    count: int
+    ago: float
+    """Seconds since the last exit."""
+    error: str
 
 
 def read_bpf_refusals_from_logs(
@@ -67,15 +79,49 @@ def read_exit_error(host: Host, logs: Sequence[ContainerLog], *, is_running: boo
     return sanitize_line(find_exit_error(lines, has_ended=True))
 
 
-def _read_log_tail(host: Host, path: str) -> bytes:
+def read_felix_exits(
+    host: Host, logs: Sequence[ContainerLog], boot: BootTimeSpan
+) -> FelixExits | None:
+    """Return the exits of felix that the end of its container's newest log shows; None if none."""
+    if not (logs and logs[-1].this_boot):
+        return None
+
+    def read(most: int) -> FelixExits | None:
+        tail = _read_log_tail(host, logs[-1].path, most).decode(errors="replace")
+        return _parse_felix_exits(tail, boot)
+
+    try:
+        exits = read(_TAIL)
+        return read(_TAIL_OF_MANY_STARTS) if exits and exits.ago < LOOPING_SECONDS else exits
+    except OSError:
+        return None
+
+
+def _parse_felix_exits(text: str, boot: BootTimeSpan) -> FelixExits | None:
+    """Count each process once, by its first fatal line: that is the cause of the others."""
+    by_pid: dict[str, tuple[float, str]] = {}
+    for line in text.split("\n"):
+        if found := FELIX_EXIT.search(line):
+            at, words = _parse_log_line(line)
+            if at is not None and boot.includes(at):
+                by_pid.setdefault(found[1], (at, words))
+    exits = [(at, words) for at, words in by_pid.values() if not FELIX_WAITS.search(words)]
+    if not exits:
+        return None
+    at, words = exits[-1]
+    error = sanitize_line(find_exit_error([words], has_ended=True))
+    return FelixExits(count=len(exits), ago=boot.now - at, error=error)
+
+
+def _read_log_tail(host: Host, path: str, most: int = _TAIL) -> bytes:
     """Read the end of a log, following a link only if it leads to one of docker's logs."""
     try:
-        return read_tail(path, _TAIL)
+        return read_tail(path, most)
     except OSError as error:
         target = str(Path(path).readlink()) if error.errno == errno.ELOOP else ""
         if not _DOCKER.fullmatch(target):
             raise
-        return read_tail(str(host.path(target)), _TAIL)
+        return read_tail(str(host.path(target)), most)
 
 
 def _parse_log_line(line: str) -> tuple[float | None, str]:

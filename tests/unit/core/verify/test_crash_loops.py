@@ -107,7 +107,74 @@ def test_termination_message_of_its_own_pod_replaces_a_missing_log(uid: str, err
         "level=error msg=the end\nlevel=info msg=Stopping",
         "E0101 12:00:00.1   1 main.go:1] the end\nI0101 12:00:00.2   1 main.go:2] Stopping",
         "12:00 [ERROR][9] the end\n12:00 [WARNING][9] Terminating",
+        '{"level":"FATAL","msg":"the end"}\n{"level":"error","msg":"noise"}',
+        '{"time":"12:00","level":"error","message":"the end"}\n{"level":"info","msg":"Stopping"}',
+        '{"ts":1.5,"caller":"a.go:1","msg":"the end"}\n{"ts":2.5,"msg":"Stopping","v":0}',
     ],
 )
 def test_line_that_ended_a_container_is_found(log: str) -> None:
-    assert find_exit_error(log.split("\n"), has_ended=True) == "the end"
+    assert find_exit_error(log.split("\n"), has_ended=True).strip('"') == "the end"
+
+
+FOLDERS = (
+    "runDirectory=/var/run/cilium libDirectory=/var/lib/cilium "
+    "BPFDirectory=/var/lib/cilium/bpf StateDirectory=/var/run/cilium/state"
+)
+PROBE = (
+    'error="detect support for FnSetRetval for program type CGroupSock: load program: invalid '
+    'argument: 0: (85) call bpf_set_retval#187: R1 is not a scalar (2 line(s) omitted)"'
+)
+QUOTES = {
+    "Cilium 1.20 on Linux 7.2": (
+        f'level=fatal msg="failed to probe helper" {FOLDERS} {PROBE} progType=CGroupSock',
+        f'"failed to probe helper" {PROBE}',
+    ),
+    "all fields fit": (
+        'level=fatal msg="a b=c" d=e err="f g=h" i=j',
+        '"a b=c" err="f g=h" d=e i=j',
+    ),
+    "an error without quotes": (
+        "[PANIC][9] no maps a=b error=bad size=3",
+        "no maps error=bad size=3 a=b",
+    ),
+    "JSON": (
+        '{"time":"1","level":"fatal","msg":"no \\"x\\"","dev":"eth0","n":3,"error":"a, b"}',
+        '"no \\"x\\"" error="a, b" dev="eth0" n=3',
+    ),
+    "JSON that the runtime has split": (
+        '{"level":"fatal","msg":"a","error":"b c',
+        '"a" error="b c',
+    ),
+    "JSON without a message": ('{"a":1}', '{"a":1}'),
+    "a random token": ("Error: bad line k3x9qm.z8w3v5t6r1p7n2j4", "bad line ***"),
+}
+
+
+@pytest.mark.parametrize(("line", "quote"), QUOTES.values(), ids=QUOTES)
+def test_error_is_quoted_before_other_fields(line: str, quote: str) -> None:
+    assert find_exit_error([line], has_ended=True) == quote
+
+
+def test_long_error_keeps_its_root_cause() -> None:
+    line = f'level=fatal msg="start" error="{"while loading: " * 40}no such device" {FOLDERS}'
+    quote = find_exit_error([line], has_ended=True)
+    assert quote.startswith('"start" error="while loading')
+    assert quote.endswith('no such device"')
+    assert len(quote) <= 300
+
+
+@pytest.mark.parametrize(
+    ("more", "reason"),
+    [
+        ({}, "flanneld does not stay up, restarted 3 times in this boot"),
+        (
+            {"unit": "a.service"},
+            "flanneld in a.service exits again and again, restarted 3 times in this boot",
+        ),
+    ],
+)
+def test_restarts_inside_are_not_told_as_those_of_the_container_or_service(
+    more: dict[str, str], reason: str
+) -> None:
+    young = agent("flanneld", age=20, restarts=3, is_restarted_inside=True, **more)
+    assert check_cni_agents(PROMISE, cni("flannel", young)).reasons == (reason,)

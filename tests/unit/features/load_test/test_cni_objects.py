@@ -6,21 +6,18 @@ from pathlib import Path
 import pytest
 
 from tests.fakes.folder import write
+from tests.unit.readers.cni.nodes import Node
 from trialboot.features.load_test import cni_objects
 from trialboot.features.load_test.cni_objects import CompiledObject, read_compiled_objects
 from trialboot.host.door import Host
 
 STATE = "var/run/cilium/state"
-BPF = "usr/lib/calico/bpf"
 FULL, USUAL = "000001ffffffffff", "00000000a80425fb"
 """The capabilities of a privileged container, and of any other."""
 
 
 def agent(root: Path, pid: int, comm: str = "calico-node", capabilities: str = FULL) -> str:
-    write(root, f"proc/{pid}/comm", f"{comm}\n".encode())
-    write(root, f"proc/{pid}/status", f"Name:\t{comm}\nCapEff:\t{capabilities}\n".encode())
-    (root / f"proc/{pid}/root/{BPF}").mkdir(parents=True)
-    return f"proc/{pid}/root/{BPF}"
+    return str(Node(root).calico(pid, comm, capabilities).relative_to(root))
 
 
 def names(root: Path) -> list[str]:
@@ -53,12 +50,30 @@ def test_objects_are_found_through_var_run_symlink(tmp_path: Path) -> None:
     assert names(tmp_path) == ["/var/run/cilium/state/bpf_sock.o"]
 
 
-@pytest.mark.parametrize(("comm", "capabilities"), [("calico-node", USUAL), ("calico-nod", FULL)])
-def test_unprivileged_or_misnamed_agent_process_is_ignored(
-    tmp_path: Path, comm: str, capabilities: str
-) -> None:
-    write(tmp_path, f"{agent(tmp_path, 12, comm, capabilities)}/to_wep.o")
+def test_agent_is_found_by_its_container_whatever_its_process_is_called(tmp_path: Path) -> None:
+    write(tmp_path, f"{agent(tmp_path, 12, 'calico')}/to_wep.o")
+    assert names(tmp_path) == ["calico-node:/usr/lib/calico/bpf/to_wep.o"]
+
+
+def test_unprivileged_agent_process_is_ignored(tmp_path: Path) -> None:
+    write(tmp_path, f"{agent(tmp_path, 12, capabilities=USUAL)}/to_wep.o")
     assert names(tmp_path) == []
+
+
+@pytest.mark.parametrize("comm", ["calico", "calico-node"])
+def test_pod_of_a_tenant_is_ignored(tmp_path: Path, comm: str) -> None:
+    write(tmp_path, f"{agent(tmp_path, 12, comm)}/to_wep.o")
+    (pod,) = (tmp_path / "var/log/pods").iterdir()
+    pod.rename(pod.with_name(pod.name.replace("calico-system", "shop")))
+    assert read_compiled_objects(Host(root=tmp_path)) == ((), ())
+
+
+def test_agent_without_objects_is_reported(tmp_path: Path) -> None:
+    agent(tmp_path, 12)
+    assert read_compiled_objects(Host(root=tmp_path)) == (
+        (),
+        ("calico-node runs, but no /usr/lib/calico/bpf/*.o is readable",),
+    )
 
 
 def test_symlinks_and_non_regular_files_are_ignored(tmp_path: Path) -> None:

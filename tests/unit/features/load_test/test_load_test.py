@@ -1,5 +1,6 @@
 """Keeping and testing: on a host in a folder, with a kernel of the test's own."""
 
+import shutil
 from collections.abc import Iterable
 from dataclasses import replace
 from pathlib import Path
@@ -9,6 +10,7 @@ import pytest
 from tests.bpf.objects import build
 from tests.fakes.folder import write
 from tests.programs import require_program
+from tests.unit.readers.cni import nodes
 from trialboot.core.errors import HostError
 from trialboot.core.facts import Unknown
 from trialboot.core.verify.verdict import CheckAnswer
@@ -195,11 +197,7 @@ def test_saving_objects_on_new_kernel_reloads_all_objects(tmp_path: Path) -> Non
 
 
 def _calico(root: Path) -> None:
-    process = root / "proc/12"
-    folder = process / "root/usr/lib/calico/bpf"
-    folder.mkdir(parents=True)
-    (process / "comm").write_text("calico-node\n")
-    (process / "status").write_text("CapEff:\t000001ffffffffff\n")
+    folder = nodes.Node(root).calico(12, "calico")
     (folder / "to_wep_no_log.o").write_text("plain")
     (folder / "to_wep_debug.o").write_text("debug")
 
@@ -235,10 +233,23 @@ def test_objects_of_a_stopped_agent_stay_while_their_programs_are_loaded(tmp_pat
     _calico(tmp_path)
     other = Accepted(programs=(replace(TAIL, tag="bb"),))
     (before,) = keep(Kernel(other, b"debug"))
-    for name in tmp_path.glob("proc/*/comm"):
-        name.unlink()
+    shutil.rmtree(tmp_path / "proc/12")
     assert keep(Kernel(other, b"debug")) == [before]
     assert keep(Kernel(other, b"debug", tags=("cc",))) == []
+
+
+def test_cni_that_uses_ebpf_and_yields_no_object_is_reported(tmp_path: Path) -> None:
+    def keep(program: str) -> tuple[str, ...]:
+        loaded = [LoadedProgram(kind=3, name=program, tag="aa")]
+        ask = replace(Kernel().ask, loaded=lambda: loaded)
+        return keep_objects_for_load_test(host, seconds=9, ask=ask).cnis_without_objects
+
+    host = node(tmp_path)
+    shutil.rmtree(tmp_path / "var/run/cilium")
+    assert keep("sd_devices") == keep("handle_ingress") == ()
+    assert keep("cali_tc_preambl") == ("calico",)
+    nodes.Node(tmp_path).calico(12, "calico").joinpath("to_wep.o").write_text("plain")
+    assert keep("cali_tc_preambl") == ()
 
 
 def test_unidentifiable_running_kernel_raises_error(tmp_path: Path) -> None:

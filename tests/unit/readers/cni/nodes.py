@@ -63,6 +63,16 @@ class Node:
         self.write(f"/proc/{pid}/comm", f"{comm}\n")
         self.write(f"/proc/{pid}/cgroup", cgroup)
 
+    def calico(self, pid: int, comm: str, capabilities: str = "000001ffffffffff") -> Path:
+        """Add a process in the container calico-node; return the folder of its objects."""
+        self.process(pid, comm, slice_of(CILIUM, identity("a")))
+        self.write(f"/proc/{pid}/status", f"Name:\t{comm}\nCapEff:\t{capabilities}\n")
+        self.bundle(CONTAINERD, identity("a"), {"io.kubernetes.cri.container-name": "calico-node"})
+        self.log(f"calico-system_calico-node-x_{CILIUM}", "calico-node", 0)
+        folder = self.root / f"proc/{pid}/root/usr/lib/calico/bpf"
+        folder.mkdir(parents=True)
+        return folder
+
     def log(
         self, pod: str, container: str, attempt: int, text: str = "", at: float = BEGAN + 60
     ) -> Path:

@@ -368,3 +368,46 @@ def test_error_of_the_last_ended_run_is_read(node: Node, age: int, error: str) -
     for attempt, text in enumerate(("first", "second")):
         node.log(POD, "cilium-agent", attempt, f"2024-05-01T09:58:00.1Z stderr F {text}\n")
     assert only(node).error == error
+
+
+# --- felix, which runit restarts inside its container -------------------------------------------
+
+
+def felix_exit(
+    pid: int, at: str, words: str = "felix/a.go 1: no maps", level: str = "PANIC"
+) -> str:
+    return f"2024-05-01T09:{at}Z stdout F 2024-05-01 09:{at} [{level}][{pid}] {words}\n"
+
+
+def calico(node: Node, log: str) -> Agent:
+    node.process(50, "runsvdir", slice_of(CILIUM, identity("a")))
+    node.bundle(CONTAINERD, identity("a"), {"io.kubernetes.cri.container-name": "calico-node"})
+    node.log(f"calico-system_calico-node-x_{CILIUM}", "calico-node", 0, log)
+    return only(node)
+
+
+@pytest.mark.parametrize(("last", "age"), [("59:55", 0), ("59:50", 10), ("55:00", 300)])
+def test_each_felix_that_has_died_is_a_restart(node: Node, last: str, age: int) -> None:
+    follows = felix_exit(62, last, "felix/daemon.go 2: Exiting", "FATAL")
+    agent = calico(node, felix_exit(61, "54:00") + felix_exit(62, last) + follows)
+    assert (agent.age, agent.restarts, agent.error) == (age, 2, "felix/a.go 1: no maps")
+    assert agent.is_restarted_inside
+
+
+def test_exits_of_felix_are_counted_across_its_long_starts(node: Node) -> None:
+    start = "2024-05-01T09:59:00Z stdout F [INFO][1] felix/a.go 1: starting\n" * 5000
+    assert calico(node, "".join(start + felix_exit(n, "59:58") for n in range(4))).restarts == 4
+
+
+@pytest.mark.parametrize(
+    "line",
+    [
+        felix_exit(61, "59:58", level="ERROR"),
+        felix_exit(61, "59:58", "tunnel-ip-allocator/a.go 1: no pool", "FATAL"),
+        felix_exit(61, "59:58", "felix/daemon.go 1: Failed to connect to Typha", "FATAL"),
+        felix_exit(61, "40:00"),
+    ],
+)
+def test_other_errors_in_the_container_of_felix_are_no_restart(node: Node, line: str) -> None:
+    agent = calico(node, line)
+    assert (agent.age, agent.restarts, agent.error) == (500, 0, "")

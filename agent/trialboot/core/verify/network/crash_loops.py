@@ -9,6 +9,7 @@ from dataclasses import dataclass, replace
 from typing import Final
 
 from trialboot.core.facts import ApiServer, Unknown
+from trialboot.core.masking import mask_log_line
 from trialboot.core.verify.judging import STANDING
 from trialboot.core.verify.network.running import LOOPING_SECONDS, RESTARTS_THAT_PROVE
 from trialboot.core.verify.sample.cluster_view import ClusterView
@@ -96,7 +97,7 @@ def with_termination_messages(cni: Cni, view: ClusterView | Unknown | None) -> C
     if isinstance(cni.agents, Unknown) or not isinstance(view, ClusterView):
         return cni
     messages = {
-        (pod.uid, AGENT_OF.get(one.name)): one.message
+        (pod.uid, AGENT_OF.get(one.name)): mask_log_line(one.message)
         for pod in view.pods
         for one in pod.containers
         if one.last_end == "Error"

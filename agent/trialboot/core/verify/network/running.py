@@ -295,11 +295,11 @@ def _why_agent_unhealthy(name: str, processes: Sequence[Agent], restarts: int) -
     for one in processes:
         if one.unit:
             said = one.error and f": {one.error}"
-            return (
-                f"{one.unit} exits again and again{_format_restart_count_suffix(restarts)}{said}"
-            )
+            who = f"{name} in {one.unit}" if one.is_restarted_inside else one.unit
+            return f"{who} exits again and again{_format_restart_count_suffix(restarts)}{said}"
     ages = [agent.age for agent in processes if agent.age > 0]
-    often = _format_restart_count_suffix(restarts, "its container was ")
+    is_inside = any(one.is_restarted_inside for one in processes)
+    often = _format_restart_count_suffix(restarts, "" if is_inside else "its container was ")
     if not ages:
         return f"{name} does not run, it did before{often}"
     if restarts >= RESTARTS_THAT_PROVE and max(ages) < LOOPING_SECONDS:

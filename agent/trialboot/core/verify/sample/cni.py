@@ -64,6 +64,11 @@ class CniProfile:
         """The names of its agents."""
         return tuple(dict.fromkeys(agent for _, agent in self.containers))
 
+    @property
+    def objects(self) -> tuple[str, ...]:
+        """All patterns of its compiled programs."""
+        return (*self.host_objects, *self.agent_objects)
+
 
 def _pod_link_pattern(pattern: str, name: str) -> PodLinkPattern:
     return PodLinkPattern(pattern=re.compile(pattern), name=name)
@@ -178,8 +183,12 @@ HOLDERS: Final = ("kubelite", "k3s-server", "k3s-agent")
 """Processes that run a CNI's agent inside them."""
 KUBELETS: Final = ("kubelet", "kubelite", "k3s-server", "k3s-agent")
 """Pods need a kubelet. Those of k3s and microk8s run flannel and kube-proxy too."""
+HOLDS_FELIX: Final = "calico-node"
+"""The agent whose container goes on while its main process, felix, exits and is restarted."""
+RKE2_UNITS: Final = ("rke2-server", "rke2-agent")
+"""Services that restart their kubelet themselves."""
 KUBELET_UNITS: Final = {
-    "kubelet": ("kubelet", "rke2-server", "rke2-agent", "k0sworker", "k0scontroller"),
+    "kubelet": ("kubelet", *RKE2_UNITS, "k0sworker", "k0scontroller"),
     "kubelite": ("snap.microk8s.daemon-kubelite",),
     "k3s-server": ("k3s",),
     "k3s-agent": ("k3s-agent", "k3s-node", "k3s"),

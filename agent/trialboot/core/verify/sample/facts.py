@@ -228,10 +228,12 @@ class CniConfiguration:
 class Agent:
     """One process of a CNI, or kube-proxy, as this host shows it."""
 
-    LEFT_OUT: ClassVar[frozenset[str]] = frozenset({"streaks", "unit", "error"})
+    LEFT_OUT: ClassVar[frozenset[str]] = frozenset(
+        {"streaks", "unit", "error", "is_restarted_inside"}
+    )
 
     name: str
-    """/proc/PID/comm."""
+    """The usual name of its process (/proc/PID/comm)."""
     age: float
     """Seconds since its start."""
     restarts: int | None
@@ -245,9 +247,11 @@ class Agent:
     streaks: tuple[RefusalStreak, ...] = ()
     """When, and for how long, it last logged each decisive refusal in this boot."""
     unit: str = ""
-    """Its service, if systemd has restarted that again and again."""
+    """Its service, if that, or the kubelet in it, was restarted again and again."""
     error: str = ""
     """Why that service, or its restarted container, last exited, as its own log says."""
+    is_restarted_inside: bool = False
+    """`restarts` include those of a process whose container or service has stayed up."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)

@@ -9,6 +9,7 @@ from collections.abc import Iterable
 from dataclasses import dataclass
 from typing import Final
 
+from trialboot.core.masking import mask_log_line
 from trialboot.core.plain_text import shorten
 from trialboot.core.verify.sample.cni import DECISIVE, REFUSAL
 
@@ -18,7 +19,7 @@ QUIET_SECONDS: Final = 60.0
 LASTING_SECONDS: Final = 55.0
 """A refusal that is repeated for this long will not end by itself: three tries of kube-proxy."""
 _MAX_STREAKS: Final = 16
-_LONGEST: Final = 300
+LONGEST_QUOTE: Final = 300
 _LEAD: Final = 100
 """How many characters before a refusal are searched for the beginning of its sentence."""
 _SUBJECT: Final = re.compile(
@@ -52,7 +53,8 @@ def extract_refusal_quote(line: str) -> str:
     is_in_field = len(_QUOTE_MARK.findall(line, 0, start)) % 2
     closing = _QUOTE_MARK.search(line, match.end()) if is_in_field else None
     sentence = line[start : closing.start() if closing else None]
-    return shorten(sentence[: 4 * _LONGEST].strip().removesuffix("\\n"), _LONGEST)
+    quote = mask_log_line(sentence[: 4 * LONGEST_QUOTE])
+    return shorten(quote.strip().removesuffix("\\n"), LONGEST_QUOTE)
 
 
 def refusal_kind(quote: str) -> str:

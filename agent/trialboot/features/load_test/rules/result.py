@@ -92,6 +92,8 @@ class Probe:
 class Manifest:
     """All objects that are kept, and the kernel that they were tried on."""
 
+    LEFT_OUT: ClassVar[frozenset[str]] = frozenset({"cnis_without_objects"})
+
     boot: BootId
     release: str
     version: str
@@ -102,6 +104,8 @@ class Manifest:
     left_out: tuple[str, ...] = ()
     """A sentence for each thing that was found and not kept."""
     probes: tuple[Probe, ...] = ()
+    cnis_without_objects: tuple[str, ...] = ()
+    """The known CNIs whose programs were loaded although no object could be kept."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -158,6 +162,13 @@ def why_no_objects_kept(manifest: Unknown | None) -> str:
     return f"what is kept cannot be read: {manifest.why}"
 
 
+def describe_missing_objects(manifest: Manifest) -> str:
+    """Return that a CNI uses eBPF and none of its objects is kept, with what was left out."""
+    cnis = " and ".join(manifest.cnis_without_objects)
+    words = f"{cnis} uses eBPF, but none of its objects is kept"
+    return "; ".join((words, *manifest.left_out[:1]))
+
+
 def judge_load_test(
     manifest: Manifest | Unknown | None, test: LoadTest | Unknown | None, boot: BootId
 ) -> Check:
@@ -165,7 +176,9 @@ def judge_load_test(
     passed = Check(name=CheckName.LOAD, answer=CheckAnswer.PASS)
     if isinstance(manifest, Unknown):
         return replace(passed, untried=(f"load test: {why_no_objects_kept(manifest)}",))
-    if manifest is None or not manifest.objects:
+    if manifest and manifest.cnis_without_objects:
+        passed = replace(passed, untried=(f"load test: {describe_missing_objects(manifest)}",))
+    elif manifest is None or not manifest.objects:
         passed = replace(passed, idle=f"load test: {why_no_objects_kept(None)}")
     elif words := describe_untried_objects(manifest, test, boot):
         passed = replace(passed, untried=(f"load test: {words}",))

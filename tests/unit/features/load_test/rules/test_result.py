@@ -255,3 +255,12 @@ def test_refusal_becomes_a_note_if_cni_has_changed() -> None:
 def test_downgrading_harmless_refusals_leaves_a_passed_check_unchanged(*, changed: bool) -> None:
     passed = Check(name="load", answer=CheckAnswer.PASS, notes=("head-room",))
     assert downgrade_harmless_refusal_to_note(passed, WHOLE, changed=changed) == passed
+
+
+def test_cni_without_objects_is_told_as_not_tried() -> None:
+    kept = replace(KEPT, objects=(), cnis_without_objects=("calico",), left_out=("no a.o", "b"))
+    check = judge_load_test(kept, None, BOOT)
+    assert (check.answer, check.idle) == (CheckAnswer.PASS, "")
+    assert check.untried == (
+        "load test: calico uses eBPF, but none of its objects is kept; no a.o",
+    )
