@@ -213,8 +213,7 @@ groups:
           description: >-
             {{ $labels.instance }} still runs the failed or recalled update with kernel
             {{ $labels.running }}. Drain and reboot the node. If a PodDisruptionBudget blocks the
-            drain, set its unhealthyPodEvictionPolicy to AlwaysAllow, or delete its pods that are
-            not Ready.
+            drain, 'kubectl trialboot status' names it, with the command that frees it.
           runbook_url: file:///usr/share/doc/trialboot/alerts.md#trialbootrollbackoverdue
 
       - alert: TrialbootFleetWaits
@@ -228,8 +227,7 @@ groups:
           description: >-
             {{ $labels.instance }} still runs the failed or recalled update with kernel
             {{ $labels.running }}. Drain and reboot the node. If a PodDisruptionBudget blocks the
-            drain, set its unhealthyPodEvictionPolicy to AlwaysAllow, or delete its pods that are
-            not Ready.
+            drain, 'kubectl trialboot status' names it, with the command that frees it.
           runbook_url: file:///usr/share/doc/trialboot/alerts.md#trialbootfleetwaits
 
   - name: trialboot-next-boot
