@@ -198,7 +198,7 @@ class Member(Node):
 
     def _start_daemon(self) -> None:
         self.asked: Asked | None = None
-        self._has_flag = False
+        self._has_flag = self.is_undrainable = False
         self._api.members[self] = None
         self._not_before = self._stirred = self._agenda.seconds
 
@@ -381,6 +381,7 @@ class Member(Node):
         was_missed = reserving.has_reboot_skipped_candidate(self.trial, now, uptime)
         calls = must_request_reboot(this, held, was_missed=was_missed) and not self._has_flag
         this = replace(this, must_call=calls, observed=seen, work=self.work, ends=self._ends)
+        this = replace(this, is_undrainable=self.is_undrainable)
         if self.baseline and has_soaked(self._api.board, this, now):
             self.baseline = add_passed_applications(self.baseline, seen)
         decide = partial(

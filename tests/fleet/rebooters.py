@@ -11,6 +11,7 @@ import yaml
 
 from tests.fleet.agenda import DAY, HOUR, MINUTE, WEEK
 from tests.fleet.faults import OF_DAEMONSET
+from tests.fleet.member import Member
 from tests.fleet.site import Host, Site
 from trialboot.core.drain import DRAIN_PAUSE, must_leave_lock_to_others
 from trialboot.core.duration import parse_duration
@@ -105,6 +106,14 @@ def _reboot_some_time(site: Site, host: Host) -> None:
 @cache
 def kured_values() -> Any:
     return yaml.safe_load((PACKAGING / "helm/kured-values.yaml").read_text())["configuration"]
+
+
+def _tell_node(host: Host, *, is_undrainable: bool) -> None:
+    """Give a node what its worker would find out about its drain, and let it poll."""
+    node = host.node
+    if isinstance(node, Member) and host.is_up and node.is_undrainable != is_undrainable:
+        node.is_undrainable = is_undrainable
+        node.poll()
 
 
 class Kured:
@@ -242,6 +251,7 @@ class Kured:
         self._lock, self._locked_at = host, agenda.seconds
         lasts = parse_duration(self._values.get("lockTtl", "")) or inf
         agenda.after(lasts, partial(self._unlock, self._locked_at))
+        _tell_node(host, is_undrainable=False)
         self._drain(host, self._locked_at)
         return True
 
@@ -276,6 +286,7 @@ class Kured:
         site.uncordon(host)
         self._unlock(since)
         self._given_up[host] = site.agenda.timestamp()
+        _tell_node(host, is_undrainable=True)
         site.agenda.after(DRAIN_PAUSE, partial(self._on_change, None))
         others = sum(one is not host for one in _outdated(site))
         is_first = site.random.random() >= others * _GAP / self._period
@@ -295,6 +306,7 @@ class Kured:
             return
         self._freed.add(host)
         self._given_up.pop(host, None)
+        _tell_node(host, is_undrainable=False)
         self._on_change(None)
 
     def _reboot(self, host: Host) -> None:
