@@ -44,6 +44,7 @@ from trialboot.loaders.firmware_order import read_firmware_boot_alternatives
 from trialboot.loaders.found_disks import find_device_with_same_uuid
 from trialboot.loaders.interface import Loader
 from trialboot.loaders.menu_files import (
+    KEPT_FIRMWARE,
     find_largest_initrd,
     find_overriding_grub_menu,
     kept_boot_sets_dir,
@@ -55,7 +56,7 @@ from trialboot.readers.crashes import read_crash_capture_support
 from trialboot.writers import apt_protection, dropins
 from trialboot.writers.dropins import DoctorSetting
 from trialboot.writers.store import fleet_records, loss_records, status_records, trial_records
-from trialboot.writers.vault.room import count_bytes_kept_on_boot_partition
+from trialboot.writers.vault.room import count_bytes_kept_on_boot_partition, measure_firmware
 
 _T = TypeVar("_T")
 _UNITS: Final = ("/usr/lib/systemd/system", "/lib/systemd/system", "/etc/systemd/system")
@@ -110,6 +111,7 @@ def read_host_facts(host: Host) -> DoctorFacts:
         grub=safeguards.read_grub_files(host) if controlled == GRUB else None,
         lockups=safeguards.read_lockup_sysctls(host),
         boot=_read_free_space_in_boot(host, wanted),
+        firmware=_read_or_unknown(lambda: _read_free_space_for_firmware(host)),
         root=safeguards.read_free_space(host, places.STATE),
         rescue=safeguards.find_missing_rescue_unit_symlinks(host),
         gate=safeguards.is_boot_check_service_enabled(host),
@@ -247,6 +249,13 @@ def _read_free_space_in_boot(host: Host, wanted: MenuEntry | Unknown) -> DiskSpa
     if isinstance(space, Unknown):
         return space
     return _read_or_unknown(lambda: replace(space, kept=count_bytes_kept_on_boot_partition(host)))
+
+
+def _read_free_space_for_firmware(host: Host) -> DiskSpace | Unknown:
+    """Read the free space beside the kept firmware. Raises `OSError`."""
+    installed, kept = measure_firmware(host)
+    space = safeguards.read_free_space(host, KEPT_FIRMWARE, installed)
+    return space if isinstance(space, Unknown) else replace(space, kept=kept)
 
 
 def _create_api_client(host: Host, config: Config | Unknown) -> Api | None:

@@ -7,6 +7,7 @@ from typing import Final
 
 from trialboot.core.boot_space import SETS_FOR_PACKAGE_RUN
 from trialboot.core.errors import VaultRoomError
+from trialboot.host.bind_mounts import FIRMWARE
 from trialboot.host.door import Host
 from trialboot.loaders.menu_files import KEPT_FIRMWARE, kept_boot_sets_dir
 
@@ -90,6 +91,17 @@ def why_old_boot_set_takes_needed_space(good: Path, before: Path) -> str:
 def count_bytes_kept_on_boot_partition(host: Host) -> int:
     """Return the bytes of the boot partition that only the vault uses. Raises `OSError`."""
     return _count_unshared_bytes(_stat_all_files(host.path(kept_boot_sets_dir(host))))
+
+
+def measure_firmware(host: Host) -> tuple[int, int]:
+    """Return the bytes of the installed firmware, and of kept firmware that no package has.
+
+    Raises `OSError`.
+    """
+    installed = {file.st_ino: file.st_size for file in _stat_all_files(host.path(FIRMWARE))}
+    trees = host.path(KEPT_FIRMWARE).glob("*/firmware")
+    kept = _count_unshared_bytes(file for tree in trees for file in _stat_all_files(tree))
+    return sum(installed.values()), kept
 
 
 def count_bytes_used_only_by_vault(host: Host) -> int:

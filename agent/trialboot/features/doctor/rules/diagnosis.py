@@ -40,6 +40,7 @@ ROWS: Final[Mapping[str, Callable[[DoctorFacts], DoctorRow | None]]] = {
     "contract": host.check_contract_is_ready_for_trials,
     "accepted losses": dry_run.check_accepted_losses,
     "rehearsal": host.check_rehearsal_support,
+    "room in /usr": host.check_free_space_for_firmware,
     "room in /": host.check_free_space_in_state_dir,
     "boot-complete.target": host.check_boot_complete_awaits_verdict,
     "autoremove": host.check_apt_autoremove,

@@ -217,6 +217,8 @@ class DoctorFacts:
     """The kernel.* settings that turn a lockup into a panic, as far as this kernel has them."""
     boot: DiskSpace | Unknown
     root: DiskSpace | Unknown
+    firmware: DiskSpace | Unknown | None = None
+    """The room for kept firmware; `needed` is the size of the installed files."""
     rescue: tuple[str, ...] | Unknown
     """Missing links of the units that act in emergency and rescue mode."""
     gate: bool

@@ -3,6 +3,7 @@
 import math
 from typing import Final
 
+from trialboot.core.boot_space import FIRMWARE_TREES_KEPT
 from trialboot.core.facts import Unknown
 from trialboot.core.loaders.menu import GRUB_BLS, SYSTEMD_BOOT, Menu
 from trialboot.core.safety import (
@@ -196,6 +197,25 @@ def check_rehearsal_support(host: DoctorFacts) -> DoctorRow | None:
     if host.rpm:
         return note("off: QEMU is not installed")
     return note("off: QEMU is not installed (124 MB on Debian 12)", f"apt install {guest.package}")
+
+
+def check_free_space_for_firmware(host: DoctorFacts) -> DoctorRow | None:
+    """Judge whether firmware updates have room beside the kept versions; None without firmware.
+
+    Kept files are hard links, so a package that replaces its files frees nothing.
+    """
+    space = host.firmware
+    if isinstance(space, Unknown):
+        return unknown(space.why)
+    if space is None or not space.needed:
+        return None
+    wanted = max(space.needed, FIRMWARE_TREES_KEPT * space.needed - space.kept)
+    free, needed, more = map(format_mebibytes, (space.free, space.needed, wanted))
+    text = f"{free} free, the firmware takes {needed}, and its kept versions up to {more} more"
+    if space.free < wanted:
+        remedy = "enlarge the file system, or remove firmware packages that this host does not use"
+        return warning(f"{text}: they can make a firmware update fail", remedy)
+    return fine(text)
 
 
 def check_free_space_in_state_dir(host: DoctorFacts) -> DoctorRow:

@@ -77,6 +77,7 @@ def test_healthy_host_is_fine_in_every_row() -> None:
     assert arming_obstacles(found) == ()
     assert {made.subject for made in found.rows} == set(ROWS) - {
         "accepted losses",
+        "room in /usr",
         "rpm host",
         "installed files",
         "fleet",
@@ -268,6 +269,18 @@ CASES: Final[dict[str, list[tuple[dict[str, Any], Severity | None, str]]]] = {
     "emergency and rescue": [
         ({"rescue": WHY}, Severity.UNKNOWN, "cannot be read"),
         ({"rescue": ("emergency",)}, Severity.LOWERS, "emergency not enabled"),
+    ],
+    "room in /usr": [
+        ({"firmware": WHY}, Severity.UNKNOWN, "cannot be read"),
+        ({"firmware": DiskSpace(free=0, needed=0)}, None, ""),
+        ({"firmware": DiskSpace(free=3 << 30, needed=1 << 30)}, Severity.FINE, "3072 MiB more"),
+        ({"firmware": DiskSpace(free=2 << 30, needed=1 << 30)}, Severity.NOTE, "update fail"),
+        ({"firmware": DiskSpace(free=2 << 30, needed=1 << 30, kept=1 << 30)}, Severity.FINE, ""),
+        (
+            {"firmware": DiskSpace(free=1, needed=1 << 30, kept=3 << 30)},
+            Severity.NOTE,
+            "1024 MiB more",
+        ),
     ],
     "room in /": [
         ({"root": WHY}, Severity.UNKNOWN, "cannot be read"),
