@@ -17,8 +17,8 @@ Cache = MutableMapping[str, str]
 
 _Seen: TypeAlias = tuple[int, str, float]
 """What a tree needs of a file's status: its type, its key in a `Cache`, its ctime."""
-Links = MutableMapping[int, dict[int, _Seen]]
-"""Device -> inode -> a file that other trees may have too, as a hard link."""
+Links = MutableMapping[int, dict[int, _Seen | None]]
+"""Device -> inode -> a file that other trees may have too, as a hard link; None for any other."""
 
 
 class _FolderListing(NamedTuple):
@@ -149,8 +149,8 @@ def _scan_folder(folder: str, links: Links) -> _FolderListing:
                 if seen is None:
                     status = entry.stat(follow_symlinks=False)
                     seen = (stat.S_IFMT(status.st_mode), file_cache_key(status), status.st_ctime)
-                    if status.st_nlink > 1 and status.st_dev == own.st_dev:
-                        linked[status.st_ino] = seen
+                    if status.st_dev == own.st_dev:
+                        linked[status.st_ino] = seen if status.st_nlink > 1 else None
                 others.append((entry.name, seen))
     except OSError as error:
         raise OSError(error.errno, error.strerror, folder) from error

@@ -34,7 +34,7 @@ def work(host: Host) -> None:
         outlook = read_outlook(host, trial, taken, cache, links)
     finally:
         # On a slow disk the unit's time may not be enough; the next run continues from here.
-        service.save_if_possible(lambda: hash_cache.save(host, cache, loaded))
+        service.save_if_possible(lambda: hash_cache.save(host, cache, loaded, links))
     outlook = replace(
         outlook,
         packages=_diff_and_store_package_list(host, taken.packages),

@@ -7,10 +7,10 @@ from typing import Final
 from trialboot.core.errors import StoreError
 from trialboot.host.door import Host
 from trialboot.host.files import lock_for_update, reraise_oserror_as, write_durably
-from trialboot.host.hashes import Cache
+from trialboot.host.hashes import Cache, Links
 
 MAX_HASHES: Final = 40_000
-"""The maximum number of files: twice that of two kernels' modules and two firmware trees."""
+"""Twice the files of two kernels' modules and two firmware trees. Larger hosts keep more."""
 _CACHE: Final = "/var/lib/trialboot/content-cache.json"
 
 
@@ -24,10 +24,13 @@ def load(host: Host) -> Cache:
     return cache if is_valid else {}
 
 
-def save(host: Host, cache: Cache, loaded: Cache | None = None) -> None:
-    """Store the newest `MAX_HASHES` hashes. Raises `StoreError`.
+def save(
+    host: Host, cache: Cache, loaded: Cache | None = None, links: Links | None = None
+) -> None:
+    """Store the newest hashes: `MAX_HASHES`, or twice the files in use. Raises `StoreError`.
 
     `loaded` is what `load` had returned: what another process has changed since then is kept.
+    `links` are those of a snapshot, which has seen all files. Other callers count the `loaded`.
     """
     if loaded is not None and cache == loaded and list(cache) == list(loaded):
         return
@@ -36,7 +39,9 @@ def save(host: Host, cache: Cache, loaded: Cache | None = None) -> None:
         if loaded is not None and (stored := load(host)) != loaded:
             deleted = loaded.keys() - (cache.keys() & stored.keys())
             cache = {key: sha for key, sha in {**stored, **cache}.items() if key not in deleted}
-        newest = dict(islice(cache.items(), max(0, len(cache) - MAX_HASHES), None))
+        in_use = sum(map(len, links.values())) if links else len(loaded or ())
+        surplus = len(cache) - max(MAX_HASHES, 2 * in_use)
+        newest = dict(islice(cache.items(), max(0, surplus), None))
         content = json.dumps(newest).encode()
         if not target.exists() or target.read_bytes() != content:
             write_durably(target, content)

@@ -9,7 +9,7 @@ from hypothesis import strategies as st
 from tests.unit.loaders.host_folder import kept, make_node
 from trialboot.core.errors import StoreError, VaultError
 from trialboot.host.door import Host
-from trialboot.host.hashes import file_cache_key, file_sha256
+from trialboot.host.hashes import Links, file_cache_key, file_sha256, hash_tree
 from trialboot.writers import hash_cache
 from trialboot.writers.vault import boot_sets, parts
 
@@ -38,6 +38,21 @@ def test_oldest_hashes_are_dropped_beyond_size_limit(host: Host) -> None:
     assert len(found) == hash_cache.MAX_HASHES
     assert "4" not in found
     assert str(hash_cache.MAX_HASHES + 4) in found
+
+
+def test_host_with_more_files_keeps_the_hashes_of_all(host: Host) -> None:
+    host.path("/tree").mkdir()
+    host.path("/tree/only-here").touch()
+    links: Links = {}
+    hash_tree(host.path("/tree"), links=links)
+    (seen,) = links.values()
+    assert len(seen) == 1
+    seen.update(dict.fromkeys(range(-hash_cache.MAX_HASHES, 0)))
+    hash_cache.save(host, {str(number): "abc" for number in range(3 * len(seen))}, {}, links)
+    loaded = hash_cache.load(host)
+    assert len(loaded) == 2 * len(seen)
+    hash_cache.save(host, {**loaded, "pinned": "abc"}, loaded)
+    assert len(hash_cache.load(host)) == len(loaded) + 1
 
 
 @given(
