@@ -129,11 +129,13 @@ def _find_initrd_damage(context: NextBootContext, good: BootSet) -> Iterator[str
     for path in () if isinstance(shared, Unknown) else shared:
         yield f"the kept {path.name} is hard-linked to a file that dracut overwrites"
     # GRUB pads each initrd.
-    if isinstance(context.menu, Menu) and context.menu.loader == SYSTEMD_BOOT:
-        misplaced = try_read(
-            lambda: second_initrd.is_second_initrd_misaligned(context.host, good.fingerprint)
+    is_padded = not (isinstance(context.menu, Menu) and context.menu.loader == SYSTEMD_BOOT)
+    misplaced = try_read(
+        lambda: second_initrd.is_second_initrd_misaligned(
+            context.host, good.fingerprint, is_padded=is_padded
         )
-        yield f"the kernel does not find the kept {parts.SECOND}" if misplaced is True else ""
+    )
+    yield f"the kernel does not find the kept {parts.SECOND}" if misplaced is True else ""
 
 
 def _why_hmac_file_damaged(host: Host, good: BootSet) -> str:

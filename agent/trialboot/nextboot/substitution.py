@@ -4,7 +4,7 @@ Nothing is written here. The pin worker builds the same files in the vault.
 """
 
 import shlex
-from collections.abc import Callable, Iterator
+from collections.abc import Callable, Iterable, Iterator, Sequence
 from dataclasses import dataclass, replace
 from functools import partial
 from hashlib import sha256
@@ -19,7 +19,6 @@ from trialboot.core.loaders.menu import CANDIDATE, FIRMWARE_WORD, GRUB, Menu, Me
 from trialboot.core.nextboot import firmware_parts, substitution
 from trialboot.core.nextboot.change import Change
 from trialboot.core.nextboot.firmware_changes import (
-    firmware_changes,
     index_firmware_files,
     list_requests_by_driver,
 )
@@ -33,6 +32,7 @@ from trialboot.core.trial.wanted import FirmwareFacts, WantedBoot, derive_wanted
 from trialboot.host.bind_mounts import FIRMWARE, did_trialboot_run_in_initrd
 from trialboot.host.door import Host
 from trialboot.host.hashes import cached_sha256
+from trialboot.host.initrd_gap import read_gap_after_initrd
 from trialboot.loaders.boot_files import has_dracut
 from trialboot.nextboot.detail import NextBootContext, entry_file_paths, read_kept_boot_set_details
 from trialboot.nextboot.read_errors import try_read, value_or_raise_host_error
@@ -62,7 +62,11 @@ class WantedFirmware:
     command: str = ""
     """What a person can run if this host cannot leave the firmware behind."""
     untested: str = ""
-    """Why the trial may load older firmware than is installed; or empty."""
+    """Why the trial loads older firmware than is installed; or empty."""
+    unread: tuple[str, ...] = ()
+    """The initrd and the compressed files whose content is not known, each with the reason."""
+    obstacle: str = ""
+    """Why no trial can be made, because it might pass without the changed files; or empty."""
 
 
 def read_wanted_firmware(
@@ -73,8 +77,10 @@ def read_wanted_firmware(
     identify: Callable[[BootDetail, BootDetail, tuple[Change, ...]], Candidate | None],
 ) -> WantedFirmware:
     """Return what to try for the host's own entry. `boots` are the known-good and that entry."""
-    host, unpacked = context.host, tuple(_hash_compressed_firmware(context, *boots))
+    host, contents = context.host, [*_hash_compressed_firmware(context, *boots)]
+    unpacked = tuple((stored, x if isinstance(x, str) else stored) for _, stored, x in contents)
     good, own = (replace(each, unpacked=unpacked) for each in boots)
+    own = replace(own, has_kept_initrd=_has_kept_initrd(host, good.boot_set, own.boot_set))
     copies = _read_copies(context, own, entry)
     facts = FirmwareFacts(
         entry=entry.id,
@@ -86,18 +92,49 @@ def read_wanted_firmware(
         identify=identify,
         hash_initrds=partial(_hash_initrds, context, entry, own),
     )
-    found = _describe(host, derive_wanted_boot(with_released_blame(host, trial), facts), good)
-    is_same_initrd = good.boot_set.initrd == found.detail.boot_set.initrd
-    if isinstance(copies, Unknown) and is_same_initrd and _changes_used_firmware(context, found):
-        why = f"whether the initrd has older copies of the changed firmware: {copies.why}"
-        return replace(found, untested=f"{why}; run «{shlex.join(_rebuild_command(host, own))}»")
-    return found
+    wanted = derive_wanted_boot(with_released_blame(host, trial), facts)
+    found = _describe(host, wanted, good)
+    unread = {f"the content of {x}: {y.why}" for x, _, y in contents if isinstance(y, Unknown)}
+    why = copies.why if isinstance(copies, Unknown) else copies.unread
+    if why and wanted.plan and wanted.plan.linked:
+        unread.add(f"the firmware in the initrd: {why}")
+        is_stale = wanted.obstacle and _may_be_older(host, entry, own, wanted.plan.linked)
+        obstacle = (
+            f"the initrd may have older firmware than is installed, and {wanted.obstacle}; "
+            f"run «{shlex.join(_rebuild_command(host, own))}»"
+        )
+        found = replace(found, untested="", obstacle=obstacle if is_stale else "")
+    return replace(found, unread=tuple(sorted(unread)))
+
+
+def _has_kept_initrd(host: Host, good: BootSet, own: BootSet) -> bool:
+    """Return whether the known-good has an entry's initrds, at most between two of ours."""
+    kept = parts.read_manifest(host, good.fingerprint)
+    hashes = () if isinstance(kept, Unknown) else kept.initrds
+    inner = (hashes[first:last] for first in (0, 1) for last in (None, -1))
+    return own.initrd in map(combine_initrd_hashes, inner)
+
+
+def _may_be_older(host: Host, entry: MenuEntry, own: BootDetail, paths: Iterable[str]) -> bool:
+    """Return whether an entry's initrd may have been built before these files were installed.
+
+    A package gives its files the time of its build, but replacing them dates their folder.
+    """
+
+    def read() -> bool:
+        kernel, *initrds = (host.path(x).stat() for x in entry_file_paths(host, entry))
+        largest = max(initrds, key=lambda each: each.st_size, default=kernel)
+        files = [host.path(f"{FIRMWARE}/{path}") for path in paths]
+        places = {*files, *(next(x for x in file.parents if x.exists()) for file in files)}
+        return any(x.lstat().st_mtime_ns > largest.st_mtime_ns for x in places if x.exists())
+
+    return own.has_kept_initrd or try_read(read) is not False
 
 
 def _hash_compressed_firmware(
     context: NextBootContext, good: BootDetail, own: BootDetail
-) -> Iterator[tuple[str, str]]:
-    """Yield `BootDetail.unpacked` for both boot sets, if they differ. A trial may mix them."""
+) -> Iterator[tuple[str, str, str | Unknown]]:
+    """Yield name, stored hash and unpacked hash for both boot sets: a trial may mix them."""
     if good.boot_set == own.boot_set:
         return
     kept = layout.kept_firmware_path(good.boot_set.fingerprint)
@@ -107,12 +144,11 @@ def _hash_compressed_firmware(
         for name in (x for names in asked for each in names for x in index.expand_name(each)):
             if index.find_place(name).endswith(PACKED) and (stored := index.find_content(name)):
                 path = f"{folder}/{index.resolve_firmware_name(name)[-1]}"
-                yield stored, hash_unpacked_firmware(context.host, path, stored, context.cache)
-
-
-def _changes_used_firmware(context: NextBootContext, found: WantedFirmware) -> bool:
-    rows = firmware_changes(found.base, found.detail, context.snapshot.modules)
-    return bool(firmware_parts.name_used_firmware(found.detail, rows))
+                yield (
+                    name,
+                    stored,
+                    hash_unpacked_firmware(context.host, path, stored, context.cache),
+                )
 
 
 def _read_copies(
@@ -140,8 +176,8 @@ def _locate_kept_initrds(host: Host, kept: BootSet) -> list[initrd_firmware.Init
 
 def _with_copies(boot: BootDetail, copies: InitrdContents | Unknown) -> BootFirmware:
     if isinstance(copies, Unknown):
-        return BootFirmware(boot, Tree(files=()))
-    return BootFirmware(boot, copies.firmware, copies.modules)
+        return BootFirmware(boot, Tree(files=()), is_unread=True)
+    return BootFirmware(boot, copies.firmware, copies.modules, is_unread=bool(copies.unread))
 
 
 def _read_previous(context: NextBootContext, trial: Trial) -> BootFirmware | None:
@@ -189,8 +225,8 @@ def read_files_from_initrd(host: Host, plan: Substitution) -> dict[str, bytes | 
     return {path: found.get(copy) for path, copy in copies.items()}
 
 
-def build_extra_initrds(host: Host, plan: Substitution) -> tuple[bytes, bytes]:
-    """Return the initrds that go before and after the entry's own; empty where none is needed.
+def build_extra_initrds(host: Host, plan: Substitution, own: Sequence[str]) -> tuple[bytes, bytes]:
+    """Return the initrds that go before and after the entry's `own`; empty where none is needed.
 
     Raises `OSError` and `HostError`.
     """
@@ -207,9 +243,10 @@ def build_extra_initrds(host: Host, plan: Substitution) -> tuple[bytes, bytes]:
     initrds = value_or_raise_host_error(parts.kept_initrd_paths(host, plan.source))
     starts = [(path, 0) for path in initrds]
     microcode = {name: initrd.read_microcode_file(host, starts, name) for name in plan.microcode}
+    gap = read_gap_after_initrd(host.path(own[-1])) if own else b""
     return (
         substitution.build_microcode_initrd(microcode),
-        substitution.build_firmware_initrd(files) if files else b"",
+        gap + substitution.build_firmware_initrd(files) if files else b"",
     )
 
 
@@ -223,10 +260,10 @@ def _hash_initrds(
     def read() -> str:
         if obstacle := next(_find_obstacles(context, entry, source, detail, plan), ""):
             raise HostError(obstacle)
-        extra = build_extra_initrds(context.host, plan)
+        own = entry_file_paths(context.host, entry)[1:]
+        extra = build_extra_initrds(context.host, plan, own)
         first, last = ([sha256(content).hexdigest()] if content else [] for content in extra)
-        own = map(context.host.path, entry_file_paths(context.host, entry)[1:])
-        hashes = (cached_sha256(path, context.cache) for path in own)
+        hashes = (cached_sha256(context.host.path(path), context.cache) for path in own)
         return combine_initrd_hashes([*first, *hashes, *last])
 
     return try_read(read)

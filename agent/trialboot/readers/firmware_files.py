@@ -1,16 +1,19 @@
 """Reads the firmware files that the host's packages have installed."""
 
 import hashlib
-from typing import Final
+from typing import BinaryIO, Final
 
 from trialboot.core.errors import HostError
+from trialboot.core.facts import Unknown
 from trialboot.core.file_tree import Tree
 from trialboot.host.bind_mounts import FIRMWARE
 from trialboot.host.decompress import iter_unpacked
 from trialboot.host.door import Host
 from trialboot.host.hashes import Cache, Links, hash_tree
 
-_MAX_UNPACKED: Final = 1 << 30
+_MAX_UNPACKED: Final = 256 << 20
+"""The bytes in one file. The largest ones, for NVIDIA's GPUs, have less than half of that."""
+_TOO_LARGE: Final = "too large"
 _XZ_HEADERS: Final = (b"\xfd7zXZ\0\0\0", b"\xfd7zXZ\0\0\x01")
 _ZSTD_MAGIC: Final = b"\x28\xb5\x2f\xfd"
 _ZSTD_SIZE_FLAGS: Final = 0xE0
@@ -27,30 +30,34 @@ def read_firmware_tree(host: Host, cache: Cache, links: Links | None) -> Tree:
     return Tree(files=(), newest_change=int(folder.parent.stat().st_ctime))
 
 
-def hash_unpacked_firmware(host: Host, path: str, stored: str, cache: Cache) -> str:
+def hash_unpacked_firmware(host: Host, path: str, stored: str, cache: Cache) -> str | Unknown:
     """Return the hash of a compressed file's content; `stored` is that of the file itself.
 
     A file that the kernel could not unpack keeps its `stored` hash, so it equals no other.
     """
     key = f"unpacked:{stored}"
-    if key in cache:
-        return cache[key]
-    digest, size = hashlib.sha256(), 0
-    try:
-        with host.path(path).open("rb") as file:
-            if not _can_kernel_unpack(path, file.read(8)):
-                return stored
-            file.seek(0)
-            for piece in iter_unpacked(file):
-                digest.update(piece)
-                if (size := size + len(piece)) > _MAX_UNPACKED:
-                    break
-            if file.read(1) or size > _MAX_UNPACKED:
-                return stored
-    except (OSError, HostError):
-        return stored
-    cache[key] = digest.hexdigest()
+    if key not in cache:
+        try:
+            with host.path(path).open("rb") as file:
+                if not _can_kernel_unpack(path, file.read(8)):
+                    return stored
+                file.seek(0)
+                cache[key] = _hash_content(file) or stored
+        except (OSError, HostError):
+            return stored
+    if cache[key] == _TOO_LARGE:
+        return Unknown(f"it unpacks to more than {_MAX_UNPACKED >> 20} MiB")
     return cache[key]
+
+
+def _hash_content(file: BinaryIO) -> str:
+    """Return the hash of a file's only stream, or `_TOO_LARGE`; empty if something follows it."""
+    digest, size = hashlib.sha256(), 0
+    for piece in iter_unpacked(file):
+        digest.update(piece)
+        if (size := size + len(piece)) > _MAX_UNPACKED:
+            return _TOO_LARGE
+    return "" if file.read(1) else digest.hexdigest()
 
 
 def _can_kernel_unpack(path: str, header: bytes) -> bool:

@@ -25,7 +25,13 @@ Initrd: TypeAlias = tuple[str, int, int | None]
 _FIRMWARE: Final = re.compile(r"(?:\.?/)?(?:usr/)?lib/firmware/(.+)")
 _MODULE: Final = re.compile(r".*lib/modules/.*/([^/]+)\.ko(?:\.\w+)?")
 _PIECE: Final = 1 << 18
-_MAX_UNPACKED: Final = 4 << 30
+_MAX_UNPACKED: Final = 2 << 30
+"""The bytes in one initrd. One with the firmware of all GPUs has less than half of that."""
+_MAX_MEMBERS: Final = 200_000
+_MAX_PADDING: Final = 16 << 20
+_ALIGNMENT: Final = 4
+_NO_ARCHIVE: Final = re.compile(rb"(?s)(?!BZh)[\t\n -~]+|\x1f\x8b[^\x08].*")
+"""Bytes that no kernel takes files from: text such as a bootconfig, or gzip without deflate."""
 _CACHED: Final = "firmware in:"
 _MAX_CACHED: Final = 4
 """The known-good, the one before it, the host's own entry, and one to spare."""
@@ -37,18 +43,20 @@ class InitrdContents:
 
     firmware: Tree
     modules: frozenset[str]
+    unread: str = ""
+    """Why an initrd cannot be read; or empty. `firmware` then has only what comes after it."""
 
 
 def read_initrd_contents(
     host: Host, initrds: Sequence[Initrd], identity: str, cache: Cache
 ) -> InitrdContents | Unknown:
-    """Return what a boot's initrds contain. It is cached by their `identity`."""
+    """Return what a boot's initrds contain. It is cached by their `identity`, even a refusal."""
     key = f"{_CACHED}{identity}"
     with suppress(KeyError, ValueError):
         return parse_record(InitrdContents, json.loads(cache[key]))
     try:
         found = _hash_firmware(host, initrds)
-    except (OSError, HostError) as error:
+    except OSError as error:
         return Unknown(str(error))
     for old in [each for each in cache if each.startswith(_CACHED)][: 1 - _MAX_CACHED]:
         del cache[old]
@@ -58,24 +66,31 @@ def read_initrd_contents(
 
 def _hash_firmware(host: Host, initrds: Iterable[Initrd]) -> InitrdContents:
     modules: set[str] = set()
-    files: dict[str, str] = {}
-    links: dict[str, str] = {}
-    for names, member, pieces in _iter_files(host, initrds):
-        modules.update(name.replace("-", "_") for name in _select(_MODULE, names))
-        if not (paths := _select(_FIRMWARE, names)):
-            continue
-        is_link = stat.S_ISLNK(member.mode)
-        target = b"".join(pieces).rstrip(b"\0") if is_link else b""
-        digest = hashlib.sha256(b"-> " + target if is_link else b"")  # as in `hash_tree`
-        for piece in pieces:
-            digest.update(piece)
-        files |= dict.fromkeys(paths, digest.hexdigest())
-        links |= dict.fromkeys(paths, os.fsdecode(target))
+    files: dict[str, tuple[str, str]] = {}
+    unread = ""
+    for initrd in initrds:
+        try:
+            for names, member, pieces in _iter_files(host, [initrd]):
+                modules.update(name.replace("-", "_") for name in _select(_MODULE, names))
+                if paths := _select(_FIRMWARE, names):
+                    files |= dict.fromkeys(paths, _hash_member(member, pieces))
+        except HostError as error:  # noqa: PERF203  an entry has a few initrds
+            files, unread = {}, str(error)
     tree = Tree(
-        files=tuple(sorted(files.items())),
-        links=tuple(sorted(pair for pair in links.items() if pair[1])),
+        files=tuple(sorted((path, digest) for path, (digest, _) in files.items())),
+        links=tuple(sorted((path, target) for path, (_, target) in files.items() if target)),
     )
-    return InitrdContents(tree, frozenset(modules))
+    return InitrdContents(tree, frozenset(modules), unread)
+
+
+def _hash_member(member: newc.CpioMember, pieces: Iterator[bytes]) -> tuple[str, str]:
+    """Return a file's hash as in `hash_tree`, and its target if it is a link."""
+    is_link = stat.S_ISLNK(member.mode)
+    target = b"".join(pieces).rstrip(b"\0") if is_link else b""
+    digest = hashlib.sha256(b"-> " + target if is_link else b"")
+    for piece in pieces:
+        digest.update(piece)
+    return digest.hexdigest(), os.fsdecode(target)
 
 
 def read_firmware_files(
@@ -95,18 +110,37 @@ def _select(pattern: re.Pattern[str], paths: Iterable[str]) -> list[str]:
     return [found[1] for found in map(pattern.fullmatch, paths) if found]
 
 
+@dataclass(slots=True)
+class _Limits:
+    """What may still be read of one initrd, in all its archives."""
+
+    size: int = _MAX_UNPACKED
+    members: int = _MAX_MEMBERS
+    padding: int = _MAX_PADDING
+
+    def take(self, *, size: int, members: int = 0, padding: int = 0) -> None:
+        """Count what is about to be read. Raises `HostError` beyond a limit."""
+        self.size -= size
+        self.members -= members
+        self.padding -= padding
+        if self.size < 0:
+            raise HostError(f"it unpacks to more than {_MAX_UNPACKED >> 30} GiB")
+        if self.members < 0:
+            raise HostError(f"it has more than {_MAX_MEMBERS} files")
+        if self.padding < 0:
+            raise HostError(f"it has more than {_MAX_PADDING >> 20} MiB of padding")
+
+
 class _Stream:
     """Pieces of bytes, read by count."""
 
-    def __init__(self, pieces: Iterator[bytes]) -> None:
+    def __init__(self, pieces: Iterator[bytes], limits: _Limits, position: int = 0) -> None:
         self._pieces = filter(None, pieces)
         self._piece, self._at = b"", 0
-        self.position = 0
+        self.limits, self.position = limits, position
 
     def iter_until(self, end: int) -> Iterator[bytes]:
         """Yield the bytes up to a position, or up to the end of the stream."""
-        if end > _MAX_UNPACKED:
-            raise HostError(f"it unpacks to more than {_MAX_UNPACKED >> 30} GiB")
         while self.position < end and self._fill():
             piece = self._piece[self._at : self._at + end - self.position]
             self._at += len(piece)
@@ -126,7 +160,9 @@ class _Stream:
         """Drop padding, and return the next byte; empty at the end."""
         while self._fill() and not self._piece[self._at]:
             rest = self._piece[self._at :]
-            self.read(len(rest) - len(rest.lstrip(b"\0")))
+            zeros = len(rest) - len(rest.lstrip(b"\0"))
+            self.limits.take(size=zeros, padding=zeros)
+            self.read(zeros)
         return self._piece[self._at : self._at + 1]
 
     def _fill(self) -> bool:
@@ -144,15 +180,19 @@ def _iter_files(host: Host, initrds: Iterable[Initrd]) -> Iterator[_Found]:
     for path, start, size in initrds:
         with host.path(path).open("rb") as file:
             end = os.fstat(file.fileno()).st_size if size is None else start + size
-            at = file.seek(start)
+            at, limits = file.seek(start), _Limits()
             while at < end:
-                plain = _Stream(_iter_plain(file, end))
+                plain = _Stream(_iter_plain(file, end), limits, at - start)
                 yield from _iter_archives(plain)
-                if file.seek(at + plain.position) < end:
-                    unpacked = _Stream(iter_unpacked(file))
-                    yield from _iter_archives(unpacked)
-                    if unpacked.peek_after_zeros():
-                        raise HostError("it contains something else than cpio archives")
+                at = file.seek(start + plain.position)
+                if at == end or _NO_ARCHIVE.fullmatch(
+                    os.pread(file.fileno(), min(8, end - at), at)
+                ):
+                    break
+                unpacked = _Stream(iter_unpacked(file, end), limits)
+                yield from _iter_archives(unpacked)
+                if unpacked.peek_after_zeros():
+                    raise HostError("it contains something else than cpio archives")
                 at = file.tell()
 
 
@@ -167,8 +207,9 @@ def _iter_archives(stream: _Stream) -> Iterator[_Found]:
     while stream.peek_after_zeros() == b"0":
         at = stream.position
         member = newc.parse_member_header(stream.read(newc.HEADER), at)
-        if not isinstance(member, newc.CpioMember):
+        if not isinstance(member, newc.CpioMember) or at % _ALIGNMENT:
             raise HostError("one of its archives is damaged")
+        stream.limits.take(size=member.next_offset - at, members=1)
         name = newc.decode_member_name(stream.read(member.content_at - member.name_at))
         paths = [name]
         is_file = stat.S_ISREG(member.mode)

@@ -67,7 +67,7 @@ def _with_known_good_firmware(
         return (f"{_UNPACKED}/{name}",) if content else ()
 
     try:
-        first, last = build_extra_initrds(host, plan)
+        first, last = build_extra_initrds(host, plan, sources.initrds)
         copies = read_files_from_initrd(host, plan)
     except HostError as error:
         raise VaultError(f"the known-good's firmware cannot be read: {error}") from error

@@ -31,3 +31,12 @@ def test_file_is_unpacked_once_or_keeps_its_own_hash(tmp_path, name):
     (tmp_path / name).write_bytes(packed)
     assert hash_unpacked_firmware(host, f"/{name}", "stored", cache) == expected
     assert hash_unpacked_firmware(host, "/missing", "stored", cache) == expected
+
+
+def test_file_beyond_the_limit_is_refused_once(tmp_path):
+    zeros = (2**17 << 3 | 2).to_bytes(3, "little") + b"\0"
+    header = b"\x28\xb5\x2f\xfd\xc0\x38" + (8 << 30).to_bytes(8, "little")
+    (tmp_path / "large.zst").write_bytes(header + zeros * 2**16 + b"\x01\0\0")
+    host, cache = Host(root=tmp_path), {}
+    for path in ("/large.zst", "/missing"):
+        assert "more than 256 MiB" in hash_unpacked_firmware(host, path, "stored", cache).why

@@ -1,4 +1,4 @@
-"""Detects whether a compressed file is truncated, if possible without unpacking it.
+"""Finds the end of a compressed initrd, if possible without unpacking it.
 
 Formats: RFC 8878 (zstd), lz4's legacy frames (doc/lz4_Frame_format.md), the .xz file format, and
 RFC 1952 (gzip), which has to be unpacked.
@@ -9,19 +9,22 @@ import zlib
 from collections.abc import Callable, Mapping
 from typing import Final, TypeAlias
 
+from trialboot.core.formats.newc import HEADER, CpioMember, parse_member_header
+
 Piece: TypeAlias = Callable[[int, int], bytes]
 """Reads `length` bytes at `offset`, or fewer at the end of the file."""
 
-_ZSTD, _LZ4, _XZ, _GZIP = b"\x28\xb5\x2f\xfd", b"\x02\x21\x4c\x18", b"\xfd7zXZ\0", b"\x1f\x8b"
+_ZSTD, LZ4, _XZ, _GZIP = b"\x28\xb5\x2f\xfd", b"\x02\x21\x4c\x18", b"\xfd7zXZ\0", b"\x1f\x8b"
 _DICTIONARY_BYTES: Final = (0, 1, 2, 4)
 _CONTENT_BYTES: Final = (0, 2, 4, 8)
 _RLE_BLOCK: Final = 1
 """The type of a zstd block that repeats one byte."""
-_LZ4_BLOCK: Final = 0x808200
+LZ4_BLOCK: Final = 0x808200
 """The largest block, in bytes: 8 MiB of incompressible data. A larger number is not a length."""
 _XZ_FOOTER: Final = 12
 """The size of the footer, in bytes: checksum, index size, the header's flags, and `YZ`."""
 _CHUNK_BYTES: Final = 1 << 20
+_LOOK_AHEAD: Final = 4096
 _GZIP_WINDOW: Final = 31
 """Makes zlib expect the gzip header and trailer."""
 
@@ -30,6 +33,23 @@ def is_compressed_stream_truncated(piece: Piece, at: int, size: int) -> bool:
     """Return whether the stream that begins at `at` extends past `size`; False if unknown."""
     head = piece(6, at)
     return any(head.startswith(magic) and cut(piece, at, size) for magic, cut in _FORMATS.items())
+
+
+def find_gap_after_initrd(piece: Piece) -> bytes:
+    """Return the zeros that must come between an initrd and the next one.
+
+    lz4 has no end mark. The kernel reads the next initrd's first bytes as the length of a block,
+    and gives up unless that is zero (lib/decompress_unlz4.c). Loaders pad too little for that.
+    """
+    at = 0
+    while head := piece(_LOOK_AHEAD, at):
+        if zeros := len(head) - len(head.lstrip(b"\0")):
+            at += zeros
+        elif isinstance(member := parse_member_header(head[:HEADER], at), CpioMember):
+            at = member.next_offset
+        else:
+            break
+    return bytes(len(LZ4)) if head.startswith(LZ4) else b""
 
 
 def _is_zstd_truncated(piece: Piece, at: int, size: int) -> bool:
@@ -50,9 +70,9 @@ def _is_lz4_truncated(piece: Piece, at: int, size: int) -> bool:
     at += 4
     while at + 4 <= size:
         length = int.from_bytes(piece(4, at), "little")
-        if length == int.from_bytes(_LZ4, "little"):
+        if length == int.from_bytes(LZ4, "little"):
             at += 4
-        elif 0 < length <= _LZ4_BLOCK:
+        elif 0 < length <= LZ4_BLOCK:
             at += 4 + length
         else:  # padding, or another archive
             return False
@@ -89,7 +109,7 @@ def _is_gzip_truncated(piece: Piece, at: int, size: int) -> bool:
 
 _FORMATS: Final[Mapping[bytes, Callable[[Piece, int, int], bool]]] = {
     _ZSTD: _is_zstd_truncated,
-    _LZ4: _is_lz4_truncated,
+    LZ4: _is_lz4_truncated,
     _XZ: _is_xz_truncated,
     _GZIP: _is_gzip_truncated,
 }

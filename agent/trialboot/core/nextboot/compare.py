@@ -168,7 +168,8 @@ def _initrd_changes(before: BootDetail, after: BootDetail) -> Iterator[Change]:
             Kind.INITRD_DAMAGED, subject, "whole", after.initrd_damage, Risk.DANGER, why
         )
     elif old.release == new.release and old.initrd != new.initrd:
-        yield make_change(Kind.INITRD_REBUILT, subject, "as before", "rebuilt")
+        how = "with other firmware" if after.has_kept_initrd else "rebuilt"
+        yield make_change(Kind.INITRD_REBUILT, subject, "as before", how)
 
 
 def _microcode_changes(before: BootDetail, after: BootDetail) -> Iterator[Change]:

@@ -20,6 +20,8 @@ class BootFirmware:
     detail: BootDetail
     copies: Tree
     early_modules: frozenset[str] = frozenset()
+    is_unread: bool = False
+    """An initrd cannot be read, and may have any file. `copies` are those of later initrds."""
 
     @cached_property
     def installed(self) -> FirmwareFiles:
@@ -83,9 +85,9 @@ def find_loaded_firmware(
         if boot.has_stale_copy(name):
             is_in_place = place == boot.installed.find_place(name)
             sources |= {file: copy} if is_in_place else {file: "", place: copy}
-        elif boot.has_only_copy(name) and not is_in_other:
+        elif boot.has_only_copy(name) and not (is_in_other or other.is_unread):
             sources[place] = copy
-        elif boot.lacks_copy(name) and is_in_other:
+        elif boot.lacks_copy(name) and is_in_other and not boot.is_unread:
             sources[file] = ""
     if not sources:
         return LoadedFirmware(boot.detail, sources)
@@ -106,6 +108,8 @@ def find_stale_paths(
     What the known-good's initrd has got counts even while its driver is not loaded. Otherwise the
     wanted boot set would change whenever a module comes or goes.
     """
+    if boot.is_unread:
+        return _find_changed_paths(boot, good, drivers)
     copies, hidden = dict(boot.copies.files), dict(good.copies.links)
     replaced = (
         path for path, content in good.copies.files if copies.get(path, content) != content
@@ -124,6 +128,27 @@ def find_stale_paths(
     paths |= {path for link in links for path in boot.installed.follow_links(link)}
     installed = dict(boot.detail.firmware.files) if paths else {}
     return {path for path in paths if installed.get(path) != copies.get(path)}
+
+
+def _find_changed_paths(
+    boot: BootFirmware, good: BootFirmware, drivers: Mapping[str, Sequence[str]]
+) -> set[str]:
+    """Return each path that an unread initrd may have in the known-good's version.
+
+    What the known-good has got after the same initrd stays, or the older copy would be back.
+    """
+    old, new = good.installed, boot.installed
+    asked = {name for names in drivers.values() for name in names}
+    paths: set[str] = set()
+    for name in {
+        name for each in asked for index in (old, new) for name in index.expand_name(each)
+    }:
+        before, after = ((x.resolve_firmware_name(name), x.find_content(name)) for x in (old, new))
+        if before != after or good.has_stale_copy(name):
+            paths.update(new.resolve_firmware_name(name), filter(None, [old.find_place(name)]))
+    if good.is_unread and boot.detail.has_kept_initrd:
+        paths.update(path for path, _ in {*good.copies.files}.difference(boot.copies.files))
+    return paths
 
 
 def _was_added(name: str, boot: BootFirmware, good: BootFirmware) -> bool:

@@ -40,7 +40,9 @@ class Snapshot:
 class BootDetail:
     """A boot set with the facts that are compared in detail."""
 
-    LEFT_OUT: ClassVar[frozenset[str]] = frozenset({"microcode_revision", "unpacked"})
+    LEFT_OUT: ClassVar[frozenset[str]] = frozenset(
+        {"microcode_revision", "unpacked", "has_kept_initrd"}
+    )
 
     boot_set: BootSet
     firmware: Tree
@@ -59,6 +61,8 @@ class BootDetail:
     """This processor and what the initrd offers it, as `06-55-07 0x5003901`; empty if unknown."""
     unpacked: tuple[tuple[str, str], ...] = ()
     """Hash of a compressed firmware file in use -> hash of its content. It is never stored."""
+    has_kept_initrd: bool = False
+    """The known-good has this entry's initrds, so nobody has rebuilt them. It is never stored."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)

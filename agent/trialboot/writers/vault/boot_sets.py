@@ -206,7 +206,9 @@ def _assemble_boot_set_in_vault(
         initrds=tuple(
             file_sha256(boot / name) for name in kept_initrd_names(len(sources.initrds))
         ),
-        second=write_second_initrd(host, boot) if sources.firmware or sources.modules else "",
+        second=write_second_initrd(host, boot, len(sources.initrds))
+        if sources.firmware or sources.modules
+        else "",
         firmware=bool(sources.firmware),
         modules=boot_set.release if sources.modules else "",
         module_files=module_files,

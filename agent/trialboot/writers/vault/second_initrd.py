@@ -2,7 +2,7 @@
 
 It is compressed. systemd-boot concatenates initrds without padding, and the kernel finds a plain
 archive only at a multiple of four bytes, but a compressed one anywhere (init/initramfs.c). Older
-versions wrote plain ones.
+versions wrote plain ones, and left out the zeros that it needs after an lz4 initrd.
 """
 
 import gzip
@@ -17,6 +17,7 @@ from trialboot.core.formats.newc import build_archive
 from trialboot.host.door import Host
 from trialboot.host.files import reraise_oserror_as, write_durably
 from trialboot.host.hashes import file_sha256
+from trialboot.host.initrd_gap import read_gap_after_initrd
 from trialboot.host.trees import list_tree_files
 from trialboot.writers.vault import manifest
 from trialboot.writers.vault.layout import kept_initrd_names
@@ -31,8 +32,8 @@ _PLAIN: Final = b"070701"
 _ALIGNMENT: Final = 4
 
 
-def write_second_initrd(host: Host, boot: Path) -> str:
-    """Write the second initrd to a folder; return its SHA-256."""
+def write_second_initrd(host: Host, boot: Path, initrds: int) -> str:
+    """Write the second initrd to a folder that has so many others; return its SHA-256."""
     folder = host.path(INITRAMFS)
     files = {
         name: ((folder / name).stat().st_mode & 0o777, (folder / name).read_bytes())
@@ -41,22 +42,26 @@ def write_second_initrd(host: Host, boot: Path) -> str:
     first, second = _DRACUT_HOOKS
     hooks = {name: file for name, file in files.items() if name.startswith(first)}
     files |= {f"{second}{name.removeprefix(first)}": file for name, file in hooks.items()}
-    return _write_compressed_second_initrd(boot, build_archive(files))
+    return _write_second_initrd(boot, initrds, build_archive(files))
 
 
-def is_second_initrd_misaligned(host: Host, fingerprint: Fingerprint) -> bool:
-    """Return whether systemd-boot puts a kept second initrd where the kernel does not find it."""
+def is_second_initrd_misaligned(
+    host: Host, fingerprint: Fingerprint, *, is_padded: bool = False
+) -> bool:
+    """Return whether the kernel misses a kept second initrd, even if each initrd `is_padded`."""
     kept = read_manifest(host, fingerprint)
     if isinstance(kept, Unknown) or not kept.second:
         return False
     folder = kept_boot_files_folder(host, fingerprint)
     before = sum((folder / name).stat().st_size for name in kept_initrd_names(len(kept.initrds)))
     with (folder / SECOND).open("rb") as file:
-        return before % _ALIGNMENT != 0 and file.read(len(_PLAIN)) == _PLAIN
+        start = file.read(len(_PLAIN))
+    lacks_gap = not start.startswith(_read_gap(folder, len(kept.initrds)))
+    return lacks_gap or (not is_padded and before % _ALIGNMENT != 0 and start == _PLAIN)
 
 
 def compress_initrd_if_misaligned(host: Host, fingerprint: Fingerprint) -> None:
-    """Compress a kept second initrd that `is_second_initrd_misaligned`. Raises `VaultError`.
+    """Rewrite a kept second initrd that `is_second_initrd_misaligned`. Raises `VaultError`.
 
     After a power cut between the two writes, the boot set counts as damaged and is kept again.
     """
@@ -65,10 +70,15 @@ def compress_initrd_if_misaligned(host: Host, fingerprint: Fingerprint) -> None:
         if isinstance(kept, Unknown) or not is_second_initrd_misaligned(host, fingerprint):
             return
         folder = kept_boot_files_folder(host, fingerprint)
-        sha256 = _write_compressed_second_initrd(folder, (folder / SECOND).read_bytes())
+        sha256 = _write_second_initrd(folder, len(kept.initrds), (folder / SECOND).read_bytes())
         manifest.write(folder, replace(kept, second=sha256), host.now())
 
 
-def _write_compressed_second_initrd(folder: Path, plain: bytes) -> str:
-    write_durably(folder / SECOND, gzip.compress(plain, mtime=0))
+def _read_gap(folder: Path, initrds: int) -> bytes:
+    return read_gap_after_initrd(folder / kept_initrd_names(initrds)[-1]) if initrds else b""
+
+
+def _write_second_initrd(folder: Path, initrds: int, archive: bytes) -> str:
+    packed = gzip.compress(archive, mtime=0) if archive.startswith(_PLAIN) else archive
+    write_durably(folder / SECOND, _read_gap(folder, initrds) + packed)
     return file_sha256(folder / SECOND)
