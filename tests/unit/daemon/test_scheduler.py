@@ -62,6 +62,17 @@ def test_worker_runs_again_if_its_result_cannot_be_handled(desk) -> None:
     assert desk.later(AGAIN) == 1
 
 
+def test_disk_error_in_a_task_is_reported_and_the_task_runs_again(desk, tmp_path: Path) -> None:
+    read: list[str] = []
+    desk.scheduler.add_task(lambda: read.append((tmp_path / "file").read_text())).mark()
+    desk.turn()
+    (trouble,) = desk.publisher.trouble_lines
+    assert "No such file or directory" in trouble
+    (tmp_path / "file").write_text("there")
+    desk.later(AGAIN)
+    assert (read, desk.publisher.trouble_lines) == (["there"], ())
+
+
 def test_hanging_pin_worker_holds_up_the_others_only_until_its_limit(start) -> None:
     rig = start(STEADY)
     del rig.bus.workers["pin"]
