@@ -186,6 +186,23 @@ def test_daemon_starts_after_config_fix_despite_repeated_failures(machine: Machi
     assert "python3[" not in names
 
 
+def test_orderly_restarts_never_reach_the_start_limit_but_crashes_do(
+    debian: Installed, tmp_path: Path
+) -> None:
+    """needrestart restarts the daemon after each library that unattended-upgrades installs."""
+    debian.write("/etc/systemd/system/trialbootd.service.d/a.conf", "[Service]\nRestartSec=0\n")
+    show = ("systemctl", "show", "trialbootd.service")
+    with Machine(debian.place, tmp_path) as machine:
+        for _ in range(6):
+            machine.run(("systemctl", "restart", "trialbootd.service"))
+        for _ in range(5):
+            machine.wait_for((*show, "-PSubState"), "running")
+            pid = machine.run((*show, "-PMainPID")).strip()
+            machine.run(("sh", "-c", f"kill -KILL {pid}; tail --pid={pid} -s 0.1 -f /dev/null"))
+        machine.wait_for(LOG, "Start request repeated too quickly")
+        assert machine.run((*show, "-PActiveState")) == "failed\n"
+
+
 ASK = """\
 [Service]
 ExecStartPre=/usr/bin/python3 -I -c "from trialboot.host.door import Host; \\

@@ -29,13 +29,17 @@ def main() -> int:
     if len(sys.argv) > 1:
         return _print_help_version_or_usage(sys.argv[1:])
     code = run()
-    if code == ConfigError.exit_code:
+    if code in {0, ConfigError.exit_code}:
         _reset_systemd_start_limit()
     return code
 
 
 def _reset_systemd_start_limit() -> None:
-    """Reset the start limit, so that the daemon can start as soon as the mistake is corrected."""
+    """Reset the start limit, which is meant for crashes only.
+
+    systemd counts every start against it. But needrestart restarts the daemon after each library
+    that is upgraded, and an operator may need many tries to correct the configuration.
+    """
     systemd = ("org.freedesktop.systemd1", "/org/freedesktop/systemd1")
     with suppress(HostError):
         call_dbus_method(
