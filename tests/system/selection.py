@@ -21,7 +21,9 @@ _ALSO_ON_TRIXIE: Final = (
     "test_kexec_tools.py",
     "test_package_quality.py",
     "test_service.py",
+    "test_shutdown_locks.py",
     "test_standstill.py",
+    "test_uncover.py",
     "test_verification.py::test_sandboxed",
     "test_transactions.py::test_each_apt_run",
 )

@@ -1,11 +1,14 @@
-"""Under a real systemd the kept firmware is unmounted before any ordinary service starts."""
+"""Under a real systemd the kept firmware is unmounted early, and what is left of it stays."""
 
 from contextlib import closing
 from pathlib import Path
 
+import pytest
+
 from tests.fakes.folder import write
 from tests.system.nspawn import Machine
 from tests.system.packages import Installed
+from tests.unit.packaging.scripts import with_places
 
 UNITS = "etc/systemd/system"
 KEPT = "/usr/lib/trialboot/kept/ab/firmware"
@@ -42,3 +45,24 @@ def test_kept_firmware_is_unmounted_early_even_if_that_unit_is_disabled(
         result = machine.run(("systemctl", "show", "-PResult", "trialboot-uncover.service"))
         assert result == "success\n"
         assert "trialboot/kept" not in machine.run(("cat", "/proc/1/mountinfo"))
+
+
+# A container may not change the kernel's settings, so files stand in for them.
+ROLLED_BACK = """
+mkdir -p /run/kernel/self
+touch /run/trialboot/kept-modules-mounted /run/kernel/self/mountinfo
+echo trialboot.modules=/usr/lib/trialboot/kept/ab/modules/6.12 >/run/kernel/cmdline
+echo /bin/echo >/run/kernel/modprobe
+sh /srv/uncover
+"""
+
+
+@pytest.mark.parametrize("debian", ["trixie", "sid"], indirect=True)
+def test_kernel_finds_kept_modules_after_a_soft_reboot(machine: Machine) -> None:
+    places = {"proc": "/run/kernel", "modprobe_path": "/run/kernel/modprobe"}
+    write(machine.place, "srv/uncover", with_places("packaging/boot/uncover", **places))
+    machine.run(("sh", "-ec", ROLLED_BACK))
+    machine.run(("systemctl", "--no-block", "soft-reboot"))
+    machine.wait_for(("systemctl", "show", "-PSoftRebootsCount"), "1\n", timeout=60)
+    asked = machine.run(("sh", "-c", '"$(cat /run/kernel/modprobe)" veth'))
+    assert asked == "-d /run/trialboot/late veth\n"
