@@ -109,7 +109,7 @@ test-beside-incident:
 
 ARM = qemu-system-arm qemu-efi-aarch64 debootstrap
 
-test-long: set-up-machines  ## the release suite (hours); run it again to resume; JOBS=lvm runs one job
+test-long: set-up-machines  ## the release suite (hours); run it again to resume; JOBS=lvm or JOBS=all
 	dpkg-query --show $(ARM) > /dev/null 2>&1 || { apt-get -q update && apt-get -q -y install --no-install-recommends $(ARM); }
 	$(RUN) -m tests.release_suite $$(packaging/build-deb build) $(JOBS)
 

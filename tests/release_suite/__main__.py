@@ -1,4 +1,4 @@
-"""Runs the release suite on a package, or the rest of it, and writes the support matrix."""
+"""Runs the jobs that a release still needs on its package, and writes the support matrix."""
 
 import argparse
 import os
@@ -6,30 +6,46 @@ import sys
 from pathlib import Path
 
 from tests.release_suite import report
+from tests.release_suite.choice import Policy, due_jobs, named_jobs
 from tests.release_suite.jobs import JOBS
-from tests.release_suite.queue import due_jobs, run_jobs
-from tests.release_suite.results import TABLE, Results
+from tests.release_suite.queue import run_jobs
+from tests.release_suite.results import TABLE, Outcome, Results
 from tests.vm.node import REPOSITORY
 
 
 def main() -> int:
-    """Return 0 if all the chosen jobs have passed on this version, now or in an earlier run."""
+    """Return 0 if no job is left: of those that are named, or else of those that are due."""
     parser = argparse.ArgumentParser(prog="tests.release_suite", description=__doc__)
     parser.add_argument("package", type=Path, help="the .deb of this checkout")
-    parser.add_argument("jobs", nargs="*", metavar="JOB", help="run only these, also after a fix")
-    parser.add_argument("--report", action="store_true", help="run nothing")
+    parser.add_argument("jobs", nargs="*", metavar="JOB", help="run only these, or «all»")
+    instead = parser.add_mutually_exclusive_group()
+    instead.add_argument("--report", action="store_true", help="run nothing; list what is due")
+    instead.add_argument(
+        "--waive", action="store_true", help="record that no change so far affects these jobs"
+    )
     asked = parser.parse_intermixed_args()
-    if unknown := set(asked.jobs) - {job.name for job in JOBS}:
-        parser.error(f"no such job: {', '.join(sorted(unknown))}; --report lists them")
-    jobs = [job for job in JOBS if not asked.jobs or job.name in asked.jobs]
+    names = [job.name for job in JOBS]
+    if unknown := set(asked.jobs) - {*names, "all"}:
+        parser.error(f"no such job: {', '.join(sorted(unknown))}; «all --report» lists them")
+    named = [name for name in names if name in asked.jobs or "all" in asked.jobs]
     results = Results.of(asked.package, TABLE)
-    if not asked.report:
-        due = due_jobs(JOBS, asked.jobs, results)
-        run_jobs(due, asked.package, results, len(os.sched_getaffinity(0)))
-    if results.attempts():
-        report.replace_block(REPOSITORY / "docs/seen.md", report.booted_tables(results))
-    print(report.summary(jobs, results))
-    return 0 if results.passed_jobs().keys() >= {job.name for job in jobs} else 1
+    if asked.waive:
+        for name in named:
+            results.record_job(name, Outcome.WAIVED, 0)
+        named = []
+
+    def find_due() -> dict[str, str]:
+        return named_jobs(named, results) if named else due_jobs(names, results, Policy())
+
+    if not (asked.report or asked.waive):
+        due = find_due()
+        print(report.describe_due_jobs(due, results), flush=True)
+        jobs = [job for job in JOBS if job.name in due]
+        run_jobs(jobs, asked.package, results, len(os.sched_getaffinity(0)))
+    report.replace_block(REPOSITORY / "docs/seen.md", report.booted_tables(results.attempts()))
+    left = find_due()
+    print(report.summary(results), report.describe_due_jobs(left, results), sep="\n")
+    return 1 if left and not asked.waive else 0
 
 
 if __name__ == "__main__":

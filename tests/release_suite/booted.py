@@ -3,6 +3,8 @@
 from dataclasses import dataclass
 from typing import Final
 
+from tests.vm.released import RELEASES
+
 
 @dataclass(frozen=True)
 class Row:
@@ -91,6 +93,9 @@ FAULTS: Final = (
     ),
     _on_base("modules", "no modules", "modules-missing"),
     _on_base("grubenv", "a damaged `grubenv`", "grubenv-garbage"),
+    _on_base("immutable-grubenv", "an immutable `grubenv`", "grubenv-immutable-at-arming"),
+    _on_base("full-disk", "a full root file system", "root-full-at-arming"),
+    _on_base("missing-firmware", "the removal of its uplink's firmware", "firmware-missing"),
     Row(
         "signature",
         ("a broken signature",),
@@ -164,11 +169,11 @@ UPGRADES: Final = (
     ),
     Row(
         "last-release",
-        ("trialboot 0.7.0 to this package, after a rollback",),
+        ("an upgrade from trialboot's previous release, after a rollback",),
         (
             story(
                 *("upgrade_story", "upgrade_from_older_release_keeps_state_vault_and_contract"),
-                "bookworm-0.7.0",
+                f"bookworm-{[*RELEASES][-1]}",
             ),
         ),
     ),

@@ -46,15 +46,17 @@ def _cluster_files(*names: str) -> tuple[str, ...]:
 
 
 # The cluster's tests take hours, and another machine can resume only between jobs.
-_SOAKS: Final = _cluster_files("soak", "cni_upgrade")
-_ROLLOUTS: Final = _cluster_files("fleet", "rollout", "second_trial")
+_SOAKS: Final = _cluster_files("soak", "fleet")
+_ROLLOUTS: Final = _cluster_files("fleet", "rollout", "second_trial", "cni_upgrade")
 _CHURN: Final = _cluster_files("churn")
 _IN_OTHER_JOBS: Final = tuple(f"--ignore={file}" for file in (*_SOAKS, *_ROLLOUTS, *_CHURN))
+_LARGE_NODE: Final = "tests/system/test_large_node.py"
+_NOT_IN_CONTAINERS: Final = ("--ignore=tests/system/cluster", f"--ignore={_LARGE_NODE}")
 
 JOBS: Final = (
     Job("cluster", (*_LONG_SYSTEM, *_IN_OTHER_JOBS, "tests/system/cluster")),
-    Job("cluster-rollouts", (*_LONG_SYSTEM, *_ROLLOUTS)),
-    Job("cluster-soaks", (*_LONG_SYSTEM, *_SOAKS)),
+    Job("cluster-rollouts", (*_LONG_SYSTEM, "-k", "not test_recall", *_ROLLOUTS)),
+    Job("cluster-soaks", (*_LONG_SYSTEM, "-k", "test_soak.py or test_recall", *_SOAKS)),
     # Each kind of churn, at the first of its two moments.
     Job("churn", (*_LONG_SYSTEM, "-k", "not 35-", *_CHURN)),
     *_booted_jobs(),
@@ -64,9 +66,10 @@ JOBS: Final = (
     # The shell drops the options that the queue adds for pytest.
     Job("histories", ("sh", "-c", '"$0" -m tests.histories', sys.executable)),
     Job("oldest-python", (*_OLDEST, "tests/unit", "tests/bus", "tests/host")),
+    Job("large-node", (*_LONG_SYSTEM, _LARGE_NODE)),
     Job(
         "containers",
-        (*_LONG_SYSTEM, "--numprocesses=3", "--ignore=tests/system/cluster", "tests/system"),
+        (*_LONG_SYSTEM, "--numprocesses=3", *_NOT_IN_CONTAINERS, "tests/system"),
         alone=True,
     ),
 )

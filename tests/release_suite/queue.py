@@ -1,27 +1,19 @@
-"""Runs the jobs that have not passed yet, one on each core, and goes on after a failure."""
+"""Runs jobs, one on each core, and goes on after a failure."""
 
 import os
 import subprocess
 import time
-from collections.abc import Collection, Sequence
+from collections.abc import Sequence
 from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 from typing import Final
 
 from tests.release_suite.jobs import Job
-from tests.release_suite.results import Results
+from tests.release_suite.results import Outcome, Results
 from tests.vm.node import REPOSITORY
 
 _OPTIONS: Final = ("-p", "tests.release_suite.resume", "-o", "tmp_path_retention_count=99")
 """pytest would otherwise delete the consoles and disks of a failed job three jobs later."""
-
-
-def due_jobs(jobs: Sequence[Job], chosen: Collection[str], results: Results) -> list[Job]:
-    """Return the jobs to run. A job that passed before a fix runs again only if it is chosen."""
-    passed = results.passed_jobs()
-    if chosen:
-        return [j for j in jobs if j.name in chosen and passed.get(j.name) != results.digest]
-    return [job for job in jobs if job.name not in passed]
 
 
 def run_jobs(jobs: Sequence[Job], package: Path, results: Results, cores: int) -> None:
@@ -51,7 +43,7 @@ def _run_job(job: Job, package: Path, results: Results) -> None:
             stderr=subprocess.STDOUT,
             check=False,
         )
-    outcome = "failed" if ended.returncode else "passed"
+    outcome = Outcome.FAILED if ended.returncode else Outcome.PASSED
     seconds = round(time.monotonic() - began)
     results.record_job(job.name, outcome, seconds)
     print(f"{time.strftime('%X')} {job.name}: {outcome} in {seconds} s", flush=True)

@@ -1,60 +1,68 @@
 """Turns results into the summary of a run, and into the booted part of the support matrix."""
 
-from collections.abc import Sequence
+from collections.abc import Mapping, Sequence
 from pathlib import Path
 
 from tests.release_suite import booted
 from tests.release_suite.booted import Row
-from tests.release_suite.jobs import Job
-from tests.release_suite.results import Results
+from tests.release_suite.results import Attempt, Outcome, Results, last_runs
 
 
-def summary(jobs: Sequence[Job], results: Results) -> str:
-    """Return the last attempt of each job, their total, and the tests that have ever failed."""
-    lines = [_job_line(job.name, results) for job in jobs]
+def describe_due_jobs(due: Mapping[str, str], results: Results) -> str:
+    """Return each job that is due, with the reason and the minutes of its last run."""
+    seconds = {job: run.seconds for job, run in last_runs(results.attempts()).items()}
+    lines = [
+        (f"{seconds[job] / 60:4.0f}" if job in seconds else "   ?")
+        + f" min  due      {job}: {why}"
+        for job, why in due.items()
+    ]
+    return "\n".join(lines) or "no job is due"
+
+
+def summary(results: Results) -> str:
+    """Return the last run of each job on this version, and the tests that have ever failed."""
+    attempts = [each for each in results.attempts() if each.version == results.version]
+    lines = [_job_line(run, attempts, results.digest) for run in last_runs(attempts).values()]
     passed = results.passed_tests()
     failed = sorted(results.failed_tests())
     lines += [f"{'needed another try' if test in passed else 'failed'}: {test}" for test in failed]
-    total = sum(attempt.seconds for attempt in results.attempts())
+    total = sum(attempt.seconds for attempt in attempts)
     lines += [f"{total / 60:.0f} minutes in all attempts; the logs are in {results.folder}"]
     return "\n".join(lines)
 
 
-def _job_line(job: str, results: Results) -> str:
-    attempts = [one for one in results.attempts() if one.job == job]
-    if not attempts:
-        return f"{'':10}not run  {job}"
-    *earlier, last = attempts
-    line = f"{last.seconds / 60:4.0f} min  {last.outcome:8} {job}"
-    if last.digest != results.digest:
+def _job_line(last: Attempt, attempts: Sequence[Attempt], digest: str) -> str:
+    line = f"{last.seconds / 60:4.0f} min  {last.outcome:8} {last.job}"
+    if last.digest != digest:
         line += ", before a fix"
-    if failures := sum(one.outcome == "failed" for one in earlier):
+    earlier = (each for each in attempts if each.job == last.job and each is not last)
+    if failures := sum(each.outcome is Outcome.FAILED for each in earlier):
         line += f" (earlier failures: {failures})"
     return line
 
 
-def booted_tables(results: Results) -> str:
+def booted_tables(attempts: Sequence[Attempt]) -> str:
     """Return the tables of the support matrix."""
-    heading = (
-        f"The results are those of trialboot {results.version},"
-        f" whose digest without documents is `{results.digest}`.\n"
+    runs = last_runs(attempts)
+    return "\n".join(
+        (
+            _table(booted.HOSTS_HEAD, booted.HOSTS, runs),
+            _table(booted.FAULTS_HEAD, booted.FAULTS, runs),
+            _table(booted.UPGRADES_HEAD, booted.UPGRADES, runs),
+        )
     )
-    tables = (
-        _table(booted.HOSTS_HEAD, booted.HOSTS, results),
-        _table(booted.FAULTS_HEAD, booted.FAULTS, results),
-        _table(booted.UPGRADES_HEAD, booted.UPGRADES, results),
-    )
-    return "\n".join((heading, *tables))
 
 
-def _table(head: Sequence[str], rows: Sequence[Row], results: Results) -> str:
-    shown = {
-        job: "booted" if digest == results.digest else f"booted before a fix, as `{digest}`"
-        for job, digest in results.passed_jobs().items()
-    }
-    lines = [(*head, "result"), ("---",) * (len(head) + 1)]
-    lines += [(*row.cells, shown.get(row.name, "**not shown**")) for row in rows]
+def _table(head: Sequence[str], rows: Sequence[Row], runs: Mapping[str, Attempt]) -> str:
+    lines = [(*head, "result", "last booted with"), ("---",) * (len(head) + 2)]
+    lines += [(*row.cells, *_result_cells(runs.get(row.name))) for row in rows]
     return "".join(_line(*cells) for cells in lines)
+
+
+def _result_cells(run: Attempt | None) -> tuple[str, str]:
+    if run is None:
+        return "**not run**", ""
+    return "passed" if run.outcome is Outcome.PASSED else "**failed**", run.version
 
 
 def _line(*cells: str) -> str:

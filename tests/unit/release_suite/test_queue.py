@@ -1,19 +1,21 @@
-"""The queue goes on after a failure, resumes, and keeps the results of each version apart."""
+"""The queue goes on after a failure, and records and reports each job."""
 
 import sys
+from dataclasses import replace
 
 import pytest
 
 from tests.release_suite import report
 from tests.release_suite.jobs import Job
-from tests.release_suite.queue import due_jobs, run_jobs
-from tests.release_suite.results import Results
-from tests.unit.release_suite.toy_package import build
+from tests.release_suite.queue import run_jobs
+from tests.release_suite.results import Outcome, Results
+from tests.unit.release_suite.toy_package import build, new_table
 
 
 @pytest.fixture
 def package(tmp_path, monkeypatch):
     monkeypatch.setenv("TRIALBOOT_CACHE", str(tmp_path / "cache"))
+    new_table(tmp_path)
     return build(tmp_path, {"program": "one build"})
 
 
@@ -26,42 +28,20 @@ def job(name, script="", *, alone=False):
     return Job(name, ("sh", "-c", f'echo {name} >> "$TRIALBOOT_DEB.ran"; {script}'), alone)
 
 
-def run(jobs, package, *chosen):
+def run(jobs, package):
     """Run the queue on one core, and return the names of the jobs that have run."""
-    ran = package.with_suffix(".deb.ran")
-    ran.write_text("")
-    results = results_of(package)
-    run_jobs(due_jobs(jobs, chosen, results), package, results, cores=1)
-    return ran.read_text().split()
+    run_jobs(jobs, package, results_of(package), cores=1)
+    return package.with_suffix(".deb.ran").read_text().split()
 
 
-def test_failed_job_stops_no_other_and_only_it_is_run_again(package):
-    jobs = [job("bad", "echo why; false"), job("good")]
-    assert run(jobs, package) == ["bad", "good"]
-    assert run(jobs, package) == ["bad"]
-    results = results_of(package)
-    assert results.passed_jobs() == {"good": results.digest}
-    assert results.log("bad").read_text() == "why\nwhy\n"
+def outcomes(package):
+    return [(attempt.job, attempt.outcome) for attempt in results_of(package).attempts()]
 
 
-def test_another_version_starts_from_the_beginning(package, tmp_path):
-    run([job("good")], package)
-    assert run([job("good")], build(tmp_path, {}, version="2")) == ["good"]
-
-
-def test_another_machine_resumes_from_the_table(package, tmp_path, monkeypatch):
-    run([job("first")], package)
-    monkeypatch.setenv("TRIALBOOT_CACHE", str(tmp_path / "empty"))
-    assert run([job("first"), job("second")], package) == ["second"]
-
-
-def test_after_a_fix_only_chosen_and_failed_jobs_run_again(package, tmp_path):
-    jobs = [job("affected"), job("other"), job("bad", "false")]
-    run(jobs, package)
-    fixed = build(tmp_path, {"program": "fixed"})
-    assert run(jobs, fixed, "affected") == ["affected"]
-    assert run(jobs, fixed, "affected") == []
-    assert run(jobs, fixed) == ["bad"]
+def test_failed_job_stops_no_other(package):
+    assert run([job("bad", "echo why; false"), job("good")], package) == ["bad", "good"]
+    assert outcomes(package) == [("bad", "failed"), ("good", "passed")]
+    assert results_of(package).log("bad").read_text() == "why\n"
 
 
 def test_job_that_needs_the_whole_machine_comes_last(package):
@@ -76,7 +56,7 @@ def test_job_fails_if_a_test_is_skipped_for_an_unlisted_reason(package, tmp_path
     run_jobs(
         [Job("skips", (*pytest_with_our_plugins, str(test)))], package, results_of(package), 1
     )
-    assert not results_of(package).passed_jobs()
+    assert outcomes(package) == [("skips", "failed")]
     assert "not listed in tests/skips.py" in results_of(package).log("skips").read_text()
 
 
@@ -93,15 +73,27 @@ def test_pytest_that_a_test_starts_adds_nothing_to_the_results(package, tmp_path
 
 def test_summary_names_each_job_and_each_test_that_has_ever_failed(package):
     results = results_of(package)
-    results.table.write_text("1\told\tone\tfailed\t60\n1\told\tone\tpassed\t120\n")
-    results.record_job("two", "failed", 60)
+    before_fix = replace(results, digest="old")
+    replace(results, version="0").record_job("three", Outcome.PASSED, 600)
+    before_fix.record_job("one", Outcome.FAILED, 60)
+    before_fix.record_job("one", Outcome.PASSED, 120)
+    results.record_job("two", Outcome.FAILED, 60)
     (results.folder / "passed.tsv").write_text("1\tfailed\ta\n1\tpassed\ta\n1\tfailed\tb\n")
     results.passed_file.write_text("a\n")
-    assert report.summary([job("one"), job("two"), job("three")], results).splitlines() == [
+    assert report.summary(results).splitlines() == [
         "   2 min  passed   one, before a fix (earlier failures: 1)",
         "   1 min  failed   two",
-        "          not run  three",
         "needed another try: a",
         "failed: b",
         f"4 minutes in all attempts; the logs are in {results.folder}",
     ]
+
+
+def test_due_jobs_are_listed_with_reason_and_last_duration(package):
+    results = results_of(package)
+    results.record_job("old", Outcome.PASSED, 600)
+    assert report.describe_due_jobs({"old": "a", "new": "b"}, results).splitlines() == [
+        "  10 min  due      old: a",
+        "   ? min  due      new: b",
+    ]
+    assert report.describe_due_jobs({}, results) == "no job is due"

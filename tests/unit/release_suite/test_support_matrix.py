@@ -10,7 +10,7 @@ import pytest
 from tests.release_suite import report
 from tests.release_suite.booted import ROWS
 from tests.release_suite.jobs import JOBS
-from tests.release_suite.results import TABLE, Results
+from tests.release_suite.results import Attempt, Outcome
 
 ROOT = Path(__file__).parents[3]
 TESTS = {test for row in ROWS for test in row.tests}
@@ -30,22 +30,18 @@ def test_jobs_have_different_names():
 @pytest.mark.parametrize(
     ("attempts", "shown"),
     [
-        ([], "**not shown**"),
-        ([("2", "new", "passed")], "booted"),
-        ([("1", "old", "passed")], "**not shown**"),
-        ([("2", "old", "passed")], "booted before a fix, as `old`"),
-        ([("2", "old", "passed"), ("2", "new", "failed")], "**not shown**"),
-        ([("2", "old", "failed"), ("2", "new", "passed")], "booted"),
+        ([], "**not run** | "),
+        ([("1", "passed")], "passed | 1"),
+        ([("1", "passed"), ("2", "waived")], "passed | 1"),
+        ([("1", "passed"), ("2", "failed")], "**failed** | 2"),
+        ([("2", "failed"), ("2", "passed")], "passed | 2"),
     ],
 )
-def test_row_shows_last_attempt_of_its_job_on_this_version(tmp_path, attempts, shown):
-    table = tmp_path / "results.tsv"
-    table.write_text(TABLE.read_text())
-    for version, digest, outcome in attempts:
-        Results(version, digest, table, tmp_path).record_job("lvm", outcome, 1)
-    lines = report.booted_tables(Results("2", "new", table, tmp_path)).splitlines()
+def test_row_shows_the_last_run_of_its_job_and_that_release(attempts, shown):
+    runs = [Attempt(version, "d", "c", "lvm", Outcome(ended), 1) for version, ended in attempts]
+    lines = report.booted_tables(runs).splitlines()
     lines.remove(f"| Debian 12 | GRUB, UEFI | LVM | the ESP | {shown} |")
-    assert sum("not shown" in line for line in lines) == len(ROWS) - 1
+    assert sum("not run" in line for line in lines) == len(ROWS) - 1
 
 
 def test_only_the_marked_part_of_the_page_is_replaced(tmp_path):

@@ -7,6 +7,7 @@ from pathlib import Path
 import pytest
 
 from tests.fakes.folder import write
+from tests.release_suite.results import TABLE
 from tests.vm import command
 
 
@@ -20,3 +21,8 @@ def build(folder: Path, files: Mapping[str, str], version: str = "1") -> Path:
         write(tree, name, text)
     command.output("dpkg-deb", "--nocheck", "-Znone", "--build", tree, folder / "toy.deb")
     return folder / "toy.deb"
+
+
+def new_table(folder: Path) -> Path:
+    """Write a table of results that has only its heading."""
+    return write(folder, "results.tsv", TABLE.read_text().splitlines(keepends=True)[0])
