@@ -16,6 +16,7 @@
 %global started trialbootd.service trialboot-metrics.socket trialboot-before-reboot.service trialboot-ask.service trialboot-take.service trialboot-kexec.service
 %global services %{started} trialboot-boot-check.service trialboot-load-test.service trialboot-late-start.timer trialboot-standstill.service trialboot-drill.service trialboot-mark.service trialboot-uncover.service
 %global old_answer /etc/trialboot/trialboot.d/10-upgrade.toml
+%global stopped_for_downgrade /run/trialboot/stopped-for-downgrade
 
 Name:           trialboot
 Version:        %{trialboot_version}
@@ -200,6 +201,23 @@ if [ "$1" -eq 1 ]; then
 fi
 exit 0
 
+# An older release may not be able to read the record, so the boot loader must be safe without it.
+# Only this trigger runs before the older files replace ours. It also runs when this package is
+# installed over an older one. The daemon would set its one-shot again: %%postun starts it.
+%triggerprein -- trialboot < %{version}
+[ -e /var/lib/trialboot/decision.json ] || exit 0
+[ "$(%{_bindir}/trialboot --version 2>/dev/null)" = 'trialboot %{version}' ] || exit 0
+if [ -d /run/systemd/system ]; then
+    ! systemctl --quiet is-active trialbootd.service || touch %{stopped_for_downgrade}
+    systemctl stop trialbootd.service trialboot-pin.service >/dev/null 2>&1 || :
+fi
+if ! timeout 600 %{interpreter} -I -B -m trialboot.workers.downgrade; then
+    echo "trialboot: WARNING: our one-shot may still be set. If an update waits for its trial," >&2
+    echo "trialboot: the next reboot may start it without a rollback. Upgrade again, and run" >&2
+    echo "trialboot: 'trialboot hold' before you downgrade." >&2
+fi
+exit 0
+
 # This also runs at a downgrade, before %%preun moves the file aside again.
 %triggerun -- trialboot < 0.3.0
 if [ ! -e %{old_answer} ] && install -D -m 644 /usr/share/trialboot/10-upgrade.toml %{old_answer}; then
@@ -235,27 +253,6 @@ exit 0
 # Releases before 0.4.0 refuse this file's key. At a downgrade the command is the older one already.
 if [ -e %{old_answer} ] && { [ "$1" -eq 0 ] || trialboot --version 2>/dev/null | grep -q ' 0\.[123]\.'; }; then
     install -d -m 700 /var/lib/trialboot && mv %{old_answer} /var/lib/trialboot/
-fi
-left=$1
-goes_to() {
-    [ "$left" -ne 0 ] && trialboot --version 2>/dev/null | grep -q " 0[.]$1[.]"
-}
-# An older release sets a record with newer fields aside. That must not happen without a word.
-record=/var/lib/trialboot/decision.json
-if grep -q '"guard": "' "$record" 2>/dev/null && goes_to '[123]'; then
-    echo "trialboot: WARNING: the known-good is on probation, which the older release cannot continue:" >&2
-    echo "trialboot: the second reboot from now starts the PREVIOUS kernel, without a trial." >&2
-    echo "trialboot: Upgrade again, or run 'trialboot retry' before you reboot." >&2
-fi
-if grep -q '"is": "Condemned"' "$record" 2>/dev/null && goes_to '[1234]'; then
-    echo "trialboot: WARNING: an update has failed here. If the older release cannot read that record," >&2
-    echo "trialboot: it only reports, and 'trialboot retry' lets the update boot again." >&2
-    echo "trialboot: So do 'trialboot disarm' and a removal, and that release does not warn of it." >&2
-fi
-if grep -Eq '"is": "(Update|Blame)"' "$record" 2>/dev/null && goes_to '[123456]'; then
-    echo "trialboot: WARNING: the older release cannot read what an update has changed here." >&2
-    echo "trialboot: It only reports, and a probation ends in the PREVIOUS kernel. Upgrade again, or" >&2
-    echo "trialboot: run 'trialboot retry' before you reboot: that also lets a failed update boot." >&2
 fi
 [ "$1" -eq 0 ] || exit 0
 if [ -d /run/systemd/system ]; then
@@ -295,6 +292,7 @@ if [ -d /run/systemd/system ]; then
         # Our units are ordered after the kubelet and k3s, whose start may never finish. If the
         # daemon is still waiting for them, start it now.
         timeout 20 systemctl try-restart trialbootd.service trialboot-metrics.socket >/dev/null 2>&1 || :
+        ! rm %{stopped_for_downgrade} 2>/dev/null || timeout 20 systemctl start trialbootd.service || :
         if systemctl list-jobs --no-legend trialbootd.service 2>/dev/null | grep -q 'start *waiting'; then
             systemctl start --no-block --job-mode=ignore-dependencies trialbootd.service || :
         fi

@@ -38,11 +38,11 @@ def furnish(debian: Installed) -> str:
     return debian.read(CFG)
 
 
-def arm(debian: Installed) -> None:
+def arm(debian: Installed, python: str = "python3") -> None:
     """Make a kept boot set the default and another kernel the one-shot, as a trial does."""
     (debian.place / "srv/tests/host").mkdir(parents=True)
     shutil.copy(Path(grub_flow.__file__), debian.place / "srv/tests/host/grub_flow.py")
-    debian.run("env", "PYTHONPATH=/srv", "python3", "-B", "-c", ARM)
+    debian.run("env", "PYTHONPATH=/srv", python, "-B", "-c", ARM)
     assert KNOWN_GOOD in debian.read(CFG)
     assert environment(debian)["saved_entry"] == KNOWN_GOOD
     assert environment(debian)["next_entry"]

@@ -1,17 +1,18 @@
-"""Gives the boot loader and autoremove back to the host, when the package is removed."""
+"""Undoes what nobody would look after once the package is removed or downgraded."""
 
 from trialboot.core.errors import LoaderError
-from trialboot.core.facts import Unknown
 from trialboot.core.loaders.menu import Menu
 from trialboot.core.trial.execution import removal
+from trialboot.core.trial.state import Decision
 from trialboot.host.door import Host
 from trialboot.loaders.choice import (
     can_trialboot_write_loader,
     find_loader_even_if_menu_unreadable,
 )
+from trialboot.loaders.errors import raise_if_unknown
 from trialboot.loaders.known_good_file import KNOWN_GOOD_FILE
 from trialboot.loaders.menu_files import read_menu
-from trialboot.workers import service
+from trialboot.workers import pin, service
 from trialboot.writers import apt_protection
 from trialboot.writers.store import trial_records
 
@@ -28,6 +29,22 @@ def restore_host_configuration(host: Host) -> None:
         apt_protection.unprotect_kernel_packages(host)
 
 
+def prepare_boot_loader_for_downgrade(host: Host, decision: Decision) -> None:
+    """End the guard of a probation, and delete our one-shot.
+
+    An older release sets aside a record that it cannot read, and then only reports. Our one-shot
+    would boot an update that nothing rolls back, and a guard would end in the previous known-good.
+    A release that can read the record sets both again.
+    """
+    menu = read_menu(host)
+    loader = raise_if_unknown(find_loader_even_if_menu_unreadable(host, menu))
+    if unguarded := removal.decision_without_guard(decision):
+        trial_records.save_decision(host, unguarded)
+        pin.perform_action(host, loader, unguarded.todo[-1], {})
+    if not removal.is_foreign_one_shot(menu, decision):
+        loader.clear_one_shot()
+
+
 def _schedule_pin_for_next_install(host: Host) -> None:
     """Record that a reinstalled trialboot must first make the known-good the default again."""
     if decision := removal.decision_for_reinstall(trial_records.read_decision(host)):
@@ -38,9 +55,7 @@ def _restore_boot_loader(host: Host) -> None:
     menu = read_menu(host)
     if isinstance(menu, Menu) and not can_trialboot_write_loader(menu):
         return  # we have only read this loader
-    loader = find_loader_even_if_menu_unreadable(host, menu)
-    if isinstance(loader, Unknown):
-        raise LoaderError(loader.why)
+    loader = raise_if_unknown(find_loader_even_if_menu_unreadable(host, menu))
     try:
         if not removal.is_foreign_one_shot(menu, trial_records.read_decision(host)):
             loader.clear_one_shot()

@@ -24,6 +24,7 @@ TESTS = (
     "tests/unit/core/trial/test_rollback_check.py",
     "tests/unit/nextboot/test_linked_modules.py",
     "tests/unit/nextboot/test_second_initrd.py",
+    "tests/unit/workers/test_downgrade.py",
     "tests/unit/workers/test_drill.py",
     "tests/unit/workers/test_drill_hardware.py",
     "tests/unit/workers/test_failed_firmware.py",

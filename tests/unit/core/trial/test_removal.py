@@ -1,4 +1,4 @@
-"""What the removal of the package undoes, and what it leaves for a later installation."""
+"""What a removal or a downgrade undoes, and what it leaves for a later installation."""
 
 from dataclasses import replace
 
@@ -15,18 +15,20 @@ from tests.unit.core.trial.pinned_trials import (
     REBOOT,
     STEADY,
 )
-from tests.unit.core.trial.stalled_trial import GOOD, MENU, OLD, TRIAL
+from tests.unit.core.trial.stalled_trial import GOOD, MENU, NEW, OLD, TRIAL
 from trialboot.core.facts import Unknown
 from trialboot.core.loaders.menu import KNOWN_GOOD
-from trialboot.core.trial.actions import BootOnce, ForgetOnce, Repair
+from trialboot.core.trial.actions import BootOnce, ForgetOnce, PinKnownGood, Repair, Unpin
 from trialboot.core.trial.execution.removal import (
     decision_for_reinstall,
+    decision_without_guard,
     is_foreign_one_shot,
     may_have_pinned_known_good,
 )
-from trialboot.core.trial.state import Decision, Trial
+from trialboot.core.trial.state import Decision, Trial, with_probation
 
 UNREAD = Unknown("not understood")
+UNGUARDED = with_probation(GUARDED, replace(GUARDED.probation, guard=None))
 
 
 @pytest.mark.parametrize(
@@ -87,3 +89,22 @@ def test_reinstall_adds_no_repair_if_unpinned_or_already_pending(record):
 )
 def test_host_is_assumed_pinned_unless_record_shows_it_is_unpinned(record, may):
     assert may_have_pinned_known_good(record) is may
+
+
+def test_ending_a_guard_pins_the_known_good_after_what_is_still_to_do():
+    found = decision_without_guard(Decision(trial=GUARDED, todo=(PinKnownGood(GOOD),)))
+    assert found == Decision(trial=UNGUARDED, todo=(PinKnownGood(GOOD), PinKnownGood(NEW)))
+
+
+@pytest.mark.parametrize(
+    "decision",
+    [
+        Decision(trial=STEADY),
+        Decision(trial=UNGUARDED),
+        Decision(trial=GUARDED, todo=(Unpin(),)),
+        Decision(trial=replace(GUARDED, running=OLDER)),
+    ],
+    ids=["no probation", "no guard", "disarmed", "the previous known-good runs"],
+)
+def test_default_is_moved_only_for_a_guarded_known_good_that_may_stay(decision):
+    assert decision_without_guard(decision) is None

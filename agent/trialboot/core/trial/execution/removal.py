@@ -1,12 +1,18 @@
-"""Decides what the removal of the package undoes, and what it leaves for a later installation."""
+"""Decides what a removal or a downgrade undoes, and what it leaves for a later installation."""
 
 from dataclasses import replace
 
 from trialboot.core.facts import Unknown
 from trialboot.core.loaders.menu import KNOWN_GOOD, Menu, resolve_one_shot_entry_id
-from trialboot.core.trial.actions import BootOnce, ForgetOnce, Repair
-from trialboot.core.trial.execution.pinning import decision_if_pinned
-from trialboot.core.trial.state import Decision, desired_loader, one_shot_for_probation
+from trialboot.core.trial.actions import BootOnce, ForgetOnce, PinKnownGood, Repair
+from trialboot.core.trial.execution.pinning import decision_if_pinned, has_unpin_action
+from trialboot.core.trial.state import (
+    Decision,
+    desired_loader,
+    is_previous_known_good_running,
+    one_shot_for_probation,
+    with_probation,
+)
 
 
 def is_foreign_one_shot(menu: Menu | Unknown, record: Decision | Unknown | None) -> bool:
@@ -35,6 +41,23 @@ def decision_for_reinstall(record: Decision | Unknown | None) -> Decision | None
     if good is None or Repair(good) in decision.todo:
         return None
     return replace(decision, todo=(Repair(good), *decision.todo))
+
+
+def decision_without_guard(decision: Decision) -> Decision | None:
+    """Return a decision whose last action makes a known-good on probation the default.
+
+    None if the default stays: there is no guard, or the host gets its own default back, or the
+    previous known-good runs, because then the new one may no longer come up.
+    """
+    trial, probation = decision.trial, decision.trial.probation
+    if probation is None or not probation.guard:
+        return None
+    if has_unpin_action(decision.todo) or is_previous_known_good_running(trial):
+        return None
+    return Decision(
+        trial=with_probation(trial, replace(probation, guard=None)),
+        todo=(*decision.todo, PinKnownGood(probation.blessed.boot_set)),
+    )
 
 
 def may_have_pinned_known_good(record: Decision | Unknown | None) -> bool:

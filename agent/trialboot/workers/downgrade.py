@@ -1,0 +1,28 @@
+"""Runs before the package is downgraded: leaves a boot loader that is safe without the record."""
+
+import sys
+
+from trialboot.core.trial.execution.pinning import decision_if_pinned
+from trialboot.host.door import Host
+from trialboot.host.output import print_error
+from trialboot.workers import service
+from trialboot.workers.release_host import prepare_boot_loader_for_downgrade
+from trialboot.writers.store import trial_records
+
+_WARNING = (
+    "WARNING: the older release may not be able to read this node's record.",
+    "It then only reports, and each reboot starts the known-good. Upgrade again,",
+    "or run 'trialboot retry', which also lets a failed update boot.",
+)
+
+
+def work(host: Host) -> None:
+    """Prepare the boot loader of an armed host, and warn of what the older release may do."""
+    if decision := decision_if_pinned(trial_records.read_decision(host)):
+        prepare_boot_loader_for_downgrade(host, decision)
+        for line in _WARNING:
+            print_error(f"trialboot: {line}")
+
+
+if __name__ == "__main__":  # pragma: no cover
+    sys.exit(service.run_worker_main("downgrade", work))
