@@ -21,11 +21,16 @@ def pods_path(selector: str) -> str:
     return f"/api/v1/pods?{urlencode({'fieldSelector': selector})}"
 
 
+def read_pod_list(api: Api, selector: str) -> Body:
+    """Return the pods that match a field selector, from the cache. Raises `TooLargeError`."""
+    return _read_list(api, f"{pods_path(selector)}&resourceVersion=0")
+
+
 def read_pod_pages(api: Api, selector: str) -> Iterator[Body]:
     """Yield the pods that match a field selector, as one list or more. Raises `ClusterError`."""
     path, token = pods_path(selector), ""
     with suppress(TooLargeError):
-        yield _read_list(api, f"{path}&resourceVersion=0")
+        yield read_pod_list(api, selector)
         return
     for _ in range(MAX_PODS // PAGE_SIZE):
         page = _read_list(api, f"{path}&{urlencode({'limit': PAGE_SIZE, 'continue': token})}")

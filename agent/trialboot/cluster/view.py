@@ -1,24 +1,33 @@
 """Reads this node's Node object and pods from the API server, and the two Services that pods need.
 
-Each kubelet may read these. A poll sends three requests. The first one of a boot sends three more,
-for the addresses of the Services.
+Each kubelet may read these. A poll sends three requests, or four on a node without applications.
+The first one of a boot sends three more, for the addresses of the Services.
 """
 
 import re
 from collections.abc import Iterator
+from contextlib import suppress
 from dataclasses import replace
 from hashlib import sha256
 from ipaddress import ip_address
 from typing import Final
 
-from trialboot.cluster.api import Api, Body, dict_or_empty, dicts_or_empty, raise_for_status
-from trialboot.cluster.pod_list import read_pod_pages
+from trialboot.cluster.api import (
+    Api,
+    Body,
+    TooLargeError,
+    dict_or_empty,
+    dicts_or_empty,
+    raise_for_status,
+)
+from trialboot.cluster.pod_list import read_pod_list, read_pod_pages
 from trialboot.core.plain_text import escape_to_single_line, shorten
-from trialboot.core.timestamp import NEVER, Timestamp, parse_rfc3339_time
+from trialboot.core.timestamp import NEVER, parse_rfc3339_time, seconds_between
 from trialboot.core.trial.node import CONTROL_PLANE_ROLES
 from trialboot.core.verify.sample.cluster_view import (
     Backend,
     ClusterView,
+    Crash,
     NodePod,
     PodContainer,
     Service,
@@ -33,6 +42,19 @@ _DNS_SERVICES: Final = "/api/v1/namespaces/kube-system/services?labelSelector=k8
 _STORAGE: Final = frozenset({"persistentVolumeClaim", "ephemeral", "csi", "nfs", "iscsi", "fc"})
 """The sources of volumes that need a driver or a server."""
 _GATE: Final = re.compile(r"\btrialboot\W+(?:kured|may-reboot)\b")
+_TEMPLATE_HASHES: Final = (
+    "controller-revision-hash",
+    "pod-template-hash",
+    "rollouts-pod-template-hash",
+    "strimzi.io/revision",
+)
+"""The labels and annotations in which controllers name the template of a pod."""
+_INJECTED: Final = ("istio-", "linkerd-", "kuma-", "consul-", "vault-agent", "daprd")
+"""How the names of containers begin that admission webhooks add to a pod."""
+_SHORT_RUN: Final = 600.0
+"""Seconds of running after which the kubelet no longer takes a container for a crash loop."""
+_EPOCH: Final = "1970-01-01T00:00:00Z"
+"""The start of a container that the runtime could not start."""
 _DNS_PORT: Final = 53
 _MULTIPLES: Final = {
     "": 1,
@@ -48,7 +70,7 @@ _TEXT_CAP: Final = 300
 
 def read_cluster_view(api: Api, name: str, boot: str, before: ClusterView | None) -> ClusterView:
     """Poll the API server. `before` is this boot's last result. Raises `ClusterError`."""
-    view = read_node_and_pods(api, name, boot)
+    view = read_node_and_pods(api, name, boot, with_failed_tasks=False)
     if not view.is_of_this_boot:
         return view
     return replace(
@@ -58,15 +80,29 @@ def read_cluster_view(api: Api, name: str, boot: str, before: ClusterView | None
     )
 
 
-def read_node_and_pods(api: Api, name: str, boot: str) -> ClusterView:
+def read_node_and_pods(
+    api: Api, name: str, boot: str, *, with_failed_tasks: bool = True
+) -> ClusterView:
     """Return the view without the Services. Raises `ClusterError`."""
     view = parse_node(api.get(f"/api/v1/nodes/{name}"), boot)
     if not view.is_of_this_boot:
         return view
     # The policy leaves out the pods of Jobs, of which thousands may have ended.
     pages = read_pod_pages(api, f"spec.nodeName={name},spec.restartPolicy=Always")
-    pods = (pod for page in pages for pod in parse_pods_that_should_run(page, name))
-    return replace(view, pods=tuple(pods))
+    pods = tuple(pod for page in pages for pod in parse_pods_that_should_run(page, name))
+    if view.is_cordoned or not all(pod.workload for pod in pods):
+        return replace(view, pods=pods)
+    return replace(view, pods=pods, tasks=_read_tasks(api, name, with_failed=with_failed_tasks))
+
+
+def _read_tasks(api: Api, name: str, *, with_failed: bool) -> tuple[NodePod, ...]:
+    """Read the pods that never restart. If too many have failed, read only those that run."""
+    own = f"spec.nodeName={name},spec.restartPolicy!=Always"
+    if with_failed:
+        with suppress(TooLargeError):
+            return parse_tasks(read_pod_list(api, f"{own},status.phase!=Succeeded"), name)
+    pages = read_pod_pages(api, f"{own},status.phase=Running")
+    return tuple(pod for page in pages for pod in parse_tasks(page, name))
 
 
 def has_control_plane_role(api: Api, name: str) -> bool | None:
@@ -144,6 +180,28 @@ def parse_pods_that_should_run(listed: Body, node: str) -> tuple[NodePod, ...]:
     )
 
 
+def parse_tasks(listed: Body, node: str) -> tuple[NodePod, ...]:
+    """Return the pods that never restart, such as CI runners and virtual machines.
+
+    Most have an owner of their own, so they are named after its kind. Jobs often fail, and their
+    pods stay, so only those that are ready are returned.
+    """
+    tasks = []
+    for pod in dicts_or_empty(listed.get("items")):
+        metadata, task = dict_or_empty(pod.get("metadata")), _parse_pod(pod, node)
+        kind = next(iter(dicts_or_empty(metadata.get("ownerReferences"))), {}).get("kind", "Pod")
+        is_over = dict_or_empty(pod.get("status")).get("phase") == "Succeeded"
+        is_left_out = is_over or metadata.get("deletionTimestamp") or task.workload
+        if not (_is_restarted(pod) or is_left_out) and (task.is_ready or kind != "Job"):
+            name = _to_short_line(f"{metadata.get('namespace')}/{kind}")
+            tasks.append(replace(task, application=name))
+    return tuple(tasks)
+
+
+def _is_restarted(pod: Body) -> bool:
+    return bool(dict_or_empty(pod.get("spec")).get("restartPolicy", "Always") == "Always")
+
+
 def _should_pod_be_running(pod: Body) -> bool:
     """Return False for a pod that is being deleted, or that is not started again after a reboot.
 
@@ -153,8 +211,7 @@ def _should_pod_be_running(pod: Body) -> bool:
     if metadata.get("deletionTimestamp"):
         return False
     is_over = dict_or_empty(pod.get("status")).get("phase") in ("Succeeded", "Failed")
-    restarts = dict_or_empty(pod.get("spec")).get("restartPolicy", "Always") == "Always"
-    return restarts and (not is_over or bool(_workload_name(metadata, "")))
+    return _is_restarted(pod) and (not is_over or bool(_workload_name(metadata, "")))
 
 
 def _parse_pod(pod: Body, node: str) -> NodePod:
@@ -163,19 +220,16 @@ def _parse_pod(pod: Body, node: str) -> NodePod:
     )
     static = dict_or_empty(metadata.get("annotations")).get(_STATIC)
     labels = dict_or_empty(metadata.get("labels"))
-    template = static or labels.get("controller-revision-hash") or labels.get("pod-template-hash")
-    declared = (
-        *dicts_or_empty(spec.get("initContainers")),
-        *dicts_or_empty(spec.get("containers")),
-    )
-    revision = repr((template, [container.get("image") for container in declared]))
+    workload = _workload_name(metadata, node)
     release = labels.get("app.kubernetes.io/instance")
     containers = list(_parse_containers(spec, status))
+    exits = [end for one, end in containers if end and one.is_lasting]
+    loops = (end.at for end in exits if end.after_seconds < _SHORT_RUN and end.restarts > 1)
     return NodePod(
         uid=_to_short_line(static or metadata.get("uid")),
         name=_to_short_line(f"{metadata.get('namespace')}/{metadata.get('name')}"),
-        workload=_workload_name(metadata, node),
-        revision=sha256(revision.encode(errors="replace")).hexdigest()[:16],
+        workload=workload,
+        revision=_hash_revision(metadata, spec, is_application=not workload),
         is_ready=_find_condition(status, "Ready").get("status") == "True",
         is_shut_down=status.get("phase") in ("Failed", "Succeeded")
         and status.get("reason") in ("NodeShutdown", "Terminated", "Shutdown"),
@@ -185,30 +239,54 @@ def _parse_pod(pod: Body, node: str) -> NodePod:
         has_volumes=any(_STORAGE.intersection(one) for one in dicts_or_empty(spec.get("volumes"))),
         bound_at=parse_rfc3339_time(str(status.get("startTime"))),
         release=_to_short_line(release and f"{metadata.get('namespace')}/{release}"),
-        restarted_at=max((at for one, at in containers if one.is_lasting), default=NEVER),
+        restarted_at=max(loops, default=NEVER),
+        crash=max((end for end in exits if end.after_seconds >= _SHORT_RUN), default=None),
         is_dns=labels.get("k8s-app") == "kube-dns",
     )
 
 
-def _parse_containers(spec: Body, status: Body) -> Iterator[tuple[PodContainer, Timestamp]]:
-    """Yield each container, init containers first, with the time of its last repeated restart."""
+def _hash_revision(metadata: Body, spec: Body, *, is_application: bool) -> str:
+    """Return a hash of what a pod runs.
+
+    An application's pod may get newer sidecars whenever a drain creates it again. So its template
+    alone counts, or without one the images that were not injected.
+    """
+    marks = dict_or_empty(metadata.get("annotations")) | dict_or_empty(metadata.get("labels"))
+    template = next(filter(None, map(marks.get, (_STATIC, *_TEMPLATE_HASHES))), None)
+    images = [
+        one.get("image")
+        for key in ("initContainers", "containers")
+        for one in dicts_or_empty(spec.get(key))
+        if not (is_application and (template or str(one.get("name")).startswith(_INJECTED)))
+    ]
+    return sha256(repr((template, images)).encode(errors="replace")).hexdigest()[:16]
+
+
+def _parse_containers(spec: Body, status: Body) -> Iterator[tuple[PodContainer, Crash | None]]:
+    """Yield each container, init containers first, with the end of its last run if abnormal."""
     inits = {str(one.get("name")): one for one in dicts_or_empty(spec.get("initContainers"))}
     for one in dicts_or_empty(status.get("initContainerStatuses")):
         declared = inits.get(str(one.get("name")), {})
         init = _parse_container_status(one, is_lasting=declared.get("restartPolicy") == "Always")
-        yield replace(init, is_gate=_container_waits_for_trialboot(declared)), _restart_time(one)
+        yield replace(init, is_gate=_container_waits_for_trialboot(declared)), _parse_crash(one)
     for one in dicts_or_empty(status.get("containerStatuses")):
-        yield _parse_container_status(one, is_lasting=True), _restart_time(one)
+        yield _parse_container_status(one, is_lasting=True), _parse_crash(one)
 
 
-def _restart_time(status: Body) -> Timestamp:
-    """Return when a container's last run ended. A single restart may be that of a reboot."""
-    if status.get("restartCount", 0) in (0, 1):
-        return NEVER
+def _parse_crash(status: Body) -> Crash | None:
+    """Return how a container's last run ended; None if it succeeded, or ended with a boot."""
     ended = dict_or_empty(dict_or_empty(status.get("lastState")).get("terminated"))
-    if ended.get("reason") in {"Unknown", "ContainerStatusUnknown"}:  # it ended with a boot
-        return NEVER
-    return parse_rfc3339_time(str(ended.get("finishedAt")))
+    began, at = (parse_rfc3339_time(str(ended.get(key))) for key in ("startedAt", "finishedAt"))
+    reason, restarts = ended.get("reason"), status.get("restartCount")
+    is_success = ended.get("exitCode") == 0 and reason != "OOMKilled"
+    if not at or is_success or reason in ("Unknown", "ContainerStatusUnknown"):
+        return None
+    has_run = began > _EPOCH
+    return Crash(
+        at=at,
+        after_seconds=seconds_between(began, at) if has_run else 0.0,
+        restarts=restarts if isinstance(restarts, int) else 0,
+    )
 
 
 def _container_waits_for_trialboot(container: Body) -> bool:
@@ -219,7 +297,8 @@ def _container_waits_for_trialboot(container: Body) -> bool:
 def _pod_owner_name(metadata: Body) -> str:
     """Return the name of a pod's owner. The ReplicaSets of one Deployment count as one."""
     owner = next(iter(dicts_or_empty(metadata.get("ownerReferences"))), metadata)
-    template = dict_or_empty(metadata.get("labels")).get("pod-template-hash")
+    labels = dict_or_empty(metadata.get("labels"))
+    template = labels.get("pod-template-hash") or labels.get("rollouts-pod-template-hash")
     return _to_short_line(
         f"{metadata.get('namespace')}/{owner.get('name')}".removesuffix(f"-{template}")
     )

@@ -23,12 +23,19 @@ class ReadyWorkload:
 class Application:
     """The pods of one revision of a Deployment, StatefulSet or other owner on this node."""
 
+    LEFT_OUT: ClassVar[frozenset[str]] = frozenset({"is_task", "is_steady", "has_just_crashed"})
+
     name: str
     revisions: tuple[str, ...]
     """One at most. Releases up to 0.6.0 stored several, without saying which of them worked."""
     works: bool
     """One of its pods is ready, and does not keep restarting."""
     has_volumes: bool
+    is_task: bool = False
+    """Its pods never restart."""
+    is_steady: bool | None = None
+    """Whether it runs for hours without a crash; None until that is known."""
+    has_just_crashed: bool = False
 
     @property
     def digest(self) -> str:
@@ -36,16 +43,25 @@ class Application:
         text = " ".join((self.name, *self.revisions))
         return sha256(text.encode()).hexdigest()[:8]
 
+    @property
+    def crash_digest(self) -> str:
+        """The digest under which nodes ask whether it is steady, and not only whether it works."""
+        return sha256(f"{self.digest} is steady".encode()).hexdigest()[:8]
+
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class UsualWork:
     """What a node ran while it was in service."""
+
+    LEFT_OUT: ClassVar[frozenset[str]] = frozenset({"remembered"})
 
     at: Timestamp
     """When the applications were seen."""
     applications: tuple[Application, ...] = ()
     workloads: tuple[ReadyWorkload, ...] = ()
     """The DaemonSets' and static pods that were ready, except those that wait for trialboot."""
+    remembered: tuple[tuple[str, Timestamp], ...] = ()
+    """The digests that had a good result and have none now, each with the time when that ended."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -65,11 +81,16 @@ class KnownWork:
 
     @property
     def has_failing_application(self) -> bool:
-        """Whether an application failed when the node was last seen in service."""
+        """Whether an application failed, or had just crashed, when it was last seen."""
         present = self.usual.applications if self.usual else ()
-        return any(one.revisions and not one.works for one in present)
+        return any(e.revisions and (e.has_just_crashed or not e.works) for e in present)
 
 
 def list_results(work: UsualWork | None) -> dict[str, bool]:
-    """Return whether each application has worked, by its digest."""
-    return {one.digest: one.works for one in work.applications} if work else {}
+    """Return whether each application has worked, and whether it was steady, by the digests."""
+    results = {digest: True for digest, _ in work.remembered} if work else {}
+    for one in work.applications if work else ():
+        results[one.digest] = one.works
+        if one.is_steady is not None:
+            results[one.crash_digest] = one.is_steady
+    return results

@@ -3,9 +3,10 @@
 from contextlib import suppress
 from dataclasses import replace
 
-from trialboot.core.errors import StoreError
+from trialboot.core.errors import HostError, StoreError
 from trialboot.core.facts import Unknown
 from trialboot.core.known_work import KnownWork
+from trialboot.core.timestamp import NEVER, Timestamp, add_seconds
 from trialboot.core.trial.events import Judgement
 from trialboot.core.trial.state import is_known_good
 from trialboot.core.verify.cluster.cluster_checks import update_left_to_soak
@@ -21,6 +22,14 @@ def load_known_work(host: Host) -> KnownWork:
     """Return the record; an empty one if it is missing or damaged, which excuses nothing."""
     known = WORK.load(host)
     return known if isinstance(known, KnownWork) else KnownWork()
+
+
+def read_boot_time(host: Host, now: Timestamp) -> Timestamp:
+    """Return when this boot began, by the clock that gave `now`; empty if that is not known."""
+    try:
+        return add_seconds(now, -host.uptime())
+    except HostError:
+        return NEVER
 
 
 def remember_work(host: Host, judgement: Judgement, view: ClusterView | Unknown | None) -> None:
@@ -39,6 +48,7 @@ def remember_work(host: Host, judgement: Judgement, view: ClusterView | Unknown 
         trial.running.boot_set.fingerprint,
         given_up,
         judgement.at,
+        booted=read_boot_time(host, judgement.at),
     )
     if is_on_trial:
         is_control = trial.phase is Phase.CONDEMNED and is_known_good(trial, trial.running)

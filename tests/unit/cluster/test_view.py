@@ -1,5 +1,7 @@
 """The API server's view of this node is read with few requests, and parsed without trust."""
 
+from hashlib import sha256
+
 import pytest
 from hypothesis import given
 from hypothesis import strategies as st
@@ -11,7 +13,9 @@ from trialboot.cluster.view import (
     parse_node,
     parse_pods_that_should_run,
     parse_service,
+    parse_tasks,
     read_cluster_view,
+    read_node_and_pods,
     with_backends,
 )
 from trialboot.core.errors import ClusterAwayError, ClusterError
@@ -42,6 +46,10 @@ def test_services_are_fetched_only_on_first_poll_of_boot(server: ApiServer, api:
     assert first.dns_service.backends == (Backend(address="10.244.2.5"),)
     server.log.clear()
     assert poll(api, first) == first
+    assert [request.method for request in server.log] == ["GET"] * 4
+    server.cluster.pods.add("web", "node-a")
+    server.log.clear()
+    poll(api, first)
     assert [request.method for request in server.log] == ["GET"] * 3
 
 
@@ -89,10 +97,27 @@ def crowd(server: ApiServer, count: int, owner: str) -> None:
         server.cluster.pods.add(f"p{number:04}", "node-a", owner=owner, size=(17 << 20) // count)
 
 
-def test_pods_of_jobs_are_not_fetched(server: ApiServer, api: Api) -> None:
-    crowd(server, 2500, "Job")
+@pytest.mark.parametrize("phase", ["Succeeded", "Failed"])
+def test_ended_pods_of_jobs_are_not_fetched(server: ApiServer, api: Api, phase: str) -> None:
+    crowd(server, 100, "Job")
+    for name in server.cluster.pods.found:
+        server.cluster.pods.change(name, {"status": {"phase": phase}})
     assert poll(api).pods == ()
-    assert sum("/pods" in request.path for request in server.log) == 1
+    assert api.received < 100_000
+    assert read_node_and_pods(api, "node-a", BOOT).tasks == ()
+
+
+@pytest.mark.usefixtures("compared")
+def test_tasks_are_read_only_on_a_node_without_applications(server: ApiServer, api: Api) -> None:
+    server.cluster.report_boot("node-a", BOOT)
+    server.cluster.pods.add("job", "node-a", owner="Job")
+    counts = []
+    for name in ("web", "web-2"):
+        server.log.clear()
+        assert read_node_and_pods(api, "node-a", BOOT).tasks == ()  # the Job's pod is not ready
+        counts.append(sum("/pods" in request.path for request in server.log))
+        server.cluster.pods.add(name, "node-a")
+    assert counts == [2, 1]
 
 
 @pytest.mark.usefixtures("compared")
@@ -219,6 +244,69 @@ def test_run_that_ended_with_a_boot_is_no_restart(reason: str) -> None:
     assert bool(found.restarted_at) is (reason == "Error")
 
 
+@pytest.mark.parametrize(
+    ("began", "code", "seconds", "is_loop"),
+    [
+        ("2026-01-01T11:50:00Z", 137, 600, False),
+        ("2026-01-01T11:50:01Z", 137, None, True),
+        ("1970-01-01T00:00:00Z", 128, None, True),
+        ("2026-01-01T11:50:00Z", 0, None, False),
+        ("2026-01-01T11:59:00Z", 0, None, False),
+    ],
+)
+def test_abnormal_exit_is_a_crash_or_part_of_a_loop(began, code, seconds, is_loop) -> None:
+    last = {
+        "terminated": {"exitCode": code, "startedAt": began, "finishedAt": "2026-01-01T12:00:00Z"}
+    }
+    found = parsed(pod(containerStatuses=[{"name": "c", "restartCount": 2, "lastState": last}]))
+    assert (found.crash and found.crash.after_seconds, bool(found.restarted_at)) == (
+        seconds,
+        is_loop,
+    )
+
+
+@pytest.mark.parametrize(
+    ("metadata", "sidecar", "is_same"),
+    [
+        ({"labels": {"pod-template-hash": "a"}}, "any", True),
+        ({"annotations": {"strimzi.io/revision": "a"}}, "any", True),
+        ({}, "istio-proxy", True),
+        ({}, "any", False),
+        ({**DAEMON, "labels": {"controller-revision-hash": "a"}}, "istio-proxy", False),
+    ],
+)
+def test_injected_sidecar_is_no_new_revision_of_an_application(metadata, sidecar, is_same) -> None:
+    meshed = pod(metadata, {"initContainers": [{"name": sidecar, "image": "proxy:2"}]})
+    assert (parsed(meshed).revision == parsed(pod(metadata)).revision) is is_same
+
+
+def test_revision_of_a_daemonset_is_the_same_in_each_release() -> None:
+    found = parsed(pod({**DAEMON, "labels": {"controller-revision-hash": "a"}}))
+    assert found.revision == sha256(b"('a', ['etcd:3'])").hexdigest()[:16]
+
+
+def test_replica_sets_of_an_argo_rollout_are_one_application() -> None:
+    owned = {"ownerReferences": [{"name": "web-b"}], "labels": {"rollouts-pod-template-hash": "b"}}
+    assert parsed(pod(owned)).application == "ns/web"
+
+
+@pytest.mark.parametrize(
+    ("kind", "policy", "status", "names"),
+    [
+        ("EphemeralRunner", "Never", {"phase": "Failed"}, ["ns/EphemeralRunner"]),
+        ("EphemeralRunner", "Never", {"phase": "Succeeded"}, []),
+        ("ReplicaSet", "Always", {}, []),
+        ("Job", "OnFailure", {"conditions": [{"type": "Ready", "status": "True"}]}, ["ns/Job"]),
+        ("Job", "Never", {"phase": "Failed"}, []),
+    ],
+)
+def test_tasks_are_named_after_the_kind_of_their_owner(kind, policy, status, names) -> None:
+    one = pod(
+        {"ownerReferences": [{"kind": kind, "name": "x"}]}, {"restartPolicy": policy}, **status
+    )
+    assert [task.application for task in parse_tasks({"items": [one]}, "node-a")] == names
+
+
 def test_labels_name_release_dns_and_template() -> None:
     labels = {"app.kubernetes.io/instance": "a", "k8s-app": "kube-dns", "pod-template-hash": "b"}
     plain, found = parsed(pod()), parsed(pod({"labels": labels}))
@@ -272,5 +360,6 @@ JSON = st.recursive(
 def test_arbitrary_json_is_parsed_without_error(body: Body) -> None:
     assert parse_node(body, BOOT).unready
     assert len(parse_pods_that_should_run({"items": [body]}, "node-a")) <= 1
+    assert len(parse_tasks({"items": [body]}, "node-a")) <= 1
     assert parse_service(body) is None or parse_service(body).address
     assert with_backends(Service(address="10.96.0.1", port=443), body).port == 443

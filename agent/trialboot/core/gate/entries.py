@@ -31,7 +31,7 @@ class StoredEntry:
     LEFT_OUT: ClassVar[frozenset[str]] = frozenset(
         {"shared", "soaking", "boot", "volunteers", "control_plane", "doubts", "retries"}
         | {"local", "idle", "rechecked", "days", "doubted", "unwell", "relapsed", "depends_on"}
-        | {"since", "failing", "blamed", "worked", "broken", "contents"}
+        | {"since", "failing", "blamed", "worked", "broken", "contents", "vacant"}
     )
 
     node: str
@@ -51,6 +51,7 @@ class StoredEntry:
     local: bool = False
     idle: bool = False
     rechecked: bool = False
+    vacant: bool = False
     days: int = 0
     doubted: Timestamp = NEVER
     unwell: bool = False
@@ -143,7 +144,7 @@ class Passed(Entry):
     boot: str = ""
     """A digest of the boot in which the soak runs; empty while it has not begun."""
     days: int = 0
-    """The whole days for which the node has seen the change work."""
+    """The whole days for which the node has seen the change work, since its last reset."""
     doubted: Timestamp = NEVER
     """As in `Trying`."""
     since: Timestamp = NEVER
@@ -177,11 +178,18 @@ class Proven(Passed):
     """The node has confirmed its soak."""
 
     idle: bool = False
-    """The soak has not seen the node's usual work."""
+    """The soak has seen no application work, or not the node's usual work."""
+    vacant: bool = False
+    """For `idle`: the node has had no application for long, so none is expected."""
     rechecked: bool = False
     """For `idle`: the next node's drain has brought none either."""
     unwell: bool = False
     """Its last verdict is worse, or `why` names applications that the update may have broken."""
+
+    @property
+    def lacks_usual_work(self) -> bool:
+        """Whether the node usually has applications, and its soak has not seen them."""
+        return self.idle and not self.vacant
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)

@@ -18,7 +18,7 @@ from trialboot.host.door import Host
 from trialboot.host.records import Record
 from trialboot.verify.amendments import read_contract_amendments
 from trialboot.verify.contract_store import load_newest_contract
-from trialboot.verify.work_store import load_known_work
+from trialboot.verify.work_store import load_known_work, read_boot_time
 
 _BASELINE: Final = Record(f"{STATE}/soak.json", SoakBaseline)
 
@@ -48,6 +48,7 @@ def judge_soak(
         ignored=ignored,
         soak=soak,
         now=now,
+        booted=read_boot_time(host, now),
     )
     if has_soaked and (after := add_passed_applications(baseline, seen)) != baseline:
         _BASELINE.save(host, after)

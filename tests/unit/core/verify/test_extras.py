@@ -307,12 +307,19 @@ def test_line_of_a_renamed_link_is_ignored_by_its_new_name() -> None:
 def test_patterns_that_match_nothing_are_found() -> None:
     node = FLANNEL.plus(rules=(rule(9, more=("ipproto 6",)),))
     written = Amendments(
-        ignore=("link: eth*", "agent: flanneld", "rule: from all lookup 9", DNS, "eth0"),
-        pin=("link: new", "link: eth7"),
+        ignore=(
+            "link: eth*",
+            "agent: flanneld",
+            "rule: from all lookup 9",
+            DNS,
+            "eth0",
+            "application: a",
+        ),
+        pin=("link: new", "link: eth7", "application: a"),
         add=("link: new",),
     )
     unmatched = find_unmatched_patterns(promise(node), written, [DNS])
-    assert unmatched == [("ignore", "eth0"), ("pin", "link: eth7")]
+    assert unmatched == [("ignore", "eth0"), ("pin", "link: eth7"), ("pin", "application: a")]
 
 
 def test_uplink_root_and_kernel_are_vital() -> None:

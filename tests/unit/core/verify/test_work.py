@@ -35,13 +35,17 @@ from trialboot.core.verify.cluster.cluster_checks import (
     mark_pods_and_resources_as_awaited,
     update_left_to_soak,
 )
-from trialboot.core.verify.cluster.usual_work import learn_usual_work, update_known_work
+from trialboot.core.verify.cluster.usual_work import (
+    count_recent_crashes,
+    learn_usual_work,
+    update_known_work,
+)
 from trialboot.core.verify.learned.contract import (
     Amendments,
     contract_lines_with_subjects,
     with_non_network_promises,
 )
-from trialboot.core.verify.sample.cluster_view import ClusterView, NodePod, PodContainer
+from trialboot.core.verify.sample.cluster_view import ClusterView, Crash, NodePod, PodContainer
 from trialboot.core.verify.sample.facts import Observation
 from trialboot.core.verify.sample.host_facts import HostState
 from trialboot.core.verify.verdict import Check, CheckAnswer
@@ -607,10 +611,102 @@ def test_empty_node_remembers_its_applications_for_thirty_days() -> None:
     before, end = learn_usual_work(view(SHOP, CSI), NOW), add_seconds(NOW, 30 * 86400)
     last = add_seconds(end, -1)
     assert learn_usual_work(view(), last, before) == UsualWork(at=NOW, applications=(WORKING,))
-    assert learn_usual_work(view(), end, before) == UsualWork(at=end)
+    assert learn_usual_work(view(), end, before).applications == ()
     assert learn_usual_work(view(SHOP), last, before) == UsualWork(
         at=last, applications=(WORKING,)
     )
+
+
+def test_application_that_has_left_is_remembered_for_four_days() -> None:
+    other = view(replace(SHOP, application="other"))
+    before = learn_usual_work(view(SHOP, unready(replace(SHOP, application="broken"))), NOW)
+    left = learn_usual_work(other, add_seconds(NOW, 1), before)
+    assert left.remembered == ((WORKING.digest, add_seconds(NOW, 1)),)
+    later = (learn_usual_work(other, add_seconds(NOW, 4 * 86400 + n), left) for n in (0, 1))
+    assert [list_results(one).get(WORKING.digest) for one in later] == [True, None]
+    assert (
+        learn_usual_work(view(unready(SHOP)), NOW, replace(left, applications=())).remembered == ()
+    )
+
+
+def test_node_remembers_the_last_512_applications() -> None:
+    many = UsualWork(at=NOW, remembered=tuple((str(n), NOW) for n in range(513)))
+    assert learn_usual_work(view(), NOW, many).remembered == many.remembered[1:]
+
+
+def ago(seconds: float) -> Timestamp:
+    return add_seconds(NOW, -seconds)
+
+
+def killed(age: float, since: float, run: float, restarts: int = 2) -> NodePod:
+    crash = Crash(at=ago(since), after_seconds=run, restarts=restarts)
+    return replace(SHOP, bound_at=ago(age), crash=crash)
+
+
+@pytest.mark.parametrize(
+    ("one", "uptime", "count"),
+    [
+        (SHOP, 9000, 0),
+        (killed(1700, 100, 1000), 9000, 2),
+        (killed(1699, 100, 1000), 9000, 1),
+        (killed(9000, 100, 1000), 1699, 1),
+        (killed(1700, 100, 1000, restarts=1), 9000, 1),
+        (killed(9000, 1999, 1000), 9000, 2),
+        (killed(9000, 2000, 1000), 9000, 0),
+        (killed(9000, 100, 1000), 100, 0),
+        (killed(90000, 100, 10800), 90000, 2),
+        (killed(90000, 100, 10801), 90000, 0),
+    ],
+)
+def test_recent_crashes_in_this_boot_are_counted(one: NodePod, uptime: float, count: int) -> None:
+    assert count_recent_crashes(one, NOW, ago(uptime)) == count
+
+
+@pytest.mark.parametrize(
+    ("pods", "uptime", "is_steady"),
+    [
+        ((replace(SHOP, bound_at=ago(21600)), SHOP), 21600, True),
+        ((replace(SHOP, bound_at=ago(21599)),), 21600, None),
+        ((replace(SHOP, bound_at=ago(21600)),), 21599, None),
+        ((unready(replace(SHOP, bound_at=ago(21600))),), 21600, None),
+        ((killed(1e6, 4 * 86400 - 1, 1e5), SHOP), 1e6, False),
+        ((killed(1e6, 4 * 86400, 1e5),), 1e6, True),
+        ((killed(1e6, 21601, 1e5),), 21600, True),
+    ],
+)
+def test_application_is_steady_after_six_hours_without_a_crash(pods, uptime, is_steady) -> None:
+    work = update_known_work(KnownWork(), view(*pods), "old", (), NOW, booted=ago(uptime))
+    assert list_results(work.usual).get(WORKING.crash_digest) is is_steady
+    assert work.has_failing_application is not pods[0].is_ready
+
+
+def test_crash_is_news_until_the_application_has_left() -> None:
+    usual = learn_usual_work(view(killed(9000, 100, 1000), SHOP), NOW)
+    assert KnownWork(usual=usual).has_failing_application
+    assert not KnownWork(usual=learn_usual_work(view(), NOW, usual)).has_failing_application
+
+
+@pytest.mark.parametrize(
+    ("task", "uptime", "works"),
+    [(SHOP, 9, [True]), (YOUNG, 900, []), (unready(SHOP), 300, [False]), (unready(SHOP), 299, [])],
+)
+def test_task_counts_once_it_has_lasted_or_has_failed_in_this_boot(task, uptime, works) -> None:
+    found = learn_usual_work(replace(view(), tasks=(task,)), NOW, None, ago(uptime)).applications
+    assert found == tuple(replace(WORKING, works=one, is_task=True) for one in works)
+
+
+def test_young_task_does_not_hide_those_that_have_failed() -> None:
+    found = learn_usual_work(replace(view(), tasks=(YOUNG, unready(SHOP))), NOW)
+    assert list_results(found) == {WORKING.digest: False}
+
+
+def test_tasks_do_not_replace_the_applications_of_a_drained_node() -> None:
+    tasks, task = replace(view(), tasks=(SHOP,)), replace(WORKING, is_task=True)
+    usual = learn_usual_work(view(SHOP), NOW)
+    assert learn_usual_work(tasks, NOW, usual) == usual
+    mixed = replace(usual, applications=(WORKING, task))
+    assert learn_usual_work(tasks, NOW, mixed) == mixed
+    assert learn_usual_work(tasks, NOW, UsualWork(at=NOW)).applications == (task,)
 
 
 def test_digest_of_an_application_is_the_same_in_each_release() -> None:

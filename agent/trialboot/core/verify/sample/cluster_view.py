@@ -59,12 +59,22 @@ class PodContainer:
     """The CPU time of its processes. It is read only while its pod is not ready."""
 
 
+@dataclass(frozen=True, slots=True, kw_only=True, order=True)
+class Crash:
+    """The abnormal end of a container that had run for a while."""
+
+    at: Timestamp
+    after_seconds: float
+    restarts: int
+    """The kubelet's count for the container, which includes reboots and failed starts."""
+
+
 @dataclass(frozen=True, slots=True, kw_only=True)
 class NodePod:
     """One pod that is bound to this node, and is neither complete nor being deleted."""
 
     LEFT_OUT: ClassVar[frozenset[str]] = frozenset(
-        {"release", "restarted_at", "is_dns", "has_sandbox", "is_shut_down"}
+        {"release", "restarted_at", "is_dns", "has_sandbox", "is_shut_down", "crash"}
     )
 
     uid: str
@@ -74,7 +84,7 @@ class NodePod:
     workload: str = ""
     """`daemonset NAMESPACE/NAME` or `static NAMESPACE/NAME`; empty for all other pods."""
     revision: str = ""
-    """A hash of its template and its images."""
+    """A hash of its template, its images, or both."""
     is_ready: bool = False
     in_host_network: bool = False
     containers: tuple[PodContainer, ...] = ()
@@ -87,7 +97,8 @@ class NodePod:
     release: str = ""
     """`NAMESPACE/NAME` of the Helm release or the like that has deployed it; empty if none."""
     restarted_at: Timestamp = NEVER
-    """The last end of a container that the kubelet has restarted more than once."""
+    """The last abnormal end of a short run, in a container with more than one restart."""
+    crash: Crash | None = None
     is_dns: bool = False
     """It belongs to the cluster's DNS."""
     has_sandbox: bool = False
@@ -100,7 +111,7 @@ class NodePod:
 class ClusterView:
     """The result of one poll of the API server."""
 
-    LEFT_OUT: ClassVar[frozenset[str]] = frozenset({"left_to_soak"})
+    LEFT_OUT: ClassVar[frozenset[str]] = frozenset({"left_to_soak", "tasks"})
 
     is_of_this_boot: bool
     """The kubelet has reported in this boot. Until then the rest is empty, except `unready`."""
@@ -110,6 +121,8 @@ class ClusterView:
     resources: tuple[tuple[str, int], ...] = ()
     """Each allocatable extended resource, with its amount."""
     pods: tuple[NodePod, ...] = ()
+    tasks: tuple[NodePod, ...] = ()
+    """The pods that never restart. They are read only if `pods` has no application."""
     api_service: Service | None = None
     dns_service: Service | None = None
     left_to_soak: tuple[str, ...] = ()

@@ -123,7 +123,7 @@ def _list_last_idle_nodes(board: Board, broken: Failed) -> list[str]:
     same = (e for e in board.reports if shares_part(e, broken.candidate.parts))
     reports = sorted(same, key=lambda each: each.at, reverse=True)
     gone_back = sum(isinstance(each, Failed) and each.at >= broken.at for each in reports)
-    idle = [each.node for each in reports if isinstance(each, Proven) and each.idle]
+    idle = [each.node for each in reports if isinstance(each, Proven) and each.lacks_usual_work]
     return idle[: max(0, budget_size(board) - gone_back)]
 
 

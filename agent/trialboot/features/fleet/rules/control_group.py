@@ -146,4 +146,6 @@ def _describe_failures(applications: list[FailingApplication]) -> str:
     names = ", ".join([*{one.name: None for one in unmounted or applications}][:_MAX_NAMES])
     if unmounted:
         return f"pods with volumes do not start: {names}"
+    if applications and all(one.is_crash for one in applications):
+        return f"applications have crashed that were steady without the update: {names}"
     return names and f"applications are not ready, or keep restarting: {names}"

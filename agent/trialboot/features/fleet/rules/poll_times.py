@@ -147,7 +147,11 @@ def _may_go_back(report: Entry, trial: Trial) -> bool:
 
 
 def _awaits_load(report: Entry, last: Looked, claim: Claim | None, now: Timestamp) -> bool:
-    return isinstance(report, Proven) and report.idle and _is_watching(report, last, claim, now)
+    return (
+        isinstance(report, Proven)
+        and report.lacks_usual_work
+        and _is_watching(report, last, claim, now)
+    )
 
 
 def _is_watching(report: Entry, last: Looked, claim: Claim | None, now: Timestamp) -> bool:

@@ -29,15 +29,17 @@ _Report = TypeVar("_Report", bound=Passed)
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class FailingApplication:
-    """An application that has no working pod on this node."""
+    """An application that has no working pod on this node, or has just crashed."""
 
     name: str
     digest: str
     worked_before: bool = False
     """The same revision has worked on this node without the update."""
     has_other_cause: bool = False
-    """It lacks its image or its configuration, or it had passed the soak here."""
+    """It lacks its image or its configuration, had passed the soak here, or has crashed once."""
     awaits_volume: bool = False
+    is_crash: bool = False
+    """`digest` and `worked_before` are about running without crashes."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -50,8 +52,10 @@ class SoakObservation:
     """What does not run here that should. It delays the confirmation while it lasts."""
     missing_work: str = ""
     """Which of the node's usual work was not seen; empty if all was, or it never had any."""
+    is_vacant: bool = False
+    """No application works here, and none usually does."""
     working: tuple[str, ...] = ()
-    """The digests of the applications that work."""
+    """The digests of the applications that work, and of those that are steady."""
     failing: tuple[FailingApplication, ...] = ()
     blamed: tuple[str, ...] = ()
     """As in `Passed`. `compare_with_control_group` sets it, and `risk`."""
@@ -90,7 +94,14 @@ def _end_soak(
         relapsed = isinstance(report, Stalled) and report.relapsed and not seen.blamed
         return report.as_kind(Stalled, at=at, why=why, relapsed=relapsed)
     return report.as_kind(
-        Proven, at=at, why=seen.risk, unwell=bool(seen.risk), idle=bool(seen.missing_work), days=0
+        Proven,
+        at=at,
+        why=seen.risk,
+        unwell=bool(seen.risk),
+        idle=bool(seen.missing_work) or seen.is_vacant,
+        vacant=seen.is_vacant,
+        rechecked=seen.is_vacant,
+        days=0,
     )
 
 
@@ -107,7 +118,7 @@ def stop_watching(report: Proven) -> Proven:
 def restart_age_after_reset(report: Passed, reset: BootEnd | None) -> Passed:
     """Return a success that is no older than the node's last reset, which may have been a hang."""
     is_older = reset is not None and (report.since or report.at) < reset.at
-    return replace(report, since=reset.at) if reset and is_older else report
+    return replace(report, since=reset.at, days=0) if reset and is_older else report
 
 
 def is_watched(report: Passed, rules: Rules, now: Timestamp) -> bool:
@@ -124,18 +135,20 @@ def watch_success(
     Trouble takes it back until that is over. An idle one soaks again once its load has come.
     Either way it keeps its age.
     """
+    days = min(MAX_DAYS, int(seconds_between(max(report.at, report.since), now) / DAY))
     if not is_watched(report, board.rules, now):
-        return stop_watching(report)
+        is_counting = report.since > report.at and not _why_change_not_running(trial)
+        return stop_watching(replace(report, days=days) if is_counting else report)
     if seen is None or _why_change_not_running(trial):
         return report
     report, since = _with_failing_applications(report, seen), report.since or report.at
     if seen.trouble:
-        relapsed = not (report.idle or seen.blamed)
+        relapsed = not (report.lacks_usual_work or seen.blamed)
         at, boot = add_seconds(now, -board.rules.soak), boot_digest(trial)
         return report.as_kind(
             Stalled, at=at, boot=boot, since=since, why=seen.trouble, relapsed=relapsed
         )
-    if report.idle and not (seen.missing_work or seen.out_of_service):
+    if report.idle and not (seen.missing_work or seen.is_vacant or seen.out_of_service):
         return report.as_kind(
             Soaking, at=now, since=since, boot=boot_digest(trial), why="", days=0
         )
@@ -144,11 +157,9 @@ def watch_success(
     report = replace(report, unwell=unwell, why=seen.risk)
     if is_waiting_for_work(report):
         report = replace(report, rechecked=_has_drain_passed_by(board, report, seen, now))
-    resets = trial.probation.abrupt_ends if trial.probation else 0  # one may be a power cut
-    days = min(MAX_DAYS, int(seconds_between(report.at, now) / DAY))
     # Without a budget the days widen a rollout, so only those under load count there.
     has_worked = board.rules.budget or not seen.missing_work or report.idle
-    is_well = _is_sound(trial) and resets <= 1 and has_worked and not seen.out_of_service
+    is_well = _is_sound(trial) and has_worked and not seen.out_of_service
     return replace(report, days=days) if is_well else report
 
 

@@ -9,7 +9,7 @@ from typing import ClassVar, Final
 
 from trialboot.core.boot_set import Fingerprint
 from trialboot.core.known_work import Application, UsualWork, list_results
-from trialboot.core.timestamp import Timestamp
+from trialboot.core.timestamp import NEVER, Timestamp
 from trialboot.core.verify.cluster.cluster_checks import (
     NOT_CREATED,
     describe_container_failure,
@@ -17,13 +17,21 @@ from trialboot.core.verify.cluster.cluster_checks import (
     pending_containers,
     why_workload_excused,
 )
-from trialboot.core.verify.cluster.usual_work import START_SECONDS, group_applications
+from trialboot.core.verify.cluster.usual_work import (
+    START_SECONDS,
+    count_recent_crashes,
+    group_applications,
+    select_load,
+)
 from trialboot.core.verify.learned.cluster_promises import Resource, Workload
-from trialboot.core.verify.learned.contract import promise_matches_any_pattern
+from trialboot.core.verify.learned.contract import (
+    line_matches_any_pattern,
+    promise_matches_any_pattern,
+)
 from trialboot.core.verify.sample.cluster_view import ClusterView, NodePod
 from trialboot.features.fleet.rules.soak import FailingApplication, SoakObservation
 
-_MAX_PASSED: Final = 256
+_MAX_PASSED: Final = 512
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -53,16 +61,26 @@ def check_workloads_during_soak(
     ignored: tuple[str, ...],
     soak: float,
     now: Timestamp,
+    booted: Timestamp = NEVER,
 ) -> SoakObservation:
     """Compare a view with the contract, and with the `usual` work if that is known.
 
-    `ignored` are the operator's patterns for lines of the contract.
+    `ignored` are the operator's patterns for lines of the contract, and for applications.
     """
     if view.unready or not view.is_of_this_boot:
         return SoakObservation(out_of_service="its Node is not Ready")
     if view.is_cordoned:
         return SoakObservation(out_of_service="it is cordoned, and so gets no load")
-    present = group_applications(view.pods, min(START_SECONDS, soak / 2), now)
+    found = group_applications(view, min(START_SECONDS, soak / 2), now, booted)
+    present = {one: pods for one, pods in found.items() if not _is_ignored(one, ignored)}
+    had = [one for one in usual.applications if not _is_ignored(one, ignored)] if usual else []
+    load = select_load([one for one in present if one.works], had)
+    is_vacant = usual is not None and not (had or load)
+    before = list_results(usual)
+    failing = (
+        *_list_new_failures(present, before, baseline.passed),
+        *_list_new_crashes(present, before, baseline.passed, now, booted),
+    )
     resources = [
         one for one in baseline.resources if not promise_matches_any_pattern(one, ignored)
     ]
@@ -76,10 +94,18 @@ def check_workloads_during_soak(
     )
     return SoakObservation(
         trouble=next(iter(troubles), ""),
-        missing_work=_describe_missing_work(present, usual),
-        working=tuple(one.digest for one in present if one.works),
-        failing=tuple(_list_new_failures(present, usual, baseline.passed)),
+        missing_work="" if is_vacant else _describe_missing_work(load, had),
+        is_vacant=is_vacant,
+        working=(
+            *(one.digest for one in present if one.works),
+            *(one.crash_digest for one in present if one.is_steady),
+        ),
+        failing=failing,
     )
+
+
+def _is_ignored(application: Application, patterns: tuple[str, ...]) -> bool:
+    return line_matches_any_pattern(f"application: {application.name}", patterns)
 
 
 def _describe_lost_workloads(promises: Iterable[Workload], view: ClusterView) -> Iterator[str]:
@@ -91,24 +117,27 @@ def _describe_lost_workloads(promises: Iterable[Workload], view: ClusterView) ->
             )
 
 
-def _describe_missing_work(present: Collection[Application], usual: UsualWork | None) -> str:
+def _describe_missing_work(load: Collection[Application], usual: Collection[Application]) -> str:
     """Return which kind of its usual work a node does not do now; empty if it does all."""
-    working = [one for one in present if one.works]
-    if not working and (usual is None or usual.applications):
+    if not load:
         return "no application runs here"
-    had_volumes = usual is not None and any(one.has_volumes for one in usual.applications)
-    if had_volumes and not any(one.has_volumes for one in working):
+    if any(one.has_volumes for one in usual) and not any(one.has_volumes for one in load):
         return "no application with a volume runs here"
     return ""
 
 
 def _list_new_failures(
-    present: Mapping[Application, list[NodePod]], usual: UsualWork | None, passed: Collection[str]
+    present: Mapping[Application, list[NodePod]],
+    before: Mapping[str, bool],
+    passed: Collection[str],
 ) -> Iterator[FailingApplication]:
-    """Yield the applications that fail, unless they did so on this node before the update."""
-    before = list_results(usual)
+    """Yield the applications that fail, unless they did so on this node before the update.
+
+    Single tasks fail on any kernel, so they count only until some application has worked here.
+    """
+    has_worked = bool(passed) or any(one.works for one in present)
     for one, pods in present.items():
-        if one.works or before.get(one.digest) is False:
+        if one.works or before.get(one.digest) is False or (one.is_task and has_worked):
             continue
         lack = why_workload_excused(Workload(name=one.name, revision=pods[0].revision), pods)
         yield FailingApplication(
@@ -118,6 +147,26 @@ def _list_new_failures(
             has_other_cause=bool(lack) or one.digest in passed,
             awaits_volume=one.has_volumes and all(map(_has_only_uncreated_containers, pods)),
         )
+
+
+def _list_new_crashes(
+    present: Mapping[Application, list[NodePod]],
+    before: Mapping[str, bool],
+    passed: Collection[str],
+    now: Timestamp,
+    booted: Timestamp,
+) -> Iterator[FailingApplication]:
+    """Yield the applications that have just crashed, unless they did so before the update too."""
+    for one, pods in present.items():
+        if one.has_just_crashed and before.get(one.crash_digest) is not False:
+            yield FailingApplication(
+                name=one.name,
+                digest=one.crash_digest,
+                worked_before=one.crash_digest in before,
+                has_other_cause=one.crash_digest in passed
+                or max(count_recent_crashes(pod, now, booted) for pod in pods) == 1,
+                is_crash=True,
+            )
 
 
 def _has_only_uncreated_containers(pod: NodePod) -> bool:

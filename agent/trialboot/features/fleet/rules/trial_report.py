@@ -197,7 +197,11 @@ def _build_soak_report(
     ):
         return None  # «retry» has withdrawn the trouble, although it lasts
     is_fresh = seconds_between(before.at if before else claim.at, now) < rules.soak
-    is_idle = isinstance(success, Proven) and success.idle and is_watched(success, rules, now)
+    is_idle = (
+        isinstance(success, Proven)
+        and success.lacks_usual_work
+        and is_watched(success, rules, now)
+    )
     is_open = is_idle or isinstance(success, Soaking)
     if verdict and verdict.outcome is Outcome.WORSE and (broke or is_fresh or is_open):
         return _build_worse_report(broke, verdict, sound)

@@ -6,7 +6,6 @@ from dataclasses import replace
 import pytest
 
 from tests.unit.core.trial import samples as trials
-from tests.unit.core.trial.flat import flat_replace
 from tests.unit.features.fleet.rules.nodes import (
     BLESSED,
     CLAIM,
@@ -19,8 +18,8 @@ from tests.unit.features.fleet.rules.samples import NEW, at, board, says
 from trialboot.core.facts import BootId
 from trialboot.core.gate.board import Membership, Permission, Rules
 from trialboot.core.gate.entries import Entry, Proven
+from trialboot.core.trial.boot_end import BootEnd, Ending
 from trialboot.core.trial.state import Trial
-from trialboot.core.trial.values import Probation
 from trialboot.core.words import Answer, Said
 from trialboot.features.fleet.rules.decision import decide_permission
 from trialboot.features.fleet.rules.messages import parse_board, serialize_entry
@@ -36,7 +35,7 @@ from trialboot.features.fleet.rules.poll_times import (
     LocalFleetState,
     seconds_until_next_poll,
 )
-from trialboot.features.fleet.rules.soak import SoakObservation
+from trialboot.features.fleet.rules.soak import SoakObservation, restart_age_after_reset
 from trialboot.features.fleet.rules.waits import FleetWait
 
 WELL, CORDONED = SoakObservation(), SoakObservation(out_of_service="it is cordoned")
@@ -232,14 +231,7 @@ def test_board_without_budget_keeps_the_released_pace() -> None:
     trying = [replace(says(str(n), Said.TRYING), at=now) for n in range(9)]
     aged = replace(CONFIRMED, days=2)
     assert watch(CONFIRMED, WELL, now) == aged
-    once, twice = (
-        flat_replace(
-            REBOOTED, probation=Probation(blessed=trials.NEW, since=at(20), abrupt_ends=n)
-        )
-        for n in (1, 2)
-    )
-    assert watch(CONFIRMED, WELL, now, once) == aged
-    for seen, trial in ((EMPTY, BLESSED), (WELL, twice), (WELL, NOT_SURE)):
+    for seen, trial in ((EMPTY, BLESSED), (WELL, NOT_SURE)):
         assert watch(CONFIRMED, seen, now, trial) == CONFIRMED
     boards = (board(aged, *trying[1:]), board(aged, *trying), board(CONFIRMED, trying[0]))
     assert [decide_permission(b, "x", NEW, now=now).is_granted for b in boards] == [
@@ -247,6 +239,23 @@ def test_board_without_budget_keeps_the_released_pace() -> None:
         False,
         False,
     ]
+
+
+def test_days_count_from_the_last_reset_also_after_the_watch() -> None:
+    end = BootEnd(
+        boot="a", found_in="b", at="2026-01-03T00:00:00Z", release="", how=Ending.UNKNOWN
+    )
+    reset = restart_age_after_reset(replace(CONFIRMED, days=2), end)
+    times = ("2026-01-03T23:00:00Z", "2026-01-04T00:00:00Z", "2026-02-01T00:00:00Z")
+    assert [reset.days, *(watch(reset, WELL, now).days for now in times)] == [0, 0, 1, 6]
+
+
+def test_node_that_never_has_applications_reports_no_load_and_awaits_none() -> None:
+    vacant = poll(BEGUN, 50, SoakObservation(is_vacant=True))
+    assert (vacant.idle, vacant.rechecked, vacant.lacks_usual_work) == (True, True, False)
+    assert poll(vacant, 60, SoakObservation(is_vacant=True)) == vacant
+    assert poll(vacant, 60, STUCK).relapsed
+    assert poll(poll(vacant, 60), 90) == replace(CONFIRMED, at=at(60), since=at(20))
 
 
 def test_worse_verdict_without_proof_is_a_doubt_until_proof_comes() -> None:

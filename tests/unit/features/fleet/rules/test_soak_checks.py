@@ -17,7 +17,8 @@ from tests.unit.features.fleet.rules.applications import (
     seen,
 )
 from tests.unit.features.fleet.rules.samples import at
-from trialboot.core.verify.sample.cluster_view import NodePod, PodContainer
+from trialboot.core.verify.cluster.usual_work import learn_usual_work
+from trialboot.core.verify.sample.cluster_view import Crash, NodePod, PodContainer
 from trialboot.features.fleet.rules.soak import SoakObservation
 from trialboot.features.fleet.rules.soak_checks import (
     add_passed_applications,
@@ -48,18 +49,22 @@ def test_cordoned_or_unready_node_is_out_of_service(change: dict[str, bool]) -> 
 def test_lost_gpu_or_unready_daemonset_pod_blocks_soak_unless_ignored() -> None:
     assert seen(view(AGENT, gpus=1)).trouble == "1 of nvidia.com/gpu are allocatable, 2 before"
     assert "ns/agent is not ready" in seen(view(unready(AGENT), gpus=2)).trouble
-    assert seen(view(unready(AGENT)), "resource: *", "workload: *") == SoakObservation()
+    assert seen(view(unready(AGENT)), "resource: *", "workload: *") == SoakObservation(
+        is_vacant=True
+    )
 
 
 @pytest.mark.parametrize("pods", [(), (replace(unready(AGENT), revision="r2"),)])
 def test_removed_or_updated_daemonset_does_not_block_soak(pods: tuple[NodePod, ...]) -> None:
-    assert seen(view(*pods, gpus=2)) == SoakObservation()
+    assert seen(view(*pods, gpus=2)) == SoakObservation(is_vacant=True)
 
 
 def test_daemonset_that_the_trial_has_left_to_the_soak_is_judged() -> None:
     logs = pod("logs")
     found = seen(view(unready(logs), gpus=2), past=(logs,))
-    assert found == SoakObservation(trouble="daemonset ns/logs is not ready, it was before")
+    assert found == SoakObservation(
+        trouble="daemonset ns/logs is not ready, it was before", is_vacant=True
+    )
 
 
 FALLS = {
@@ -145,3 +150,65 @@ def test_failure_of_an_application_that_has_passed_may_have_another_cause() -> N
         view(*broken("ab")), baseline, ignored=(), soak=1800, now=at(50)
     )
     assert [one.has_other_cause for one in found.failing] == [True, False]
+
+
+def test_ignored_application_neither_fails_nor_is_missed() -> None:
+    past, pods = (*apps("v", has_volumes=True), app("a")), (*broken("v"), app("a"))
+    assert seen(view(*pods, gpus=2), past=past).trouble == f"{FALL}v"
+    found = seen(view(*pods, gpus=2), "application: v", past=past)
+    assert (found.failing, found.missing_work) == ((), "")
+
+
+def crashed(restarts: int, seconds: float = 900) -> Pods:
+    return apps(
+        "a", bound_at=at(0), crash=Crash(at=at(45), after_seconds=seconds, restarts=restarts)
+    )
+
+
+STEADY = apps("a", bound_at="2025-12-01T00:00:00Z")
+CRASH = "applications have crashed that were steady without the update: a"
+CRASHES = {
+    "again": (STEADY, crashed(2), (CRASH, CRASH)),
+    "once": (STEADY, crashed(1), ("", CRASH)),
+    "once, after a bad start": (STEADY, crashed(4, 2400), ("", CRASH)),
+    "as before": (crashed(1), crashed(2), ("", "")),
+    "it has never run for long": (apps("a"), crashed(2), ("", "")),
+}
+
+
+@pytest.mark.parametrize(("past", "pods", "words"), CRASHES.values(), ids=CRASHES)
+def test_steady_application_that_crashes_twice_is_blamed(past, pods, words) -> None:
+    found = seen(view(*pods, gpus=2), past=past)
+    assert (found.trouble, found.risk) == words
+
+
+def test_crashes_of_an_application_that_was_steady_on_the_update_may_have_another_cause() -> None:
+    baseline = add_passed_applications(BASELINE, seen(view(*STEADY)))
+    found = check_workloads_during_soak(
+        view(*crashed(2)), baseline, ignored=(), soak=1800, now=at(50)
+    )
+    assert [one.has_other_cause for one in found.failing] == [True]
+
+
+def see_tasks(tasks: Pods, past: Pods = (), passed: tuple[str, ...] = ()) -> tuple[str, list[str]]:
+    usual = learn_usual_work(view(*past) if past else replace(view(), tasks=apps("r")), at(50))
+    found = check_workloads_during_soak(
+        replace(view(), tasks=tasks),
+        replace(BASELINE, passed=passed),
+        usual=usual,
+        ignored=(),
+        soak=1800,
+        now=at(50),
+    )
+    return found.missing_work, [one.name for one in found.failing if one.worked_before]
+
+
+def test_pods_that_never_restart_are_load_only_where_nothing_else_ran() -> None:
+    assert see_tasks(apps("r")) == ("", [])
+    assert see_tasks(apps("r"), RUNNING) == ("no application runs here", [])
+
+
+def test_pods_that_never_restart_fail_a_soak_only_until_something_has_worked() -> None:
+    assert see_tasks(broken("r")) == ("no application runs here", ["r"])
+    assert see_tasks((*broken("r"), app("s"))) == ("", [])
+    assert see_tasks(broken("r"), passed=("any",))[1] == []
