@@ -13,8 +13,6 @@ from trialboot.features.fleet.rules.evidence import (
     RECENT_DAYS,
     count_days,
     is_confirmed_success,
-    is_same_cohort,
-    select_living_successes,
     shares_part,
 )
 from trialboot.features.fleet.rules.messages import NOTE
@@ -34,7 +32,6 @@ class Exposure(Word):
     TRYING = "trying"
     SOAKING = "soaking"
     IDLE = "without load"
-    DELETED = "deleted"
     REQUESTED = "to be rebooted"
 
 
@@ -55,7 +52,7 @@ def is_silent(board: Board, report: Entry, now: Timestamp) -> bool:
 
 def find_nodes_at_risk(board: Board, candidate: Candidate, now: Timestamp) -> dict[str, Exposure]:
     """Return the nodes that count against the budget for a node with this candidate."""
-    found = dict.fromkeys(_find_suspect_deletions(board, candidate, now), Exposure.DELETED)
+    found: dict[str, Exposure] = {}
     for report in board.reports:
         is_node = report.node not in board.nodes.gone and not report.node.startswith(NOTE)
         if is_node and (exposure := _find_exposure(board, report, candidate, now)):
@@ -107,7 +104,11 @@ def _find_exposure_after_soak(
         return exposure if lasts and is_suspect else None
     if not is_confirmed_success(report, board.rules, now):
         return Exposure.SOAKING
-    return Exposure.IDLE if report.idle and _lacks_work(board, report, candidate, now) else None
+    return (
+        Exposure.IDLE
+        if report.lacks_usual_work and _lacks_work(board, report, candidate, now)
+        else None
+    )
 
 
 def _lacks_work(board: Board, report: Proven, candidate: Candidate, now: Timestamp) -> bool:
@@ -123,23 +124,6 @@ def _lacks_work(board: Board, report: Proven, candidate: Candidate, now: Timesta
     if report.rechecked and any(shares_part(each, report.candidate.parts) for each in loaded):
         return False
     return seconds_between(max(each.at for each in runs), now) < DAY
-
-
-def _find_suspect_deletions(board: Board, candidate: Candidate, now: Timestamp) -> list[str]:
-    """Return the nodes of this cohort that were deleted soon after they had proven the change.
-
-    A late hang looks like an autoscaler's work, until a node has outlived them by a day's report.
-    """
-    alike = [
-        each
-        for each in board.reports
-        if isinstance(each, Proven)
-        and is_same_cohort(each, candidate)
-        and shares_part(each, candidate.parts)
-    ]
-    deleted = [e.node for e in alike if e.node in board.nodes.gone and _is_recent(e, now)]
-    living = select_living_successes(board, alike, now)
-    return [] if any(count_days(each, now) >= 1 for each in living) else deleted
 
 
 def _is_recent(report: Entry, now: Timestamp) -> bool:

@@ -55,6 +55,7 @@ from trialboot.features.fleet.rules.recall import find_cures
 from trialboot.features.fleet.rules.settings import find_recalled_change_part
 from trialboot.features.fleet.rules.waits import FleetWait
 from trialboot.features.fleet.rules.without_budget import count_turns, is_unlimited
+from trialboot.features.fleet.rules.young_update import limit_young_update
 
 NEXT_LASTS: Final = 48 * 3600.0
 """Seconds after which the fleet stops waiting for a node that has requested its reboot."""
@@ -346,6 +347,7 @@ def _keep_budget(asked: _Question) -> Iterator[Permission]:
             users.setdefault(other.node, Exposure.REQUESTED)
     if len(users) >= (size := budget_size(board)):
         yield FleetWait.BUDGET.answer(describe_nodes_at_risk(users), f"{len(users)} of {size}")
+    yield from limit_young_update(board, asked.node, asked.candidate, asked.now)
 
 
 # --- 7. a majority of the control plane goes last -----------------------------------------------

@@ -1,5 +1,6 @@
 """Selects the entries of deleted Nodes that no decision needs any more."""
 
+from itertools import islice
 from typing import Final
 
 from trialboot.core.gate.board import Board
@@ -8,6 +9,7 @@ from trialboot.core.timestamp import Timestamp, seconds_between
 from trialboot.core.words import Said
 from trialboot.features.fleet.rules.evidence import DAY, RECENT_DAYS
 from trialboot.features.fleet.rules.recall import is_report_on_non_trial_reboot
+from trialboot.features.fleet.rules.young_update import is_deleted_early, is_outlived
 
 MAX_AT_ONCE: Final = 100
 """Entries removed by one request. The admission policy reads each, within a cost limit."""
@@ -16,12 +18,18 @@ MAX_AT_ONCE: Final = 100
 def find_obsolete_entries(board: Board, now: Timestamp) -> list[str]:
     """Return the deleted nodes whose entries any node may remove.
 
-    A failure or an unfinished trial stays, because it may be why its Node was deleted. A recent
-    success stays too, because its node still counts against the budget.
+    A failure or an unfinished trial stays, because it may be why its Node was deleted. So may
+    its last success, until another node has run that update for a day.
     """
     gone = (entry for entry in board.entries if entry.node in board.nodes.gone)
-    names = [e.node for e in gone if all(_is_obsolete(each, now) for each in e.all_reports)]
-    return names[:MAX_AT_ONCE]
+    old = (e for e in gone if all(_is_obsolete(each, now) for each in e.all_reports))
+    return [*islice((e.node for e in old if not _may_have_hung(board, e, now)), MAX_AT_ONCE)]
+
+
+def _may_have_hung(board: Board, entry: Entry, now: Timestamp) -> bool:
+    successes = [each for each in entry.all_reports if isinstance(each, Proven)]
+    last = max(successes, key=lambda each: each.at, default=None)
+    return last is not None and is_deleted_early(board, last) and not is_outlived(board, last, now)
 
 
 def _is_obsolete(report: Entry, now: Timestamp) -> bool:

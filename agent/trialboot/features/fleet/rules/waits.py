@@ -8,7 +8,7 @@ from trialboot.core.words import Answer
 
 
 class FleetWait(Enum):
-    """A reason for the answer `wait`. The answer `failed` has two: a failure and a recall."""
+    """A reason for the answer `wait`. The answer `failed` has its own sentences."""
 
     GATE_CLOSED = "the rollout is paused"
     GATE_UNKNOWN = "the board's gate is not known: {why}"
@@ -26,6 +26,7 @@ class FleetWait(Enum):
     SILENT = "{node} is not reporting: it has not confirmed its soak, and may hang"
     NOT_BACK = "{node} is not reporting: it is not back from its trial, and may hang"
     BUDGET = "the budget is in use by {node}: {why}"
+    YOUNG = "twice the budget have got it, and it has not run long enough on {node}"
     MAJORITY = "most of the control plane waits until it has run for «servers_wait» on {node}"
     SERVER_BEHIND = "{node} has missed the last update of the control plane, and goes first"
     RECHECK = "{node} soaked without load, and has not reported since the next node's reboot"

@@ -112,14 +112,13 @@ RISKS = {
     "long off": ([proven(at=LONG_AGO, candidate=OLD)], DOWN, None),
     "off after two good days": ([proven(days=2)], DOWN, None),
     "without load": ([proven(idle=True)], {}, "without load"),
+    "never has any": ([proven(idle=True, vacant=True, rechecked=True)], {}, None),
     "passed by a drain": ([proven(idle=True, rechecked=True), proven("b")], {}, None),
     "but nobody has had load": ([proven(idle=True, rechecked=True)], {}, "without load"),
     "on an earlier change": ([proven(idle=True, rechecked=True, candidate=OLD)], {}, None),
     "no drain for a day": ([proven(idle=True, at=YESTERDAY)], {}, None),
     "then one comes": ([proven(idle=True, at=YESTERDAY), report(Trying, "b")], {}, "without load"),
-    "deleted": ([proven()], GONE, "deleted"),
-    "deleted long ago": ([proven(at=LONG_AGO)], GONE, None),
-    "deleted and outlived": ([proven(), proven("b", days=1)], GONE, None),
+    "deleted": ([proven()], GONE, None),
 }
 
 
@@ -207,7 +206,7 @@ def test_nodes_that_an_autoscaler_took_in_their_soak_stop_a_proven_change_for_a_
     assert ask(cluster(*deleted(YESTERDAY, at(90)), gone="ab")).answer is FAILED
 
 
-AGED = proven("w", at=YESTERDAY)
+AGED = proven("w", at=YESTERDAY, days=1)
 MISSED = replace(AGED, node="v", candidate=OLD)
 HAD = replace(MISSED, node="x")
 GPU = replace(MISSED, candidate=replace(NEW, parts=("firmware gpu 2",)))
@@ -218,12 +217,18 @@ MAJORITIES = {
     "two of five": ([proven("a")], {"servers": "abcdx"}, GO),
     "after a day": ([proven("a"), AGED], {}, GO),
     "on a node that hangs now": ([proven("a"), AGED], {"down": "w"}, WAIT),
-    "or may hang": ([proven("a"), AGED], {"count": None}, WAIT),
-    "unless it has said so": ([proven("a"), replace(AGED, days=1)], {"count": None}, GO),
+    "or has hung, and was just reset": ([proven("a"), replace(AGED, days=0)], {}, WAIT),
+    "the other has never reported a day": ([replace(MISSED, node="a", days=0)], {}, WAIT),
+    "except of its last update": (
+        [replace(GPU, node="a", earlier=(replace(MISSED, node="a", at=LONG_AGO, days=0),))],
+        {},
+        GO,
+    ),
     "the other has another young change": ([proven("a", candidate=OLD)], {}, WAIT),
     "the only server follows a worker": ([proven("w")], {"servers": "x"}, WAIT),
     "or nobody": ([], {"servers": "x"}, GO),
-    "load has made it soak again": ([proven("a", since=YESTERDAY)], {}, GO),
+    "load has made it soak again": ([proven("a", since=YESTERDAY, at=at(0))], {}, WAIT),
+    "a day later": ([proven("a", since="2025-12-31T00:00:00Z")], {}, GO),
     "it was reset since": ([proven("a"), replace(AGED, since=at(0))], {}, WAIT),
     "the only server has missed an update": ([proven("w"), MISSED], {"servers": "x"}, GO),
     "another node's firmware is none": ([proven("w"), GPU], {"servers": "x"}, WAIT),
@@ -231,6 +236,7 @@ MAJORITIES = {
     "it has not": ([proven("w"), MISSED, HAD], {"servers": "x"}, WAIT),
     "a majority waits although it has missed one": ([proven("a"), MISSED], {}, WAIT),
     "it was the last minority": ([HAD], {}, WAIT),
+    "and has not run that for a day": ([replace(HAD, days=0)], {}, GO),
     "but is named first": ([HAD], {"first": "x"}, GO),
     "but needs a fix": ([replace(HAD, unwell=True)], {}, GO),
     "but no other server comes": ([replace(HAD, at=LONG_AGO)], {}, GO),
