@@ -88,18 +88,19 @@ def _print_years(pool: Executor, count: int) -> bool:
     return bool(broken)
 
 
-def _print_worlds(pool: Executor, count: int) -> bool:
-    """Print each broken law; return whether there is one. A tenth more have a late fault."""
+def _print_worlds(pool: Executor, first: int, count: int, late: int) -> bool:
+    """Print each broken law; return whether there is one. `late` more have a late fault."""
     has_failed = False
-    for is_late, seeds in ((False, range(count)), (True, range(count // 10))):
-        results = []
-        for seed, result in enumerate(pool.map(partial(play_world, is_late=is_late), seeds)):
+    for is_late, number in ((False, count), (True, late)):
+        results, seeds = [], range(first, first + number)
+        played = pool.map(partial(play_world, is_late=is_late), seeds)
+        for seed, result in zip(seeds, played, strict=True):
             results.append(result)
             for law in result.laws:
                 has_failed = True
                 print(f"world {seed}{' --late' * is_late}: {law}", flush=True)
         when = "after the soak" if is_late else "in trial or soak"
-        print(f"{len(seeds)} simulated worlds with faults {when}")
+        print(f"{len(seeds)} simulated worlds with faults {when}, from seed {first}")
         print(*summarize_results(results), "", sep="\n", flush=True)
     return has_failed
 
@@ -110,10 +111,12 @@ def _print_trace(nodes: int, rebooter: Rebooter, seed: int, kernel: int) -> None
     print(year.trace((kernel - 1) * PERIOD, kernel * PERIOD))
 
 
-def main() -> int:
+def _parse_arguments() -> argparse.Namespace:
     parser = argparse.ArgumentParser(prog="tests.fleet", description=__doc__)
     parser.add_argument("--seeds", type=int, default=4, help="years of each small cluster")
     parser.add_argument("--worlds", type=int, default=2000, help="drawn worlds")
+    parser.add_argument("--late-worlds", type=int, help="with a late fault; by default a tenth")
+    parser.add_argument("--first-seed", type=int, default=0, help="of the drawn worlds")
     parser.add_argument("--jobs", type=int, help="processes; by default one for each processor")
     parts = parser.add_subparsers(dest="part")
     for name in ("worlds", "years", "rollouts", "late"):
@@ -126,6 +129,13 @@ def main() -> int:
     world.add_argument("--late", action="store_true")
     parts.add_parser("traffic").add_argument("nodes", type=int)
     asked = parser.parse_args()
+    if asked.late_worlds is None:
+        asked.late_worlds = asked.worlds // 10
+    return asked
+
+
+def main() -> int:
+    asked = _parse_arguments()
     gc.set_threshold(200_000)
     if asked.part == "traffic":
         print(describe_traffic(asked.nodes))
@@ -143,7 +153,9 @@ def main() -> int:
             if asked.part in {None, name}:
                 _print_stories(pool, dict(stories()))
         has_failed = asked.part in {None, "years"} and _print_years(pool, asked.seeds)
-        has_failed |= asked.part in {None, "worlds"} and _print_worlds(pool, asked.worlds)
+        has_failed |= asked.part in {None, "worlds"} and _print_worlds(
+            pool, asked.first_seed, asked.worlds, asked.late_worlds
+        )
     return int(has_failed)
 
 

@@ -32,6 +32,7 @@ class Fault(str, Enum):
     LOST_DRIVER = "a device has no driver"
     APPS_CRASH = "all applications crash"
     ONE_APP = "one application crashes"
+    NOW_AND_THEN = "one application is killed every 17 minutes"
     VOLUMES = "no volume attaches"
     PANIC = "the kernel panics while it starts"
     KILLS = "the node never comes back"
@@ -39,7 +40,7 @@ class Fault(str, Enum):
 
 UNDER_CORDON: Final = frozenset({Fault.NEEDS_DRAINED, Fault.EXITS_DRAINED, Fault.DNS_DRAINED})
 OF_DAEMONSET: Final = UNDER_CORDON | {Fault.BUILD, Fault.PULL, Fault.BACKEND_DOWN}
-OF_SOME_PODS: Final = frozenset({Fault.ONE_APP, Fault.VOLUMES})
+OF_SOME_PODS: Final = frozenset({Fault.ONE_APP, Fault.NOW_AND_THEN, Fault.VOLUMES})
 OF_APPLICATIONS: Final = OF_SOME_PODS | {Fault.APPS_CRASH}
 LONG_AGO: Final = Timestamp("2025-12-01T00:00:00Z")
 _SOFT_LOCKUP: Final = 14

@@ -28,7 +28,7 @@ from trialboot.core.gate.board import (
 )
 from trialboot.core.gate.entries import ControlReport, Entry, Failed, Proven, Soaking
 from trialboot.core.known_work import KnownWork, list_results
-from trialboot.core.timestamp import Timestamp, add_seconds, seconds_between
+from trialboot.core.timestamp import NEVER, Timestamp, add_seconds, seconds_between
 from trialboot.core.trial.node import DesiredState
 from trialboot.core.trial.values import AT_REST, Choice
 from trialboot.core.verify.cluster.usual_work import update_known_work
@@ -199,6 +199,8 @@ class Member(Node):
     def _start_daemon(self) -> None:
         self.asked: Asked | None = None
         self._has_flag = self.is_undrainable = False
+        self.booted = self._agenda.timestamp() if self._boots > 1 else NEVER
+        """The first boot has begun long before the simulation."""
         self._api.members[self] = None
         self._not_before = self._stirred = self._agenda.seconds
 
@@ -250,10 +252,12 @@ class Member(Node):
         """Remember its applications; `view` is None while it is out of service."""
         given_up = {one.fingerprint for one in self.trial.condemned if one.recalled}
         before, running = self.work, self.running.boot_set.fingerprint
-        self.work = update_known_work(before, view, running, given_up, self._agenda.timestamp())
+        now = self._agenda.timestamp()
+        self.work = update_known_work(before, view, running, given_up, now, booted=self.booted)
         new = list_results(before.usual).items() ^ list_results(self.work.usual).items()
         asked = {digest for _, digest in _list_digests(self._api.board.reports)} if new else ()
-        if any(digest in asked or not works for digest, works in new):
+        has_crashed = self.work.has_failing_application > before.has_failing_application
+        if has_crashed or any(digest in asked or not works for digest, works in new):
             self._has_news = True
             self.wake()
 
@@ -420,7 +424,7 @@ class Member(Node):
         if isinstance(last, Proven) and last.days < (
             RECENT_DAYS if api.board.rules.budget else MAX_DAYS
         ):
-            age = seconds_between(last.at, self._agenda.timestamp())
+            age = seconds_between(max(last.at, last.since), self._agenda.timestamp())
             api.counting[self] = self._agenda.seconds + DAY - age % DAY + RARELY
 
     def _ask_at_shutdown(self) -> Asked | None:

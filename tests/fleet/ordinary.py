@@ -9,18 +9,21 @@ from collections.abc import Iterator, Sequence
 from dataclasses import dataclass, field, replace
 from functools import partial
 from math import inf
+from time import process_time
 from typing import Final
 
 from tests.fleet.agenda import DAY, HOUR, MINUTE, WEEK
 from tests.fleet.faults import OF_APPLICATIONS, Fault
 from tests.fleet.pods import CRASHES, App, Pod
 from tests.fleet.rebooters import WITH_WINDOW
+from tests.fleet.shapes import draw_shapes
 from tests.fleet.site import Host, Update
 from tests.fleet.troubles import TROUBLES
 from tests.fleet.worlds import Bug, Layout, World, draw_layout
 from trialboot.core.gate.entries import Failed
 from trialboot.core.words import Answer
 
+LAWS: Final = ("bound", "losses", "repair", "progress", "person", "resets", "quorum")
 _SIZES: Final = (*3 * (1, 2, 3, 3, 3, 4, 5, 6, 6, 8), 9, 9, 12, 12, 21)
 
 
@@ -30,6 +33,7 @@ class Result:
     excuses: list[str] = field(default_factory=list)
     rollouts: Counter[tuple[str, bool]] = field(default_factory=Counter)
     """The good rollouts by their trouble, and by whether applications caused a rollback."""
+    cpu_seconds: float = 0.0
 
 
 def draw_ordinary_layout(seed: int, *, is_late: bool = False) -> Layout:
@@ -38,7 +42,11 @@ def draw_ordinary_layout(seed: int, *, is_late: bool = False) -> Layout:
     bug, zone = layout.bug, dice.choice((0, nodes // 3, nodes // 2))
     if not is_late and dice.random() < 1 / 3:
         bug = Bug(
-            dice.choice((Fault.VOLUMES, Fault.ONE_APP)), 0, False, bug.only_in_zone, bug.chance
+            dice.choice((Fault.VOLUMES, Fault.ONE_APP, Fault.NOW_AND_THEN)),
+            0,
+            False,
+            bug.only_in_zone,
+            bug.chance,
         )
     servers = dice.choice((0, 1, 3, 3)) if nodes >= 3 else 1
     return replace(
@@ -90,6 +98,7 @@ class OrdinaryWorld(World):
         for number in range(dice.choice((0, 0, 1, 2))):
             app = App(f"abandoned-{number}")
             deploy(app, [dice.choice(general)]).pods[0].trouble = CRASHES
+        draw_shapes(self, general, dice)
         if (period := dice.choice((3 * DAY, 9 * DAY, inf))) < inf:
             self.agenda.every(period, dice.uniform(0, period), self.release_an_application)
 
@@ -129,9 +138,11 @@ class OrdinaryWorld(World):
         return lacking
 
     def drain(self, host: Host) -> list[Pod]:
-        broken = [pod for pod in host.pods if pod.kernel_trouble and host.node.trial.wants_reboot]
+        broken = [
+            pod for pod in host.pods if pod.is_broken_by_kernel and host.node.trial.wants_reboot
+        ]
         left = super().drain(host)
-        if any(pod.kernel_trouble and pod.host is not host for pod in broken):
+        if any(pod.is_broken_by_kernel and pod.host is not host for pod in broken):
             self.excuses.add("a rollback moved a broken pod to another node with the bug")
         return left
 
@@ -149,6 +160,8 @@ class OrdinaryWorld(World):
         mishaps = {self.layout.accident, *self._troubles.get(self.layout.bad_kernels + 1, ())}
         if self._stopped and len(mishaps - {"", "bad release", "bad deployment"}) > 1:
             self.excuses.add("two unrelated mishaps stopped a good kernel until the next one")
+        elif self._stopped and "crashes now and then" in mishaps:
+            self.excuses.add("an application's own crashes stopped a good kernel until the next")
         elif self._stopped:
             result.laws.append(f"person: a good kernel is stopped on {self._stopped[0]}")
         if self.layout.bug.fault in OF_APPLICATIONS and self.most_exposed > self.layout.budget:
@@ -159,23 +172,37 @@ class OrdinaryWorld(World):
                 is_needless = Update(number).parts[1] in self._rolled_back
                 names = ("all", "any trouble" if troubles else "no trouble", *troubles)
                 result.rollouts.update((name, is_needless) for name in names)
+                if troubles and "crashes now and then" not in troubles:
+                    result.rollouts["any trouble, without new crashes", is_needless] += 1
         return result
 
 
 def play_world(seed: int, *, is_late: bool = False) -> Result:
-    return OrdinaryWorld(draw_ordinary_layout(seed, is_late=is_late)).play()
+    begin = process_time()
+    result = OrdinaryWorld(draw_ordinary_layout(seed, is_late=is_late)).play()
+    return replace(result, cpu_seconds=process_time() - begin)
 
 
 def summarize_results(results: Sequence[Result]) -> Iterator[str]:
     """Yield the worlds that break each law or need each excuse, and the needless rollbacks."""
     laws = Counter(law.partition(":")[0] for result in results for law in result.laws)
-    for law in ("bound", "progress", "person", "resets", "quorum"):
+    for law in LAWS:
         yield f"{laws[law]:6} break the law: {law}"
+    by_hand = sum(any("a person " in one for one in result.excuses) for result in results)
+    yield f"{by_hand:6} needed a person, for any of the reasons below"
     for excuse, count in Counter(
         one for result in results for one in result.excuses
     ).most_common():
         yield f"{count:6} excused: {excuse}"
+    seconds = sum(result.cpu_seconds for result in results) / max(1, len(results))
+    yield f"{seconds:6.2f} CPU seconds for each world"
     rollouts = sum((result.rollouts for result in results), Counter())
-    for name in ("all", "no trouble", "any trouble", *TROUBLES):
+    for name in (
+        "all",
+        "no trouble",
+        "any trouble",
+        "any trouble, without new crashes",
+        *TROUBLES,
+    ):
         count = rollouts[name, True]
         yield f"{count:6} of {count + rollouts[name, False]} good rollouts had a rollback: {name}"

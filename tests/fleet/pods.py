@@ -3,29 +3,28 @@
 from __future__ import annotations
 
 from collections.abc import Iterable
-from dataclasses import dataclass, field, replace
-from functools import lru_cache
+from dataclasses import dataclass, field
+from functools import partial
 from math import inf
 from typing import TYPE_CHECKING, Final
 
-from tests.fleet.agenda import MINUTE
-from tests.fleet.faults import LONG_AGO, Fault, _pod
-from tests.unit.core.verify.cluster_views import down, view
-from trialboot.core.verify.cluster.usual_work import START_SECONDS
-from trialboot.core.verify.sample.cluster_view import ClusterView, NodePod
+from tests.fleet.agenda import HOUR, MINUTE
+from tests.fleet.faults import Fault
 
 if TYPE_CHECKING:
     from tests.fleet.site import Host, Site
 
 CRASHES, UNMOUNTED = "CrashLoopBackOff", "ContainerCreating"
 NO_IMAGE, NO_SECRET = "ImagePullBackOff", "CreateContainerConfigError"
+SEALED: Final = "runs, and is not ready"
+_UNSEALED_AFTER: Final = 3 * HOUR
 TOLERATION: Final = 6 * MINUTE
 """Seconds after which pods without a volume leave a node that is down."""
 
 
 @dataclass(eq=False)
 class App:
-    """A Deployment or a StatefulSet."""
+    """A Deployment, a StatefulSet or the like."""
 
     name: str
     pool: str = ""
@@ -33,7 +32,7 @@ class App:
     has_budget: bool = False
     """A PodDisruptionBudget allows one unavailable pod."""
     is_sensitive: bool = False
-    """`Fault.ONE_APP` breaks it."""
+    """`Fault.ONE_APP` and `Fault.NOW_AND_THEN` hit it."""
     database: App | None = None
     """It fails while that has no working pod."""
     revision: int = 1
@@ -41,6 +40,16 @@ class App:
     breaks_from: float = inf
     """Each pod that starts after this time has `trouble`."""
     pods: list[Pod] = field(default_factory=list)
+    owner: str = "ReplicaSet"
+    is_task: bool = False
+    """Its pods never restart. Their controller creates new ones after a reboot."""
+    has_sidecar: bool = False
+    needs_person: bool = False
+    """Each pod starts sealed, and is not ready until somebody has unsealed it."""
+    exit_period: float = 0.0
+    """Seconds after which each of its containers ends, from `exits_from` on; 0: never."""
+    exits_from: float = 0.0
+    exit_code: int = 137
 
 
 @dataclass(eq=False)
@@ -54,6 +63,34 @@ class Pod:
     host: Host | None = None
     bound: float = -inf
     started: float = 0.0
+    reboots: int = 0
+    proxy: int = 0
+    """The version of its sidecar; 0 without one."""
+    is_sealed: bool = False
+
+    @property
+    def is_killed_now_and_then(self) -> bool:
+        fault = self.host.runs.fault if self.host else None
+        return fault is Fault.NOW_AND_THEN and self.app.is_sensitive and not self.app.is_task
+
+    @property
+    def is_broken_by_kernel(self) -> bool:
+        """Whether it would work on another kernel, and does not on this one."""
+        if self.is_killed_now_and_then:
+            return not self.state
+        return bool(self.kernel_trouble) and not self.own_trouble
+
+    @property
+    def exits(self) -> tuple[float, float, int]:
+        """Since when its container ends now and then, how often, and with which code."""
+        if self.is_killed_now_and_then:
+            return self.started, self.host.runs.kills_every, 137
+        app = self.app
+        return (
+            max(self.started, app.exits_from),
+            app.exit_period * (not app.is_task),
+            app.exit_code,
+        )
 
     @property
     def kernel_trouble(self) -> str:
@@ -73,7 +110,12 @@ class Pod:
         """The kubelet's reason why it does not run. It outlasts a move of its database."""
         database = self.app.database
         is_cut_off = database is not None and all(pod.state for pod in database.pods)
-        return self.kernel_trouble or self.own_trouble or CRASHES * is_cut_off
+        return (
+            self.kernel_trouble
+            or self.own_trouble
+            or CRASHES * is_cut_off
+            or SEALED * self.is_sealed
+        )
 
     @property
     def is_healthy(self) -> bool:
@@ -89,6 +131,8 @@ class Scheduler:
         self._pending: list[Pod] = []
         self._touched: set[Host] = set()
         """The hosts whose pods have come, gone or started since the last `place`."""
+        self.proxy = 1
+        """The version of the sidecar that new pods get."""
         self._has_clients = False
         self._shown: dict[Host, tuple[tuple[Pod, str], ...]] = {}
 
@@ -123,10 +167,38 @@ class Scheduler:
         self._touched.update(pod.host for pod in app.pods if pod.host)
         self.place()
 
-    def restart_pods(self, host: Host) -> None:
-        for pod in host.pods:
-            pod.started = self._site.agenda.seconds
+    def set_exits(self, app: App, period: float) -> None:
+        """Let the containers of an application be killed now and then; with 0, no longer."""
+        app.exit_period, app.exit_code, app.exits_from = period, 137, self._site.agenda.seconds
+        self._touched.update(pod.host for pod in app.pods if pod.host)
+        self.place()
+
+    def scale(self, app: App, replicas: int) -> None:
+        while len(app.pods) > replicas:
+            self.delete(app.pods.pop())
+        while len(app.pods) < replicas:
+            app.pods.append(Pod(app, app.revision))
+            self._pending.append(app.pods[-1])
+        self.place()
+
+    def restart_pods(self, host: Host, *, is_first_boot: bool) -> None:
+        for pod in () if is_first_boot else host.pods:
+            pod.reboots += 1
+            self._start(pod, is_new=pod.app.is_task)
         self._touched.add(host)
+        self.place()
+
+    def _start(self, pod: Pod, *, is_new: bool) -> None:
+        pod.started = self._site.agenda.seconds
+        if is_new:
+            pod.bound, pod.reboots, pod.proxy = pod.started, 0, self.proxy * pod.app.has_sidecar
+        if pod.app.needs_person and not pod.is_sealed:
+            pod.is_sealed = True
+            self._site.agenda.after(_UNSEALED_AFTER, partial(self._unseal, pod))
+
+    def _unseal(self, pod: Pod) -> None:
+        pod.is_sealed = False
+        self._touched.update(filter(None, (pod.host,)))
         self.place()
 
     def delete(self, pod: Pod) -> None:
@@ -145,7 +217,7 @@ class Scheduler:
         """Evict the pods that their disruption budgets allow, with the default policy."""
         for pod in [*host.pods]:
             others = (one for one in pod.app.pods if one is not pod)
-            is_pending = pod.state not in {"", CRASHES}
+            is_pending = pod.state not in {"", CRASHES, SEALED}
             if not pod.app.has_budget or is_pending or all(one.is_healthy for one in others):
                 self.evict(pod)
                 self._bind_pending()
@@ -170,7 +242,7 @@ class Scheduler:
         self._bind_pending()
         touched, self._touched = self._touched, set()
         for host in (one for one in self._site.hosts if self._has_clients or one in touched):
-            shown = tuple((pod, f"{pod.revision}{pod.state}") for pod in host.pods)
+            shown = tuple((pod, f"{pod.revision}{pod.state}{pod.exits}") for pod in host.pods)
             if shown != self._shown.get(host, ()):
                 self._shown[host] = shown
                 self._site.on_pods_changed(host)
@@ -182,29 +254,7 @@ class Scheduler:
             fit = [one for one in free if one.pool == pod.app.pool and pod.home in {None, one}]
             if fit:
                 pod.host = min(fit, key=lambda one: (len(one.pods), site.random.random()))
-                pod.bound = pod.started = site.agenda.seconds
+                self._start(pod, is_new=True)
                 self._touched.add(pod.host)
                 pod.host.pods.append(pod)
                 self._pending.remove(pod)
-
-
-Shown = tuple[tuple[str, int, bool, str], ...]
-"""The name, revision, use of a volume and state of each pod that has had its time to start."""
-
-
-def list_settled_pods(host: Host, seconds: float) -> Shown:
-    settled = (pod for pod in host.pods if seconds - pod.bound >= START_SECONDS)
-    return tuple((pod.app.name, pod.revision, pod.app.has_volume, pod.state) for pod in settled)
-
-
-@lru_cache(4096)
-def view_of_pods(pods: Shown) -> ClusterView:
-    return view(*(_show(*pod) for pod in pods))
-
-
-@lru_cache(4096)
-def _show(name: str, revision: int, has_volume: bool, state: str) -> NodePod:
-    pod = replace(
-        _pod(name, ""), revision=f"r{revision}", has_volumes=has_volume, bound_at=LONG_AGO
-    )
-    return down(pod, state, 'secret "key" not found' * (state == NO_SECRET)) if state else pod

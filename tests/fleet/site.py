@@ -12,7 +12,8 @@ from tests.fleet.agenda import DAY, HOUR, MINUTE, Agenda
 from tests.fleet.faults import OF_SOME_PODS, UNDER_CORDON, Fault, Scene
 from tests.fleet.member import Api, Member
 from tests.fleet.node import Node
-from tests.fleet.pods import TOLERATION, App, Pod, Scheduler, list_settled_pods, view_of_pods
+from tests.fleet.pod_objects import show_pod, view_of_pods
+from tests.fleet.pods import TOLERATION, App, Pod, Scheduler
 from tests.unit.core.trial.samples import choice
 from trialboot.core.trial.boot_end import Ending
 from trialboot.core.trial.values import AT_REST, Choice
@@ -23,6 +24,8 @@ from trialboot.features.fleet.rules.soak_checks import SoakBaseline, check_workl
 
 REPEAT: Final = 10 * MINUTE
 """Seconds between two verifications. Only those after a change are played."""
+_STEADY_AFTER: Final = 6 * HOUR + REPEAT
+"""A verification is played this long after a pod's start, to learn that it does not crash."""
 _NOT_READY_AFTER: Final = 50.0
 _STEP, _LONGEST = 3 * MINUTE, 30 * MINUTE
 """A fault ends at a multiple of the first within a verification, which is below the second."""
@@ -38,6 +41,8 @@ class Update:
     """The version of a firmware file that it is installed with."""
     ends_after: float = 0.0
     """The uptime at which it hangs or panics; 0: never."""
+    kills_every: float = 17 * MINUTE
+    """For `Fault.NOW_AND_THEN`."""
     at: float = 0.0
     trials: list["Host"] = field(default_factory=list)
     most_at_once: int = 0
@@ -72,6 +77,8 @@ class Host:
     """As its last verification was told."""
     observed: tuple[object, SoakObservation] | None = None
     """The last observation of its soak, after what it was made from."""
+    looks: int = 0
+    """Grows when its pods change, which cancels the verifications planned for the old ones."""
     epoch: int = 0
     """Grows when it goes down, which cancels what it was about to do."""
     is_verifying: bool = False
@@ -92,6 +99,7 @@ class Site:
     def __init__(self, seed: int) -> None:
         self.agenda = Agenda()
         self.random = random.Random(seed)  # noqa: S311  it is no secret
+        self._looks_dice = random.Random(seed)  # noqa: S311  it is no secret
         self.hosts: list[Host] = []
         self.servers: list[Host] = []
         self.updates = [Update(0)]
@@ -108,6 +116,8 @@ class Site:
         self.log: list[tuple[float, str, str]] = []
         self._trying: set[Host] = set()
         self.scheduler = Scheduler(self)
+        self.ignored: tuple[str, ...] = ()
+        """The operator's `ignore`, on all nodes."""
         self.excuses: set[str] = set()
         """What has happened that no law counts, although an operator would notice it."""
         self._count = 0
@@ -196,6 +206,7 @@ class Site:
         """Publish an update, which each host installs within `spread` seconds."""
         update.at = self.agenda.seconds
         self.updates.append(update)
+        self.scheduler.proxy += 1
         self.note("cluster", f"kernel {update.number} comes out: {update.fault or 'good'}")
         for host in self.hosts:
             self.soon(0, spread, partial(self.install, host))
@@ -272,7 +283,7 @@ class Site:
         host.is_up, host.judged_on = True, (previous if host.runs is last else last, host.runs)
         self._publish_nodes(host)
         host.node.starts(boots)
-        self.scheduler.restart_pods(host)
+        self.scheduler.restart_pods(host, is_first_boot=last is None)
         self.on_boot(host)
         self.changed(host)
         self.in_this_boot(host, 30, partial(self._verify, host))
@@ -334,6 +345,7 @@ class Site:
             self._place_pods()
             if before.phase not in AT_REST:
                 self.in_this_boot(host, REPEAT, partial(self._learn_work, host))
+                self._plan_looks(host)
         self.changed(host)
         uptime = self.agenda.seconds - node.started
         is_pausing = any(one.in_doubt and one.in_soak for one in node.trial.condemned[-1:])
@@ -347,6 +359,8 @@ class Site:
 
     def drain(self, host: Host) -> list[Pod]:
         """Cordon a host, and evict the pods that may go; return the others."""
+        if host.is_in_service:
+            self._learn_work(host)
         host.is_drained = True
         self.scheduler.drain(host)
         return host.pods
@@ -354,6 +368,7 @@ class Site:
     def uncordon(self, host: Host) -> None:
         host.is_drained = False
         self._place_pods()
+        self._plan_looks(host)
         self._stir(host)
 
     def deploy_usual_load(self, host: Host) -> None:
@@ -376,11 +391,29 @@ class Site:
             host.node.wake()
             self.in_this_boot(host, START_SECONDS + 1, host.node.wake)
             self.in_this_boot(host, REPEAT, partial(self._learn_work, host))
+            self._plan_looks(host)
         self.changed(host)
+
+    def _plan_looks(self, host: Host) -> None:
+        """Play the verifications after the next four crashes. Later ones would show the same."""
+        now, host.looks = self.agenda.seconds, host.looks + 1
+        pauses = {_STEADY_AFTER}
+        for since, period, code in (pod.exits for pod in host.pods):
+            if period and code:
+                first = period - (now - since) % period + self._looks_dice.uniform(0, REPEAT)
+                pauses.update(first + count * period for count in range(4))
+        for pause in sorted(pauses):
+            self.in_this_boot(host, pause, partial(self._look, host, host.looks))
+
+    def _look(self, host: Host, looks: int) -> None:
+        if host.looks == looks:
+            self._learn_work(host)
+            if any(pod.exits[1] for pod in host.pods):
+                host.node.wake()
 
     def _learn_work(self, host: Host) -> None:
         """Remember a host's applications, as each verification does."""
-        node, pods = host.node, list_settled_pods(host, self.agenda.seconds)
+        node, pods = host.node, tuple(show_pod(pod, self.agenda.seconds) for pod in host.pods)
         if isinstance(node, Member):
             node.learns(view_of_pods(pods) if host.is_in_service else None)
 
@@ -393,15 +426,25 @@ class Site:
             return seen
         if node.baseline is None or node.baseline.fingerprint != claim.fingerprint:
             node.baseline = SoakBaseline(fingerprint=claim.fingerprint)
-        pods, usual = (
-            list_settled_pods(host, self.agenda.seconds),
-            node.work.before(claim.fingerprint),
-        )
-        inputs = (pods, usual, node.baseline, seen)
+        seconds, usual = self.agenda.seconds, node.work.before(claim.fingerprint)
+        pods = tuple(show_pod(pod, seconds) for pod in host.pods)
+        ages = [
+            seconds
+            if pod.exits[1]
+            else (seconds - pod.bound >= START_SECONDS, seconds - pod.started >= 6 * HOUR)
+            for pod in host.pods
+        ]
+        inputs = (pods, ages, usual, node.baseline, seen)
         if host.observed is None or host.observed[0] != inputs:
             now = self.agenda.timestamp()
             found = check_workloads_during_soak(
-                view_of_pods(pods), node.baseline, usual=usual, ignored=(), soak=soak, now=now
+                view_of_pods(pods),
+                node.baseline,
+                usual=usual,
+                ignored=self.ignored,
+                soak=soak,
+                now=now,
+                booted=node.booted,
             )
             host.observed = inputs, replace(found, trouble=seen.trouble)
         return host.observed[1]

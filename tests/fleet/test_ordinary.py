@@ -35,8 +35,9 @@ def test_drawn_world_keeps_all_laws(seed):
     assert play_world(seed).laws == []
 
 
-def test_reset_after_a_late_hang_neither_frees_the_servers_nor_stops_the_next_kernel():
-    assert play_world(136, is_late=True).laws == []
+@pytest.mark.parametrize("seed", [136, 100004])
+def test_reset_after_a_late_hang_neither_frees_the_servers_nor_stops_the_next_kernel(seed):
+    assert play_world(seed, is_late=True).laws == []
 
 
 @pytest.mark.parametrize("fault", [Fault.ONE_APP, Fault.VOLUMES])

@@ -25,6 +25,14 @@ def break_at_next_restart(trouble: str, site: Site) -> None:
     site.agenda.after(site.random.choice((4 * HOUR, DAY, 3 * DAY)), partial(_repair, site, app))
 
 
+def crash_now_and_then(site: Site) -> None:
+    """Let an application run out of memory every 40 minutes, as under more traffic, for a time."""
+    app = site.random.choice(site.scheduler.apps)
+    site.scheduler.set_exits(app, 40 * MINUTE)
+    lasts = site.random.choice((HOUR, 4 * HOUR, DAY))
+    site.agenda.after(lasts, partial(site.scheduler.set_exits, app, 0.0))
+
+
 def stop_database(site: Site) -> None:
     """Stop the database, and with it the applications that need it."""
     database = next(app for app in site.scheduler.apps if app.name == "db")
@@ -44,5 +52,6 @@ TROUBLES: Final[Mapping[str, tuple[float, Callable[[Site], None]]]] = {
     "restart finds no image": (1 / 24, partial(break_at_next_restart, NO_IMAGE)),
     "restart finds no Secret": (1 / 24, partial(break_at_next_restart, NO_SECRET)),
     "restart crashes": (1 / 24, partial(break_at_next_restart, CRASHES)),
+    "crashes now and then": (1 / 24, crash_now_and_then),
 }
 """Each with the assumed chance that it begins while one rollout is under way."""

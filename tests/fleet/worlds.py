@@ -1,4 +1,4 @@
-"""Clusters drawn from a seed, each checked for both laws: the bound, and progress.
+"""Clusters drawn from a seed, each checked for the laws: the bounds, and progress.
 
 A world gets some kernels that share a bug, and then a good one. The bug may need hardware that
 makes no other kind, may show in some boots only, or after some time. Nobody types, but a host that
@@ -15,10 +15,12 @@ from typing import Final
 from tests.fleet import accidents, rebooters
 from tests.fleet.agenda import DAY, HOUR, MINUTE, WEEK
 from tests.fleet.faults import OF_APPLICATIONS, Fault
+from tests.fleet.pods import Pod
 from tests.fleet.rebooters import Rebooter
 from tests.fleet.site import Host, Site, Update
 from trialboot.core.gate.board import Rules
 from trialboot.core.trial.boot_end import Ending
+from trialboot.features.fleet.rules.soak_trouble import describe_soak_trouble
 
 _FAULTS: Final = (
     *(Fault.LOST_DRIVER, Fault.PEERS_SILENT, Fault.BACKEND_DOWN),
@@ -26,6 +28,8 @@ _FAULTS: Final = (
 )
 _UPTIMES: Final = (5 * MINUTE, 25 * MINUTE)
 _LATE_UPTIMES: Final = (2 * HOUR, 20 * HOUR)
+_NOTICED_WITHIN: Final = 6 * HOUR
+"""Seconds for which a kernel may break a pod before its node asks for the rollback."""
 _REBOOTERS: Final = (
     *2 * (Rebooter.KURED, Rebooter.TIMER),
     *(Rebooter.KURED_WINDOW, Rebooter.WEEKLY),
@@ -117,12 +121,18 @@ class World(Site):
             self.api.board = replace(self.api.board, rules=Rules())
         self.hit: list[Host] = []
         """The host of each boot that has shown the bug."""
-        self.most_exposed = self.most_broken = self.most_servers_dead = 0
+        self.most_exposed = self.most_broken = self.most_servers_dead = self.most_resets = 0
         self._broken: set[Host] = set()
         self._dead: set[Host] = set()
         self._resets: Counter[Host] = Counter()
         """Those since its last trial."""
-        self.most_resets = 0
+        self.lost: dict[int, set[Host]] = {}
+        """The hosts that have hung, by the number of the kernel."""
+        self._watched: set[tuple[Pod, float]] = set()
+        """The pods that a kernel breaks, each with its start."""
+        self._worked: set[tuple[str, int]] = set()
+        """The revisions of applications that have worked without the bug, for some time."""
+        self.left_broken = ""
         self._accident = layout.accident
         self._dice = random.Random(f"bug {layout.seed}")  # noqa: S311  it is no secret
         first = layout.nodes - layout.zone
@@ -227,12 +237,14 @@ class World(Site):
         self._broken.add(host)
         if is_dead:
             self._dead.add(host)
+            self.lost.setdefault(host.runs.number, set()).add(host)
             if self.layout.replaces:
                 self.in_this_boot(host, HOUR, partial(self.replace_host, host, self.updates[0]))
         self._measure(None)
 
     def _reset_by_hand(self, host: Host) -> None:
         """Reset a host that hangs, and lift kured's cordon."""
+        self.excuses.add("a person reset a node that hung")
         self._resets[host] += 1
         self.most_resets = max(self.most_resets, self._resets[host])
         self._dead.discard(host)
@@ -246,13 +258,71 @@ class World(Site):
         broken = len(self._broken)
         self.most_exposed = max(self.most_exposed, broken)
         if self.layout.bug.fault in OF_APPLICATIONS:
-            hit = (p for one in self._broken for p in one.pods if p.kernel_trouble)
-            broken = len({pod.host for pod in hit if not pod.own_trouble})
+            hit = [p for one in self._broken for p in one.pods if self._is_harmed(p)]
+            broken = len({pod.host for pod in hit})
+            for pod in (pod for pod in hit if (pod, pod.started) not in self._watched):
+                self._watched.add((pod, pod.started))
+                self.in_this_boot(
+                    pod.host, _NOTICED_WITHIN, partial(self._check_repair, pod, pod.started)
+                )
         if broken > self.most_broken:
             self.note("cluster", f"{broken} broken at once")
             self.most_broken = broken
         servers = sum(one.is_server for one in self._dead)
         self.most_servers_dead = max(self.most_servers_dead, servers)
+
+    @staticmethod
+    def _is_harmed(pod: Pod) -> bool:
+        """Return whether the kernel breaks a pod, unless the operator has exempted that."""
+        return pod.is_broken_by_kernel and not pod.app.needs_person
+
+    def _learn_work(self, host: Host) -> None:
+        super()._learn_work(host)
+        seconds = self.agenda.seconds
+        needs = 6 * HOUR if self.layout.bug.fault is Fault.NOW_AND_THEN else 5 * MINUTE
+        self._worked.update(
+            (pod.app.name, pod.revision)
+            for pod in host.pods
+            if pod.is_healthy and not self.has_bug(host.runs) and seconds - pod.bound >= needs
+        )
+
+    def _check_repair(self, pod: Pod, started: float) -> None:
+        """Find out why a pod is still broken. A rollback that is asked for gets two windows."""
+        host = pod.host
+        if not (host and pod.started == started and self._is_harmed(pod)):
+            self._watched.discard((pod, started))
+            return
+        patience = 15 * DAY if self.layout.rebooter in rebooters.WITH_WINDOW else 3 * DAY
+        is_crashy = pod.is_killed_now_and_then and pod.app.exit_period and pod.app.exit_code
+        if host.node.trial.wants_reboot and self.agenda.seconds - started < patience:
+            self.in_this_boot(host, DAY, partial(self._check_repair, pod, started))
+        elif host.node.trial.wants_reboot:
+            self.left_broken = f"{pod.app.name} waits for the rollback of {host.name}"
+        elif any(map(describe_soak_trouble, self.api.board.reports_by(host.name))):
+            self.excuses.add("a person was told of a broken application, without a rollback")
+        elif is_crashy or (pod.app.name, pod.revision) not in self._worked:
+            self.excuses.add("a kernel broke a revision that had never worked without it")
+        else:
+            self.note(host.name, f"leaves {pod.app.name} broken")
+            self.left_broken = f"{pod.app.name} stays broken on {host.name}, unreported"
+
+    def find_broken_law_of_losses(self) -> list[str]:
+        """Check that a kernel that always hangs stops: at twice the budget, if within hours."""
+        layout, bug = self.layout, self.layout.bug
+        most = max(map(len, self.lost.values()), default=0)
+        allowed = 2 * layout.budget + (layout.nodes if bug.after > 3 * HOUR else 0)
+        is_told_apart = not bug.only_in_zone or layout.is_zone_a_kind
+        if most <= 2 * layout.budget:
+            return []
+        if not layout.has_keys:
+            self.excuses.add("a board without its keys lost more than twice the budget")
+        elif bug.chance < 1 or not is_told_apart:
+            self.excuses.add("a hang that spares some nodes took more than twice the budget")
+        elif most <= allowed:
+            self.excuses.add("a hang after 20 hours took more than twice the budget")
+        else:
+            return [f"losses: one kernel takes {most} nodes, of {allowed} allowed"]
+        return []
 
     def find_broken_laws(self) -> list[str]:
         """Play the world. A late hang of all hosts is bounded only among the servers."""
@@ -272,4 +342,5 @@ class World(Site):
             laws.append(f"quorum: {self.most_servers_dead} servers hang at once")
         if self.most_resets > 2 and not bug.is_late:
             laws.append(f"resets: a host needs {self.most_resets} to leave a kernel that hangs")
-        return laws
+        laws += [f"repair: {self.left_broken}"] * bool(self.left_broken)
+        return [*laws, *self.find_broken_law_of_losses()]
