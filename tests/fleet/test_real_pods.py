@@ -1,4 +1,4 @@
-"""Applications with the shapes of real ones: crashes, sidecars, runners, seals and scale to zero."""
+"""Applications shaped like real ones: crashes, sidecars, runners, seals and scale to zero."""
 
 from dataclasses import replace
 

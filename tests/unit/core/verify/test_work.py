@@ -613,7 +613,7 @@ def test_empty_node_remembers_its_applications_for_thirty_days() -> None:
     assert learn_usual_work(view(), last, before) == UsualWork(at=NOW, applications=(WORKING,))
     assert learn_usual_work(view(), end, before).applications == ()
     assert learn_usual_work(view(SHOP), last, before) == UsualWork(
-        at=last, applications=(WORKING,)
+        at=last, applications=(replace(WORKING, is_steady=True),)
     )
 
 

@@ -13,10 +13,11 @@ from trialboot.features.fleet.rules.pruning import find_obsolete_entries
 
 GO, WAIT, FAILED = Answer.GO, Answer.WAIT, Answer.FAILED
 NOW, LAST_WEEK = at(600), "2025-12-25T00:00:00Z"
+NEARLY_THREE_HOURS_AGO = at(421)
 GPU = replace(NEW, like="gpu")
 
 
-def passed(names, when=at(421), **values):
+def passed(names, when=NEARLY_THREE_HOURS_AGO, **values):
     return [
         Proven(**{"node": n, "at": when, "candidate": NEW, "boot": "b", **values}) for n in names
     ]
