@@ -191,12 +191,16 @@ groups:
             {{ $labels.outcome }}. For an hour it has asked for a reboot into its previous known-good.
           runbook_url: file:///usr/share/doc/trialboot/alerts.md#trialbootfleetwaits
 
-      # After a failed soak the verdict may be sound. A recalled node may wait for its window.
-      # kured uncordons a node between two attempts to drain it.
+      # After a failed soak the verdict may be sound. A recalled node may wait for its window, and so
+      # may a sound node after a power cut. kured uncordons a node between two attempts to drain it.
       - record: instance:trialboot_rollback_stuck
         expr: |
           group by (cluster, job, instance) (
             trialboot_return_pending{reason="unwell"} == 1
+            unless on (cluster, job, instance) (
+              trialboot_return_after_reset == 1
+              and on (cluster, job, instance) trialboot_verdict{outcome="sound"} == 1
+            )
             or
             trialboot_return_pending == 1
             and on (cluster, job, instance) max_over_time(trialboot_node_cordoned[15m]) == 1

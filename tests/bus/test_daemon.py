@@ -1010,10 +1010,11 @@ def test_canceled_reboot_is_requested_again(machine: Machine) -> None:
     for _ in range(3):
         machine.passes(301)
     assert len(machine.reboots()) == 1, "it is on its way"
-    assert "about to go down" in machine.state()["trouble"][0]
+    assert machine.state()["trouble"] == []
     machine.write("/units.json", json.dumps({"called off": True}))
     machine.later(301)
     wait_for("the second call", lambda: machine.reboots()[1:])
+    wait_for("the trouble", lambda: "was cancelled" in "".join(machine.state()["trouble"]))
     machine.kill(daemon)
     machine.start()
     wait_for("the call of the next daemon", lambda: machine.reboots()[2:])

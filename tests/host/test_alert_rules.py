@@ -175,6 +175,13 @@ def test_node_lost_in_a_trial_right_after_its_rollback_is_not_back(tmp_path: Pat
     play(tmp_path, stories, quiet=20, then=["TrialbootNotBack worker-7"], since=2)
 
 
+def test_sound_node_that_lost_its_power_in_the_soak_may_wait_for_its_window(
+    tmp_path: Path,
+) -> None:
+    waiting = {**returning(SOUND, recalled=False), "returns_after_reset": True}
+    play(tmp_path, {"worker-7": [(9, HEALTHY), (90, waiting)]}, quiet=95, then=[])
+
+
 def test_alert_for_dead_daemon_fires_if_metrics_are_an_hour_old(tmp_path: Path) -> None:
     stories = {"worker-7": [(5, HEALTHY), (90, STUCK)]}
     play(tmp_path, stories, quiet=4 + 60 + 10, then=["TrialbootDaemonDead worker-7"])

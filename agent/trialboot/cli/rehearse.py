@@ -17,7 +17,7 @@ from trialboot.features.rehearsal.rules.result import (
 )
 from trialboot.host import systemd
 from trialboot.host.door import Host
-from trialboot.report.layout import Block, Headline, Table, Tone
+from trialboot.report.layout import Block, ColoredText, Headline, Table, Tone
 from trialboot.report.rows import format_mm_ss, labeled_rows
 from trialboot.writers.worker_trouble import Trouble, worker_trouble_record
 
@@ -92,5 +92,17 @@ def render_rehearsal_screen(found: Rehearsal) -> list[Block]:
     rows = list_rehearsal_failures_as_changes(found)
     reasons = [objection_for_change(row) or f"{row.subject}: {row.why}" for row in rows]
     result = ("result", summarize_rehearsal(found).removeprefix("Rehearsed: "))
-    headline = Headline(*_RESULTS[code_of(found)], found.release)
-    return [headline, "", Table([result, *labeled_rows("refused", reasons)])]
+    tone, word = _RESULTS[code_of(found)]
+    advice: list[Block] = []
+    if code_of(found) == _ACCEPTED and reasons:
+        tone, word = Tone.WARNING, "CAUTION"
+        todo = ": check that your CNI can do without what was refused; the update is still tried"
+        advice = ["", ColoredText(Tone.STRONG, "To do", todo)]
+    elif code_of(found) == _ACCEPTED and not _was_all_tried(found):
+        tone, word = Tone.WARNING, "INCOMPLETE"
+    table = Table([result, *labeled_rows("refused", reasons)])
+    return [Headline(tone, word, found.release), "", table, *advice]
+
+
+def _was_all_tried(found: Rehearsal) -> bool:
+    return bool(found.taken or found.steps) and not (found.untried or found.unmade)

@@ -9,6 +9,7 @@ from trialboot.core.cause import sort_cause_first
 from trialboot.core.facts import Unknown
 from trialboot.core.nextboot.sentence import format_count
 from trialboot.core.verify.learned.contract import (
+    STABLE_SECONDS,
     Amendments,
     Contract,
     apply_amendments,
@@ -92,7 +93,11 @@ def format_contract_lines(
     patterns of the accepted losses.
     """
     if contract is None:
-        return ["Nothing was learned yet: a baseline is learned from the first sound verdict."]
+        minutes = f"{STABLE_SECONDS / 60:.0f} minutes"
+        return [
+            "Nothing was learned yet. A baseline is learned from a sound verdict,",
+            f"once the kubelet and the CNI's agents have run for {minutes}.",
+        ]
     if isinstance(contract, Unknown):
         if NO_PERMISSION in contract.why:
             return ["Only root may read the baseline: run it with sudo."]

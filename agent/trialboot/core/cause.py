@@ -12,8 +12,16 @@ KERNEL_REPORTS: Final = "the kernel reports: "
 """Introduces a new error that names a lost device, a changed file or a module."""
 KERNEL_WROTE: Final = "the kernel wrote: "
 """Introduces any other error. Both labels are part of the records' format: never reword them."""
-_REFUSAL: Final = re.compile(r"^the kernel refused |^load test: .* refuse[sd]")
+_REFUSAL: Final = re.compile(r"^the kernel refused |^load test: (?!\S+ refuses «).* refuse[sd]")
 """Matches the reasons that quote the kernel. They explain the others."""
+_BY_VERIFIER: Final = re.compile(
+    r"load test: \S.* is refused by |the kernel (?:refused|keeps refusing) "
+    r".*(?:load program:|BPF program|[Vv]erifier|is not a scalar)"
+)
+"""Matches the refusal of an eBPF program, and not that of a filter rule or a link."""
+_REFUSED_PROBE: Final = re.compile(r"load test: \S+ refuses «")
+"""Matches a hint: trialboot's own probe was refused, and a CNI may never ask for the same."""
+_COUNT: Final = re.compile(r" \(and [0-9]+ more\)$")
 _STATISTICS: Final = re.compile(r" \| processed \d+ insns \(limit \d+\)(?: [a-z_]+ \d+)*")
 """The last line of the eBPF verifier's log, which says nothing about a refusal."""
 _OF_A_POOL: Final = re.compile(r"daemonset |[0-9]+ of \S+ are allocatable")
@@ -39,6 +47,21 @@ def sort_cause_first(findings: Iterable[str]) -> list[str]:
     return [
         _STATISTICS.sub("", why).replace("refused it: ", "refused a program: ") for why in ranked
     ]
+
+
+def is_refused_by_verifier(findings: Iterable[str]) -> bool:
+    """Return whether the cause among some findings is that the kernel refused a CNI's program."""
+    return any(map(_BY_VERIFIER.match, sort_cause_first(findings)[:1]))
+
+
+def is_refused_probe(finding: str) -> bool:
+    """Return whether a finding says that the kernel refuses one of trialboot's own probes."""
+    return bool(_REFUSED_PROBE.match(finding))
+
+
+def without_count_of_others(summary: str) -> str:
+    """Return a stored summary without its number of other findings."""
+    return _COUNT.sub("", summary)
 
 
 def unwrap_kernel_line(finding: str) -> str:

@@ -2,14 +2,14 @@
 
 import re
 from collections.abc import Iterable, Iterator, Sequence
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from typing import Final
 
 from trialboot.core.boot_set import BootSet
 from trialboot.core.cause import KERNEL_REPORTS
-from trialboot.core.command_line import find_removed_arguments
+from trialboot.core.command_line import find_removed_arguments, without_argument
 from trialboot.core.nextboot.change import Change, Kind, make_change
-from trialboot.core.part import Part, PartKind, parse_part
+from trialboot.core.part import Part, PartKind, parse_part, select_parts
 from trialboot.core.timestamp import NEVER, Timestamp
 from trialboot.core.words import Area, Risk
 
@@ -20,6 +20,8 @@ _AREAS: Final = (
 """The parts of a boot set, in the order in which they are named."""
 _UNNAMED: Final = "files"
 """The subject of a tree whose changed files are not known."""
+_PANIC: Final = "panic"
+"""The argument that «doctor --set panic» adds."""
 _BLACKLISTS: Final = ("module_blacklist", "modprobe.blacklist", "rd.driver.blacklist")
 
 
@@ -123,6 +125,27 @@ def _changed_modules(change: Change) -> Iterator[str]:
         yield change.module or change.subject
 
 
+def select_panic_parts(parts: Iterable[str]) -> frozenset[str]:
+    """Return the parts of an update that only change what follows a panic."""
+    arguments = select_parts(parts, PartKind.ARGUMENT, PartKind.NO_ARGUMENT)
+    return frozenset(x for x in arguments if parse_part(x).subject.startswith(f"{_PANIC}="))
+
+
+def _select_possible_causes(differences: Differences) -> list[Change]:
+    """Return the changes without `panic=`, unless it alone can explain a boot with no verdict.
+
+    It turns a boot that has stopped into a reset. It never makes a check fail, or a kernel panic.
+    """
+    found = []
+    for change in differences.changes:
+        before, after = (without_argument(x, _PANIC) for x in (change.before, change.after))
+        if change.area is not Area.COMMAND_LINE:
+            found.append(change)
+        elif before != after:
+            found.append(replace(change, before=before, after=after))
+    return found if differences.reasons or _select_relevant(found) else [*differences.changes]
+
+
 def find_suspects(differences: Differences) -> list[Change]:
     """Return the changes that the kernel's errors name; without any, all that may matter."""
     errors = [
@@ -130,7 +153,7 @@ def find_suspects(differences: Differences) -> list[Change]:
         for why in differences.reasons
         if why.startswith(KERNEL_REPORTS)
     ]
-    changes = differences.changes
+    changes = _select_possible_causes(differences)
     named = [one for one in changes if any(names_change(line, one) for line in errors)]
     if any(one.area is Area.MODULES or one.kind is Kind.FIRMWARE_MISSING for one in named):
         named += filter(is_new_kernel, changes)  # it brought the module, or asks for the file
@@ -146,7 +169,8 @@ def _select_relevant(changes: Sequence[Change]) -> list[Change]:
 
 def name_differences(differences: Differences) -> list[str]:
     """Return a name for each file, argument and module that differs, the suspects first."""
-    changes = (*find_suspects(differences), *_select_relevant(differences.changes))
+    others = _select_possible_causes(differences) or differences.changes
+    changes = (*find_suspects(differences), *_select_relevant(others))
     return list(dict.fromkeys(name for change in changes for name in _name_change(change)))
 
 
@@ -174,13 +198,22 @@ def advise_on_arguments(differences: Differences) -> str:
     suspects = find_suspects(differences)
     change = next((one for one in suspects if one.area is Area.COMMAND_LINE), None)
     if change is None:
-        return ""
+        return "" if suspects else _advise_without_suspects(differences)
     new = " ".join(find_removed_arguments(change.after, change.before))
     gone = " ".join(find_removed_arguments(change.before, change.after))
     steps = filter(None, (new and f"remove «{new}»", gone and f"restore «{gone}»"))
-    condition = "if the arguments are the cause, " if len(suspects) > 1 else ""
-    return (
-        f"{condition}{' and '.join(steps) or 'restore the old order'} where the kernel's "
-        "arguments are set (/etc/default/grub, /etc/kernel/cmdline or grubby), and update the "
-        "boot menu"
+    step = (
+        f"{' and '.join(steps) or 'restore the old order'} where the kernel's arguments are set "
+        "(/etc/default/grub, /etc/kernel/cmdline or grubby), and update the boot menu"
     )
+    if new.startswith(f"{_PANIC}="):
+        return f"{step}; «trialboot doctor --unset panic» removes the one that trialboot has added"
+    if len(suspects) > 1:
+        return f"to test whether the arguments are the cause, {step}; the rest then gets a trial"
+    return step
+
+
+def _advise_without_suspects(differences: Differences) -> str:
+    if not any(one.area is Area.COMMAND_LINE for one in differences.changes):
+        return ""
+    return "panic= cannot cause this: fix the real cause, then run «trialboot retry»"

@@ -21,6 +21,10 @@ class RebootDelayedError(HostError):
     """The reboot is delayed, because it would interrupt another program's work."""
 
 
+class RebootUnderWayError(HostError):
+    """The reboot has begun. It stays in the decision, because somebody may still cancel it."""
+
+
 class ConfigError(TrialbootError):
     """The configuration file has an error. The text names the key."""
 

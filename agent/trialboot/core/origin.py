@@ -67,6 +67,8 @@ class BootSetOrigin:
     hold: str = ""
     """The command that prevents the update from being installed again; empty if there is none."""
     needs_action: bool = False
+    removes_kernel: bool = False
+    """`undo` removes the kernel that has failed."""
     earlier_runs: int = 0
     """How many runs before it changed the same part. `undo` covers them too."""
 
@@ -170,14 +172,14 @@ def _build_kernel_undo_advice(
     """Return the advice for a new kernel, which `kernels` have installed."""
     if kernels[0].architecture in _RPM_ARCHITECTURES:
         # `before` is the oldest kernel, which installonly_limit has removed: it stays removed.
-        return BootSetOrigin(run=run, undo=_dnf_remove_command(kernels))
+        return BootSetOrigin(run=run, undo=_dnf_remove_command(kernels), removes_kernel=True)
     changes = _package_changes_or_empty(run)
     if any(r.after and is_metapackage(r.name) and r not in kernels for r in changes):
         return BootSetOrigin(run=run)
     # It may sort above all later kernels. Unlike apt, dpkg never removes more than it is told.
     undo = f"dpkg --remove {' '.join(r.name for r in changes if r.after and release in r.name)}"
     advice = f"«{undo}» removes this kernel, which came without a metapackage"
-    return BootSetOrigin(run=run, advice=advice, needs_action=True, undo=undo)
+    return BootSetOrigin(run=run, advice=advice, needs_action=True, undo=undo, removes_kernel=True)
 
 
 def _build_generic_undo_advice(run: Transaction, rows: Sequence[PackageChange]) -> BootSetOrigin:

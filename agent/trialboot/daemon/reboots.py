@@ -4,7 +4,7 @@ from collections.abc import Callable
 from typing import Final
 
 from trialboot.config import Mode, is_armed
-from trialboot.core.errors import HostError, RebootDelayedError
+from trialboot.core.errors import HostError, RebootDelayedError, RebootUnderWayError
 from trialboot.core.trial.execution.inhibitors import PATIENCE, why_reboot_inhibited
 from trialboot.core.trial.execution.mode import RebootGate, decide_whether_to_reboot
 from trialboot.daemon import journal
@@ -60,7 +60,7 @@ class RollbackRebooter:
         """Reboot through logind. Always raises, except in observe mode.
 
         The first call of an attempt starts the reports, and raises `StillRunningError`. The second
-        checks everything again, requests the reboot, and raises `HostError`.
+        checks everything again, requests the reboot, and raises `RebootUnderWayError`.
         A shutdown can be cancelled, or fail after a delay. So the reboot stays in the decision
         until it has happened. If the system is already shutting down, nothing is requested.
         """
@@ -76,9 +76,13 @@ class RollbackRebooter:
                     self._awaited.append((worker, self._host.monotonic() + limit))
                 raise StillRunningError
             power.request_reboot_from_logind(self._host, past_locks=past_locks)
-            self.requested = True
+            was_cancelled, self.requested = self.requested, True
             self._publisher.increment_counter("reboots")
-        raise HostError("the machine is about to go down for a reboot into the known-good")
+            if was_cancelled:
+                raise HostError("the reboot into the known-good was cancelled, or has failed")
+        raise RebootUnderWayError(
+            "the machine is about to go down for a reboot into the known-good"
+        )
 
     def _raise_if_reboot_must_wait(self) -> bool:
         """Raise `RebootDelayedError` while it must wait; return whether `PATIENCE` is over."""

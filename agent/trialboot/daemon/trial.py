@@ -14,7 +14,6 @@ from trialboot.config import Mode
 from trialboot.core.errors import (
     HostError,
     NotGivenBackError,
-    RebootDelayedError,
     StoreError,
     TrialbootError,
     VaultError,
@@ -48,12 +47,14 @@ from trialboot.core.trial.outlook import (
 from trialboot.core.trial.policy import Policy
 from trialboot.core.trial.queries.counters import counter_to_increment
 from trialboot.core.trial.state import Decision, Trial
+from trialboot.core.words import Phase
 from trialboot.daemon import journal, performing
 from trialboot.daemon.bus import is_going_down
 from trialboot.daemon.clock import ClockWatch, UnknownBootSetTimer
 from trialboot.daemon.loop import DueTime
 from trialboot.daemon.node_object import NodeReconciler
 from trialboot.daemon.reboots import NODE_LIMIT, NOTIFY_LIMIT, RollbackRebooter
+from trialboot.daemon.retries import DELAYED, TRY_AGAIN, plan_retry
 from trialboot.daemon.scheduler import DaemonContext, Worker
 from trialboot.daemon.settings import CurrentConfig
 from trialboot.daemon.snapshots import SnapshotScheduler
@@ -64,12 +65,8 @@ from trialboot.writers import power
 from trialboot.writers.store import boot_records, status_records, trial_records
 from trialboot.writers.worker_trouble import Trouble, clear_worker_trouble, worker_trouble_record
 
-TRY_AGAIN: Final = 300.0
-"""Seconds after which the rest of a decision is performed again."""
 MAX_UNKNOWN_SECONDS: Final = 86400.0
 """Seconds for which a host stays pinned while its wanted boot set is unknown."""
-DELAYED: Final = 60.0
-"""Seconds after which a reboot that waits for other work is tried again."""
 GIVE_BACK_AGAIN: Final = 3600.0
 """Seconds after which giving the boot loader back is retried; each snapshot retries it, too."""
 _POLL: Final = 0.1
@@ -340,6 +337,11 @@ class TrialRunner:
                 performing.perform_remaining_actions(self.decision, self)
         except performing.StillRunningError:
             self._is_performing = True
+            if (
+                isinstance(event, events.Judgement)
+                and self.decision.trial.phase is Phase.CONDEMNED
+            ):
+                self._publisher.write_state_file()  # checking the known-good may take a while
             return
         except OSError as error:
             self._schedule_retry(error)
@@ -407,11 +409,9 @@ class TrialRunner:
         return replace(event, place=error.place, enough=enough)
 
     def _schedule_retry(self, error: Exception) -> None:
-        # A record that could not be stored is a trouble until one can be.
-        source = "record" if isinstance(error, StoreError) else "decision"
-        pause = DELAYED if isinstance(error, RebootDelayedError) else TRY_AGAIN
-        self._publisher.set_trouble(source, f"{error}; tried again every {pause:.0f} s")
-        self._retry.plan(pause)
+        retry = plan_retry(error)
+        self._publisher.set_trouble(retry.source, retry.trouble)
+        self._retry.plan(retry.pause)
 
     def _publish_decision_change(self) -> None:
         event, before, trial = self._event, self._published, self.decision.trial

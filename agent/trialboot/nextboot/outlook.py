@@ -33,6 +33,7 @@ from trialboot.core.trial.outlook import Outlook
 from trialboot.core.trial.state import Trial
 from trialboot.core.trial.values import Choice
 from trialboot.core.update import Dependency, Update
+from trialboot.core.verify.cni_version import describe_cni_version
 from trialboot.host.door import Host
 from trialboot.host.hashes import Cache, Links
 from trialboot.loaders import menu_files as bootmenu
@@ -194,7 +195,8 @@ def read_outlook(
         damage=find_known_good_damage(context, trial, kept),
         crowded=detect_previous_set_crowded_out(context, trial),
         boot_shortfall=measure_boot_shortfall(context, trial),
-        baseline_wait=describe_passing_baseline_wait(host) if rows else "",
+        baseline_wait=describe_passing_baseline_wait(host),
+        cni=describe_cni_version(read_cni_images(host)),
         not_seen=unseen,
         parts=candidate.parts if candidate else (),
         like=candidate.like if candidate else "",

@@ -40,9 +40,9 @@ def describe_what_ends_failure(failed: FailureJson) -> str:
     return f"after {', '.join(ends)}, or «trialboot retry»"
 
 
-def describe_retry_after_cni_upgrade(depends_on: Iterable[str]) -> str:
+def describe_retry_after_cni_upgrade(depends_on: Iterable[str], cni: str = "") -> str:
     """Return that a new image of the CNI ends a failure with these dependencies; or empty."""
     agents = [*map(dependency_name, Dependency.CNI.select(depends_on))]
     if any(agents.count(each) < MAX_VERSIONS for each in agents):
-        return "after an upgrade of the CNI, this update gets a new trial by itself"
+        return f"after an upgrade of {cni or 'the CNI'}, this update gets a new trial by itself"
     return ""

@@ -52,3 +52,10 @@ def boot_end_to_json(end: BootEnd) -> BootEndJson:
         "lines": list(end.lines),
         "drill": end.on_purpose,
     }
+
+
+def does_return_after_reset(trial: Trial, ends: Ends | None) -> bool:
+    """Return whether the node gives its update up for a reset without a trace in its soak."""
+    is_returning = trial.wants_reboot and any(each.in_soak for each in trial.condemned[-1:])
+    found = (end for end in (ends.ends if ends else ()) if end.found_in == trial.boot)
+    return bool(is_returning) and any(end.is_abrupt and not end.is_crash for end in found)

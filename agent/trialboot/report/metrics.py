@@ -346,6 +346,11 @@ METRICS: Final = (
         ("reason",),
     ),
     Metric(
+        "trialboot_return_after_reset",
+        "1 if it asks for that only because it was reset in its soak, as by a power cut",
+        lambda state: bool(state.get("returns_after_reset")),
+    ),
+    Metric(
         "trialboot_may_reboot",
         "1 if nothing speaks against a reboot now",
         lambda state: bool(state["may_reboot"]["answer"]),

@@ -3,10 +3,12 @@
 from collections.abc import Mapping
 from typing import Final
 
+from trialboot.core.nextboot.change import Kind
 from trialboot.core.words import (
     KNOWN_GOOD,
     NOT_LOOKED_AT,
     WAITS_FOR_CONTRACT,
+    Answer,
     Area,
     Outcome,
     Phase,
@@ -76,6 +78,24 @@ def is_waiting_for_fleet(state: State) -> bool:
         and bool(state["next"])
         and bool(why_known_good_boots_next(state))
     )
+
+
+def is_board_not_asked_yet(state: State) -> bool:
+    """Return whether the armed candidate waits only because it is newer than the last poll."""
+    fleet, armed = state.get("fleet"), state["candidate"]
+    if not (fleet and armed and is_waiting_for_fleet(state)):
+        return False
+    return fleet["fingerprint"] != armed["fingerprint"] and fleet["answer"] != Answer.AWAY
+
+
+def list_rehearsal_cautions(state: State) -> list[str]:
+    """Return what the next kernel has refused in a rehearsal, although it is still tried."""
+    rows = (state["next"] and state["next"]["changes"]) or ()
+    return [
+        f"a rehearsal saw «{row['subject']}» refused ({row['why']})"
+        for row in rows
+        if row.get("kind") == Kind.REHEARSAL_LOST  # not in older states
+    ]
 
 
 def is_reboot_safe_but_not_a_trial(state: State) -> bool:

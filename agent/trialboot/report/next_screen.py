@@ -23,9 +23,11 @@ from trialboot.report.next_boot import (
     describe_wait_for_contract,
     failure_that_boots_next,
     find_override_of_default_entry,
+    is_board_not_asked_yet,
     is_change_held_back,
     is_pinned_but_record_lost,
     is_same_boot_set,
+    is_snapshot_due,
     is_waiting_for_fleet,
     why_known_good_boots_next,
 )
@@ -113,6 +115,10 @@ def _summarize_if_known_good_boots_next(state: State) -> NextBootSummary | None:
         return NextBootSummary(Tone.BAD, "DANGER", f"{boots}, which is damaged")
     leaves = state["running"] and not is_same_boot_set(good, state["running"])
     word = "ROLLS BACK" if leaves else "HELD BACK"
+    if is_board_not_asked_yet(state):
+        new = boot_set_display_name(state, state["candidate"])
+        why = f"the rollout board has not been asked yet; without its consent {boots}, boots"
+        return NextBootSummary(Tone.WARNING, "WAITING", f"{new} if it is this node's turn", why)
     if why := why_known_good_boots_next(state).rstrip("."):
         if is_waiting_for_fleet(state):
             why = f"{boot_set_display_name(state, state['candidate'])} waits: {why}"
@@ -128,7 +134,7 @@ def _summarize_if_known_good_boots_next(state: State) -> NextBootSummary | None:
 def _summarize_wanted_boot_set(state: State) -> NextBootSummary:
     outlook = present(state["next"])
     new = boot_set_display_name(state, outlook["wanted"])
-    if not outlook["changes"]:
+    if not _drop_changes_of_passed_trial(state, outlook["changes"] or []):
         seen = ", as far as can be seen" if outlook["not_seen"] else ""
         return NextBootSummary(Tone.GOOD, "NO CHANGE", f"the same as this boot{seen}")
     if failure_that_boots_next(state):
@@ -148,6 +154,15 @@ def _summarize_wanted_boot_set(state: State) -> NextBootSummary:
         if is_danger
         else NextBootSummary(tone, word, boots)
     )
+
+
+def _drop_changes_of_passed_trial(state: State, rows: list[ChangeJson]) -> list[ChangeJson]:
+    """Drop what a snapshot from before a blessing lists against the previous known-good."""
+    outlook = present(state["next"])
+    is_kept = state["pinned"] and is_same_boot_set(outlook["wanted"], state["known_good"])
+    if is_kept and is_snapshot_due(outlook):
+        return [row for row in rows if row["area"] in _OUTSIDE]
+    return rows
 
 
 def build_next_boot_screen(state: State, *, verbose: bool = False) -> Screen:
@@ -177,7 +192,7 @@ def build_next_boot_screen(state: State, *, verbose: bool = False) -> Screen:
     )
     title = (
         "These changes are held back:"
-        if changes and is_change_held_back(state) and not loader
+        if changes and is_change_held_back(state) and not (loader or is_board_not_asked_yet(state))
         else ""
     )
     return Screen(headline, [above, "", title, diff, "", below], [*_advice_blocks(state)])
@@ -272,6 +287,7 @@ def _pending_changes(state: State) -> list[ChangeJson]:
     """Return the changes that are still to come, except the one in the headline."""
     outlook, shown = present(state["next"]), find_override_of_default_entry(state)
     rows = [row for row in outlook["changes"] or () if row != shown]
+    rows = _drop_changes_of_passed_trial(state, rows)
     if is_same_boot_set(outlook["wanted"], state["running"]) and is_change_held_back(state):
         return [row for row in rows if row["area"] == Area.LOADER]  # the others run already
     return rows
@@ -325,6 +341,8 @@ def _cells_for_change(change: ChangeJson, told: str) -> list[Cell]:
         f"{_prefix_naming_what_changed(change)}"
         f"{_format_before_after(change['before'], change['after'])}{why}"
     )
+    if change.get("kind") == Kind.REHEARSAL_LOST:  # not in older states
+        return [warning_text("CAUTION", f" {text}")]
     return [error_text("DANGER", f" {text}") if change["risk"] == Risk.DANGER else text]
 
 

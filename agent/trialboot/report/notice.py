@@ -17,6 +17,7 @@ from trialboot.report.next_boot import (
     format_boot_set,
     is_delayed_by_foreign_one_shot,
     is_waiting_for_fleet,
+    list_rehearsal_cautions,
 )
 from trialboot.report.observed import bad_change_that_runs, describe_observed_boot
 from trialboot.report.state_types import State, present
@@ -60,6 +61,8 @@ def _known_good_damage_lines(state: State) -> list[str]:
 def _previous_failure_lines(state: State) -> list[str]:
     """Return a line if the candidate has failed here before; older state files lack the key."""
     why = state.get("failed_before")
+    if reason := state.get("retried_with"):
+        return [f"It has failed here before, and gets a new trial with {reason}."]
     return [f"It has failed here before: {why}."] if why else []
 
 
@@ -93,7 +96,9 @@ def _notices_by_urgency(state: State) -> Iterator[str]:
     if outlook and (outlook["changes"] != [] or outlook["damage"]) and (is_calm or refused):
         yield describe_next_boot(state)
     yield from _known_good_damage_lines(state)
-    yield from _previous_failure_lines(state) if state["phase"] == Phase.ARMED else ()
+    if state["phase"] == Phase.ARMED:
+        yield from (f"Caution: {text}." for text in list_rehearsal_cautions(state))
+        yield from _previous_failure_lines(state)
     if (
         refused
         and not is_delayed_by_foreign_one_shot(state)

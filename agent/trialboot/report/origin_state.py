@@ -85,6 +85,7 @@ def _origin_to_json(found: BootSetOrigin) -> OriginJson:
         "advice": found.advice,
         "needs_action": found.needs_action,
         "undo": found.undo,
+        "removes_kernel": found.removes_kernel,
         "hold": found.hold,
         "earlier_runs": found.earlier_runs,
     }

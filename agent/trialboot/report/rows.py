@@ -3,6 +3,7 @@
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 from typing import Final, TypeAlias
 
+from trialboot.core.cause import without_count_of_others
 from trialboot.core.timeline_tags import BLESSINGS, TimelineTag, read_tag
 from trialboot.core.words import Phase
 from trialboot.report.layout import (
@@ -18,6 +19,7 @@ from trialboot.report.next_boot import (
     describe_wait_for_contract,
     is_delayed_by_foreign_one_shot,
     is_same_boot_set,
+    list_rehearsal_cautions,
 )
 from trialboot.report.observed import (
     KEPT,
@@ -162,8 +164,19 @@ def second_trial_rows(state: State, *, verbose: bool) -> Iterator[Row]:
         text = f"the first was inconclusive: {second['why']}"
         yield "2nd trial", cell_with_max_lines(text, lines)
     elif why := state.get("failed_before"):
-        cell = warning_text("it has failed here before", f": {why}")
-        yield "retry", cell_with_max_lines(cell, lines)
+        cause = without_count_of_others(why).removeprefix("verdict worse: ")
+        cells: list[Cell] = [
+            cell_with_max_lines(warning_text("it has failed here before", f": {cause}"), lines)
+        ]
+        if reason := state.get("retried_with"):  # not in older states
+            cells.insert(0, f"it gets a new trial with {reason}")
+        yield from labeled_rows("retry", cells)
+
+
+def caution_rows(state: State) -> Iterator[Row]:
+    """Yield what a rehearsal has seen refused, while its kernel waits for a trial."""
+    cautions = list_rehearsal_cautions(state) if state["phase"] == Phase.ARMED else []
+    return labeled_rows(warning_text("caution"), truncate_value_list(cautions, 2, verbose=False))
 
 
 def describe_package_run(command: str, user: str, at: str) -> str:
@@ -200,8 +213,8 @@ def way_back_rows(state: State, boot: ObservedBootJson) -> Iterator[Row]:
     """Yield the last kernel that worked, and how to boot it by hand."""
     good, entry = boot["good"]["release"], state["observed"]["entry"]
     if good == boot["release"]:
-        yield "last good", f"{good} before this change, which observe mode kept no copy of"
-        yield "fallback", "undo the change, and reboot"
+        yield "last good", f"{good} before this update, which observe mode kept no copy of"
+        yield "fallback", "undo the update, and reboot"
         return
     yield "last good", good
     if entry:

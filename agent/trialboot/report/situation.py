@@ -30,10 +30,10 @@ from trialboot.report.advice import (
     Situation,
 )
 from trialboot.report.blame import (
-    describe_retry_after_cni_upgrade,
     shared_fault_status_of_last_failure,
 )
 from trialboot.report.drain_state import blocked_drain_situations
+from trialboot.report.failure_advice import advise_on_failed_update
 from trialboot.report.loss_advice import REBOOT_IN_TURN, build_accept_command
 from trialboot.report.next_boot import (
     describe_wait_for_contract,
@@ -43,6 +43,7 @@ from trialboot.report.next_boot import (
     is_snapshot_due,
     is_trial_being_prepared,
     is_waiting_for_fleet,
+    list_rehearsal_cautions,
     needs_reboot_to_identify_boot_set,
 )
 from trialboot.report.observed import bad_change_that_runs, describe_observed_boot
@@ -53,7 +54,7 @@ from trialboot.report.rows import (
     boot_set_display_name,
     format_month_day_time,
 )
-from trialboot.report.state_types import FleetJson, ObservedBootJson, OriginJson, State, present
+from trialboot.report.state_types import FleetJson, ObservedBootJson, State, present
 from trialboot.report.summary import (
     has_excess_crashes_on_probation,
     is_rolled_back,
@@ -122,7 +123,7 @@ def _broken_node_situations(state: State) -> Iterator[Situation]:
 
 def _bad_observed_change_situation(state: State, bad: ObservedBootJson) -> Situation:
     good = bad["good"]["release"]
-    back = "undo the change" if good == bad["release"] else f"boot {good} by hand"
+    back = "undo the update" if good == bad["release"] else f"boot {good} by hand"
     todo = f"drain this node and {back}: observe mode rolls nothing back"
     if present(state["verdict"])["elsewhere"]:
         todo = f"look for a cause outside this node. If there is none, drain it and {back}"
@@ -169,7 +170,7 @@ def _probation_situations(state: State) -> Iterator[Situation]:
         todo = "look at this node's pods, and at what the rollout does about it"
         yield Situation(ATTENTION, f"{back} is failing its soak: {why}", todo, FLEET)
     if has_excess_crashes_on_probation(state) and state["phase"] == Phase.STEADY:
-        todo = f"roll back if the change caused it. If not, run «{RETRY}»"
+        todo = f"roll back if the update caused it. If not, run «{RETRY}»"
         yield Situation(ATTENTION, f"{back} has crashed on probation", todo, ROLL_BACK)
 
 
@@ -195,14 +196,14 @@ def _refused_change_situation(state: State) -> Situation:
     if is_same_boot_set(state["running"], state["refused"]):
         todo = "reboot into the known-good, or keep what runs now"
         return Situation(ATTENTION, f"{text}, and was booted by hand", todo, BLESS)
-    todo = "install what is missing; «trialboot allow» tries the change without it"
+    todo = "install what is missing; «trialboot allow» tries the update without it"
     return Situation(ATTENTION, f"{text}, and is not tried", todo, NEXT)
 
 
 def _steady_situation(state: State) -> Situation:
     if hold := state.get("hold"):  # not in older states
         end = "the hold ends by itself" if hold["until"] else "«trialboot release» ends the hold"
-        return Situation(HELD, "no change is tried", NothingToDo(end))
+        return Situation(HELD, "no update is tried", NothingToDo(end))
     if drill := state.get("drill"):  # not in older states
         return Situation(WAITING, f"a drill is under way: {drill['text']}")
     if needs_reboot_to_identify_boot_set(state):
@@ -217,6 +218,13 @@ def _no_pending_change_situation(state: State) -> Situation:
     running = boot_set_display_name(state, state["running"]) if state["running"] else "this boot"
     if not state["verdict"]:
         return Situation(WAITING, f"{running} is being checked", command=WATCH)
+    if state["next"] and state["next"].get("baseline_wait"):  # not in older states
+        text = f"{running} is sound; its baseline is not learned yet"
+        return Situation(WAITING, text, NothingToDo("that follows within minutes"), WATCH)
+    return _checked_boot_situation(state, running)
+
+
+def _checked_boot_situation(state: State, running: str) -> Situation:
     if state["mode"] == "observe":
         text = f"{running} is sound; updates boot without a trial"
         return Situation(OBSERVING, text, "see whether to arm this host", "trialboot doctor")
@@ -249,35 +257,9 @@ def _recovered_situation(state: State) -> Situation:
         )
         when = "the fault is over, so" if control == Control.OVER else "once the cause is known,"
         fleet = "; other nodes wait for that" if state.get("fleet") else ""
-        return Situation(ATTENTION, text, f"{when} try the change again{fleet}", RETRY)
-    return _advise_on_failed_update(state, text)
-
-
-def _needs_action(brought: OriginJson) -> bool:
-    is_calm = brought.get("advice", "").startswith("nothing: ")  # older states have only the text
-    return brought.get("needs_action", not is_calm)
-
-
-def _advise_on_failed_update(state: State, text: str) -> Situation:
-    # Older states lack both, or the advice.
-    brought, differences = state.get("brought"), state.get("differences")
-    advice = (differences and differences["undo"]) or (brought and brought.get("advice"))
-    is_by_hand = differences and differences["undo"]
-    cni = _cni_upgrade_hint(state)
-    if brought and not is_by_hand and not _needs_action(brought):
-        wait = NothingToDo(f"the next kernel is tried when it is installed{cni}")
-        return Situation(RECOVERED, text, wait, WHY)
-    todo, command = advice or "install a newer version of what failed", WHY
-    if brought and f"«{brought.get('undo')}»" in todo:
-        todo, command = todo.replace(f"«{brought['undo']}»", "this command"), brought["undo"]
-    return Situation(RECOVERED, text, f"{todo}{cni}", command)
-
-
-def _cni_upgrade_hint(state: State) -> str:
-    failed = state["condemned"][-1] if state["condemned"] else None
-    depends_on = failed.get("depends_on", ()) if failed else ()  # not in older states
-    retry = describe_retry_after_cni_upgrade(depends_on)
-    return retry and f"; {retry}"
+        return Situation(ATTENTION, text, f"{when} try the update again{fleet}", RETRY)
+    advice = advise_on_failed_update(state)
+    return Situation(RECOVERED, text, advice.todo, advice.command)
 
 
 def _armed_situation(state: State) -> Situation:
@@ -296,10 +278,14 @@ def _armed_situation(state: State) -> Situation:
     if is_rolled_back(state):
         word = RECOVERED
         text = f"{describe_as_failed_or_in_doubt(state)}; {REST_IS_TRIED}"
+    check = ""
+    if list_rehearsal_cautions(state):
+        cni = present(state["next"]).get("cni") or "this node's network"  # not in older states
+        check = f"check that {cni} can do without what the rehearsal saw refused. Then "
     return Situation(
         word,
         text,
-        f"{drain}reboot when it suits you; a failed trial rolls back",
+        f"{check}{drain}reboot when it suits you; a failed trial rolls back",
         REBOOT_IN_TURN if must_reserve else "systemctl reboot",
     )
 
@@ -318,11 +304,11 @@ def _waiting_for_fleet_situation(fleet: FleetJson | None, new: str) -> Situation
             todo = "wait for a newer update, or remove this one"
             return Situation(ATTENTION, f"{new} failed on another node", todo, FLEET)
         case Answer.AWAY:
-            text = f"{new} waits, because the fleet is not reached"
+            text = f"{new} waits, because the rollout board is not reached"
             return Situation(ATTENTION, text, "find out why", "trialboot doctor")
         case _:
             is_in_doubt = any(entry.get("in_doubt") for entry in entries)
-            what = "a second trial in the fleet" if is_in_doubt else "this node's turn"
+            what = "a second trial on another node" if is_in_doubt else "this node's turn"
             later = NothingToDo(f"a later reboot tries it{' if that passes' * is_in_doubt}")
             return Situation(WAITING, f"{new} waits for {what}", later, FLEET)
 

@@ -27,11 +27,12 @@ from trialboot.core.packages.transaction import (
 )
 from trialboot.core.protection import Protection
 from trialboot.core.timestamp import NEVER, Timestamp
+from trialboot.core.trial.blame import describe_new_version
 from trialboot.core.trial.boot_end import Ends
 from trialboot.core.trial.execution.observed import Observed, ObservedBoot, Would
 from trialboot.core.trial.machine.doubt import first_doubt
 from trialboot.core.trial.machine.drill import CUT_OFF
-from trialboot.core.trial.machine.failures import is_rest_of_last_failure
+from trialboot.core.trial.machine.failures import find_ended_blame, is_rest_of_last_failure
 from trialboot.core.trial.outlook import Outlook
 from trialboot.core.trial.queries.behind import Behind
 from trialboot.core.trial.queries.may_reboot import (
@@ -52,7 +53,7 @@ from trialboot.core.trial.state import (
 from trialboot.core.trial.values import Choice
 from trialboot.core.verify.verdict import CheckAnswer, Verdict, is_check_idle
 from trialboot.core.words import Control, Outcome, Phase
-from trialboot.report.crashes import crashes_to_json, probation_to_json
+from trialboot.report.crashes import crashes_to_json, does_return_after_reset, probation_to_json
 from trialboot.report.drain_state import blocked_drain_to_json
 from trialboot.report.failure_state import failure_to_json
 from trialboot.report.fleet_state import fleet_answer_to_json
@@ -84,10 +85,10 @@ _PHASES: Final[Mapping[Phase, str]] = {
     Phase.STEADY: "no trial runs",
     Phase.ARMED: "the next boot is a trial",
     Phase.TRIAL: "this boot is on trial",
-    Phase.CONDEMNED: "the change did not work; the known-good has to be checked",
+    Phase.CONDEMNED: "the update did not work; the known-good has to be checked",
     Phase.RECOVERED: "back on the known-good; what failed is not tried again",
 }
-_NOT_TO_BLAME: Final = "back on the known-good; the change is neither kept nor to blame"
+_NOT_TO_BLAME: Final = "back on the known-good; the update is neither kept nor to blame"
 _COMPARED: Final[Mapping[tuple[Phase, Control | None], str]] = {
     (Phase.CONDEMNED, Control.DOUBTED): "the fault may lie elsewhere; the known-good will show",
     (Phase.STRANDED, Control.NODE): "the known-good has the same fault: this node needs a human",
@@ -172,12 +173,14 @@ def build_state_json(view: StateSources) -> State:
         "probation": probation_to_json(trial, view.probation_seconds),
         "crashes": crashes_to_json(view.ends),
         "wants_reboot": trial.wants_reboot,
+        "returns_after_reset": does_return_after_reset(trial, view.ends),
         "hold": to_json_without_type_tags(trial.hold) if trial.hold else None,
         "drill": _drill_to_json(view),
         "drilled": to_json_without_type_tags(trial.drilled) if trial.drilled else None,
         "running": _boot_choice_to_json(trial.running),
         "candidate": _boot_choice_to_json(trial.candidate),
         "failed_before": _why_candidate_failed_before(trial),
+        "retried_with": _describe_what_earned_new_trial(trial),
         "condemned": [failure_to_json(item, trial, view.outlook) for item in trial.condemned],
         "rest_waits": _does_rest_of_last_failure_wait(view),
         "second_trial": _second_trial_to_json(view),
@@ -267,6 +270,12 @@ def _why_candidate_failed_before(trial: Trial) -> str:
     wanted = trial.candidate.boot_set.fingerprint if trial.candidate else None
     blamed = (failed for failed in trial.forgiven if not (failed.is_shared or failed.in_doubt))
     return next((failed.why for failed in blamed if failed.fingerprint == wanted), "")
+
+
+def _describe_what_earned_new_trial(trial: Trial) -> str:
+    is_due = trial.phase in {Phase.ARMED, Phase.TRIAL}
+    earlier = find_ended_blame(trial, trial.candidate) if is_due and trial.candidate else None
+    return describe_new_version(earlier.ended_by) if earlier else ""
 
 
 def _does_rest_of_last_failure_wait(view: StateSources) -> bool:
@@ -435,6 +444,7 @@ def _next_boot_to_json(view: StateSources) -> NextBootJson | None:
         "failed_firmware": outlook.failed_firmware,
         "firmware_command": outlook.firmware_command,
         "held_firmware": list(outlook.held_firmware),
+        "cni": outlook.cni,
     }
 
 

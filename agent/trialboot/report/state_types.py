@@ -156,6 +156,7 @@ class OriginJson(TypedDict):
     advice: str
     needs_action: bool
     undo: str
+    removes_kernel: bool
     hold: str
     earlier_runs: int
 
@@ -286,6 +287,7 @@ class NextBootJson(TypedDict):
     failed_firmware: str
     firmware_command: str
     held_firmware: list[str]
+    cni: str
 
 
 class MayRebootJson(TypedDict):
@@ -410,12 +412,16 @@ class State(BlameJson, _NewerParts):
     previous: BootSetJson | None
     probation: ProbationJson | None
     wants_reboot: str
+    returns_after_reset: bool
+    """It wants the reboot only because it was reset in its soak, which a power cut does too."""
     hold: HoldJson | None
     drill: DrillJson | None
     drilled: DrilledJson | None
     running: ChoiceJson | None
     candidate: ChoiceJson | None
     failed_before: str
+    retried_with: str
+    """What has changed since `failed_before`, and has earned the new trial; or empty."""
     condemned: list[FailureJson]
     rest_waits: bool
     """The update that failed last waits for a trial without its failed firmware."""

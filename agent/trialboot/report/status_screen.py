@@ -31,6 +31,7 @@ from trialboot.report.rows import (
     Row,
     boot_set_display_name,
     boot_set_if_last_trial_failed,
+    caution_rows,
     check_label,
     describe_cordon,
     format_month_day_time,
@@ -50,7 +51,7 @@ _MAX_REASONS: Final = 3
 _NOTABLY_BEHIND: Final = 3600.0
 """Seconds after which a waiting update gets a row of its own."""
 _TOLD_ABOVE: Final = {
-    "fleet": "the update waits for the fleet",
+    "fleet": "the update waits for the rollout board",
     "hold": "the update is on hold",
     "refused": "the update failed a pre-check",
     "obstacle": "this host cannot try the update",
@@ -77,6 +78,7 @@ def build_status_screen(
         *(_failed_boot_set_rows(state, verbose=verbose) if is_full else ()),
         *(_next_boot_and_obstacle_rows(state, verbose=verbose) if is_full else ()),
         *failed_firmware_rows(state),
+        *caution_rows(state),
         *(_behind_rows(state, verbose=verbose) if is_full else ()),
         *_accepted_loss_rows(state, verbose=verbose),
         *_cluster_rows(state, verbose=verbose),

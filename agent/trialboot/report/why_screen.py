@@ -4,17 +4,33 @@ import re
 from collections.abc import Iterator, Mapping
 from typing import Final
 
-from trialboot.core.cause import unwrap_kernel_line
+from trialboot.core.cause import (
+    is_refused_by_verifier,
+    is_refused_probe,
+    unwrap_kernel_line,
+    without_count_of_others,
+)
 from trialboot.core.timeline_tags import BLESSINGS, TimelineTag, read_tag
 from trialboot.core.timestamp import format_short_time
 from trialboot.core.words import Control, Outcome, Phase
-from trialboot.report.advice import HELD, OBSERVING, OK, READY, RECOVERED, Situation
+from trialboot.report.advice import (
+    HELD,
+    OBSERVING,
+    OK,
+    READY,
+    RECOVERED,
+    WAITING,
+    WATCH,
+    Situation,
+)
 from trialboot.report.blame import (
+    describe_retry_after_cni_upgrade,
     describe_what_ends_failure,
     failure_reasons,
     is_change_to_blame,
     verdict_reasons_and_evidence,
 )
+from trialboot.report.failure_advice import is_undo_a_kernel_removal
 from trialboot.report.layout import (
     Block,
     Cell,
@@ -40,6 +56,7 @@ from trialboot.report.rows import (
     Row,
     boot_set_display_name,
     boot_set_if_last_trial_failed,
+    caution_rows,
     describe_cordon,
     describe_package_run,
     format_mm_ss,
@@ -91,11 +108,13 @@ _STEPS: Final[Mapping[TimelineTag | None, Cell]] = {
     TimelineTag.DRILL: "drill",
 }
 """The word in the timeline for each tag of a moment."""
-_NOISE: Final = re.compile(r"^The next boot |^verdict worse: |\.? \([0-9a-f]{12}\)$", re.DOTALL)
+_NOISE: Final = re.compile(
+    r"^The next boot |^verdict worse: |\.? \([0-9a-f]{12}\)(?=$|, for a )", re.DOTALL
+)
 """What is past by now, repeats the step, or only `status --verbose` needs."""
 _COMPARED: Final[Mapping[str | None, str]] = {
     Control.DOUBTED: "the fault may lie elsewhere; the known-good will show that",
-    Control.NODE: "the known-good had the same fault, so the change is not to blame",
+    Control.NODE: "the known-good had the same fault, so the update is not to blame",
     Control.ELSEWHERE: "the known-good had the same fault; its cause may lie outside this node",
     Control.OVER: "the known-good had the same fault, which is over now",
 }
@@ -116,15 +135,12 @@ def build_why_screen(
         return _build_observed_boot_screen(state, observed, situation, verbose=verbose)
     if failed:
         situation = _with_failure_as_headline(situation, state, failed)
-        rows += _failed_trial_rows(state, failed, verbose=verbose)
-        rows += _package_change_rows(state, situation, verbose=verbose)
+        rows += _failure_and_origin_rows(state, failed, situation, verbose=verbose)
         rows += _other_package_rows(state, verbose=verbose)
-    elif turn and (tag := read_tag(turn["text"])) in BLESSINGS and situation.word == OK:
+    elif turn and (tag := read_tag(turn["text"])) in BLESSINGS and _is_calm(state, situation):
         how = "was blessed by hand" if tag is TimelineTag.BLESSED_BY_HAND else "passed its trial"
         name = boot_set_display_name(state, state["known_good"])
-        situation = situation._replace(
-            text=f"{name} {how} at {format_month_day_time(turn['at'])} UTC"
-        )
+        situation = Situation(OK, f"{name} {how} at {format_month_day_time(turn['at'])} UTC")
         rows += _passed_trial_rows(state, turn, verbose=verbose)
     else:
         rows += _main_cause_and_other_reason_rows(
@@ -133,6 +149,7 @@ def build_why_screen(
     rows += [
         *_crash_rows(state, verbose=verbose),
         *second_trial_rows(state, verbose=verbose),
+        *caution_rows(state),
         *probation_rows(state),
         *_downtime_and_cordon_rows(state),
     ]
@@ -155,6 +172,14 @@ def build_why_screen(
         return Screen(situation.headline, [_NO_TRIAL, "", Table(rows)], advice)
     lines = 0 if verbose else 1 if rows else 2
     return Screen(situation.headline, [Table(rows)], advice, [_timeline_table(state, lines)])
+
+
+def _is_calm(state: State, situation: Situation) -> bool:
+    """Return whether the node is sound, and waits at most for its own routine work."""
+    verdict = state["verdict"]
+    is_sound = state["phase"] == Phase.STEADY and verdict and verdict["outcome"] == Outcome.SOUND
+    is_routine = situation.word == WAITING and situation.command == WATCH and not state["refused"]
+    return situation.word == OK or bool(is_sound and is_routine)
 
 
 def _build_observed_boot_screen(
@@ -203,13 +228,40 @@ def _describe_how_trial_ended(name: str, failed: FailureJson) -> str:
     )
 
 
-def _failed_trial_rows(state: State, failed: FailureJson, *, verbose: bool) -> Iterator[Row]:
+def _failure_and_origin_rows(
+    state: State, failed: FailureJson, situation: Situation, *, verbose: bool
+) -> Iterator[Row]:
+    """Yield a failure with either what earns it a new trial or how to remove its kernel."""
+    brought = state.get("brought")  # not in older states
+    removal = brought["undo"] if brought and is_undo_a_kernel_removal(brought) else None
+    is_removed = situation.command == removal
+    yield from _failed_trial_rows(state, failed, is_removed=is_removed, verbose=verbose)
+    may_undo = not _is_new_trial_promised(state, failed, removal)
+    yield from _package_change_rows(state, situation, may_undo=may_undo, verbose=verbose)
+
+
+def _is_new_trial_promised(state: State, failed: FailureJson, removal: str | None) -> bool:
+    """Return whether the screen announces a trial that advice on undoing would contradict."""
+    if state.get("rest_waits") or is_refused_by_verifier(failure_reasons(failed)):
+        return True
+    differences = state.get("differences")  # not in older states
+    promises = (
+        failed.get("in_doubt"),
+        describe_retry_after_cni_upgrade(failed.get("depends_on", ())),
+        differences and differences["undo"],  # the kernel is tried without an argument
+    )
+    return bool(removal) and any(promises)
+
+
+def _failed_trial_rows(
+    state: State, failed: FailureJson, *, is_removed: bool, verbose: bool
+) -> Iterator[Row]:
     reasons = failure_reasons(failed)
     yield from _main_cause_and_other_reason_rows(reasons, verbose=verbose)
     yield "result", _describe_rollback_result(state)
     if state.get("rest_waits"):  # not in older states
         yield "next", REST_IS_TRIED
-    elif ends := describe_what_ends_failure(failed):
+    elif not is_removed and (ends := describe_what_ends_failure(failed)):
         yield "retried", ends
     if compared := _COMPARED.get(failed.get("control")):
         yield "compared", compared
@@ -221,8 +273,10 @@ def _failed_trial_rows(state: State, failed: FailureJson, *, verbose: bool) -> I
 def _main_cause_and_other_reason_rows(reasons: list[str], *, verbose: bool) -> Iterator[Row]:
     """Yield the cause, which is never cut, and the first of the other findings."""
     yield from labeled_rows(ColoredText(Tone.STRONG, "cause"), reasons[:1])
-    others = [why for why in reasons[1:] if not unwrap_kernel_line(why)]
+    others = [why for why in reasons[1:] if not (unwrap_kernel_line(why) or is_refused_probe(why))]
     yield from labeled_rows("also", truncate_value_list(others, 1, verbose=verbose, lines=1))
+    probes = [why.removeprefix("load test: ") for why in reasons[1:] if is_refused_probe(why)]
+    yield from labeled_rows("load test", truncate_value_list(probes, 1, verbose=verbose, lines=3))
     quotes = list(filter(None, map(unwrap_kernel_line, reasons[1:])))
     yield from labeled_rows("kernel log", truncate_value_list(quotes, 1, verbose=verbose))
 
@@ -250,7 +304,7 @@ def _describe_rollback_result(state: State) -> Cell:
 
 
 def _package_change_rows(
-    blame: BlameJson, situation: Situation, *, verbose: bool
+    blame: BlameJson, situation: Situation, *, may_undo: bool = True, verbose: bool
 ) -> Iterator[Row]:
     """Yield what differed, what brought it and what undoes it."""
     todo = f"{situation.todo} {situation.command}"
@@ -269,7 +323,7 @@ def _package_change_rows(
     if brought and "advice" in brought:
         is_due = brought["undo"] in brought["advice"] and brought["undo"] not in todo
         undo += [f"«{brought['undo']}»"] if brought["undo"] and (verbose or is_due) else []
-    yield from labeled_rows("undo", undo)
+    yield from labeled_rows("undo", undo if may_undo else ())
     if verbose and brought and brought.get("advice") and brought["hold"]:
         yield "hold", f"«{brought['hold']}»"
 
@@ -303,13 +357,13 @@ def _passed_trial_rows(
     state: State, blessed: TimelineEntryJson, *, verbose: bool
 ) -> Iterator[Row]:
     yield "result", "it is the known-good"
-    # A later boot's verdict is not about the trial.
+    # Later verdicts of this boot replace that of the trial, and a later boot's is not about it.
     if blessed["boot"] == state["boot"] and state["verdict"]:
         untried = truncate_value_list(
             undecided_check_reasons(state["verdict"]), 3, verbose=verbose
         )
         yield from labeled_rows(
-            "verdict", [success_text("sound", f": {format_passed_check_count(state['verdict'])}")]
+            "now", [success_text("sound", f": {format_passed_check_count(state['verdict'])}")]
         )
         yield from labeled_rows("", untried)
 
@@ -354,7 +408,13 @@ def _timeline_table(state: State, lines: int) -> Block:
             and not is_change_to_blame(state["condemned"][-1])
         ):
             step = warning_text("ended")
-        rows.append((dimmed_text(format_short_time(moment["at"])), step, _NOISE.sub("", text)))
+        rows.append(
+            (
+                dimmed_text(format_short_time(moment["at"])),
+                step,
+                _NOISE.sub("", without_count_of_others(text)),
+            )
+        )
     if not any(step for _, step, _ in rows):
         rows = [(at, text) for at, _, text in rows]
     return Table(rows, most=lines)

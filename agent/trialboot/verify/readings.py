@@ -5,6 +5,7 @@ from dataclasses import dataclass, fields, is_dataclass, replace
 from typing import Any, Final, NamedTuple, TypeAlias, TypeVar
 
 from trialboot.config import VerifyConfig
+from trialboot.core.cause import is_refused_probe
 from trialboot.core.facts import ApiServer, Unknown
 from trialboot.core.verify.check_name import CheckName
 from trialboot.core.verify.checks import (
@@ -227,6 +228,9 @@ def finish_verdict(
         contract = replace(
             contract, devices=apply_amendments(contract, baseline.amendments).devices
         )
+    if verdict.outcome is not Outcome.SOUND:
+        probes = (note for one in verdict.checks for note in one.notes if is_refused_probe(note))
+        verdict = replace(verdict, evidence=(*verdict.evidence, *probes))
     return explain_verdict(
         mark_untested_checks(verdict), contract, seen, kernel, is_candidate=baseline.is_candidate
     )

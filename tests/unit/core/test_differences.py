@@ -15,6 +15,7 @@ from tests.unit.core.changed import (
 )
 from tests.unit.core.trial.samples import GOOD
 from trialboot.core.differences import (
+    Differences,
     advise_on_arguments,
     compare_boot_sets,
     compare_releases,
@@ -81,5 +82,27 @@ def test_named_file_clears_the_kernel_but_named_module_does_not() -> None:
 def test_advice_undoes_the_arguments() -> None:
     change = arguments("ro a=1")
     assert advise_on_arguments(differing(change)).startswith("remove «a=1» and restore «quiet» ")
-    assert advise_on_arguments(differing(change, NEW_KERNEL)).startswith("if the arguments are")
+    assert advise_on_arguments(differing(change, NEW_KERNEL)).startswith(
+        "to test whether the arguments are"
+    )
     assert not advise_on_arguments(differing(change, FIRMWARE, error=BAD_FILE))
+
+
+def with_panic(*others, reasons=(), line="ro panic=10"):
+    changes = (make_change(Kind.COMMAND_LINE, "command line", "ro", line), *others)
+    return Differences(release="2", changes=changes, until="", reasons=reasons)
+
+
+def test_panic_argument_is_left_out_beside_another_change():
+    kernel = make_change(Kind.KERNEL_SWITCHED, "release", "1", "2")
+    assert name_differences(with_panic(kernel)) == ["kernel 1 → 2"]
+    assert advise_on_arguments(with_panic(kernel)) == ""
+    assert advise_on_arguments(with_panic(line="ro a panic=10")).startswith("remove «a» where")
+
+
+def test_panic_argument_alone_is_undone_only_after_a_boot_without_a_verdict():
+    assert "«trialboot doctor --unset panic»" in advise_on_arguments(with_panic())
+    checked = with_panic(reasons=("link a is gone",))
+    assert advise_on_arguments(checked).startswith("panic= cannot cause this")
+    assert name_differences(checked) == ["argument panic=10 (new)"]
+    assert advise_on_arguments(Differences(release="2", changes=(), until="")) == ""

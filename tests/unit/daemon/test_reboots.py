@@ -11,7 +11,8 @@ from trialboot.core.trial.actions import PinKnownGood, Reboot, SecureRollback
 from trialboot.core.trial.execution.inhibitors import PATIENCE
 from trialboot.core.trial.machine.node_updates import make_node_update_action
 from trialboot.daemon.reboots import NODE_LIMIT, NOTIFY_LIMIT
-from trialboot.daemon.trial import DELAYED, TRY_AGAIN
+from trialboot.daemon.retries import DELAYED, TRY_AGAIN
+from trialboot.report import state_file
 from trialboot.writers.store import node_records
 
 ROLLBACK = (SecureRollback(GOOD.boot_set), Reboot("verdict worse", HERE))
@@ -29,7 +30,15 @@ def test_after_worse_verdict_daemon_checks_known_good_then_notifies_then_reboots
     assert rig.observer.flushed == [rig.stored]
     assert rig.bus.reboots == [CHECK_LOCKS]
     assert rig.publisher.counters == {"reboots": 1, "condemned": 1}
+    assert rig.troubles == {}
     assert "rebooting into the known-good: verdict worse: because worse" in caplog.messages
+
+
+def test_worse_verdict_is_published_while_the_known_good_is_checked(start) -> None:
+    rig = start(TRYING)
+    rig.runner.process_event(judged(WORSE))
+    assert rig.bus.reboots == []
+    assert state_file.read_state(rig.host)["phase"] == "condemned"
 
 
 def test_cancelled_reboot_is_retried_after_rechecking_known_good(start) -> None:
@@ -41,6 +50,7 @@ def test_cancelled_reboot_is_retried_after_rechecking_known_good(start) -> None:
     rig.bus.leaving = False
     assert rig.starts_after(TRY_AGAIN, "pin")
     assert rig.bus.reboots == [CHECK_LOCKS, CHECK_LOCKS]
+    assert "was cancelled" in rig.troubles["decision"]
 
 
 def test_rollback_during_shutdown_checks_known_good_but_requests_no_reboot(start) -> None:

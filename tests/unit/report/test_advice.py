@@ -72,7 +72,7 @@ def test_doubt_of_another_node_needs_nobody() -> None:
     waiting["fleet"] |= {"answer": "wait", "entries": doubts}
     assert most_urgent_situation(waiting)[:4] == (
         "WAITING",
-        "6.1-new waits for a second trial in the fleet",
+        "6.1-new waits for a second trial on another node",
         NothingToDo("a later reboot tries it if that passes"),
         "trialboot fleet",
     )

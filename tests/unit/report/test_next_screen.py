@@ -52,7 +52,7 @@ def test_failed_pre_check_on_unpinned_host_warns_of_booting_without_a_trial() ->
 
 def test_next_and_status_screens_show_earlier_failure_of_retried_change() -> None:
     found = state(trial(Phase.ARMED, candidate=NEW, forgiven=condemned()))
-    row = "retry it has failed here before: verdict worse: eBPF a is missing"
+    row = "retry it has failed here before: eBPF a is missing"
     assert row in following(found)
     assert row in status(found)
 

@@ -12,8 +12,9 @@ from trialboot.report import state_types
 def mismatches(value, kind, place="state"):
     """Yield the places at which a JSON value is not of its declared type."""
     origin, inner = get_origin(kind), get_args(kind)
-    if origin in {Union, types.UnionType}:  # always with None
-        yield from () if value is None else mismatches(value, inner[0], place)
+    if origin in {Union, types.UnionType}:
+        fits = any(isinstance(value, each) for each in inner[1:])  # None, or a plain type
+        yield from () if fits else mismatches(value, inner[0], place)
     elif is_typeddict(kind):
         hints = get_type_hints(kind)
         yield from (f"{place}.{key}" for key in sorted(hints.keys() ^ value.keys()))

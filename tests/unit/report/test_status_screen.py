@@ -133,7 +133,7 @@ def test_verdict_row_indicates_that_checks_are_running_again() -> None:
     [
         (Answer.WAIT, "WAITING: 6.1-new waits for this node's turn"),
         (Answer.FAILED, "ATTENTION: 6.1-new failed on another node"),
-        (Answer.AWAY, "ATTENTION: 6.1-new waits, because the fleet is not reached"),
+        (Answer.AWAY, "ATTENTION: 6.1-new waits, because the rollout board is not reached"),
     ],
 )
 def test_headline_reflects_fleet_answer(answer: Answer, headline: str) -> None:

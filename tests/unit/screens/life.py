@@ -18,7 +18,13 @@ from tests.unit.features.fleet.rules.samples import altered, make_entry
 from tests.unit.loaders.host_folder import Mkconfig
 from tests.unit.scenarios.node import NEW, OLD, Node, furnish
 from trialboot.config import Config, read_config
-from trialboot.core.errors import ConfigError, HostError, TrialbootError, VaultError
+from trialboot.core.errors import (
+    ConfigError,
+    HostError,
+    RebootUnderWayError,
+    TrialbootError,
+    VaultError,
+)
 from trialboot.core.facts import BootId, Unknown
 from trialboot.core.gate.armed import (
     candidate_if_armed,
@@ -54,6 +60,7 @@ from trialboot.daemon import performing
 from trialboot.daemon.history import HistoryRecorder
 from trialboot.daemon.package_runs import PackageRuns
 from trialboot.daemon.requests import convert_request_to_event
+from trialboot.daemon.retries import plan_retry
 from trialboot.features.fleet.rules.evidence import shares_part
 from trialboot.features.fleet.rules.own_entry import ThisNode
 from trialboot.features.fleet.rules.poll import decide_entry_and_permission
@@ -68,6 +75,7 @@ from trialboot.report import state_file
 from trialboot.report.state import StateSources, build_state_json
 from trialboot.verify.readings import PendingVerdict
 from trialboot.workers import pin, snapshot, take_turn, verify
+from trialboot.writers import dropins
 from trialboot.writers.store import (
     boot_records,
     fleet_records,
@@ -100,13 +108,17 @@ class _Menus(Mkconfig):
     """Generates the menu of a host with one kernel or with two, this one on top."""
 
     top: str = OLD
+    arguments: str = " panic=10"
+    """What the host's own settings add to the command line."""
 
     def menu(self) -> str:
         text = super().menu()
         head, mark, tail = text.rpartition("### BEGIN /etc/grub.d/10_linux ###")
         if self.top == OLD:
             tail = tail.replace(NEW, "TOP").replace(OLD, NEW).replace("TOP", OLD)
-        return head + mark + tail
+        is_set = (self.root / dropins.DROP_INS[dropins.DoctorSetting.PANIC].path[1:]).exists()
+        added = " panic=10" if is_set and "panic=" not in self.arguments else ""
+        return head + mark + tail.replace(" panic=10", self.arguments + added)
 
 
 @dataclass
@@ -311,9 +323,13 @@ class Life(Node):
         rows = (f"Package: {n}\n{installed}\nVersion: {v}\n" for n, v in self.packages.items())
         self.write("/var/lib/dpkg/status", "\n".join(rows))
 
-    def upgrade(self, release: str, *, user: str = "ann (1000)") -> None:
+    def upgrade(
+        self, release: str, *, user: str = "ann (1000)", has_metapackage: bool = True
+    ) -> None:
         """Leave what apt leaves: a kernel, its packages and history, and the notes of its hook."""
-        self.packages |= {f"linux-image-{release}": release, "linux-image-amd64": release}
+        self.packages[f"linux-image-{release}"] = release
+        if has_metapackage:
+            self.packages["linux-image-amd64"] = release
         self.write_packages()
         now = self.host.now()
         self.write(
@@ -409,8 +425,10 @@ class Life(Node):
             self.decision = performing.decide_and_perform(
                 self.decision.trial, failed, policy, self
             )
-        except TrialbootError:
+        except TrialbootError as error:
             assert self.going_down
+            retry = plan_retry(error)
+            self.trouble += (f"{retry.source}: {retry.trouble}",) if retry.trouble else ()
         self._observe(event)
         HistoryRecorder(self.host, self.boot).record(self.decision.trial, self.outlook)
         self.publish()
@@ -531,12 +549,13 @@ class Life(Node):
 
     def reboot(self, why: str) -> None:
         self.going_down = True
-        raise HostError(f"the machine is about to go down: {why}")
+        raise RebootUnderWayError(f"the machine is about to go down: {why}")
 
 
-def life(root: Path) -> Life:
+def life(root: Path, arguments: str = " panic=10") -> Life:
     """Make a node that runs OLD, its only kernel, and starts for the first time with trialboot."""
     made = Life(root)
+    made.grub.arguments = arguments
     furnish(made)
     made.write("/sys/devices/sda/sda2/partition", "2\n")
     made.write("/sys/fs/cgroup/system.slice/trialbootd.service/cgroup.procs", "")

@@ -13,12 +13,33 @@ from tests.unit.screens.verdicts import (
 )
 from trialboot.core.loaders.grub import format_environment
 from trialboot.core.verify.verdict import Verdict
+from trialboot.writers import dropins
 
 
 def steady_with_a_known_good(root: Path) -> Life:
     node = life(root)
     node.judge(SOUND)
     node.arm()
+    node.judge(SOUND)
+    return node
+
+
+def set_up_as_in_the_readme(root: Path) -> Life:
+    """Install, watch, set panic, arm and watch. The trial of panic=10 is then still to come."""
+    node = life(root, arguments="")
+    node.judge(SOUND)
+    dropins.write_drop_in(node.host, dropins.DoctorSetting.PANIC)
+    node.menu(OLD)
+    node.observe_changes()
+    node.arm()
+    node.judge(SOUND)
+    return node
+
+
+def steady_after_the_readme(root: Path) -> Life:
+    """The node was set up as in the README, and rebooted once."""
+    node = set_up_as_in_the_readme(root)
+    node.restart()
     node.judge(SOUND)
     return node
 
@@ -49,7 +70,7 @@ def observed_update(root: Path, verdict: Verdict) -> Life:
 
 def rolled_back(root: Path, verdict: Verdict) -> Life:
     """Return an armed node that has recovered from a new kernel with this verdict."""
-    node = steady_with_a_known_good(root)
+    node = set_up_as_in_the_readme(root)
     node.second_trial = True
     node.upgrade(NEW)
     node.observe_changes()
@@ -61,7 +82,7 @@ def rolled_back(root: Path, verdict: Verdict) -> Life:
 
 def armed_with_the_rest_of_a_failed_update(root: Path) -> Life:
     """One run of apt has brought a kernel and firmware, and the NIC was lost in their trial."""
-    node = steady_with_a_known_good(root)
+    node = set_up_as_in_the_readme(root)
     node.second_trial = True
     node.install_firmware({ICE: "bad ice"})
     node.upgrade(NEW)

@@ -29,7 +29,8 @@ from tests.unit.screens.steady_nodes import (
     armed_with_the_rest_of_a_failed_update,
     observed_update,
     rolled_back,
-    steady_with_a_known_good,
+    set_up_as_in_the_readme,
+    steady_after_the_readme,
     steady_with_somebodys_one_shot,
 )
 from tests.unit.screens.transcripts import COMMANDS, run, screens_of
@@ -91,7 +92,7 @@ def story(make: Story) -> Story:
 @story
 def steady_before_the_first_verdict(root: Path) -> Life:
     """trialboot was installed, and observes."""
-    return life(root)
+    return life(root, arguments="")
 
 
 @story
@@ -111,19 +112,21 @@ def steady_on_the_first_day(root: Path) -> Life:
 @story
 def steady_in_observe_mode_with_a_change(root: Path) -> Life:
     """Nothing holds the new kernel back."""
-    node = life(root)
+    node = life(root, arguments="")
     node.judge(SOUND)
     _upgrade(node)
     return node
 
 
-story(steady_with_a_known_good)
+@story
+def steady_with_a_known_good(root: Path) -> Life:
+    return steady_after_the_readme(root)
 
 
 @story
 def steady_without_a_cni(root: Path) -> Life:
     """Most checks had nothing to look at."""
-    node = life(root)
+    node = life(root, arguments="")
     node.judge(verdict_of(BARE))
     return node
 
@@ -190,6 +193,7 @@ def steady_and_refused_by_the_host(root: Path) -> Life:
 
 
 story(steady_with_somebodys_one_shot)
+story(set_up_as_in_the_readme)
 
 
 @story
@@ -242,7 +246,7 @@ def armed_with_half_installed_packages(root: Path) -> Life:
 
 @story
 def armed(root: Path) -> Life:
-    node = steady_with_a_known_good(root)
+    node = set_up_as_in_the_readme(root)
     _upgrade(node)
     assert node.decision.trial.phase is Phase.ARMED
     return node
@@ -363,7 +367,7 @@ def stranded(root: Path) -> Life:
 @story
 def stranded_by_another_package(root: Path) -> Life:
     """iptables came with the kernel, and breaks the network of each boot."""
-    node = steady_with_a_known_good(root)
+    node = set_up_as_in_the_readme(root)
     node.packages |= {"bash": "5.2.15-3", "iptables": "1.8.8-1", "linux-libc-dev": NEW}
     _upgrade(node)
     for _ in ("the candidate", "the known-good"):
@@ -531,7 +535,7 @@ def steady_after_the_reboot_of_a_recall(root: Path) -> Life:
 
 
 def _in_fleet(root: Path) -> Life:
-    node = steady_with_a_known_good(root)
+    node = set_up_as_in_the_readme(root)
     node.join()
     _upgrade(node)
     assert node.decision.trial.phase is Phase.ARMED
@@ -789,7 +793,8 @@ def assert_no_loop(node: Life) -> None:
     """Hold that a reboot daemon reboots only for a boot that differs from this one."""
     changes = cli.main(["next", "--exit-code"], node.host) == 1
     if changes and cli.main(["may-reboot"], node.host) == 0:
-        assert node.release_of(node.next_load()) != node.running_release()
+        load, running = node.next_load(), (node.root / "proc/cmdline").read_text().split()[1:]
+        assert (node.release_of(load), load.arguments.split()) != (node.running_release(), running)
 
 
 def _is_known_good(node: Life, load: Load, found: re.Match[str]) -> bool:
@@ -804,7 +809,7 @@ def _is_switched(node: Life, load: Load, found: re.Match[str]) -> bool:
 
 CLAIMS: Final[Mapping[str, Callable[[Life, Load, re.Match[str]], bool]]] = {
     r"(\S+), the known-good$": _is_known_good,
-    r"(\S+), (once, as|without) a trial$": _is_switched,
+    r"(?:the changed )?(\S+), (once, as|without) a trial$": _is_switched,
     r"the same as this boot": lambda node, load, _: (
         node.release_of(load) == node.running_release()
     ),

@@ -8,8 +8,8 @@ import re
 from collections.abc import Collection, Iterable, Iterator, Sequence
 from typing import Final
 
-from trialboot.core.cause import KERNEL_REPORTS
-from trialboot.core.differences import names_word
+from trialboot.core.cause import KERNEL_REPORTS, is_refused_by_verifier
+from trialboot.core.differences import names_word, select_panic_parts
 from trialboot.core.nextboot.firmware_parts import group_by_content, select_firmware_parts
 from trialboot.core.part import PartKind, select_parts
 from trialboot.core.trial.values import Blame, Choice, Condemned
@@ -38,7 +38,7 @@ def assign_blame(
     named = tuple(each for each in update.requests if _find_lines(each.name, errors))
     repacked = {*update.repacked}
     innocent = repacked.difference(*(each.parts for each in named))
-    if failed.programs:  # no firmware takes part in the verifier's decision
+    if _was_refused_by_verifier(failed):  # no firmware takes part in the verifier's decision
         innocent.update(select_firmware_parts(update.parts))
     return Blame(
         parts=update.parts,
@@ -49,6 +49,10 @@ def assign_blame(
         depends_on=tuple(_select_dependencies(failed, update.dependencies, verdict)),
         may_split=may_split,
     )
+
+
+def _was_refused_by_verifier(failed: Condemned) -> bool:
+    return bool(failed.programs) or is_refused_by_verifier(failed.reasons)
 
 
 def list_kernel_errors(failed: Condemned) -> tuple[str, ...]:
@@ -75,7 +79,7 @@ def _select_dependencies(
     layers = {traits_of(name).layer for name in faults}
     # A panic has no reasons, and a soak begins only after the CNI has passed its checks.
     is_by_verdict = bool(failed.reasons) and not failed.recalled
-    if failed.programs or (
+    if _was_refused_by_verifier(failed) or (
         is_by_verdict and Layer.HOST not in layers and layers != {Layer.BESIDE}
     ):
         yield from Dependency.CNI.select(present)
@@ -105,6 +109,9 @@ def list_suspects(failed: Condemned, others: Iterable[Condemned] = ()) -> frozen
         for part in request.parts
     )
     parts = frozenset(blame.parts)
+    # panic= makes no check fail and no kernel panic. It only resets a boot that has stopped.
+    others_than_panic = parts - select_panic_parts(parts)
+    parts = others_than_panic if others_than_panic or failed.reasons else parts
     causes = (list_suspects(each) for each in others if each != failed and each.is_conclusive)
     explained = next((each for each in causes if each and each < parts), None)
     return named.difference(blame.cleared) or explained or parts.difference(blame.cleared)

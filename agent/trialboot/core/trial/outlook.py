@@ -36,6 +36,7 @@ class Outlook:
             "failed_firmware",
             "firmware_command",
             "held_firmware",
+            "cni",
         }
     )
 
@@ -78,13 +79,15 @@ class Outlook:
     condition: Condition = WHOLE
     """Whether the package databases are intact."""
     baseline_wait: str = ""
-    """The obstacle of `wanted` that ends as soon as a contract is learned; or empty."""
+    """The obstacle of any update that ends as soon as a contract is learned; or empty."""
     not_seen: tuple[str, ...] = ()
     """What could not be read and might reveal more changes, one sentence each."""
     parts: tuple[str, ...] = ()
     """What `wanted` changes, as named in the fleet; empty if nothing, or if that is not known."""
     like: str = ""
     """The cohort of this node: see `core.candidate.Candidate`."""
+    cni: str = ""
+    """The name and version of the CNI that last worked; empty if that is not known."""
     rehearsed: str = ""
     """What a rehearsal of `wanted` has shown, in one sentence; empty without one."""
     unrehearsed: bool = False

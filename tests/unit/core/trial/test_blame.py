@@ -235,3 +235,28 @@ def test_fix_and_known_good_are_not_the_rest_of_a_failed_update():
     undone = replace(GOOD, update=NEW.update)
     assert not any(is_rest_of_last_failure(failed, x) for x in (NEW, fixed, undone, GOOD))
     assert len(after(failed, seen(fixed)).story) == 1
+
+
+PANIC, VERIFIER = "argument panic=10", "the kernel refused cilium: load program: invalid argument"
+
+
+@pytest.mark.parametrize("panic", [PANIC, f"no {PANIC}"])
+def test_panic_argument_is_no_suspect_beside_another_part(panic):
+    trial = rolled_back(update(KERNEL, panic))
+    assert suspects(trial) == {KERNEL}
+    assert not is_tried(trial, NEW)
+
+
+def test_panic_argument_alone_is_suspected_of_a_reset_but_not_of_a_failed_check():
+    wanted = update(PANIC)
+    assert suspects(after(STEADY, seen(wanted), booted(GOOD))) == {PANIC}
+    trial = rolled_back(wanted)
+    assert not suspects(trial)
+    assert not is_tried(trial, wanted)
+    assert is_tried(trial, update(KERNEL, PANIC))
+
+
+def test_refusal_in_an_agents_log_clears_firmware_and_waits_for_the_cni():
+    trial = rolled_back(ALL, replace(failing("agents", "gateway"), reasons=(VERIFIER,)))
+    assert suspects(trial) == {KERNEL}
+    assert is_tried(trial, update(KERNEL, NIC, GPU, CPU, cni=2))

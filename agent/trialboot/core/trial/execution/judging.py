@@ -82,7 +82,7 @@ def is_nothing_new(before: Trial, after: Trial, outlook: Outlook | None) -> bool
         and after.phase is Phase.STEADY
         and outlook is not None
         and outlook.changes == ()
-        and not outlook.provisional
+        and not (outlook.provisional or outlook.baseline_wait)
     )
 
 

@@ -19,6 +19,7 @@ from trialboot.core.words import Risk
 from trialboot.features.load_test.rules.result import (
     Accepted,
     Manifest,
+    RefusedProgram,
     find_refusals,
     format_untried_objects_with_reasons,
 )
@@ -70,6 +71,8 @@ class Rehearsal:
     """The steps and modules that failed, but not twice, or under the running kernel too."""
     refused: tuple[LostProgram, ...] = ()
     lost: tuple[Lost, ...] = ()
+    probes: tuple[Lost, ...] = ()
+    """trialboot's own probes that only the running kernel accepts. A CNI may not need them."""
     initrd: str = ""
     """Why the boot set's own initrd cannot work, as its kernel reports it."""
     finds_root: bool = False
@@ -108,6 +111,7 @@ def add_guest_results_to_rehearsal(
         taken=sum(isinstance(each.result, Accepted) for each in first.test.objects),
         untried=_describe_untried_bpf_objects(manifest, first),
         steps=sum(not done.why for done in first.steps),
+        probes=tuple(_find_newly_refused_probes(manifest, first, control)),
     )
     if has_guest_passed_all_tests(manifest, first):
         return found
@@ -163,6 +167,23 @@ def _find_newly_refused_programs(
             )
 
 
+def _find_newly_refused_probes(
+    manifest: Manifest | None, first: Report, control: Report | Unknown
+) -> Iterator[Lost]:
+    """Yield the probes that a kernel refuses and the running one accepts.
+
+    They are only a caution, so they cost no further guest: the host's result is the control.
+    """
+    known = manifest.probes if manifest else ()
+    if isinstance(control, Report):
+        known = control.test.probes
+    accepted = {each.name for each in known if isinstance(each.result, Accepted)}
+    for each in first.test.probes:
+        if isinstance(each.result, RefusedProgram) and each.name in accepted:
+            words = [x for x in each.result.log if not x.startswith("processed ")][-1:]
+            yield Lost(name=each.name, why=": ".join((each.result.error, *words)))
+
+
 def _find_regressed_modules_and_steps(
     first: Report, again: Report, control: Report
 ) -> Iterator[Lost]:
@@ -203,7 +224,7 @@ def list_rehearsal_failures_as_changes(
         rows.append(_build_change_for_refusal(kind, f"program {each.program} of {each.name}", why))
     rows += [
         _build_change_for_refusal(Kind.REHEARSAL_LOST, each.name, each.why)
-        for each in rehearsal.lost
+        for each in (*rehearsal.lost, *rehearsal.probes)
     ]
     return tuple(rows)
 
@@ -219,7 +240,9 @@ def summarize_rehearsal(rehearsal: Rehearsal) -> str:
         return f"Not rehearsed: {rehearsal.unknown}."
     accepted = _format_counts((rehearsal.taken, "eBPF object"), (rehearsal.steps, _FEATURE))
     refused = _format_counts(
-        (len(rehearsal.refused), "eBPF program"), (len(rehearsal.lost), _FEATURE)
+        (len(rehearsal.refused), "eBPF program"),
+        (len(rehearsal.lost), _FEATURE),
+        (len(rehearsal.probes), "probe"),
     )
     clauses = [f"accepted {accepted}" if accepted else "", f"refused {refused}" if refused else ""]
     result = ", but ".join(filter(None, clauses)) or "was not tested against the network"

@@ -1,0 +1,71 @@
+"""Decides what the operator should do about a failed update, by the evidence of its failure.
+
+One function chooses the whole advice, so that no screen promises the update a new trial and also
+tells the reader to remove it.
+"""
+
+from typing import NamedTuple
+
+from trialboot.core.cause import is_refused_by_verifier
+from trialboot.core.part import PartKind, select_parts
+from trialboot.report.advice import RETRY, WHY, NothingToDo
+from trialboot.report.blame import describe_retry_after_cni_upgrade, failure_reasons
+from trialboot.report.state_types import FailureJson, OriginJson, State
+
+
+class FailureAdvice(NamedTuple):
+    """What to do, and the command that goes with it."""
+
+    todo: str | NothingToDo
+    command: str = WHY
+    removes_kernel: bool = False
+
+
+def advise_on_failed_update(state: State) -> FailureAdvice:
+    """Return the advice on the last failure, which is final and counts against its update."""
+    failed = state["condemned"][-1] if state["condemned"] else None
+    # Older states lack these keys.
+    brought, differences = state.get("brought"), state.get("differences")
+    by_hand = differences["undo"] if differences else ""
+    cni = state["next"].get("cni", "") if state["next"] else ""
+    retry = describe_retry_after_cni_upgrade(failed.get("depends_on", ()) if failed else (), cni)
+    if failed and is_refused_by_verifier(failure_reasons(failed)):
+        return _advise_on_refused_cni(failed, cni, by_hand, is_noticed=bool(retry))
+    hint = retry and f"; {retry}"
+    if by_hand or not brought:
+        return FailureAdvice(f"{by_hand or 'install a newer version of what failed'}{hint}")
+    if not _needs_action(brought):
+        return FailureAdvice(NothingToDo(f"the next kernel is tried when it is installed{hint}"))
+    todo, undo = brought.get("advice", ""), brought.get("undo", "")
+    if f"«{undo}»" not in todo:
+        return FailureAdvice(f"{todo or 'install a newer version of what failed'}{hint}")
+    removes = is_undo_a_kernel_removal(brought)
+    todo = todo.replace(f"«{undo}»", "this command")
+    return FailureAdvice(todo if removes else f"{todo}{hint}", undo, removes_kernel=removes)
+
+
+def advise_cni_upgrade(cni: str, release: str) -> str:
+    """Return the advice for a kernel whose verifier refuses a CNI; `cni` may be empty."""
+    return f"upgrade {cni or 'the CNI'} to a version that supports {release}"
+
+
+def _advise_on_refused_cni(
+    failed: FailureJson, cni: str, by_hand: str, *, is_noticed: bool
+) -> FailureAdvice:
+    """Advise the upgrade. Undoing an argument would only boot a new kernel's verifier again."""
+    has_kernel = select_parts(failed.get("suspects", ()), PartKind.KERNEL) or not by_hand
+    upgrade = advise_cni_upgrade(cni, failed["release"] if has_kernel else "this update")
+    then = (
+        "; the update then gets a new trial by itself" if is_noticed else f", then run «{RETRY}»"
+    )
+    return FailureAdvice(f"{upgrade}{then}{'' if has_kernel else f'. Or {by_hand}'}")
+
+
+def is_undo_a_kernel_removal(brought: OriginJson) -> bool:
+    """Return whether the command that undoes a package run removes the failed kernel."""
+    return brought.get("removes_kernel", brought.get("undo", "").startswith("dpkg --remove "))
+
+
+def _needs_action(brought: OriginJson) -> bool:
+    is_calm = brought.get("advice", "").startswith("nothing: ")  # older states have only the text
+    return brought.get("needs_action", not is_calm)
