@@ -84,7 +84,7 @@ def _read_agent_in_pod(
     return replace(
         agent,
         age=min(age, exits.ago) if exits.ago >= _DOWN_SECONDS else 0.0,
-        restarts=(restarts or 0) + exits.count,
+        restarts=(restarts or 0) + exits.number,
         error=exits.error,
         is_restarted_inside=True,
     )

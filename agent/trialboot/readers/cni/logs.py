@@ -37,7 +37,7 @@ _TIMESTAMP: Final = re.compile(
 class FelixExits(NamedTuple):
     """How felix has exited in the newest run of its container."""
 
-    count: int
+    number: int
     ago: float
     """Seconds since the last exit."""
     error: str
@@ -110,7 +110,7 @@ def _parse_felix_exits(text: str, boot: BootTimeSpan) -> FelixExits | None:
         return None
     at, words = exits[-1]
     error = sanitize_line(find_exit_error([words], has_ended=True))
-    return FelixExits(count=len(exits), ago=boot.now - at, error=error)
+    return FelixExits(number=len(exits), ago=boot.now - at, error=error)
 
 
 def _read_log_tail(host: Host, path: str, most: int = _TAIL) -> bytes:

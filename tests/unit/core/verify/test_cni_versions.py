@@ -3,9 +3,12 @@
 import pytest
 
 from tests.unit.core.verify.node_changes import CHANGED
-from tests.unit.core.verify.nodes import CILIUM, Node, agent
+from tests.unit.core.verify.nodes import CILIUM, Node, agent, cni
 from tests.unit.core.verify.stories import Story, expected, same, told, worse
+from trialboot.core.verify.learned.contract import CniPromise
+from trialboot.core.verify.network.running import check_cni_agents
 from trialboot.core.verify.sample.cni import is_same_image
+from trialboot.core.verify.sample.refusals import find_refusal_streaks
 
 VETH = CILIUM.changed("links", "lxc*", mac_origin="set")
 NO_MAC = "00:00:00:00:00:00"
@@ -30,6 +33,11 @@ STORIES = {
         netkit("0a:00:00:00:00:01", "random"),
         "MACs of pod interfaces lxc* are random now, were set: something else names or sets them",
     ),
+    "the MACs of a veth count even where the sample lacks them": worse(
+        VETH,
+        CILIUM.changed("links", "lxc0*", mac=""),
+        "MACs of pod interfaces lxc* are random now, were set: something else names or sets them",
+    ),
     "the health endpoint is of another kind": worse(
         CILIUM,
         CILIUM.changed("links", "lxc_health", kind="dummy"),
@@ -39,7 +47,7 @@ STORIES = {
         f"a new image of {name} excuses nothing": worse(
             beside(CILIUM, name, "k8s:v1"), beside(BARE, name, "k8s:v2"), MISSING
         )
-        for name in ("kube-proxy", "kubelet")
+        for name in ("kube-proxy", "kubelet", "kubelite", "k3s-server", "k3s-agent")
     },
     "a new pod of kube-proxy excuses nothing": worse(
         beside(CILIUM, "kube-proxy", pod="a"),
@@ -78,3 +86,10 @@ def test_only_the_cni_itself_may_change_its_datapath(story: Story) -> None:
 )
 def test_image_is_known_by_digest_or_by_name_and_tag(one: str, other: str, is_same: bool) -> None:
     assert is_same_image(one, other) is is_same_image(other, one) is is_same
+
+
+def test_either_image_of_a_rolling_update_is_known_to_the_baseline() -> None:
+    promise = CniPromise(agents=("a",), images=(("a", "a:v1"), ("a", "a:v2")), refusals=())
+    refused = agent("a", "a:v2", streaks=find_refusal_streaks([(1.0, "Verifier error")]))
+    check = check_cni_agents(promise, cni("a", refused))
+    assert check.reasons == ("the kernel has just refused a: Verifier error",)

@@ -177,4 +177,5 @@ def test_restarts_inside_are_not_told_as_those_of_the_container_or_service(
     more: dict[str, str], reason: str
 ) -> None:
     young = agent("flanneld", age=20, restarts=3, is_restarted_inside=True, **more)
-    assert check_cni_agents(PROMISE, cni("flannel", young)).reasons == (reason,)
+    old_pod = agent("flanneld", age=0)
+    assert check_cni_agents(PROMISE, cni("flannel", young, old_pod)).reasons == (reason,)

@@ -76,6 +76,7 @@ Row = Callable[[], None]
 
 EQUIVALENT: dict[str, str] = {
     "comparison.build_comparison_context: renames -> True": "the same, only slower",
+    "replaced_cards._list_routes: '' -> 'mutant'": "any name that all routes share will do",
     "network_summary._find_spare_links: return set() -> return ()": "both are empty",
     (
         "route_summary.kernel_routes_for_virtual_ips: one.link in links and one not in "

@@ -114,7 +114,7 @@ def test_uplink_can_be_replaced_under_each_cni(node: Node) -> None:
     assert f"new link ens3 has replaced {uplink}" in verdict.notes
 
 
-RANDOM = {"mac": "06:00:00:00:00:09", "permanent_mac": ""}
+RANDOM: dict[str, Any] = {"mac": "06:00:00:00:00:09", "permanent_mac": ""}
 ADDRESS = Address(link="lo", address="10.0.0.5/32", scope=0)
 LOSSES = {
     "a spare card takes over": (CALICO.plus(links=(NEW,)), moved(CALICO)),
@@ -176,7 +176,15 @@ def test_baseline_that_does_not_list_the_cards_knows_no_replacement() -> None:
 def test_baseline_lists_cards_but_no_pods_tunnels_or_other_devices() -> None:
     devices = (card(), other_model(""), pci("10de:20b5", "0302", ""))
     node = with_devices(ALL["flannel"], *devices).plus(links=(link("eth1", up=False),))
-    assert [one.name for one in promise(node).cards] == [NEW.bus, "eth0", "eth1", "lo"]
+    assert [(one.name, one.kind) for one in promise(node).cards] == [
+        (name, "") for name in (NEW.bus, "eth0", "eth1", "lo")
+    ]
+
+
+@pytest.mark.parametrize(("permanent", "known_by"), [(NEW.mac, NEW.mac), ("", OLD.mac)])
+def test_card_is_known_by_its_permanent_mac_if_it_has_one(permanent: str, known_by: str) -> None:
+    node = CALICO.changed("links", "eth0", permanent_mac=permanent)
+    assert promise(node).cards[0].mac == known_by
 
 
 SUCCESSORS = {
@@ -188,6 +196,11 @@ SUCCESSORS = {
     "one new port for two": (
         bonded(("eno1", 2), ("eno2", 3)),
         bonded(("ens3", 7)),
+        {"eno1": "ens3"},
+    ),
+    "more new ports than old ones": (
+        bonded(("eno1", 2)),
+        bonded(("ens3", 7), ("ens4", 8), ("ens5", 9)),
         {"eno1": "ens3"},
     ),
     "a port of another bond": (bonded(("eno1", 2)), bonded(("ens3", 7), master="bond1"), {}),
