@@ -7,6 +7,7 @@ import pytest
 
 from tests.unit.daemon.desk import Desk
 from tests.unit.features.fleet.rules.nodes import BLESSED, NOT_SURE, WAITING
+from trialboot.core.drain import Blocker, Drain
 from trialboot.core.errors import ClusterAwayError, RefusedError
 from trialboot.core.facts import BootId
 from trialboot.core.trial.execution.reboot_cordon import AFTER_BOOT
@@ -38,6 +39,7 @@ class NodeDesk(Desk):
         self.enabled = self.ready = True
         self.cordoned = False
         """By somebody else."""
+        self.drain: Drain | None = None
         self.node = NodeReconciler(super().begins(), lambda: self.enabled)
 
     def boots(self, uptime: float) -> None:
@@ -50,6 +52,7 @@ class NodeDesk(Desk):
             cordoned=desired.cordoned or self.cordoned,
             foreign=self.cordoned,
             ready=self.ready,
+            drain=self.drain,
         )
         node_records.save_delivered_state(self.host, delivered)
 
@@ -117,6 +120,20 @@ def test_phase_change_during_worker_run_triggers_another_label_update(desk: Node
     desk.node.update_labels_if_outdated(WAITING, None)
     desk.turn()
     assert desk.later(HOUR) == 1
+
+
+@pytest.mark.parametrize(
+    ("drain", "cordoned", "looks"),
+    [(Drain(), False, 12), (Drain(), True, 30), (Drain(blockers=(Blocker(),)), False, 30)],
+)
+def test_drain_is_watched_long_after_the_boot(
+    desk: NodeDesk, drain: Drain, looks: int, *, cordoned: bool
+) -> None:
+    desk.boots(90000)
+    desk.drain, desk.cordoned = drain, cordoned
+    desk.node.set_desired_state(FREE)
+    desk.later(1)
+    assert desk.later(HOUR) == looks
 
 
 def test_node_cordoned_by_someone_else_is_polled_until_uncordoned(desk: NodeDesk) -> None:

@@ -92,6 +92,7 @@ def is_desired_state_delivered(host: Host) -> bool:
 def was_drain_given_up(host: Host) -> bool:
     """Return whether this node is uncordoned after a drain whose blockers are still there."""
     delivered = load_delivered_state(host)
-    if not isinstance(delivered, Delivered) or delivered.cordoned or not delivered.drain:
+    if not isinstance(delivered, Delivered) or delivered.cordoned:
         return False
-    return bool(delivered.drain.blockers) and delivered.desired.boot == host.boot_id()
+    drain = delivered.drain_in_boot(host.boot_id())
+    return drain is not None and bool(drain.blockers)
