@@ -18,7 +18,7 @@ from tests.mutation.mutants import Mutant, mutants_of
 from tests.unit.core.verify import (
     test_amendments,
     test_answers,
-    test_cni_versions,
+    test_changed_cni,
     test_crash_loops,
     test_doubt,
     test_earlier_failures,
@@ -124,7 +124,7 @@ TABLES = (
     test_false_alarms, test_incidents, test_moves, test_reach, test_routes, test_running,
     test_verdict, test_answers, test_earlier_failures, test_amendments, test_work,
     test_host_checks, test_host_promises, test_moving_addresses, test_doubt, test_extras,
-    test_crash_loops, test_replaced_cards, test_cni_versions,
+    test_crash_loops, test_replaced_cards, test_changed_cni,
 )  # fmt: skip
 
 
