@@ -149,6 +149,7 @@ def read_outlook(
     provisional = _why_known_good_provisional(booted, good)
     unseen = (
         *filter(None, [provisional, firmware.untested if firmware else ""]),
+        *(firmware.unread if firmware else ()),
         *describe_unreadable_parts(context, base, after),
     )
     text = _summarize_next_boot(rows, unseen)
@@ -167,7 +168,10 @@ def read_outlook(
             boot_set=wanted.detail.boot_set,
             summary=text,
             objections=_collect_objections(context, trial, wanted, rows),
-            obstacles=_collect_obstacles(context, trial, protection, wanted, rows),
+            obstacles=(
+                *_collect_obstacles(context, trial, protection, wanted, rows),
+                *filter(None, [firmware.obstacle if firmware else ""]),
+            ),
             update=update,
         ),
         next_entry=try_read(

@@ -158,14 +158,15 @@ def _crash_count_samples(state: State) -> _Samples:
 
 def _count_next_boot_changes(state: State) -> int | None:
     rows = state["next"] and state["next"]["changes"]
-    return None if rows is None else len(rows)
+    return None if rows is None else sum(row.get("unlisted") or 1 for row in rows)
 
 
 def _changes_by_risk_samples(state: State) -> _Samples:
     rows = state["next"] and state["next"]["changes"]
     if rows is None:
         return {}
-    return {(str(risk),): sum(row["risk"] == risk for row in rows) for risk in Risk}
+    counts = [(row["risk"], row.get("unlisted") or 1) for row in rows]
+    return {(str(risk),): sum(n for each, n in counts if each == risk) for risk in Risk}
 
 
 def _fleet_answer_samples(state: State) -> _Samples:

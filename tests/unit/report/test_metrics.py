@@ -263,3 +263,9 @@ def test_time_spent_waiting_for_other_nodes_is_measured_up_to_last_poll() -> Non
     silent = asked(board.Answer.WAIT, trying_since="2026-01-01T00:30:00Z")
     assert of(samples(silent), name) == {"": 5400}
     assert of(samples(asked(board.Answer.GO)), name) == {}
+
+
+def test_row_that_stands_for_unlisted_changes_counts_as_all_of_them() -> None:
+    first = FULL["next"]["changes"][0]
+    found = samples({**FULL, "next": {**FULL["next"], "changes": [{**first, "unlisted": 900}]}})
+    assert of(found, "trialboot_next_boot_changes") == {"": 900}
