@@ -335,13 +335,17 @@ def line_matches_any_pattern(line: str, patterns: tuple[str, ...]) -> bool:
 def find_unmatched_patterns(
     contract: Contract, amendments: Amendments, others: Iterable[str] = ()
 ) -> list[tuple[str, str]]:
-    """Return key and pattern of each `ignore` or `pin` that matches nothing, nor `others`."""
+    """Return key and pattern of each `ignore` or `pin` that matches nothing, nor `others`.
+
+    Applications move between nodes, so a pattern that ignores one is never returned.
+    """
     whole = apply_amendments(contract, Amendments(add=amendments.add))
     subjects = [*(subject for subject, _ in contract_lines_with_subjects(whole)), *others]
     return [
         (key, pattern)
         for key, patterns in (("ignore", amendments.ignore), ("pin", amendments.pin))
         for pattern in patterns
+        if not (key == "ignore" and pattern.startswith("application: "))
         if not any(line_matches_any_pattern(subject, (pattern,)) for subject in subjects)
         if not any(promise_matches_any_pattern(one, (pattern,)) for one in iter_promises(whole))
     ]
