@@ -122,15 +122,14 @@ class Pods:
 
     def listed(self, query: Mapping[str, str], version: str) -> Body:
         """Return a page of pods. The cache, which answers for version 0, ignores the limit."""
-        terms = [term.split("=") for term in query["fieldSelector"].split(",")]
+        terms = query["fieldSelector"].split(",")
         after, is_cached = query.get("continue", ""), query.get("resourceVersion") == "0"
         if after and "resourceVersion" in query:
             raise unknown("a later page with a version")
         items = [
             pod
             for name, pod in sorted(self.found.items())
-            if name > after
-            and all(pod["spec"].get(key.removeprefix("spec.")) == value for key, value in terms)
+            if name > after and all(_has_field(pod, term) for term in terms)
         ]
         metadata, limit = {"resourceVersion": version}, int(query.get("limit", 0))
         if 0 < limit < len(items) and not is_cached:
@@ -151,6 +150,13 @@ class Pods:
         pod["metadata"]["resourceVersion"] = self.next_version()
         before, self.found[name] = self.found.get(name), pod
         self.changes.append((int(pod["metadata"]["resourceVersion"]), before, pod))
+
+
+def _has_field(pod: Body, term: str) -> bool:
+    """Return whether a pod matches a term of a field selector, such as `status.phase!=Failed`."""
+    key, value = term.split("=")
+    part, name = key.removesuffix("!").split(".")
+    return (pod[part].get(name) == value) != key.endswith("!")
 
 
 def _event(node: str, before: Body | None, after: Body | None) -> Body | None:
@@ -315,7 +321,7 @@ class Cluster:
 
     def _get_pods(self, node: str, asked: Asked) -> Success:
         own = f"spec.nodeName={node}"
-        if asked.query.get("fieldSelector") not in {own, f"{own},spec.restartPolicy=Always"}:
+        if asked.query.get("fieldSelector", "").partition(",")[0] != own:
             raise unknown("what is said to who wants the pods of others")
         if "watch" in asked.query:
             return Success(200, self.pods.watched(node, int(asked.query["resourceVersion"])))
