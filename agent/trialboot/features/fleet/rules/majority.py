@@ -13,7 +13,6 @@ from trialboot.core.gate.entries import Passed, Proven, Trying
 from trialboot.core.timestamp import NEVER, Timestamp, seconds_between
 from trialboot.features.fleet.rules.evidence import (
     DAY,
-    count_days,
     count_distinct_nodes,
     find_kernel_part,
     list_tested_parts,
@@ -21,7 +20,7 @@ from trialboot.features.fleet.rules.evidence import (
     shares_part,
 )
 from trialboot.features.fleet.rules.waits import FleetWait
-from trialboot.features.fleet.rules.without_budget import MAX_DAYS
+from trialboot.features.fleet.rules.young_update import has_run_for, running_since
 
 YIELD_LASTS: Final = 15 * DAY
 """Seconds after its own update for which a server lets others go first: two weekly windows."""
@@ -42,7 +41,7 @@ def wait_for_majority_of_servers(
     others = (each for each in board.reports_by_others(node) if each.node not in board.nodes.gone)
     running = [each for each in others if isinstance(each, Trying | Passed)]
     successes = select_living_successes(board, running, now)
-    old = [each for each in successes if _has_run_for(wait, board, each, now)]
+    old = [each for each in successes if has_run_for(wait, each, now)]
     aged = _find_aged_parts(old, running, candidate)
     young = [part for part in candidate.parts if part not in aged]
     servers = () if isinstance(board.nodes.servers, Unknown) else board.nodes.servers
@@ -52,17 +51,23 @@ def wait_for_majority_of_servers(
     has_no_minority = 0 < len(servers) < _FEWEST_WITH_MINORITY
     if not young or (has_no_minority and _has_missed_kernel(own, old, candidate)):
         return
+    last = {each.node: each for each in sorted(running, key=lambda each: each.at)}
     exposed = [
         each
         for each in running
         if each.node in servers
         and not aged.issuperset(each.candidate.parts)
-        and (shares_part(each, young) or seconds_between(_running_since(each), now) < wait)
+        and (
+            shares_part(each, young)
+            or (each is last[each.node] and not has_run_for(wait, each, now))
+        )
     ]
     awaited = [each for each in running if shares_part(each, young)] or exposed
     if awaited and 2 * (count_distinct_nodes(exposed) + 1) >= len(servers):
-        yield FleetWait.MAJORITY.answer(min(awaited, key=_running_since).node)
-    may_yield = find_kernel_part(candidate) and not is_chosen
+        yield FleetWait.MAJORITY.answer(min(awaited, key=running_since).node)
+    may_yield = (
+        find_kernel_part(candidate) and not is_chosen and own and has_run_for(wait, own, now)
+    )
     if may_yield and (behind := _find_server_behind(own, running, servers, now)):
         yield FleetWait.SERVER_BEHIND.answer(behind)
 
@@ -79,22 +84,10 @@ def _find_aged_parts(
     return aged | ({part for each in old for part in each.candidate.parts} - loaded)
 
 
-def _running_since(report: Trying | Passed) -> Timestamp:
-    return (isinstance(report, Passed) and report.since) or report.at
-
-
-def _has_run_for(seconds: float, board: Board, success: Proven, now: Timestamp) -> bool:
-    """Return whether a success is so old. If Nodes cannot be listed, it must have said so."""
-    since = _running_since(success)
-    reported = count_days(success, now) + seconds_between(since, success.at) / DAY
-    is_alive = bool(board.nodes.count) or reported >= min(seconds // DAY, MAX_DAYS)
-    return is_alive and seconds_between(since, now) >= seconds
-
-
 def _has_missed_kernel(own: Passed | None, old: Sequence[Proven], candidate: Candidate) -> bool:
     """Return whether a server has waited for a kernel that this one has replaced."""
     had = {*candidate.parts, *(own.candidate.parts if own else ())}
-    later = (each for each in old if _running_since(each) > (own.at if own else NEVER))
+    later = (each for each in old if running_since(each) > (own.at if own else NEVER))
     missed = {find_kernel_part(each.candidate) for each in later} - {"", *had}
     return bool(missed and find_kernel_part(candidate))
 
@@ -108,9 +101,9 @@ def _find_server_behind(
     """Return a server without an update since this one's last kernel, if a minority got that."""
     if not isinstance(own, Proven) or own.unwell:
         return ""
-    since = _running_since(own)
+    since = running_since(own)
     same = {own.node, *(e.node for e in running if shares_part(e, own.candidate.parts))}
     if seconds_between(since, now) >= YIELD_LASTS or 2 * len(same & {*servers}) >= len(servers):
         return ""
-    later = {each.node for each in running if _running_since(each) > since}
+    later = {each.node for each in running if running_since(each) > since}
     return min({*servers} - same - later, default="")
