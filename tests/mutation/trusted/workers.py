@@ -47,6 +47,9 @@ TESTS = (
 _NARROWS = "why_not_fail gives a reason in this case; the test only narrows a type"
 _CHECKED = "missing_file has refused an entry with a missing file; the test only narrows a type"
 EQUIVALENT = {
+    "core.trial.execution.removal.decision_for_reinstall: without good is None": (
+        "a pinned trial always has a default; the test only narrows a type"
+    ),
     "workers.pin._remove_obsolete_candidate_entry: without kept_candidate_fingerprint(before)": (
         "it only saves reading the menu again"
     ),
