@@ -16,7 +16,16 @@ from trialboot.core.gate.board import (
     Rules,
     is_soak_confirmation_overdue,
 )
-from trialboot.core.gate.entries import ANY, Entry, Proven, Rejected, Soaking, Stalled, Undecided
+from trialboot.core.gate.entries import (
+    ANY,
+    Entry,
+    Passed,
+    Proven,
+    Rejected,
+    Soaking,
+    Stalled,
+    Undecided,
+)
 from trialboot.core.language import Word
 from trialboot.core.timestamp import NEVER, Timestamp, add_seconds, seconds_between
 from trialboot.core.trial.execution.reboot_cordon import AHEAD, OBSERVING
@@ -32,6 +41,7 @@ from trialboot.features.fleet.rules.decision import (
     is_unexpired_reboot_request,
 )
 from trialboot.features.fleet.rules.evidence import (
+    DAY,
     count_doubts,
     is_confirmed_success,
     reports_for_change_parts,
@@ -43,6 +53,7 @@ from trialboot.features.fleet.rules.recall import is_report_on_non_trial_reboot
 from trialboot.features.fleet.rules.settings import find_recalled_change_part
 from trialboot.features.fleet.rules.soak_trouble import describe_soak_trouble
 from trialboot.features.fleet.rules.summary import NodeSummary
+from trialboot.features.fleet.rules.young_update import YOUNG_SOAKS
 
 
 class RolloutStage(Word):
@@ -369,7 +380,9 @@ def _predict_permission(
 ) -> Permission:
     """Return a node's answer at a time; with `confirmed`, if each soak ends well and in time."""
     if confirmed:
-        board = replace(board, entries=tuple(map(_with_healthy_soaks_confirmed, board.entries)))
+        board = replace(
+            board, entries=tuple(_as_if_confirmed(each, now) for each in board.entries)
+        )
     return decide_permission(
         board,
         node.name,
@@ -381,9 +394,12 @@ def _predict_permission(
     )
 
 
-def _with_healthy_soaks_confirmed(entry: Entry) -> Entry:
-    entry = replace(entry, earlier=tuple(map(_with_healthy_soaks_confirmed, entry.earlier)))
-    return entry.as_kind(Proven) if isinstance(entry, Soaking) and not entry.why else entry
+def _as_if_confirmed(entry: Entry, now: Timestamp) -> Entry:
+    """Return an entry as it will be if its node stays healthy, and reports its soak and days."""
+    entry = replace(entry, earlier=tuple(_as_if_confirmed(each, now) for each in entry.earlier))
+    if isinstance(entry, Passed) and not entry.why:
+        return entry.as_kind(Proven, days=int(seconds_between(entry.at, now) / DAY))
+    return entry
 
 
 def _times_when_permission_may_change(
@@ -395,7 +411,13 @@ def _times_when_permission_may_change(
     ]
     if any(is_soak_confirmation_overdue(each, board.rules.soak, now) for each in successes):
         return []
-    delays = (board.rules.soak, summary.late, board.rules.servers_wait or 0)
+    delays = (
+        board.rules.soak,
+        summary.late,
+        board.rules.servers_wait or 0,
+        YOUNG_SOAKS * board.rules.soak,
+        DAY,
+    )
     ends = {add_seconds(each.at, delay) for each in successes for delay in delays}
     return sorted(end for end in (*ends, add_seconds(summary.since, summary.late)) if end > now)
 
