@@ -1027,9 +1027,9 @@ def test_no_reboot_is_requested_during_shutdown(machine: Machine) -> None:
     machine.remembers(Decision(trial=condemned, todo=rest))
     machine.write("/units.json", json.dumps({"starting": ["shutdown.target"]}))
     machine.start()
-    wait_for("the trouble", lambda: machine.state()["trouble"])
+    wait_for("the check of the known-good", lambda: machine.state()["next"])
     machine.rests()
-    assert machine.reboots() == []
+    assert (machine.reboots(), machine.state()["trouble"]) == ([], [])
 
 
 def test_pending_rollback_of_earlier_boot_is_dropped(machine: Machine) -> None:

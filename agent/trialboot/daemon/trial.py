@@ -337,10 +337,7 @@ class TrialRunner:
                 performing.perform_remaining_actions(self.decision, self)
         except performing.StillRunningError:
             self._is_performing = True
-            if (
-                isinstance(event, events.Judgement)
-                and self.decision.trial.phase is Phase.CONDEMNED
-            ):
+            if self.decision.trial.phase is Phase.CONDEMNED:
                 self._publisher.write_state_file()  # checking the known-good may take a while
             return
         except OSError as error:

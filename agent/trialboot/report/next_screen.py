@@ -140,7 +140,7 @@ def _summarize_wanted_boot_set(state: State) -> NextBootSummary:
     if failure_that_boots_next(state):
         why = "it has failed here before"
         return NextBootSummary(Tone.BAD, "DANGER", f"{new}, without a trial", why)
-    is_danger = any(row["risk"] == Risk.DANGER for row in outlook["changes"])
+    is_danger = any(row["risk"] == Risk.DANGER for row in outlook["changes"] or ())
     if state["phase"] == Phase.ARMED:
         tone, word, boots = Tone.GOOD, "TRIAL", f"{new}, once, as a trial"
     else:

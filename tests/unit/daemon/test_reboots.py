@@ -3,7 +3,17 @@
 import pytest
 
 from tests.unit.core.trial.flat import flat_replace
-from tests.unit.core.trial.samples import AT, GOOD, HERE, LEAVING, OTHER, TRYING, WORSE, judged
+from tests.unit.core.trial.samples import (
+    AT,
+    GOOD,
+    HERE,
+    LEAVING,
+    OTHER,
+    SOUND,
+    TRYING,
+    WORSE,
+    judged,
+)
 from tests.unit.daemon.rig import BACKUP
 from trialboot.config import Mode
 from trialboot.core.errors import HostError, RebootDelayedError, VaultError
@@ -39,6 +49,13 @@ def test_worse_verdict_is_published_while_the_known_good_is_checked(start) -> No
     rig.runner.process_event(judged(WORSE))
     assert rig.bus.reboots == []
     assert state_file.read_state(rig.host)["phase"] == "condemned"
+
+
+def test_blessing_is_published_only_once_the_new_known_good_is_kept(start) -> None:
+    rig = start(TRYING)
+    rig.publisher.write_state_file()
+    rig.runner.process_event(judged(SOUND))
+    assert state_file.read_state(rig.host)["phase"] == "trial"
 
 
 def test_cancelled_reboot_is_retried_after_rechecking_known_good(start) -> None:

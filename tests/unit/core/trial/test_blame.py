@@ -41,6 +41,7 @@ from trialboot.core.trial.machine.doubt import open_doubts
 from trialboot.core.trial.machine.failures import is_rest_of_last_failure
 from trialboot.core.trial.machine.step import step
 from trialboot.core.trial.queries.next_reboot import why_change_held_back
+from trialboot.core.trial.values import Pinned
 from trialboot.core.update import MAX_VERSIONS, FirmwareRequest
 from trialboot.core.words import Phase
 
@@ -235,6 +236,16 @@ def test_fix_and_known_good_are_not_the_rest_of_a_failed_update():
     undone = replace(GOOD, update=NEW.update)
     assert not any(is_rest_of_last_failure(failed, x) for x in (NEW, fixed, undone, GOOD))
     assert len(after(failed, seen(fixed)).story) == 1
+    rest = of_failed_release(NEW, failed)
+    assert not is_rest_of_last_failure(failed, replace(rest, update=None))
+    assert not is_rest_of_last_failure(replace(failed, story=()), rest)
+    assert not is_rest_of_last_failure(replace(failed, pin=Pinned(rest.boot_set)), rest)
+
+
+def test_story_without_the_last_failure_stays_whole_when_a_trial_boots():
+    later = replace(seen(NEW), at=add_seconds(AT, 60))
+    armed = after(rolled_back(update("argument a")), later)
+    assert after(armed, replace(booted(NEW), at=later.at)).story[:-1] == armed.story
 
 
 PANIC, VERIFIER = "argument panic=10", "the kernel refused cilium: load program: invalid argument"

@@ -150,3 +150,4 @@ def test_nothing_is_new_only_between_sound_verdicts_without_an_update() -> None:
     assert not is_nothing_new(sound, sound, None)
     assert not is_nothing_new(sound, sound, replace(same, changes=Unknown("why")))
     assert not is_nothing_new(sound, sound, replace(same, provisional="why"))
+    assert not is_nothing_new(sound, sound, replace(same, baseline_wait="why"))
