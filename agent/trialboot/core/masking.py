@@ -109,7 +109,7 @@ _NAMES: Final = (
 )
 """For a name in lower case, with `_` between its words. The first that matches decides."""
 _SEPARATOR: Final = (
-    r"""(?P<pair>(?:\\?")?,? ?(?:\\?")?[Vv]alue(?:\\?")?: ?)|(?P<option>["'], ?(?=["']))"""
+    r"""(?P<pair>(?:\\?")?,? ?(?:\\?")?(?i:value)(?:\\?")?: ?)|(?P<option>["'], ?(?=["']))"""
     r"""|(?:\\?["'])?\]?(?:(?P<equals>=>|:=|=|%3[Dd])|(?P<colon>:|>))(?=\S)"""
     r"""|(?:\\?["'])?\]?(?P<spaced>[ \t]{0,16}(?:=>|:=|->|[=:])[ \t]{0,16})"""
     r"""|(?P<blank>[ \t]{1,16}(?:(?:is|was) )?)"""
