@@ -109,21 +109,22 @@ def group_applications(
             else pod.bound_at >= booted
         )
     )
-    by_revision: dict[tuple[str, str], list[NodePod]] = {}
+    by_revision: dict[tuple[str, str, bool], list[NodePod]] = {}
     for pod in (*view.pods, *tasks):
         if not pod.workload:
-            by_revision.setdefault((pod.application, pod.revision), []).append(pod)
+            key = (pod.application, pod.revision, pod in view.tasks)
+            by_revision.setdefault(key, []).append(pod)
     return {
         Application(
             name=name,
             revisions=(revision,),
             works=any(_is_working(pod, patience, now) for pod in own),
             has_volumes=any(pod.has_volumes for pod in own),
-            is_task=own[0] in view.tasks,
+            is_task=is_task,
             is_steady=_is_steady(own, now, booted),
             has_just_crashed=any(count_recent_crashes(pod, now, booted) for pod in own),
         ): own
-        for (name, revision), own in sorted(by_revision.items())
+        for (name, revision, is_task), own in sorted(by_revision.items())
         if any(seconds_between(pod.bound_at, now) >= patience for pod in own)
     }
 

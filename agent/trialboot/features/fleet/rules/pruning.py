@@ -8,6 +8,7 @@ from trialboot.core.gate.entries import Entry, Proven
 from trialboot.core.timestamp import Timestamp, seconds_between
 from trialboot.core.words import Said
 from trialboot.features.fleet.rules.evidence import DAY, RECENT_DAYS
+from trialboot.features.fleet.rules.own_entry import CROWDED
 from trialboot.features.fleet.rules.recall import is_report_on_non_trial_reboot
 from trialboot.features.fleet.rules.young_update import is_deleted_early, is_outlived
 
@@ -27,6 +28,9 @@ def find_obsolete_entries(board: Board, now: Timestamp) -> list[str]:
 
 
 def _may_have_hung(board: Board, entry: Entry, now: Timestamp) -> bool:
+    """Return whether the limit for a young update needs an entry. A full board stops all."""
+    if board.rules.budget is None or board.size > CROWDED:
+        return False
     successes = [each for each in entry.all_reports if isinstance(each, Proven)]
     last = max(successes, key=lambda each: each.at, default=None)
     return last is not None and is_deleted_early(board, last) and not is_outlived(board, last, now)

@@ -51,7 +51,7 @@ def test_node_that_somebody_waits_for_is_not_spaced(found, this):
 @pytest.mark.parametrize(
     ("entry", "is_obsolete"),
     [
-        (replace(PASSED, days=1), True),
+        (PASSED, True),
         (says("me", Said.NEXT), True),
         (says("me", Said.SOUND, 0, "return to 1"), True),
         (says("living", Said.SOUND), False),

@@ -9,6 +9,7 @@ from trialboot.core.gate.board import Budget, NodeFacts, Rules
 from trialboot.core.gate.entries import Failed, Proven, Soaking
 from trialboot.core.words import Answer
 from trialboot.features.fleet.rules.decision import decide_permission
+from trialboot.features.fleet.rules.own_entry import CROWDED
 from trialboot.features.fleet.rules.pruning import find_obsolete_entries
 
 GO, WAIT, FAILED = Answer.GO, Answer.WAIT, Answer.FAILED
@@ -89,6 +90,12 @@ def test_next_kernel_starts_anew_although_it_shares_the_firmware():
     dead = passed("abcd", LAST_WEEK, candidate=replace(NEW, parts=(FIRMWARE, KERNEL)))
     wanted = replace(NEW, parts=(FIRMWARE, "kernel 3"))
     assert decide_permission(cluster(dead, gone="abcd"), "x", wanted, now=NOW).is_granted
+
+
+def test_crowded_board_and_one_without_a_budget_keep_no_such_success():
+    found = cluster(DEAD[:1], gone="a")
+    for each in (replace(found, size=CROWDED + 1), replace(found, rules=Rules())):
+        assert find_obsolete_entries(each, NOW) == ["a"]
 
 
 def test_node_that_has_rolled_back_does_not_count():
