@@ -5,8 +5,8 @@ Parsing never fails. An unreadable value is interpreted conservatively and liste
 """
 
 import json
-from collections.abc import Iterable, Iterator, Mapping
-from dataclasses import replace
+from collections.abc import Callable, Iterable, Iterator, Mapping
+from dataclasses import fields, replace
 from itertools import islice
 from typing import Any, Final
 
@@ -15,7 +15,7 @@ from trialboot.core.gate.board import Board, Candidate
 from trialboot.core.gate.entries import ANY, Entry, StoredEntry, Trying
 from trialboot.core.masking import mask_json, mask_secrets
 from trialboot.core.plain_text import shorten
-from trialboot.core.timestamp import NEVER, parse_rfc3339_time
+from trialboot.core.timestamp import NEVER, Timestamp, parse_rfc3339_time
 from trialboot.core.words import Said
 from trialboot.features.fleet.rules.settings import parse_rollout_rules
 
@@ -104,8 +104,8 @@ def _parse_report(key: str, found: Mapping[str, Any]) -> Entry | Unknown:
         said = Said(found.get("is"))
     except ValueError:
         return Unknown(f"`is` is none of {', '.join(Said)}")
-    at, like, why = (_string_or_empty(found, key) for key in ("at", "like", "why"))
-    time, parts = parse_rfc3339_time(at), _parse_change_parts(found, "parts")
+    like, why = (_string_or_empty(found, key) for key in ("like", "why"))
+    time, parts = _parse_time(found, "at"), _parse_change_parts(found, "parts")
     unless = _parse_change_parts(found, "unless")
     if isinstance(parts, Unknown):
         return parts
@@ -118,38 +118,30 @@ def _parse_report(key: str, found: Mapping[str, Any]) -> Entry | Unknown:
     loads = found.get("loads_firmware") is True
     candidate = Candidate(parts=parts, like=replace_unprintable(like), loads_firmware=loads)
     soaking = found.get("soaking") is True and said is Said.TRYING and bool(time and parts)
+    values = {name: parse(found, key) for name, key, parse in _PLAIN_FIELDS}
+    values["unless"], values["soaking"] = unless, soaking
+    values["shared"] &= said in {Said.TRYING, Said.WORSE}
     stored = StoredEntry(
         node=_entry_author(key),
         said=Said.SOUND if soaking else said,
         at=time,
         candidate=candidate,
         why=_truncate_reason(why),
-        boot_set=_truncate_and_sanitize(_string_or_empty(found, "set")),
-        unless=unless,
-        shared=found.get("shared") is True and said in {Said.TRYING, Said.WORSE},
-        soaking=soaking,
-        boot=_truncate_and_sanitize(_string_or_empty(found, "boot")),
-        volunteers=found.get("volunteers") is True,
-        control_plane=found.get("control_plane") is True,
-        doubts=_parse_count(found, "doubts"),
-        retries=found.get("retries") is True,
-        local=found.get("local") is True,
-        idle=found.get("idle") is True,
-        rechecked=found.get("rechecked") is True,
-        vacant=found.get("vacant") is True,
-        days=_parse_count(found, "days"),
-        doubted=parse_rfc3339_time(_string_or_empty(found, "doubted")),
-        unwell=found.get("unwell") is True,
-        relapsed=found.get("relapsed") is True,
-        depends_on=_parse_optional_list(found, "depends_on"),
-        contents=_parse_optional_list(found, "contents"),
-        since=parse_rfc3339_time(_string_or_empty(found, "since")),
-        failing=_parse_optional_list(found, "failing"),
-        blamed=_parse_optional_list(found, "blamed"),
-        worked=_parse_optional_list(found, "worked"),
-        broken=_parse_optional_list(found, "broken"),
+        **values,
     )
     return Entry.from_stored_form(stored)
+
+
+def _parse_flag(found: Mapping[str, Any], key: str) -> bool:
+    return found.get(key) is True
+
+
+def _parse_word(found: Mapping[str, Any], key: str) -> str:
+    return _truncate_and_sanitize(_string_or_empty(found, key))
+
+
+def _parse_time(found: Mapping[str, Any], key: str) -> Timestamp:
+    return parse_rfc3339_time(_string_or_empty(found, key))
 
 
 def _parse_optional_list(found: Mapping[str, Any], key: str) -> tuple[str, ...]:
@@ -161,6 +153,22 @@ def _parse_optional_list(found: Mapping[str, Any], key: str) -> tuple[str, ...]:
 def _parse_count(found: Mapping[str, Any], key: str) -> int:
     value = found.get(key)
     return max(0, value) if type(value) is int else 0
+
+
+_PARSERS: Final[Mapping[str, Callable[[Mapping[str, Any], str], Any]]] = {
+    "bool": _parse_flag,
+    "int": _parse_count,
+    "str": _parse_word,
+    "Timestamp": _parse_time,
+    "tuple[str, ...]": _parse_optional_list,
+}
+"""The parser for each annotation. A field of another type fails when this module is imported."""
+_PLAIN_FIELDS: Final = tuple(
+    (each.name, {"boot_set": "set"}.get(each.name, each.name), _PARSERS[str(each.type)])
+    for each in fields(StoredEntry)
+    if each.name not in {"node", "said", "at", "candidate", "why", "earlier"}
+)
+"""Name, key and parser of each field that is written as it is. A new one needs no code here."""
 
 
 def _parse_json_object(text: str) -> Mapping[str, Any] | Unknown:
@@ -206,30 +214,7 @@ def _entry_to_dict(report: Entry) -> dict[str, Any]:
         ),
         "loads_firmware": entry.candidate.loads_firmware,
         "why": _truncate_reason(entry.why),
-        "set": entry.boot_set,
-        "unless": list(entry.unless),
-        "shared": entry.shared,
-        "soaking": entry.soaking,
-        "boot": entry.boot,
-        "volunteers": entry.volunteers,
-        "control_plane": entry.control_plane,
-        "doubts": entry.doubts,
-        "retries": entry.retries,
-        "local": entry.local,
-        "idle": entry.idle,
-        "rechecked": entry.rechecked,
-        "vacant": entry.vacant,
-        "days": entry.days,
-        "doubted": entry.doubted,
-        "unwell": entry.unwell,
-        "relapsed": entry.relapsed,
-        "depends_on": list(entry.depends_on),
-        "contents": list(entry.contents),
-        "since": entry.since,
-        "failing": list(entry.failing),
-        "blamed": list(entry.blamed),
-        "worked": list(entry.worked),
-        "broken": list(entry.broken),
+        **{key: getattr(entry, name) for name, key, _ in _PLAIN_FIELDS},
         "earlier": [_entry_to_dict(each) for each in entry.earlier],
     }
     return {key: value for key, value in row.items() if value}

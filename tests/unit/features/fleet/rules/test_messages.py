@@ -203,3 +203,15 @@ ENTRIES = st.builds(
 @given(ENTRIES)
 def test_any_entry_survives_serialization_round_trip(entry: Entry) -> None:
     assert parse_board({entry_key(entry.node): serialize_entry(entry)}, "7").entries == (entry,)
+
+
+def test_entry_is_written_with_the_bytes_of_earlier_releases() -> None:
+    text = (
+        '{"is":"worse","at":"2026-01-01T00:00:00Z","like":"a","hardware":"b","parts":["kernel 2"],'
+        '"why":"w","set":"12ab","unless":["kernel 3"],"shared":true,"doubts":1,"retries":true,'
+        '"local":true,"unwell":true,"depends_on":["cni c 1"],"contents":["c"],"blamed":["d"],'
+        '"earlier":[{"is":"trying","at":"2026-01-01T00:00:00Z","parts":["kernel 1"],'
+        '"soaking":true,"boot":"b","days":2,"doubted":"2025-01-01T00:00:00Z",'
+        '"since":"2026-01-02T00:00:00Z","failing":["f"]}]}'
+    )
+    assert serialize_entry(parse_board({"node.a": text}, "1").entries[0]) == text
