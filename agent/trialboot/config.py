@@ -112,8 +112,10 @@ class VerifyConfig:
     interval_seconds: float = 5.0
     repeat_seconds: float = 600.0
     unsure: UnsureAction = UnsureAction.AUTO
+    cordon_after_boot: bool = True
+    """Cordon an armed node that comes up with a fault of its own."""
     cordon_at_rest: bool = False
-    """Cordon an armed node whose network breaks although no trial runs."""
+    """Also cordon one that breaks while it runs."""
     units: tuple[str, ...] = ()
     """systemd services that the network needs, and that must be active."""
     processes: tuple[str, ...] = ()
@@ -196,6 +198,7 @@ class Config:
             armed=self.mode is Mode.ARMED,
             unsure_rolls_back=unsure is UnsureAction.ROLL_BACK
             or (unsure is UnsureAction.AUTO and self.boot.second_trial),
+            cordon_after_boot=self.verify.cordon_after_boot,
             cordon_at_rest=self.verify.cordon_at_rest,
             probation_seconds=self.boot.probation_days * _DAY,
             second_trial=self.boot.second_trial,
@@ -227,7 +230,7 @@ def read_config_ignoring_errors(host: Host) -> Config:
         for path in _list_config_paths(host):
             with suppress(ConfigError):
                 values |= parse_and_validate_settings(parse_document(_read_file(host, path)))[0]
-    return build_settings_dataclass(Config, values)
+    return build_settings_dataclass(Config, _with_implied_settings(values))
 
 
 def read_mode(host: Host) -> Mode | Unknown:
@@ -295,7 +298,15 @@ def parse_config_files(files: Mapping[str, bytes]) -> ConfigWithOrigins:
         raise_first_config_error(path, mistakes)
         values |= found
         origins |= dict.fromkeys(found, path)
-    return ConfigWithOrigins(config=build_settings_dataclass(Config, values), origins=origins)
+    config = build_settings_dataclass(Config, _with_implied_settings(values))
+    return ConfigWithOrigins(config=config, origins=_with_implied_settings(origins))
+
+
+def _with_implied_settings(by_key: dict[str, Any]) -> dict[str, Any]:
+    """Let `cordon_after_boot` follow `cordon_at_rest`, which decided both up to 0.7.0."""
+    if "verify.cordon_at_rest" not in by_key:
+        return by_key
+    return {"verify.cordon_after_boot": by_key["verify.cordon_at_rest"], **by_key}
 
 
 def parse_config(text: str) -> Config:

@@ -1,5 +1,5 @@
 # Values for kured's own Helm chart: kured reboots a node when trialboot says so, and the node
-# stays cordoned until its trial has ended. Every node needs trialboot 0.5.0 or newer.
+# stays cordoned until its boot has passed. Every node needs trialboot 0.5.0 or newer.
 # Some values repeat the chart's defaults, so that they hold over a kured that was set up otherwise.
 # See /usr/share/doc/trialboot/kured.md.
 
@@ -35,7 +35,7 @@ containerSecurityContext:
 updateStrategy: RollingUpdate
 maxUnavailable: 100%
 
-# kured uncordons its node soon after it starts, so it must not start during a trial.
+# kured uncordons its node soon after it starts, so it must not start before the boot's verdict.
 initContainers:
   - name: trial
     image: busybox:1.37.0

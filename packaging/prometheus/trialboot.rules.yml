@@ -167,11 +167,11 @@ groups:
         labels:
           severity: critical
         annotations:
-          summary: "The network of {{ $labels.instance }} is worse than on its last good boot"
+          summary: "{{ $labels.instance }} is worse than on its last good boot"
           description: >-
-            {{ $labels.instance }} runs kernel {{ $labels.running }} and is not in a trial, but its
-            network has lost something that it had on the last good boot. There is no update to roll
-            back, so trialboot does not reboot the node.
+            {{ $labels.instance }} runs kernel {{ $labels.running }} and is not in a trial, but has
+            lost something that it had on the last good boot. There is no update to roll back.
+            'trialboot why' there names the fault, and the packages that have changed.
           runbook_url: file:///usr/share/doc/trialboot/alerts.md#trialbootnetworkworse
 
       - alert: TrialbootFleetWaits
@@ -515,6 +515,21 @@ groups:
             {{ $value | humanizeDuration }} ago. It may have hung, or be gone. The other nodes wait
             until it reports a result, or until its Node is deleted.
           runbook_url: file:///usr/share/doc/trialboot/alerts.md#trialbootfleetsilent
+
+      - alert: TrialbootRebootsHeld
+        expr: |
+          count by (cluster) (trialboot_reboot_held == 1)
+          unless on (cluster) cluster:trialboot_alerts_pause_kured
+        for: 30m
+        labels:
+          severity: warning
+        annotations:
+          summary: "Healthy nodes do not reboot, because other nodes are broken"
+          description: >-
+            Nodes have come up broken, or have not come back from a reboot, and the budget has no
+            room for another. {{ $value }} healthy nodes wait. 'kubectl trialboot status' names the
+            nodes to repair.
+          runbook_url: file:///usr/share/doc/trialboot/alerts.md#trialbootrebootsheld
 
       # Nodes at rest read the board once a day. One that has seen a budget ends the alert.
       - alert: TrialbootNoBudget

@@ -16,6 +16,7 @@ from tests.fakes.recipes import alert_filters_of
 from tests.unit.packaging.alert_rules import GATE, ROOT, RULES, promtool, rules
 from tests.unit.packaging.fleet import (
     ARMED,
+    BESIDE_BROKEN_NODES,
     FAILED,
     HEALTHY,
     JUST_STARTED,
@@ -221,6 +222,11 @@ def test_alert_for_stopped_fleet_fires_once_per_cluster(tmp_path: Path) -> None:
     story = [(10, HEALTHY), (20, STATES["stopped"])]
     stories = {"worker-7": story, "worker-8": story}
     play(tmp_path, stories, quiet=9, then=["TrialbootFleetStopped"])
+
+
+def test_alert_fires_once_per_cluster_if_broken_nodes_hold_reboots(tmp_path: Path) -> None:
+    story = [(10, HEALTHY), (40, BESIDE_BROKEN_NODES)]
+    play(tmp_path, {"worker-7": story, "worker-8": story}, quiet=39, then=["TrialbootRebootsHeld"])
 
 
 def test_alert_fires_if_fleet_hears_no_trial_result_for_an_hour(tmp_path: Path) -> None:

@@ -28,6 +28,7 @@ from tests.vm import command
 from trialboot.core.facts import Package, Unknown
 from trialboot.core.origin import BootSetOrigin, find_boot_set_origin
 from trialboot.core.packages.change import diff_packages
+from trialboot.core.packages.likely_causes import build_undo_command
 from trialboot.core.packages.transaction import Transaction
 from trialboot.features.doctor.kernel_updates import parse_dpkg_status
 from trialboot.features.doctor.rules.facts import DoctorRow, Severity
@@ -157,6 +158,17 @@ def test_following_apt_undo_advice_does_not_block_kernel_updates(apt_host: AptHo
     assert host.gets_kernel(3)
     assert host.state(FIRMWARE.name) == "installed 1"
 
+    # The advice after a boot that ordinary packages have broken.
+    runtime = (Toy("runc", depends="libseccomp2-toy (= VERSION)"), Toy("libseccomp2-toy"))
+    host.publish(1, *runtime)
+    host.apt("install", "runc")
+    before = read_dpkg_database(folder_host(host.place)).packages
+    host.publish(2, *runtime)
+    host.apt("install", "runc")
+    changes = diff_packages(before, read_dpkg_database(folder_host(host.place)).packages)
+    host.follow(build_undo_command(changes))
+    assert read_dpkg_database(folder_host(host.place)).packages == before
+
 
 @pytest.mark.parametrize("harm", ["apt-get remove {kernel}", "apt-mark hold {metapackage}"])
 def test_doctor_remedy_restores_kernel_updates_after_apt_remove_or_hold(
@@ -257,6 +269,11 @@ def test_following_dnf_undo_advice_does_not_block_kernel_updates(dnf_host: RpmHo
     for name in ("kernel", "kernel-core", "kernel-modules"):
         assert versions(host, name) == ["6.2", "6.3"]
     undo("upgrade", "linux-firmware")
+    assert versions(host, "linux-firmware") == ["6.3"]
+    before = read_rpm_packages(folder_host(host.place))
+    host.dnf("upgrade", "linux-firmware")
+    changes = diff_packages(before, read_rpm_packages(folder_host(host.place)))
+    host.dnf(*shlex.split(build_undo_command(changes))[1:])
     assert versions(host, "linux-firmware") == ["6.3"]
     undo("install", "kmod-zfs")
     assert versions(host, "kmod-zfs") == []

@@ -52,6 +52,7 @@ DEFAULTS = Config(
         interval_seconds=5.0,
         repeat_seconds=600.0,
         unsure=UnsureAction.AUTO,
+        cordon_after_boot=True,
         cordon_at_rest=False,
         units=(),
         processes=(),
@@ -80,6 +81,7 @@ deadline_seconds = 3
 interval_seconds = 4
 repeat_seconds = 5
 unsure = "roll-back"
+cordon_after_boot = false
 cordon_at_rest = true
 units = ["kubelet.service", "containerd.service"]
 processes = ["cilium-agent"]
@@ -156,6 +158,7 @@ def test_every_config_key_is_parsed() -> None:
             interval_seconds=4.0,
             repeat_seconds=5.0,
             unsure=UnsureAction.ROLL_BACK,
+            cordon_after_boot=False,
             cordon_at_rest=True,
             units=("kubelet.service", "containerd.service"),
             processes=("cilium-agent",),
@@ -489,6 +492,7 @@ def test_arbitrary_text_parses_or_raises_config_error_with_path(text: str) -> No
 )
 def test_policy_is_derived_from_config_settings(text: str, policy: Policy) -> None:
     policy = replace(policy, probation_seconds=7 * 86400.0, pause_seconds=3600.0)
+    policy = replace(policy, cordon_after_boot="cordon_at_rest = false" not in text)
     assert parse_config(f"{text}\nboot.second_trial = false").policy == policy
     policy = replace(policy, second_trial=True, unsure_rolls_back="stay" not in text)
     assert parse_config(text).policy == policy

@@ -1,6 +1,10 @@
-"""Implements `trialboot kured wait`, the init container that holds kured back during a trial."""
+"""Implements `trialboot kured wait`, the init container that holds kured back after a boot.
 
-from typing import Final
+kured keeps its cordon and its lock meanwhile: until the boot's verdict, during a rollback, and for
+as long as the node is broken.
+"""
+
+from typing import Final, NamedTuple
 
 from trialboot.cli.daemon import call_daemon
 from trialboot.cli.may_reboot import (
@@ -19,50 +23,60 @@ from trialboot.report.state_types import State
 PAUSE: Final = 3.0
 """Seconds between two queries of the daemon. The node is out of service meanwhile."""
 UNCORDON_WAIT: Final = 60.0
-"""Seconds after a trial in which the daemon is expected to give up its own cordon."""
+"""Seconds after a verdict in which the daemon is expected to give up its own cordon."""
 _ON_TRIAL: Final = frozenset({Phase.TRIAL, Phase.CONDEMNED})
 
 
+class _Waited(NamedTuple):
+    """The state in which kured may start, and what came before it."""
+
+    state: State
+    saw_verdict: bool
+    """The boot got its verdict meanwhile, so kured's cordon is not that of a drain."""
+    was_broken: bool
+
+
 def wait_for_trial(host: Host, *, uncordon: bool) -> None:
-    """Wait until kured may start; with `uncordon`, remove its cordon after a passed trial."""
-    state, was_trial = _wait_for_end_of_trial(host)
+    """Wait until kured may start; with `uncordon`, remove its cordon after a boot has passed."""
+    waited = _wait_until_kured_may_start(host)
     print_message_to_stderr("no trial runs: kured may start")
-    if uncordon and was_trial and _may_uncordon_after_trial(state):
-        _try_remove_kured_cordon(host)
+    if uncordon and waited.saw_verdict and _may_uncordon_after_trial(waited.state):
+        _try_remove_kured_cordon(host, was_broken=waited.was_broken)
 
 
-def _wait_for_end_of_trial(host: Host) -> tuple[State, bool]:
-    """Return the state once kured may start, and whether a trial ran meanwhile.
-
-    It also waits while the daemon does not answer: early in a boot it has not started yet.
-    """
-    was_trial, last_why, until = False, "", 0.0
+def _wait_until_kured_may_start(host: Host) -> _Waited:
+    """Wait for the daemon's state to allow that, and for the daemon, which may not run yet."""
+    saw_verdict, was_broken, last_why, until = False, False, "", 0.0
     while True:
         try:
             state = query_daemon_status(host)
         except HostError as error:
             why = str(error)
         else:
-            if state["phase"] in _ON_TRIAL:
-                was_trial, until = True, host.monotonic() + UNCORDON_WAIT
-            why = _why_kured_must_not_start(host, state)
-            if not why and state["cluster"]["cordon_wished"] and host.monotonic() < until:
-                why = "the trial's cordon is not lifted yet"
-            if not why:
-                return state, was_trial
+            if why := why_kured_must_not_start(state, host.boot_id()):
+                saw_verdict, until = True, host.monotonic() + UNCORDON_WAIT
+                was_broken = was_broken or bool(state.get("broken"))
+            elif state["cluster"]["cordon_wished"] and host.monotonic() < until:
+                why = "trialboot's own cordon is not lifted yet"
+            else:
+                return _Waited(state, saw_verdict, was_broken)
         if why != last_why:
             print_message_to_stderr(f"waiting: {why}")
         last_why = why
         host.sleep(PAUSE)
 
 
-def _why_kured_must_not_start(host: Host, state: State) -> str:
+def why_kured_must_not_start(state: State, boot: str) -> str:
     """Return why the node must keep kured's cordon and lock. Empty if kured may start."""
+    is_armed = state["mode"] == "armed" or state["pinned"]
+    if is_armed and (fault := state.get("broken")):
+        return f"a boot has broken this node: {fault}"
     if state["phase"] in {*_ON_TRIAL, Phase.STRANDED}:
-        return "; ".join(state["may_reboot"]["reasons"])
-    if state["phase"] != Phase.ARMED or (state["running"] and state["boot"] == host.boot_id()):
-        return ""
-    return "whether this boot is a trial is not known yet"
+        return "; ".join(state["may_reboot"]["reasons"]) or state["meaning"]
+    if state["phase"] == Phase.ARMED and not (state["running"] and state["boot"] == boot):
+        return "whether this boot is a trial is not known yet"
+    is_open = state["boot"] != boot or state.get("awaits_verdict")
+    return "this boot has no verdict yet" if is_armed and is_open else ""
 
 
 def _may_uncordon_after_trial(state: State) -> bool:
@@ -70,7 +84,7 @@ def _may_uncordon_after_trial(state: State) -> bool:
     return is_sound and not state["cluster"]["cordon_wished"]
 
 
-def _try_remove_kured_cordon(host: Host) -> None:
+def _try_remove_kured_cordon(host: Host, *, was_broken: bool) -> None:
     """Remove kured's cordon. An error is only printed, because kured then does it itself."""
     try:
         config = read_config(host).node
@@ -78,7 +92,7 @@ def _try_remove_kured_cordon(host: Host) -> None:
             return
         with Api(host, config.kubeconfig or None) as api:
             if kureds_cordon.remove_recent_kured_cordon(
-                api, resolve_node_name(api, config.name or None)
+                api, resolve_node_name(api, config.name or None), at_any_age=was_broken
             ):
                 print_message_to_stderr("this boot has passed: kured's cordon is removed")
                 call_daemon(host, "LookAtNode")

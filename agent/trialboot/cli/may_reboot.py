@@ -22,8 +22,7 @@ from trialboot.core.words import Phase
 from trialboot.host.door import Host
 from trialboot.host.records import Record
 from trialboot.report import screens
-from trialboot.report.next_boot import is_reboot_safe_but_not_a_trial
-from trialboot.report.state_types import State
+from trialboot.report.state_types import FleetJson, State
 from trialboot.writers.kured_note import note_caller
 from trialboot.writers.store.request_records import REBOOT_INTENT
 
@@ -47,10 +46,15 @@ def may_reboot_command(host: Host, *, as_json: bool, wait: float, no_reserve: bo
     print_answer(state, as_json=as_json)
     if state["may_reboot"]["answer"]:
         return 0
-    fleet = state.get("fleet")
-    turns = {fleet.get("return_waits"), fleet.get("quorum_waits")} if fleet else set()
-    is_idle = is_reboot_safe_but_not_a_trial(state) or {*state["may_reboot"]["reasons"]} <= turns
-    return IDLE if is_idle else NO
+    return IDLE if _waits_only_for_turn(state) else NO
+
+
+def _waits_only_for_turn(state: State) -> bool:
+    """Return whether a reboot would be safe, but is not this node's turn or would try nothing."""
+    fleet, turns = state.get("fleet"), {state["next"] and state["next"].get("held_back")}
+    if fleet:
+        turns |= {fleet.get("return_waits"), fleet.get("quorum_waits"), fleet.get("reboot_waits")}
+    return turns.issuperset(state["may_reboot"]["reasons"])
 
 
 def print_answer(state: State, *, as_json: bool = False) -> None:
@@ -117,10 +121,19 @@ def _needs_poll(state: State, now: Timestamp, *, reserve: bool) -> bool:
         return reserve and is_stale and bool(fleet["quorum_waits"])  # it may be drained already
     if not fleet["at"]:  # the node's role is not known; with a candidate the daemon has polled
         return bool(state["phase"] != Phase.ARMED)
-    if is_stale:
+    if is_stale or _may_have_missed_broken_nodes(state, fleet, now, reserve=reserve):
         return True
     wants_turn = reserve and fleet.get("must_reserve") and not fleet.get("quorum_waits")
     return bool(wants_turn) and not _is_recent(fleet["reserved_at"], now)
+
+
+def _may_have_missed_broken_nodes(
+    state: State, fleet: FleetJson, now: Timestamp, *, reserve: bool
+) -> bool:
+    """Return whether a yes rests on an old poll. Without an update, a node polls once a day."""
+    lasts = FRESH if reserve else max(FRESH, fleet.get("spacing", 0))
+    is_old = fleet["at"] is not None and abs(seconds_between(fleet["at"], now)) >= lasts
+    return is_old and state["phase"] != Phase.ARMED and not state.get("broken")
 
 
 def _is_recent(at: Timestamp | None, now: Timestamp) -> bool:

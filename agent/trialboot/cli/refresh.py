@@ -89,9 +89,10 @@ def _read_state_after_poll(
 
 
 def _last_board_poll_time_if_waiting(state: State) -> Timestamp | None:
-    """Return when the fleet was asked about the waiting candidate; None if there is none."""
+    """Return when the fleet was asked about a reboot that waits; None if none does."""
     fleet = state.get("fleet")
-    waits = fleet and (state["phase"] == Phase.ARMED or fleet.get("return_waits"))
+    is_held = fleet and (fleet.get("return_waits") or fleet.get("reboot_waits"))
+    waits = is_held or state["phase"] == Phase.ARMED
     return fleet["at"] if fleet and waits else None
 
 

@@ -128,7 +128,15 @@ def why_command(host: Host, *, as_json: bool, verbose: bool = False) -> int:
     state = state_file.read_state(host)
     if as_json:
         keys = ("phase", "story", "condemned", "verdict")
-        newer = ("other_packages", "brought", "crashes", "probation", "second_trial", "observed")
+        newer = (
+            "broken",
+            "other_packages",
+            "brought",
+            "crashes",
+            "probation",
+            "second_trial",
+            "observed",
+        )
         answer = {key: state.get(key) for key in (*keys, *newer, "differences", "losses")}
         print_json({**answer, "failure": boot_set_if_last_trial_failed(state)})
     else:

@@ -15,11 +15,15 @@ MAX_AGE_SECONDS: Final = 3600.0
 """An older cordon may have outlived kured's lock. Somebody may rely on it, so kured decides."""
 
 
-def remove_recent_kured_cordon(api: Api, name: str) -> bool:
-    """Remove kured's recent cordon, and return whether there was one. Raises `ClusterError`."""
+def remove_recent_kured_cordon(api: Api, name: str, *, at_any_age: bool = False) -> bool:
+    """Remove kured's recent cordon, and return whether there was one. Raises `ClusterError`.
+
+    `at_any_age` is for a node that was broken: its repair may take longer than kured's lock lasts.
+    """
     path = f"/api/v1/nodes/{name}"
     node = api.get(path)
-    if not has_recent_kured_cordon(node, api.server_time()):
+    is_kureds = at_any_age and find_start_of_kured_cordon(node)
+    if not (is_kureds or has_recent_kured_cordon(node, api.server_time())):
         return False
     version = dict_or_empty(node.get("metadata")).get("resourceVersion")
     patch: Body = {"metadata": {"resourceVersion": version}, "spec": {"unschedulable": None}}

@@ -40,6 +40,9 @@ _NODE_SHAPE: Final = {
 }
 """The types that we rely on in an answer."""
 _FOR_A_DRAIN: Final = "for a drain that has begun, until it ends or this boot is 30 minutes old"
+_NO_ROOM: Final = (
+    "; it is not cordoned, because fewer than half of the nodes would stay in service"
+)
 _ROUNDS: Final = 5
 _NAME_CAP: Final = 253
 _MESSAGE_CAP: Final = 1024
@@ -63,6 +66,8 @@ class NodeUpdate:
     """Why the API server refuses the labels. Nothing depends on them, so this is no `trouble`."""
     awaits_drain: bool = False
     """Our cordon is no longer desired, but stays because a drain has begun."""
+    lacks_room: bool = False
+    """The desired cordon is not set, because pods could not go elsewhere."""
     retry: bool = False
     """An operator has requested a retry."""
 
@@ -95,15 +100,19 @@ def reconcile_node(
     labels: LabelPatch = lambda _: None,
     asks_retry: Callable[[Body], bool] = lambda _: False,
     has_left: bool = False,
+    has_room: Callable[[], bool] = lambda: True,
 ) -> NodeUpdate:
     """Write the cordon, then the condition, the Events that are not in `done`, and the labels.
 
     `boot` is the running boot. `drain` checks whether somebody drains the node while it has our
     cordon. `labels` returns the patch for a Node's labels, and `asks_retry` reads an operator's
-    request from it. `has_left` means that the node is disarmed: its condition is removed. Raises
-    `ClusterError` if the cordon fails. Later errors are returned as `trouble`.
+    request from it. `has_left` means that the node is disarmed: its condition is removed.
+    `has_room` is asked before a cordon that `needs_room`. Raises `ClusterError` if the cordon
+    fails. Later errors are returned as `trouble`.
     """
-    node = _write_cordon(api, name, desired, boot, drain)
+    node = _write_cordon(api, name, desired, boot, drain, has_room)
+    if lacks_room := _lacks_room(node, desired, has_room):
+        desired = _with_message_suffix(desired, _NO_ROOM)
     awaits_drain = cordon.is_cordoned_by_us(node) and not desired.cordoned
     who = _FOR_A_DRAIN if awaits_drain else cordon.describe_foreign_cordon(node)
     whose = f"cordoned {who}; «kubectl uncordon {name}» ends that" if who else ""
@@ -130,6 +139,7 @@ def reconcile_node(
         trouble=(*trouble, *refused),
         unlabelled=unlabelled,
         awaits_drain=awaits_drain,
+        lacks_room=lacks_room,
         retry=asks_retry(node),
     )
 
@@ -256,8 +266,17 @@ def _resolve_credential_user_name(api: Api) -> str:
     )
 
 
-def _write_cordon(
-    api: Api, name: str, desired: DesiredState, boot: str, drain: Callable[[], DrainProgress]
+def _lacks_room(node: Body, desired: DesiredState, has_room: Callable[[], bool]) -> bool:
+    return desired.needs_room and not cordon.is_cordoned(node) and not has_room()
+
+
+def _write_cordon(  # noqa: PLR0917  all that decides the cordon
+    api: Api,
+    name: str,
+    desired: DesiredState,
+    boot: str,
+    drain: Callable[[], DrainProgress],
+    has_room: Callable[[], bool],
 ) -> Body:
     """Write cordon and annotation; return the Node.
 
@@ -269,7 +288,8 @@ def _write_cordon(
     for _ in range(_ROUNDS):
         node = _validate_node(api.get(path))
         progress = drain() if cordon.is_cordoned_by_us(node) else DrainProgress.NONE
-        if progress is DrainProgress.BEGUN and not desired.cordoned:
+        is_kept = progress is DrainProgress.BEGUN and not desired.cordoned
+        if is_kept or _lacks_room(node, desired, has_room):
             return node
         patch = cordon.decide_cordon_patch(
             node, desired, boot, drained=progress is DrainProgress.DONE

@@ -1,4 +1,4 @@
-"""Finds the package run that installed a boot set, what to do about it, and what else it changed.
+"""Finds the package run that installed a boot set, and what to do about it.
 
 No advised command may stop kernel updates, because the fix comes as a kernel update too. So a
 kernel's metapackage is never removed or held. tests/system/test_undo_advice.py runs the commands.
@@ -14,10 +14,13 @@ from trialboot.core.differences import (
     find_suspects,
     is_new_kernel,
 )
-from trialboot.core.facts import Unknown
-from trialboot.core.packages.change import PackageChange, has_boot_package, merge_package_changes
+from trialboot.core.packages.change import (
+    RPM_ARCHITECTURES,
+    PackageChange,
+    has_boot_package,
+    merge_package_changes,
+)
 from trialboot.core.packages.transaction import Journal, Transaction
-from trialboot.core.timestamp import Timestamp
 from trialboot.core.words import Area
 
 _KERNEL_PART: Final = re.compile(
@@ -28,19 +31,6 @@ _METAPACKAGE: Final = re.compile(
     r"linux-image-(?!unsigned-\d|uc-\d|.*-(dbg|dbgsym|template)$)[a-z].*"
     r"|linux-image-\d+\.\d+-[a-z][a-z0-9-]*(?<!-dbg)|(proxmox|pve)-kernel-\d+\.\d+"
 )
-_RPM_ARCHITECTURES: Final = frozenset({"aarch64", "i686", "noarch", "x86_64"})
-"""Architecture names that rpm uses and dpkg does not."""
-_WITH_KERNEL: Final = re.compile(
-    r"linux-(headers|kbuild|tools|libc-dev|generic|virtual).*|kernel[\d.]*-.*"
-)
-"""Packages that follow the kernel's version, and that a node does not run."""
-_NODE_PACKAGES: Final = re.compile(
-    r"(lib)?([ixe]p?b?tables|nftables|nftnl|ipset|iproute|conntrack|containerd|runc|crun|cri-o"
-    r"|docker|kube|k3s|rke2|cni|containernetworking|systemd|udev|netplan|network-?manager|ifupdown"
-    r"|apparmor|seccomp|selinux|container-selinux|firewalld|ufw|util-linux|open-iscsi|nfs).*",
-    re.IGNORECASE,
-)
-"""Packages that a node's network, containers and volumes depend on. They are listed first."""
 _FIRMWARE: Final = "firmware-.*|.*-firmware(-.*)?|wireless-regdb"
 _MICROCODE: Final = ".*-microcode|microcode_ctl|.*ucode-.*"
 _MODULES: Final = ".*-dkms(-.*)?|a?kmod-.*"
@@ -128,22 +118,6 @@ def _select_sources(
     )
 
 
-def non_boot_package_changes(
-    journal: Journal, since: Timestamp, until: Timestamp
-) -> tuple[PackageChange, ...] | Unknown:
-    """Return a period's package changes that a rollback leaves, the likeliest causes first."""
-    rows: tuple[PackageChange, ...] | Unknown = ()
-    for run in journal:
-        if since <= run.time <= until:
-            rows = merge_package_changes(rows, run.changes)
-    if isinstance(rows, Unknown):
-        return rows
-    others = (
-        r for r in rows if not has_boot_package((r.name,)) and not _WITH_KERNEL.match(r.name)
-    )
-    return tuple(sorted(others, key=lambda row: not _NODE_PACKAGES.match(row.name)))
-
-
 def is_metapackage(name: str) -> bool:
     """Return whether a dpkg package follows the newest kernel, as linux-image-amd64 does."""
     return bool(_METAPACKAGE.fullmatch(name))
@@ -160,7 +134,7 @@ def _boot_package_changes(run: Transaction) -> list[PackageChange]:
 def _belongs_to_kernel_release(row: PackageChange, release: str) -> bool:
     if not _KERNEL_PART.fullmatch(row.name):
         return False
-    if row.architecture in _RPM_ARCHITECTURES:
+    if row.architecture in RPM_ARCHITECTURES:
         # The version may have an epoch, and the release a variant: 1:6.12.0-55, ….aarch64+64k.
         return f"{row.after.rpartition(':')[2]}.{row.architecture}" == release.partition("+")[0]
     return release in row.name
@@ -170,7 +144,7 @@ def _build_kernel_undo_advice(
     run: Transaction, kernels: Sequence[PackageChange], release: str
 ) -> BootSetOrigin:
     """Return the advice for a new kernel, which `kernels` have installed."""
-    if kernels[0].architecture in _RPM_ARCHITECTURES:
+    if kernels[0].architecture in RPM_ARCHITECTURES:
         # `before` is the oldest kernel, which installonly_limit has removed: it stays removed.
         return BootSetOrigin(run=run, undo=_dnf_remove_command(kernels), removes_kernel=True)
     changes = _package_changes_or_empty(run)
@@ -189,7 +163,7 @@ def _build_generic_undo_advice(run: Transaction, rows: Sequence[PackageChange]) 
         return BootSetOrigin(
             run=run, advice="install a newer version of what failed", needs_action=True
         )
-    if rows[0].architecture in _RPM_ARCHITECTURES:
+    if rows[0].architecture in RPM_ARCHITECTURES:
         undo, hold = _dnf_undo_command(rows), ""
     else:
         upgraded = " ".join(row.name for row in rows if row.before and row.after)

@@ -1,8 +1,10 @@
 """Runs the verification of this boot's network, and passes each verdict on to the trial."""
 
+from dataclasses import replace
 from typing import Final
 
 from trialboot.core.errors import TrialbootError
+from trialboot.core.packages.likely_causes import list_changed_packages
 from trialboot.core.trial.events import Judgement
 from trialboot.core.trial.execution.judging import (
     SHORTEST_PAUSE,
@@ -23,6 +25,7 @@ from trialboot.daemon.settings import CurrentConfig
 from trialboot.daemon.snapshots import SnapshotScheduler
 from trialboot.daemon.trial import TrialRunner
 from trialboot.daemon.verifications import VerificationTimes
+from trialboot.features.history.history_file import read_last_sound_boot_time
 from trialboot.writers.store import status_records, verdict_records
 
 BOOT_CHECK: Final = "trialboot-boot-check.service"
@@ -88,7 +91,7 @@ class VerdictHandler:
         journal.log_verdict(judgement.verdict)
         if not self._host.exists(status_records.BOOT_DURATION):
             self._store_boot_duration()
-        self._runner.process_event(judgement)
+        self._runner.process_event(self._with_changed_packages(judgement))
         repeat = self._settings.config.verify.repeat_seconds
         self.verifications.record_end(
             seconds_to_next_verification(repeat, verdict_records.UNLEARNED.load(self._host))
@@ -101,6 +104,15 @@ class VerdictHandler:
         self._quiet_rounds = self._quiet_rounds + 1 if is_quiet else 0
         if self._quiet_rounds % QUIET_ROUNDS == 0:
             self._start_workers_after(judgement)
+
+    def _with_changed_packages(self, judgement: Judgement) -> Judgement:
+        """Add to a worse verdict what has changed since the last good boot, if that is known."""
+        is_worse = judgement.verdict.outcome is Outcome.WORSE
+        if not (is_worse and (since := read_last_sound_boot_time(self._host, judgement.at))):
+            return judgement
+        runs = self._snapshots.runs.journal
+        rows = list_changed_packages(runs, since, judgement.at, judgement.verdict)
+        return replace(judgement, packages=rows if isinstance(rows, tuple) else ())
 
     def _start_workers_after(self, judgement: Judgement) -> None:
         """Keep the CNI's programs, and look for changes that no hook or watch has reported."""

@@ -94,7 +94,7 @@ class NodeReconciler:
     def update_labels_if_outdated(self, trial: Trial, outlook: Outlook | None) -> None:
         """Start the worker if the Node's labels may be outdated. A new verdict changes none."""
         change = outlook and (outlook.parts, outlook.like)
-        present = (replace(trial, judged=None, story=()), change)
+        present = (replace(trial, judged=None, passed=(), story=()), change)
         if present != self._labelled:
             self.update_labels()
         self._labelled = present

@@ -254,7 +254,7 @@ class Daemon:
             node_records.load_delivered_state(self._host),
         )
         boot_duration = status_records.BOOT_DURATION.load(self._host)
-        no_permission = self._fleet.why_no_permission
+        no_permission, asked = self._fleet.why_no_permission, self._fleet.last_answer
         # After «disarm» the loader is still ours, until the next snapshot.
         unfinished = bool(decision.todo) or (runner.mode is Mode.OBSERVE and trial.pinned)
         return StateSources(
@@ -284,6 +284,7 @@ class Daemon:
                 no_permission=no_permission,
                 armed=runner.mode is Mode.ARMED,
                 without_change=self._settings.config.may_reboot.without_change,
+                reboot_waits=asked.reboot_waits if asked else "",
             ),
             transactions=snapshots.runs.journal,
             ends=boot_records.load_boot_ends(self._host),
@@ -298,7 +299,7 @@ class Daemon:
                 loss_records.load_acceptances(self._host),
             ),
             second_trial_at=runner.second_trial_at,
-            asked=self._fleet.last_answer,
+            asked=asked,
             is_member=self._fleet.is_member,
             no_permission=no_permission,
             unfinished=unfinished,

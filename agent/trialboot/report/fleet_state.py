@@ -43,6 +43,7 @@ def fleet_answer_to_json(asked: Asked | None, *, is_member: bool = False) -> Fle
         "was_missed": asked.was_missed,
         "control_plane": asked.control_plane,
         "quorum_waits": asked.quorum_waits,
+        "reboot_waits": asked.reboot_waits,
         "has_given_up": asked.has_given_up,
         "lacks_budget": asked.lacks_budget,
         "soak_trouble": asked.soak_trouble,

@@ -249,6 +249,11 @@ METRICS: Final = (
         ("outcome",),
     ),
     Metric(
+        "trialboot_node_broken",
+        "1 while the node has a fault of its own that came with a boot",
+        lambda state: bool(state.get("broken")),
+    ),
+    Metric(
         "trialboot_boot_duration_seconds",
         "From power-on (BIOS: the kernel's start) to the first verdict",
         lambda state: state.get("boot_duration_seconds"),
@@ -372,6 +377,13 @@ METRICS: Final = (
         "trialboot_fleet_silent_seconds",
         "How long another node had been trying this update, at the last poll",
         _seconds_waiting_for_other_nodes,
+    ),
+    Metric(
+        "trialboot_reboot_held",
+        "1 if this node may not reboot, because other nodes are broken and the budget is in use",
+        lambda state: (
+            bool(fleet.get("reboot_waits")) if (fleet := _answered_fleet(state)) else None
+        ),
     ),
     Metric(
         "trialboot_fleet_budget_missing",

@@ -32,6 +32,7 @@ from trialboot.report.advice import (
 from trialboot.report.blame import (
     shared_fault_status_of_last_failure,
 )
+from trialboot.report.broken_node import broken_node_situation
 from trialboot.report.drain_state import blocked_drain_situations
 from trialboot.report.failure_advice import advise_on_failed_update
 from trialboot.report.loss_advice import REBOOT_IN_TURN, build_accept_command
@@ -105,6 +106,9 @@ def _situations_at_rest(state: State) -> Iterator[Situation]:
     if state["verdict"] and state["verdict"]["outcome"] == Outcome.UNSURE:
         text = "the checks cannot tell whether this boot is sound"
         yield Situation(ATTENTION, text, "clear up the reasons; it is checked again", VERIFY)
+    if (fleet := state.get("fleet")) and (why := fleet.get("reboot_waits")):
+        todo = "repair the broken nodes first: «kubectl trialboot status» says what is wrong there"
+        yield Situation(ATTENTION, why, todo)
     yield _BY_PHASE[Phase(state["phase"])](state)
 
 
@@ -117,6 +121,8 @@ def _broken_node_situations(state: State) -> Iterator[Situation]:
         yield Situation(NEEDS_YOU, "the known-good is damaged", todo)
     if bad := bad_change_that_runs(state):
         yield _bad_observed_change_situation(state, bad)
+    if state.get("broken"):
+        yield broken_node_situation(state)
     if is_verdict_worse(state):
         yield from _worse_verdict_situations(state)
 

@@ -16,9 +16,7 @@ from trialboot.core.differences import (
 from trialboot.core.facts import Unknown
 from trialboot.core.gate.board import Asked
 from trialboot.core.nextboot.change import Change
-from trialboot.core.origin import (
-    non_boot_package_changes,
-)
+from trialboot.core.packages.likely_causes import build_undo_command, list_changed_packages
 from trialboot.core.packages.transaction import (
     Journal,
     Transaction,
@@ -47,12 +45,12 @@ from trialboot.core.trial.queries.next_reboot import (
 from trialboot.core.trial.state import (
     Trial,
     desired_loader,
-    is_known_good,
     is_network_drill_active,
 )
+from trialboot.core.trial.this_boot import find_end_of_suspect_period, is_verdict_awaited
 from trialboot.core.trial.values import Choice
 from trialboot.core.verify.verdict import CheckAnswer, Verdict, is_check_idle
-from trialboot.core.words import Control, Outcome, Phase
+from trialboot.core.words import Control, Phase
 from trialboot.report.crashes import crashes_to_json, does_return_after_reset, probation_to_json
 from trialboot.report.drain_state import blocked_drain_to_json
 from trialboot.report.failure_state import failure_to_json
@@ -132,7 +130,7 @@ class StateSources:
     transactions: tuple[Transaction, ...] = ()
     """Package transactions, newest last."""
     last_sound_start: Timestamp = NEVER
-    """When the last sound boot before the last failed trial began; empty if that is not known."""
+    """When the last sound boot before a fault began; empty if that is not known."""
     failed_differences: Differences | None = None
     """What the history says that the last failed boot set changed."""
     losses: LossesJson | None = None
@@ -194,6 +192,8 @@ def build_state_json(view: StateSources) -> State:
         "other_packages": _other_package_changes_to_json(view),
         "refused": to_json_without_type_tags(trial.refused) if trial.refused else None,
         "verdict": _verdict_to_json(trial.judged),
+        "awaits_verdict": is_verdict_awaited(trial),
+        "broken": trial.broken,
         "verifying": view.verifying,
         "next": _next_boot_to_json(view),
         "may_reboot": {
@@ -213,6 +213,7 @@ def build_state_json(view: StateSources) -> State:
             "cordoned": view.delivered.cordoned if view.delivered else None,
             "foreign_cordon": view.delivered.foreign if view.delivered else None,
             "whose_cordon": view.delivered.whose if view.delivered else "",
+            "lacks_room": bool(view.delivered and view.delivered.lacks_room),
             "blocked_drain": blocked_drain_to_json(view.delivered, trial.boot),
             "seen_at": view.node_seen_at,
             "waiting": view.waiting,
@@ -286,20 +287,17 @@ def _does_rest_of_last_failure_wait(view: StateSources) -> bool:
 
 
 def _other_package_changes_to_json(view: StateSources) -> OtherPackagesJson | None:
-    """Return what else changed since the last sound boot, if the known-good has failed too."""
-    trial = view.trial
-    if not trial.condemned:
+    """Return what has changed since the last good boot, if no update explains a fault."""
+    trial, since = view.trial, view.last_sound_start
+    until = find_end_of_suspect_period(trial, view.at)
+    if not until:
         return None
-    failed, running, verdict = trial.condemned[-1], trial.running, trial.judged
-    is_worse = verdict is not None and verdict.outcome is Outcome.WORSE
-    is_back = trial.phase is Phase.STRANDED and running and is_known_good(trial, running)
-    if not (failed.is_shared or (is_back and is_worse)):
-        return None
-    rows = non_boot_package_changes(view.transactions, view.last_sound_start, failed.at)
+    rows = list_changed_packages(view.transactions, since, until, trial.judged)
     if isinstance(rows, Unknown):
-        return {"count": None, "changes": [], "unknown": rows.why}
+        return {"count": None, "changes": [], "unknown": rows.why, "undo": ""}
     changes = [to_json_without_type_tags(row) for row in rows[:MAX_PACKAGES]]
-    return {"count": len(rows), "changes": changes, "unknown": ""}
+    undo = build_undo_command(rows) if trial.broken and since else ""
+    return {"count": len(rows), "changes": changes, "unknown": "", "undo": undo}
 
 
 def _second_trial_to_json(view: StateSources) -> SecondTrialJson | None:

@@ -212,6 +212,7 @@ class OtherPackagesJson(TypedDict):
     count: int | None
     changes: list[PackageChangeJson]
     unknown: str
+    undo: str
 
 
 class ProgramSizeJson(TypedDict):
@@ -339,6 +340,7 @@ class ClusterJson(TypedDict):
     cordoned: bool | None
     foreign_cordon: bool | None
     whose_cordon: str
+    lacks_room: bool
     blocked_drain: BlockedDrainJson | None
     seen_at: Timestamp
     waiting: bool
@@ -379,6 +381,7 @@ class FleetJson(TypedDict):
     was_missed: bool
     control_plane: bool
     quorum_waits: str
+    reboot_waits: str
     has_given_up: bool
     lacks_budget: bool
     soak_trouble: str
@@ -431,6 +434,8 @@ class State(BlameJson, _NewerParts):
     other_packages: OtherPackagesJson | None
     refused: RefusedJson | None
     verdict: VerdictJson | None
+    awaits_verdict: bool
+    broken: str
     verifying: bool
     next: NextBootJson | None
     may_reboot: MayRebootJson

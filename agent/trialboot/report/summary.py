@@ -35,7 +35,7 @@ def is_rolled_back(state: State) -> bool:
 def monitoring_exit_code(state: State) -> int:
     """Return `BAD` if the node or the rollback is broken, `LOOK` for lesser problems."""
     damage = state["next"] and state["next"]["damage"]
-    if state["phase"] in _BAD_PHASES or is_verdict_worse(state) or damage:
+    if state["phase"] in _BAD_PHASES or is_verdict_worse(state) or damage or state.get("broken"):
         return BAD
     waits = (is_rolled_back(state), state["refused"], state["report_only"])
     needs_look = any((*waits, state["trouble"], state.get("half_installed")))

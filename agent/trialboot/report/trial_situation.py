@@ -16,6 +16,7 @@ from trialboot.report.advice import (
     Situation,
 )
 from trialboot.report.blame import is_change_to_blame, shared_fault_status_of_last_failure
+from trialboot.report.broken_node import advise_repair
 from trialboot.report.next_boot import (
     is_same_boot_set,
 )
@@ -115,7 +116,11 @@ def describe_as_failed_or_in_doubt(state: State) -> str:
 def _stranded_situation(state: State) -> Situation:
     stays = if_in_cluster(state, "; the node stays cordoned")
     ends = if_in_cluster(state, ". Passing checks uncordon the node")
-    if shared_fault_status_of_last_failure(state) == Control.NODE:
+    is_shared = shared_fault_status_of_last_failure(state) == Control.NODE
+    if (others := state.get("other_packages")) and others.get("undo"):
+        fails = "has the same fault" if is_shared else "fails too"
+        return advise_repair(state, f"the known-good {fails}{stays}")
+    if is_shared:
         return Situation(
             NEEDS_YOU,
             f"the known-good has the same fault{stays}",

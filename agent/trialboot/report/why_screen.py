@@ -10,6 +10,7 @@ from trialboot.core.cause import (
     unwrap_kernel_line,
     without_count_of_others,
 )
+from trialboot.core.packages.change import PackageChange, describe_package_change
 from trialboot.core.timeline_tags import BLESSINGS, TimelineTag, read_tag
 from trialboot.core.timestamp import format_short_time
 from trialboot.core.words import Control, Outcome, Phase
@@ -52,6 +53,7 @@ from trialboot.report.observed import (
 )
 from trialboot.report.progress import VerifyProgress
 from trialboot.report.rows import (
+    AT_REST,
     REST_IS_TRIED,
     Row,
     boot_set_display_name,
@@ -77,8 +79,6 @@ from trialboot.report.state_types import (
     BlameJson,
     FailureJson,
     ObservedBootJson,
-    OtherPackagesJson,
-    PackageChangeJson,
     State,
     TimelineEntryJson,
 )
@@ -87,6 +87,7 @@ from trialboot.report.status_screen import (
     trouble_rows,
     undecided_check_reasons,
 )
+from trialboot.report.summary import is_verdict_worse
 
 _MAX_MOMENTS: Final = 5
 _MAX_PACKAGES: Final = 6
@@ -131,12 +132,14 @@ def build_why_screen(
     )
     rows: list[Row] = []
     observed = last_observed_boot(state)
+    if state.get("broken") and state["phase"] in AT_REST and not bad_change_that_runs(state):
+        failed = observed = None  # an earlier trial does not explain this boot's fault
     if observed and (not turn or turn["at"] <= observed["at"]):
         return _build_observed_boot_screen(state, observed, situation, verbose=verbose)
     if failed:
         situation = _with_failure_as_headline(situation, state, failed)
         rows += _failure_and_origin_rows(state, failed, situation, verbose=verbose)
-        rows += _other_package_rows(state, verbose=verbose)
+        rows += _other_package_rows(state, verbose=verbose, is_beside_update=True)
     elif turn and (tag := read_tag(turn["text"])) in BLESSINGS and _is_calm(state, situation):
         how = "was blessed by hand" if tag is TimelineTag.BLESSED_BY_HAND else "passed its trial"
         name = boot_set_display_name(state, state["known_good"])
@@ -146,6 +149,7 @@ def build_why_screen(
         rows += _main_cause_and_other_reason_rows(
             verdict_reasons_and_evidence(state["verdict"]), verbose=verbose
         )
+        rows += _other_package_rows(state, verbose=verbose, is_beside_update=False)
     rows += [
         *_crash_rows(state, verbose=verbose),
         *second_trial_rows(state, verbose=verbose),
@@ -328,29 +332,21 @@ def _package_change_rows(
         yield "hold", f"«{brought['hold']}»"
 
 
-def _other_package_rows(state: State, *, verbose: bool) -> Iterator[Row]:
-    if others := state.get("other_packages"):  # not in older states
-        yield "packages", _describe_other_packages(others, verbose=verbose)
-
-
-def _describe_other_packages(others: OtherPackagesJson, *, verbose: bool) -> str:
+def _other_package_rows(state: State, *, verbose: bool, is_beside_update: bool) -> Iterator[Row]:
+    others = state.get("other_packages")  # not in older states
+    if not others or not (is_beside_update or is_verdict_worse(state)):
+        return
+    other = " other" * is_beside_update
     if others["count"] is None:
-        return f"which others changed is not known: {others['unknown']}"
-    if not others["count"]:
-        return "no other is known to have changed since the last sound boot"
-    shown = others["changes"][: None if verbose else _MAX_PACKAGES]
-    left = others["count"] - len(shown)
-    more = f", and {left} more" if left else ""
-    return (
-        f"also changed, and not rolled back: {', '.join(map(_format_package_change, shown))}{more}"
-    )
-
-
-def _format_package_change(change: PackageChangeJson) -> str:
-    if not change["after"]:
-        return f"{change['name']} (removed)"
-    versions = " → ".join(filter(None, (change["before"], change["after"])))
-    return f"{change['name']} {versions}"
+        yield "packages", f"which{other} packages changed is not known: {others['unknown']}"
+    elif not others["count"]:
+        yield "packages", f"no{other} package is known to have changed since the last good boot"
+    else:
+        shown = [PackageChange(**row) for row in others["changes"]]
+        names = [*map(describe_package_change, shown[: None if verbose else _MAX_PACKAGES])]
+        names += [f"and {left} more"] if (left := others["count"] - len(names)) else []
+        how = "also changed, and not rolled back" if other else "changed since the last good boot"
+        yield "packages", f"{how}: {', '.join(names)}"
 
 
 def _passed_trial_rows(
@@ -392,7 +388,9 @@ def _downtime_and_cordon_rows(state: State) -> Iterator[Row]:
             f"{format_mm_ss(seconds)} minutes, from the reboot to the uncordon",
         )
     cluster = state["cluster"]
-    if cluster["foreign_cordon"] or (cluster["cordoned"] and state["phase"] == Phase.STRANDED):
+    if cluster["foreign_cordon"] or (
+        cluster["cordoned"] and (state["phase"] == Phase.STRANDED or state.get("broken"))
+    ):
         yield "cluster", describe_cordon(state)
 
 

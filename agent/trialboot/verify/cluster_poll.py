@@ -24,13 +24,16 @@ _LIMIT: Final = 65.0
 class ClusterPoller:
     """Keeps the API server's view for the samples of one verification, and polls only if needed.
 
-    A trial polls with each sample. A healthy node at rest polls once.
+    The first verification of a boot polls with each sample. Later, a healthy node polls once.
     """
 
-    def __init__(self, host: Host, *, is_enabled: bool, on_trial: bool) -> None:
+    def __init__(
+        self, host: Host, *, is_enabled: bool, on_trial: bool, is_urgent: bool = True
+    ) -> None:
         self._host = host
         self._is_enabled = is_enabled
         self._on_trial = on_trial
+        self._is_urgent = on_trial and is_urgent
         self._view: ClusterView | Unknown | None = None
         self._polled_at = -inf
 
@@ -41,8 +44,8 @@ class ClusterPoller:
         if not (self._is_enabled and is_cluster_node):
             return None
         age = self._host.monotonic() - self._polled_at
-        if is_cluster_view_refresh_due(self._view, last, age, on_trial=self._on_trial):
-            if self._on_trial:
+        if is_cluster_view_refresh_due(self._view, last, age, on_trial=self._is_urgent):
+            if self._is_urgent:
                 with suppress(StoreError):  # then the service is started for each poll
                     MORE_POLLS.save(self._host, value=True)
             self._view, self._polled_at = poll_cluster_view(self._host), self._host.monotonic()

@@ -7,6 +7,7 @@ from typing import Any, Final, NamedTuple, TypeAlias, TypeVar
 from trialboot.config import VerifyConfig
 from trialboot.core.cause import is_refused_probe
 from trialboot.core.facts import ApiServer, Unknown
+from trialboot.core.verify.boot_faults import extend_deadline, judge_boot_faults
 from trialboot.core.verify.check_name import CheckName
 from trialboot.core.verify.checks import (
     check_basic_network_health,
@@ -36,6 +37,7 @@ from trialboot.core.verify.network.crash_loops import StartingAgent, mark_crash_
 from trialboot.core.verify.network.reach import (
     check_api_server,
     excuse_control_plane_outage,
+    list_own_faults,
     mark_if_cause_may_be_external,
     mark_ping_loss_as_clear_failure,
 )
@@ -89,11 +91,13 @@ class Baseline:
     """Unknown if it is lost, and then no boot is sound. None if nothing was learned yet."""
     amendments: Amendments
     on_trial: bool = True
-    """This verdict may end a trial. Also true if that is not known."""
+    """This boot is judged as a trial is: it is one, or it has not been sound yet."""
+    passed: tuple[str, ...] = ()
+    """The checks that have passed in this boot, so that their losses did not come with it."""
     is_candidate: bool = False
     """A candidate runs. With a pod network but no contract, it cannot be judged."""
     asks_cluster: bool = False
-    """The API server must answer in this boot: it did on an earlier one, and a trial is on."""
+    """The API server must answer in this boot: it did on an earlier one."""
     answered_before: bool = False
     """The API server accepted the cordon for this trial, during the shutdown before it."""
     before: Verdict | None = None
@@ -132,6 +136,8 @@ class Reading:
     absent: tuple[str, ...] = ()
     """As in `SlowChecks`."""
     starting: tuple[StartingAgent, ...] = ()
+    server_delay: float = 0.0
+    """The seconds for which this verification has waited for the API server's first answer."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -150,7 +156,7 @@ class Judge:
 
     def __init__(self, baseline: Baseline, settings: VerifyConfig, failures: _Failures) -> None:
         self._baseline = baseline
-        self._patience = verdict_time_limits_from_config(settings)
+        self._limits = self._patience = verdict_time_limits_from_config(settings)
         self._most = count_deciding_samples(settings)
         self._samples: list[Sample] = []
         self.failures = tuple(map(BrokenPromise._make, failures))
@@ -182,7 +188,12 @@ class Judge:
             more = features(None, False)
             return (_check_network_without_contract(baseline, seen), agents, *running, *more), more
         learned, self.failures = compare_with_contract(
-            contract, seen, baseline.amendments, self.failures, on_trial=baseline.on_trial
+            contract,
+            seen,
+            baseline.amendments,
+            self.failures,
+            on_trial=baseline.on_trial,
+            passed=baseline.passed,
         )
         learned = tuple(leave_out(check, baseline.old_faults) for check in learned)
         more = features(learned, has_cni_changed(contract.cni, current_cni_promise(seen.cni)))
@@ -190,6 +201,8 @@ class Judge:
 
     def add_sample(self, reading: Reading, checks: tuple[Check, ...]) -> Verdict | None:
         """Add the slow checks to those of `run_checks`; return the verdict, if it is due."""
+        if not self._baseline.is_candidate:
+            self._patience = extend_deadline(self._limits, reading.server_delay)
         if self._baseline.on_trial:
             checks = mark_crash_loops(checks, reading.starting, reading.seen, reading.at)
         others = mark_pods_and_resources_as_awaited(checks)
@@ -205,7 +218,7 @@ class Judge:
         verdict, contract = judge_samples(samples, patience), baseline.known_contract
         is_early = verdict is None and bool(baseline.doubted)
         if contract is None:
-            return verdict
+            return verdict and replace(verdict, is_bearable=verdict.outcome is Outcome.WORSE)
         if is_early:
             verdict = judge_shared_fault(
                 samples, patience, baseline.doubted, baseline.usual_seconds
@@ -215,8 +228,13 @@ class Judge:
         server = reading.server if baseline.asks_cluster else None
         verdict = excuse_control_plane_outage(verdict, server, contract, reading.seen)
         verdict = mark_if_cause_may_be_external(verdict, server, contract, reading.seen)
-        strands = verdict.outcome is Outcome.WORSE and not verdict.elsewhere
-        return None if is_early and strands else verdict
+        if verdict.outcome is not Outcome.WORSE or verdict.elsewhere or baseline.is_candidate:
+            return verdict
+        if is_early:  # it would strand the node
+            return None
+        own = list_own_faults(verdict.checks, server, contract, reading.seen)
+        passed = baseline.passed if baseline.on_trial else tuple(CheckName)
+        return judge_boot_faults(verdict, samples, patience, own=own, passed=passed)
 
 
 def finish_verdict(

@@ -10,10 +10,12 @@ from trialboot.core.trial.events import Judgement
 from trialboot.core.trial.execution.reboot_cordon import AHEAD
 from trialboot.core.trial.machine.control import last_candidate_faults
 from trialboot.core.trial.state import Decision, Trial, is_network_drill_active
+from trialboot.core.trial.this_boot import EVERY_CHECK, list_passed_checks
 from trialboot.core.verify.check_name import CheckName
 from trialboot.core.verify.cluster.cluster_checks import mark_pods_and_resources_as_awaited
 from trialboot.core.verify.earlier_failures import broken_promises_at_last_verdict
 from trialboot.core.verify.kernel_errors import KernelEvidence
+from trialboot.core.verify.learned.contract import Contract
 from trialboot.core.verify.learning import has_pod_network
 from trialboot.core.verify.network.crash_loops import (
     StartingAgent,
@@ -69,37 +71,49 @@ def read_verification_baseline(host: Host, config: Config) -> Baseline:
     is_observed = (
         contract is not None and status_records.load_observed(host).unproven == host.boot_id()
     )
-    on_trial = (
+    ends_trial = (
         isinstance(decision, Unknown)
         or is_observed
         or trial.phase in {Phase.TRIAL, Phase.CONDEMNED}
         or is_network_drill_active(trial)
     )
     is_candidate = is_observed or trial.phase is Phase.TRIAL
-    if not on_trial and is_contract_outdated_by_new_cni(
+    if not ends_trial and is_contract_outdated_by_new_cni(
         contract, read_cni_inventory(host), amendments
     ):
         contract = None
+    passed = () if ends_trial else _list_checks_passed_in_this_boot(host, trial, contract)
+    on_trial = EVERY_CHECK not in passed
     # The API server knows this node if a delivery record exists, even an unreadable one.
     delivered = node_records.load_delivered_state(host) if config.node.enabled else None
     answered_before = isinstance(delivered, node_records.Delivered) and (
-        is_observed or delivered.desired.reason == AHEAD
+        is_observed or (ends_trial and delivered.desired.reason == AHEAD)
     )
+    must_answer = is_candidate or _was_api_unreachable_in_failed_trial(trial)
     settled = SETTLED.load(host) if on_trial else None
     return Baseline(
         contract=contract,
         amendments=amendments,
         on_trial=on_trial,
+        passed=passed,
         is_candidate=is_candidate,
-        asks_cluster=delivered is not None
-        and (is_candidate or _was_api_unreachable_in_failed_trial(trial)),
+        asks_cluster=delivered is not None and (must_answer if ends_trial else on_trial),
         answered_before=answered_before,
         before=trial.judged if trial.boot == host.boot_id() else None,
         is_observed=is_observed,
-        old_faults=load_old_faults(host) if on_trial or trial.phase is Phase.STRANDED else (),
+        old_faults=load_old_faults(host) if on_trial else (),
         doubted=last_candidate_faults(trial) if _follows_first_doubt(trial) else frozenset(),
         usual_seconds=settled if isinstance(settled, float) else 0.0,
     )
+
+
+def _list_checks_passed_in_this_boot(
+    host: Host, trial: Trial, contract: Contract | Unknown | None
+) -> tuple[str, ...]:
+    """Return the checks that have passed; all if there is no earlier boot to compare with."""
+    if not isinstance(contract, Contract) or contract.boot == host.boot_id():
+        return (EVERY_CHECK,)
+    return list_passed_checks(trial) if trial.boot == host.boot_id() else ()
 
 
 def _follows_first_doubt(trial: Trial) -> bool:
@@ -175,9 +189,13 @@ class _Sampler:
         self._credit = min(host.uptime(), config.verify.minimum_settle_seconds)
         self._links: set[str] = set()
         self._starting: tuple[StartingAgent, ...] = ()
-        # An observed boot may stay worse for weeks, on all nodes: only one verdict is urgent.
-        is_urgent = baseline.on_trial and not (baseline.is_observed and baseline.before)
-        self._cluster = ClusterPoller(host, is_enabled=config.node.enabled, on_trial=is_urgent)
+        self._silent_since: float | None = None
+        self._server_delay = 0.0
+        # A boot may stay worse for weeks, on all nodes: only its first verdict is urgent.
+        is_urgent = not baseline.before or (baseline.is_candidate and not baseline.is_observed)
+        self._cluster = ClusterPoller(
+            host, is_enabled=config.node.enabled, on_trial=baseline.on_trial, is_urgent=is_urgent
+        )
 
     def read(self, last: tuple[Check, ...]) -> Reading:
         """Return the next reading; `last` are the checks of the one before."""
@@ -198,7 +216,17 @@ class _Sampler:
         seen = replace(seen, cni=with_termination_messages(cni, view), cluster=view, young=young)
         reading = complete_reading(host, self._config, self._baseline, seen, at)
         self._starting = track_starting_agents(self._starting, seen, reading.server, at, promised)
-        return replace(reading, starting=self._starting)
+        self._measure_server_delay(reading)
+        return replace(reading, starting=self._starting, server_delay=self._server_delay)
+
+    def _measure_server_delay(self, reading: Reading) -> None:
+        server = reading.server
+        is_silent = server is not None and (isinstance(server, Unknown) or not server.answered)
+        if is_silent and self._silent_since is None:
+            self._silent_since = reading.at
+        elif not is_silent and self._silent_since is not None:
+            self._server_delay += reading.at - self._silent_since
+            self._silent_since = None
 
     def close(self) -> None:
         """End the service that has polled the API server for the readings."""

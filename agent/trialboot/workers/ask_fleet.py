@@ -3,11 +3,13 @@
 It runs after the daemon has stopped, while the network still works. trialboot-take.service reads
 the answer and sets the one-shot. Without an answer or a reservation the known-good boots, and the
 candidate waits for another reboot. If this reboot tries the candidate, the node is cordoned now,
-because after the reboot pods would be scheduled before trialboot could cordon it.
+because after the reboot pods would be scheduled before trialboot could cordon it. Any other reboot
+is only reported on the rollout board, so that the node counts if it never returns.
 """
 
 import sys
 from dataclasses import replace
+from functools import partial
 from typing import Final
 
 from trialboot.cluster.api import Api
@@ -27,12 +29,13 @@ from trialboot.core.gate.entries import Entry
 from trialboot.core.trial.execution.reboot_cordon import desired_state_before_trial
 from trialboot.core.trial.node import DesiredState, merge_with_previous_desired_state
 from trialboot.core.trial.state import Decision, Trial
-from trialboot.core.trial.values import Choice
+from trialboot.core.trial.values import AT_REST, Choice
 from trialboot.core.words import Answer
 from trialboot.features.fleet import fleetlock_client
 from trialboot.features.fleet.board_client import read_board, update_entry_with_retries
 from trialboot.features.fleet.node_facts import read_node_facts
 from trialboot.features.fleet.rules.evidence import reports_for_change_parts
+from trialboot.features.fleet.rules.poll import build_entry_for_plain_reboot
 from trialboot.features.fleet.rules.poll_times import LocalFleetState
 from trialboot.features.fleet.rules.reservation import (
     RESERVED,
@@ -71,11 +74,41 @@ class _UnreachedError(ClusterAwayError):
 
 
 def work(host: Host) -> None:
+    """Prepare the trial of an armed candidate, or report a reboot that tries nothing."""
+    fleet_records.PERMISSION.remove(host)
+    _prepare_trial(host)
+    asked = fleet_records.PERMISSION.load(host)
+    if not isinstance(asked, Asked) or asked.permission.answer in {Answer.WAIT, Answer.FAILED}:
+        _report_plain_reboot(host)
+
+
+def _report_plain_reboot(host: Host) -> None:
+    """Write on the board that this node goes down. Nothing may delay a rollback."""
+    trial, is_member = (
+        trial_records.read_trial(host),
+        fleet_records.load_fleet_membership(host).seen,
+    )
+    if not (is_member and trial.pinned and trial.phase in AT_REST and is_armed(host) is True):
+        return
+    config = read_config(host)
+    if config.fleet.lock or not config.node.enabled or startup.is_rebooting(host) is not True:
+        return
+    try:
+        with Api(host, config.node.kubeconfig or None, timeout=_SOCKET_SECONDS) as api:
+            node = resolve_node_name(api, config.node.name or None)
+            if board := read_board(api):
+                now = api.server_time()
+                decide = partial(build_entry_for_plain_reboot, node=node, trial=trial, now=now)
+                update_entry_with_retries(api, board, node, decide)
+    except ClusterError as error:
+        print_error(f"this reboot is not on the rollout board: {error}")
+
+
+def _prepare_trial(host: Host) -> None:
     """Request permission for the armed candidate if this host needs it, and store the answer.
 
     Then cordon the node, if this reboot tries the candidate.
     """
-    fleet_records.PERMISSION.remove(host)
     decision = trial_records.read_decision(host)
     armed = armed_candidate_if_pinned(decision) if isinstance(decision, Decision) else None
     if armed is None or not isinstance(decision, Decision) or is_armed(host) is not True:

@@ -41,6 +41,7 @@ from trialboot.core.trial.execution.reboot_cordon import AFTER_BOOT, AHEAD, OBSE
 from trialboot.core.trial.node import DesiredState, Notice
 from trialboot.core.trial.outlook import Outlook
 from trialboot.core.trial.queries.downtime import Absence, update_downtime
+from trialboot.features.fleet.node_facts import has_room_for_pods
 from trialboot.features.fleet.node_labels import decide_labels_patch, is_retry_requested
 from trialboot.features.fleet.rules.reservation import why_stop_requesting_reboots
 from trialboot.features.fleet.rules.summary import NodeSummary, build_node_summary
@@ -102,6 +103,7 @@ def work(host: Host, *, timeout: float = SOCKET_SECONDS) -> None:
             labels=watch.look_and_decide_labels,
             asks_retry=partial(is_retry_requested, summary=summary),
             has_left=summary is None,
+            has_room=cache(partial(has_room_for_pods, api, name)),
         )
         _record_downtime(host, desired, result, now=api.server_time(), delivered=before)
     _handle_node_update_result(host, result)
@@ -119,10 +121,11 @@ def work(host: Host, *, timeout: float = SOCKET_SECONDS) -> None:
         ready=result.ready,
         notices=notices,
         drain=watch.drain,
+        lacks_room=result.lacks_room,
     )
     if delivered != before:
         node_records.save_delivered_state(host, delivered)
-        if desired.cordoned and not result.cordoned:  # somebody keeps removing the cordon
+        if desired.cordoned and not (result.cordoned or result.lacks_room):
             print_error(_OVERRULED)
     if why:
         raise RefusedError(why)

@@ -112,6 +112,7 @@ def test_status_short_and_exit_code_options_reflect_state(shell: Shell) -> None:
             {
                 "format",
                 "phase",
+                "broken",
                 "other_packages",
                 "story",
                 "condemned",

@@ -229,3 +229,30 @@ def test_drained_server_takes_the_turn_as_soon_as_it_is_free(tmp_path: Path) -> 
     daemon.waits = ""
     assert daemon.run("kured", "reserve") == 0
     assert daemon.clock.seconds == PAUSE + 3
+
+
+class BesideBrokenNodes(Shell):
+    """The daemon of a worker without an update. Others have broken since its last poll."""
+
+    asked_at = OLD
+
+    def _call(self, *words: Any, **_options: Any) -> str:
+        if "LookAtBoard" in words:
+            self.asked_at = self.host.timestamp()
+        why = "" if self.asked_at == OLD else "the budget is in use by worker-1 (broken)"
+        asked = Asked(at=self.asked_at, permission=TURN, reboot_waits=why)
+        view = {"asked": asked, "is_member": True, "against_reboot": (why,) if why else ()}
+        return json.dumps(state(trial(Phase.STEADY), **view))
+
+
+@pytest.mark.parametrize(
+    ("command", "code"),
+    [("may-reboot", 3), ("may-reboot --no-reserve", 3), ("kured reserve --reboot-required", 1)],
+)
+def test_worker_without_update_polls_and_waits_for_broken_nodes(
+    tmp_path: Path, command: str, code: int
+) -> None:
+    daemon = BesideBrokenNodes(tmp_path)
+    daemon.write("/run/reboot-required", "")
+    assert daemon.run(*command.split()) == code
+    assert "worker-1 (broken)" in daemon.out

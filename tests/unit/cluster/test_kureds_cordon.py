@@ -20,6 +20,8 @@ NOW = Timestamp("2026-01-01T12:00:00Z")
 def state(phase: str, outcome: str = "", *against: str, cordon: bool = False) -> dict[str, Any]:
     return {
         "phase": phase,
+        "mode": "armed",
+        "pinned": True,
         "verdict": {"outcome": outcome} if outcome else None,
         "may_reboot": {"answer": not against, "reasons": list(against)},
         "cluster": {"cordon_wished": cordon},
@@ -33,6 +35,8 @@ TRIAL = state("trial", "", "on trial")
 FAILED = state("condemned", "", "the trial failed")
 CORDONED = state("steady", "sound", cordon=True)
 PROVEN = state("steady", "sound")
+UNJUDGED = {**state("steady"), "awaits_verdict": True}
+BROKEN = {**state("steady", "worse", cordon=True), "broken": "no container starts"}
 
 
 def wait(host: Host, *answers: dict[str, Any] | None, uncordon: bool = True) -> list[str]:
@@ -64,11 +68,15 @@ def is_cordoned(server: ApiServer) -> bool:
 
 
 @pytest.mark.parametrize(
-    "answers", [(AWAY, TRIAL, TRIAL, CORDONED, PROVEN), (FAILED, state("recovered", "sound"))]
+    "answers",
+    [
+        (AWAY, TRIAL, TRIAL, CORDONED, PROVEN),
+        (FAILED, state("recovered", "sound")),
+        ({**PROVEN, "boot": "before"}, UNJUDGED, PROVEN),
+        (UNJUDGED, *[BROKEN] * 100, CORDONED, PROVEN),
+    ],
 )
-def test_kured_cordon_is_removed_after_sound_trial_or_recovery(
-    host, server, answers, capsys
-) -> None:
+def test_kured_cordon_is_removed_after_sound_verdict(host, server, answers, capsys) -> None:
     cordon(server)
     assert wait(host, *answers)[-1] == "LookAtNode"
     assert not is_cordoned(server)
@@ -78,7 +86,7 @@ def test_kured_cordon_is_removed_after_sound_trial_or_recovery(
 @pytest.mark.parametrize(
     "answers",
     [
-        pytest.param((AWAY, PROVEN), id="this boot was no trial"),
+        pytest.param((AWAY, PROVEN), id="the verdict came before kured's pod"),
         pytest.param((FAILED, state("recovered", "worse")), id="a fault lies elsewhere"),
         pytest.param((TRIAL, state("steady")), id="there is no verdict"),
         pytest.param((TRIAL, *[CORDONED] * 20), id="a cordon is desired"),
@@ -88,6 +96,20 @@ def test_kured_cordon_is_kept_without_sound_verdict(host, server, answers) -> No
     cordon(server)
     wait(host, *answers)
     assert is_cordoned(server)
+
+
+@pytest.mark.parametrize(("first", "stays"), [(UNJUDGED, True), (BROKEN, False)])
+def test_old_kured_cordon_is_removed_only_after_a_repair(host, server, first, stays) -> None:
+    cordon(server)
+    server.nodes["node-a"]["metadata"]["managedFields"][0]["time"] = "2025-12-29T12:00:00Z"
+    wait(host, first, PROVEN)
+    assert is_cordoned(server) is stays
+
+
+@pytest.mark.parametrize("shown", [UNJUDGED, BROKEN])
+def test_observing_node_does_not_hold_kured(host, shown) -> None:
+    observing = {**shown, "mode": "observe", "pinned": False, "cluster": {"cordon_wished": False}}
+    assert wait(host, observing) == ["Status"]
 
 
 def test_no_api_request_is_sent_without_uncordon_option(host, server) -> None:

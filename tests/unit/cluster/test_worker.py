@@ -385,3 +385,26 @@ def test_missing_credential_is_trouble_only_on_a_node(tmp_path, path: str, text:
     with pytest.raises(ClusterError, match=r"node\.enabled = false"):
         node.work(plain)
     assert not plain.exists(node_records.NO_CLUSTER)
+
+
+@pytest.mark.parametrize(("cordoned", "is_set"), [(0, True), (1, True), (2, False)])
+def test_broken_node_cordons_itself_only_while_half_of_the_nodes_stay_in_service(
+    host: Host, server: ApiServer, cordoned: int, *, is_set: bool
+) -> None:
+    server.add_board()
+    for number, name in enumerate(("node-b", "node-c", "node-d")):
+        server.add_node(name)
+        if number < cordoned:
+            server.cordon_as("kubectl-cordon", name)
+    node_records.save_desired_state(host, replace(TRIAL, needs_room=True))
+    node.work(host)
+    assert server.nodes["node-a"]["spec"].get("unschedulable", False) is is_set
+    assert node_records.load_delivered_state(host).lacks_room is not is_set
+
+
+def test_broken_node_that_cannot_see_the_others_cordons_itself(
+    host: Host, server: ApiServer
+) -> None:
+    node_records.save_desired_state(host, replace(TRIAL, needs_room=True))
+    node.work(host)
+    assert server.nodes["node-a"]["spec"]["unschedulable"]

@@ -15,8 +15,9 @@ from tests.unit.core.changed import (
     differing,
 )
 from trialboot.core.facts import Unknown
-from trialboot.core.origin import find_boot_set_origin, non_boot_package_changes
+from trialboot.core.origin import find_boot_set_origin
 from trialboot.core.packages.change import PackageChange
+from trialboot.core.packages.likely_causes import list_changed_packages
 from trialboot.core.packages.transaction import Journal, Transaction
 
 NEW = "6.12.117-amd64"
@@ -168,22 +169,22 @@ def test_origin_is_none_without_matching_package_run() -> None:
 def test_non_boot_changes_list_node_related_packages_first() -> None:
     iptables, headers = row("iptables", "1.8.7", "1.8.8"), row("linux-headers-amd64", "1", "2")
     journal = (run("1", row("runc", "1", "2")), KERNEL, run("3", iptables, headers), EDITOR)
-    assert non_boot_package_changes(journal, "2", "3") == (iptables, row("curl", "7", "8"))
+    assert list_changed_packages(journal, "2", "3") == (iptables, row("curl", "7", "8"))
 
 
 def test_reverted_package_is_omitted_from_non_boot_changes() -> None:
-    assert non_boot_package_changes((EDITOR, run("5", row("vim", "2", "1"))), "", "9") == ()
+    assert list_changed_packages((EDITOR, run("5", row("vim", "2", "1"))), "", "9") == ()
 
 
 def test_non_boot_changes_are_unknown_if_any_run_is_unreadable() -> None:
     unread = replace(EDITOR, changes=Unknown("unread"))
-    assert non_boot_package_changes((unread, KERNEL), "", "9") == Unknown("unread")
+    assert list_changed_packages((unread, KERNEL), "", "9") == Unknown("unread")
 
 
 def test_tools_of_a_kernel_series_are_no_other_change() -> None:
     names = ("kernel6.12", "kernel6.12-modules-extra", "kernel6.12-tools")
     journal = (run("2", *(row(name, "1", "2", "x86_64") for name in names)),)
-    assert non_boot_package_changes(journal, "1", "5") == ()
+    assert list_changed_packages(journal, "1", "5") == ()
 
 
 def test_no_run_is_blamed_for_a_difference_that_it_cannot_have_brought() -> None:

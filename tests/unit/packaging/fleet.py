@@ -138,6 +138,10 @@ def waits_for_fleet(answer: Answer, *, trying_since: str = "") -> dict[str, Any]
 NOON: Final = "2026-01-01T12:00:00Z"
 REFUSED: Final = Refused(fingerprint=FAILED.fingerprint, release=NEW, objections=("o",), at=AT)
 HEALTHY: Final = node()
+BESIDE_BROKEN_NODES: Final = node(
+    asked=Asked(at=NOON, permission=Permission(answer=Answer.GO, why=""), reboot_waits="w"),
+    is_member=True,
+)
 UNTRIED: Final = node(
     judged=replace(
         SOUND,

@@ -15,11 +15,13 @@ from tests.fakes.folder import folder_host
 from tests.unit.core.trial import samples as trials
 from tests.unit.report.states import AT, outlook
 from trialboot.core.facts import Unknown
+from trialboot.core.gate.board import Membership
 from trialboot.core.trial.state import Decision, Trial
 from trialboot.host import records
 from trialboot.report import state as report
 from trialboot.report.state_file import write_state_and_login_message
 from trialboot.workers.late_start import LONGEST_START
+from trialboot.writers.store.fleet_records import MEMBERSHIP
 
 SYSTEMD = Path(__file__).parents[3] / "systemd"
 SERVICES = sorted(path.name for path in SYSTEMD.glob("*.service"))
@@ -87,7 +89,7 @@ def _analyze(*words: str) -> subprocess.CompletedProcess[str]:
 
 
 # Where Python is to be spared the hosts that have nothing to do.
-GUARDED = re.compile(r"^/bin/sh -c '(?:(?:test|grep|! grep) [^|]+ \|\| )+exec (.*)'$")
+GUARDED = re.compile(r"^/bin/sh -c '.+ \|\| exec (.*)'$")
 
 
 def test_every_service_has_a_maximum_score_for_systemd_analyze_security() -> None:
@@ -189,6 +191,17 @@ def test_shutdown_units_start_python_only_if_trial_state_requires_it(
     assert [name for name in ("ask", "take") if _starts_python(tmp_path, name)] == starts
 
 
+@pytest.mark.parametrize("is_member", [True, False])
+@pytest.mark.parametrize("trial", [trials.STEADY, trials.RECOVERED, trials.LEAVING])
+def test_member_of_a_board_reports_each_reboot_but_a_rollback(
+    tmp_path: Path, trial: Trial, *, is_member: bool
+) -> None:
+    host = folder_host(tmp_path)
+    records.save(host, "/var/lib/trialboot/decision.json", Decision(trial=trial))
+    records.save(host, MEMBERSHIP, Membership(seen=is_member))
+    assert _starts_python(tmp_path, "ask") is (is_member and trial is not trials.LEAVING)
+
+
 @pytest.mark.parametrize(
     ("view", "starts"),
     [
@@ -216,7 +229,7 @@ def _starts_python(root: Path, name: str) -> bool:
     """Return whether the stop of a unit would start Python on the host in this folder."""
     (command,) = _options(f"trialboot-{name}.service")["ExecStop"]
     here = command.replace(" /var", f" {root}/var").replace(" /run", f" {root}/run")
-    words = shlex.split(here.replace("/usr/bin/python3", "echo"))
+    words = shlex.split(here.replace("/usr/bin/python3", "echo").replace("$$", "$"))
     return bool(subprocess.run(words, capture_output=True, text=True, check=True).stdout)
 
 

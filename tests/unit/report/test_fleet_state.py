@@ -29,6 +29,7 @@ def test_fleet_state_contains_answer_and_lists_worst_nodes_first() -> None:
         "was_missed": False,
         "control_plane": False,
         "quorum_waits": "",
+        "reboot_waits": "",
         "has_given_up": False,
         "lacks_budget": False,
         "soak_trouble": "",

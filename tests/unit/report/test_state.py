@@ -120,6 +120,7 @@ def test_state_values_are_plain_json_types() -> None:
         "cordoned": None,
         "foreign_cordon": None,
         "whose_cordon": "",
+        "lacks_room": False,
         "blocked_drain": None,
         "seen_at": "",
         "waiting": False,

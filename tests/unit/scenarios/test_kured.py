@@ -10,6 +10,7 @@ from pathlib import Path
 import pytest
 
 from tests.fakes import kured, module_files
+from tests.unit.core.trial.samples import SOUND
 from tests.unit.scenarios.node import NEW
 from tests.unit.scenarios.whole_nodes import armed_for_a_trial, rolled_back_and_still_wanted
 from tests.unit.workers.debian_host import NEXT_BOOT
@@ -98,6 +99,11 @@ def boot_the_candidate(node):
     node.remember(step(trial_records.read_trial(node.host), booted, Policy(armed=True)).trial)
 
 
+def judge_sound(node):
+    trial, running = trial_records.read_trial(node.host), node.look().running
+    node.remember(replace(trial, boot=node.host.boot_id(), running=running, judged=SOUND))
+
+
 needs_kmod = pytest.mark.skipif(
     not module_files.program("depmod"), reason="kmod is not installed: no kernel has its indexes"
 )
@@ -115,6 +121,7 @@ def test_kured_reboots_armed_node_once_and_waits_during_trial(sentinel, tmp_path
 @needs_kmod
 def test_kured_does_not_reboot_rolled_back_node(sentinel, tmp_path):
     node = rolled_back_and_still_wanted(tmp_path)
+    judge_sound(node)
     assert play(sentinel, node, lambda _: None) == []
     assert starts(tmp_path / PROGRAMS)
 
@@ -123,8 +130,7 @@ def test_kured_does_not_reboot_rolled_back_node(sentinel, tmp_path):
 def test_node_waiting_for_fleet_is_not_rebooted_and_does_not_block_kured(sentinel, tmp_path):
     """Else kured's lock would stay with a node whose turn comes only after others."""
     node = armed_for_a_trial(tmp_path)
-    trial = trial_records.read_trial(node.host)
-    node.remember(replace(trial, boot=node.host.boot_id(), running=node.look().running))
+    judge_sound(node)
     records.save(node.host, fleet_records.MEMBERSHIP, Membership(seen=True))
     assert play(sentinel, node, lambda _: None) == []
     assert starts(tmp_path / PROGRAMS)

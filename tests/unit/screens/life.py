@@ -302,9 +302,11 @@ class Life(Node):
         known = wanted or Unknown("nothing is armed")
         member = ThisNode(node="worker-7", trial=trial, claim=None, wanted=known)
         parts = wanted.parts if wanted else ()
+        decided = decide_entry_and_permission(self.board, member, now=now)
         return Asked(
             at=now,
-            permission=decide_entry_and_permission(self.board, member, now=now).permission,
+            permission=decided.permission,
+            reboot_waits=decided.reboot_waits,
             fingerprint=trial.candidate.boot_set.fingerprint if trial.candidate else None,
             candidate=wanted,
             entries=tuple(entry for entry in self.board.entries if shares_part(entry, parts)),
@@ -495,6 +497,7 @@ class Life(Node):
                     stale=False,
                     no_permission=no_permission,
                     armed=self.mode == "armed",
+                    reboot_waits=asked.reboot_waits if asked else "",
                 ),
                 verifying=self.verifying,
                 ends=boot_records.load_boot_ends(self.host),

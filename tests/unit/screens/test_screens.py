@@ -74,6 +74,7 @@ PANIC: Final = (
     "Kernel panic - not syncing: Fatal exception in interrupt",
 )
 NO_ROUTES: Final = worse_by("no IPv4 route of protocol 17 is left, 2 before")
+NO_CONTAINERS: Final = worse_by("no container of the pod network starts, 3 of its pods ran before")
 CUT_OFF: Final = worse_by("the API server has not answered in this boot", elsewhere=True)
 
 Story = Callable[[Path], Life]
@@ -377,6 +378,19 @@ def stranded_by_another_package(root: Path) -> Life:
 
 
 @story
+def broken_by_a_package(root: Path) -> Life:
+    """No kernel has changed. runc starts no container after a reboot for libc."""
+    node = steady_after_the_readme(root)
+    for libc, runc in (("2.36-9", "1.1.5-1"), ("2.36-10", "1.3.2-1")):
+        node.packages |= {"libc6": libc, "runc": runc}
+        node.write_packages()
+        node.observe_changes()
+        node.restart()
+        node.judge(SOUND if runc == "1.1.5-1" else NO_CONTAINERS)
+    return node
+
+
+@story
 def stranded_in_another_way(root: Path) -> Life:
     node = condemned_and_back(root)
     node.judge(NO_ROUTES)
@@ -673,9 +687,10 @@ def narrow_screens_of(node: Life) -> str:
 
 
 def assert_fits(said: str, width: int = WIDTH) -> None:
-    """Hold that nothing is wider than the terminal, but for a name that is longer."""
+    """Hold that nothing is wider than the terminal, but for a name or a command to paste."""
     for line in said.splitlines():
-        assert len(line) <= width or len(line.split("  ")[-1].split()) == 1, line
+        is_whole = len(line.split("  ")[-1].split()) == 1 or line.startswith("  apt-get install ")
+        assert len(line) <= width or is_whole, line
         assert not re.search(rf"'(sudo )?({PROGRAMS})( [^']*)?$", line), (
             f"a command is broken: {line}"
         )

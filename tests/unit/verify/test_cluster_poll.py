@@ -111,6 +111,8 @@ def test_trial_gets_worse_verdict_if_node_is_not_ready(host: Host, server: ApiSe
 
 def test_no_contract_is_learned_while_node_is_not_ready(host: Host, server: ApiServer) -> None:
     server.change("node-a", {"status": {"conditions": [NOT_READY]}}, "kubelet")
+    passed = Trial(boot=host.boot_id(), judged=Verdict(outcome=Outcome.SOUND, reasons=()))
+    trial_records.save_decision(host, Decision(trial=passed))
     assert verify(host).outcome is Outcome.SOUND
     assert len(contract_store.load_contracts(host)) == 1
 

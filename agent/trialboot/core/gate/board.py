@@ -213,6 +213,7 @@ class Asked:
             "lacks_budget",
             "soak_trouble",
             "spacing",
+            "reboot_waits",
         }
     )
 
@@ -240,6 +241,8 @@ class Asked:
     """This is a control plane node, so each reboot needs the control plane's turn."""
     quorum_waits: str = ""
     """Why that turn is not free; or empty."""
+    reboot_waits: str = ""
+    """Why broken nodes keep this node from any reboot; or empty."""
     has_given_up: bool = False
     """Reboots keep missing the candidate, so this node asks for no more."""
     lacks_budget: bool = False

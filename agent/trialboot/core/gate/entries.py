@@ -20,6 +20,8 @@ RETURN: Final = "return to "
 """Reports on reboots that try nothing have the candidate `QUORUM`, or a part that begins so."""
 CONTROL: Final = Candidate(parts=("control group",), like="")
 """The candidate of a `ControlReport`, which concerns no update of its author."""
+REBOOT: Final = Candidate(parts=("reboot without an update",), like="")
+"""The candidate of `Rebooting` and `Broken`."""
 _Kind = TypeVar("_Kind", bound="Entry | StoredEntry")
 
 
@@ -31,7 +33,7 @@ class StoredEntry:
     LEFT_OUT: ClassVar[frozenset[str]] = frozenset(
         {"shared", "soaking", "boot", "volunteers", "control_plane", "doubts", "retries"}
         | {"local", "idle", "rechecked", "days", "doubted", "unwell", "relapsed", "depends_on"}
-        | {"since", "failing", "blamed", "worked", "broken", "contents", "vacant"}
+        | {"since", "failing", "blamed", "worked", "broken", "contents", "vacant", "serves"}
     )
 
     node: str
@@ -63,6 +65,7 @@ class StoredEntry:
     blamed: tuple[str, ...] = ()
     worked: tuple[str, ...] = ()
     broken: tuple[str, ...] = ()
+    serves: bool = False
     earlier: tuple[Entry, ...] = ()
 
 
@@ -223,6 +226,8 @@ class Failed(Rejected):
     """The doubt is about a DaemonSet or a resource, which other cohorts may not have."""
     shared: bool = False
     """The node's known-good had the same fault."""
+    serves: bool = False
+    """For `shared`: the node is back in service. Releases up to 0.7.0 do not say that."""
     unwell: bool = False
     """The node is not back from the change yet."""
     blamed: tuple[str, ...] = ()
@@ -278,6 +283,31 @@ class ControlReport(Entry):
     """Each value is the digest of an application, followed by that of the update."""
 
 
+@dataclass(frozen=True, slots=True, kw_only=True)
+class Rebooting(Entry):
+    """The node has begun a reboot that is no trial, and has no verdict on its next boot yet.
+
+    Releases up to 0.7.0 ignore it, as they do a `ControlReport`.
+    """
+
+    said = Said.NEXT
+    volunteers: ClassVar[bool] = True
+
+    boot: str = ""
+    """A digest of the boot that it has ended."""
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class Broken(Entry):
+    """A boot has broken the node, and no update is to blame.
+
+    Releases up to 0.7.0 read it as an unhealthy node, which counts against their budget too.
+    """
+
+    said = Said.WORSE
+    unwell: ClassVar[bool] = True
+
+
 def _find_kind(stored: StoredEntry) -> type[Entry]:
     is_return = any(part.startswith(RETURN) for part in stored.candidate.parts)
     kinds: dict[Said, type[Entry]] = {
@@ -289,6 +319,8 @@ def _find_kind(stored: StoredEntry) -> type[Entry]:
     }
     if stored.soaking:
         return Stalled if stored.boot and stored.why else Soaking
+    if stored.candidate == REBOOT:
+        return Broken if stored.said is Said.WORSE else Rebooting
     if stored.candidate == CONTROL:
         return ControlReport
     return QuorumTurn if stored.candidate == QUORUM else kinds[stored.said]

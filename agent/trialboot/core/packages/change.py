@@ -1,7 +1,7 @@
 """Compares two states of the package database, and finds the packages that a boot is made of."""
 
 import re
-from collections.abc import Iterable
+from collections.abc import Iterable, Sequence
 from dataclasses import dataclass
 from typing import Final
 
@@ -18,6 +18,8 @@ class PackageChange:
     after: str
 
 
+RPM_ARCHITECTURES: Final = frozenset({"aarch64", "i686", "noarch", "x86_64"})
+"""Architecture names that rpm uses and dpkg does not."""
 Place = tuple[str, str]
 Version = tuple[Place, str]
 
@@ -82,6 +84,19 @@ def _group_by_package(versions: set[Version]) -> dict[Place, tuple[str, ...]]:
 
 def _make_change(place: Place, before: str, after: str) -> PackageChange:
     return PackageChange(name=place[0], architecture=place[1], before=before, after=after)
+
+
+def describe_package_changes(changes: Sequence[PackageChange], most: int = 4) -> str:
+    """Return the first changes with their versions, and how many more there are."""
+    more = f", and {len(changes) - most} more" if len(changes) > most else ""
+    return ", ".join(map(describe_package_change, changes[:most])) + more
+
+
+def describe_package_change(change: PackageChange) -> str:
+    """Return a package with its old and its new version."""
+    if not change.after:
+        return f"{change.name} (removed)"
+    return f"{change.name} {' → '.join(filter(None, (change.before, change.after)))}"
 
 
 # --- which packages matter ----------------------------------------------------------------------

@@ -5,6 +5,7 @@ from typing import ClassVar, Final, TypeAlias
 
 from trialboot.core.boot_set import Fingerprint
 from trialboot.core.facts import BootId, Unknown
+from trialboot.core.packages.change import PackageChange
 from trialboot.core.timestamp import NEVER, Timestamp
 from trialboot.core.trial.boot_end import BootEnd
 from trialboot.core.trial.values import Choice, Failure
@@ -71,10 +72,14 @@ class SnapshotTaken:
 class Judgement:
     """The verdict on a boot, as the verify worker stores it."""
 
+    LEFT_OUT: ClassVar[frozenset[str]] = frozenset({"packages"})
+
     boot: BootId
     at: Timestamp
     """When the worker reached the verdict."""
     verdict: Verdict
+    packages: tuple[PackageChange, ...] = ()
+    """What has changed since the last good boot, if this one is worse. The daemon adds it."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)

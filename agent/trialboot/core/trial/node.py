@@ -3,6 +3,7 @@
 It is not a queue of requests: the worker updates the object until it matches.
 """
 
+from collections.abc import Mapping
 from dataclasses import dataclass, replace
 from typing import ClassVar, Final
 
@@ -37,6 +38,7 @@ class DesiredState:
     """Cordon, condition `BootProven` and Events that fit the trial's phase."""
 
     STORED_AS: ClassVar[str] = "Wish"
+    LEFT_OUT: ClassVar[frozenset[str]] = frozenset({"needs_room"})
 
     cordoned: bool
     reason: str
@@ -49,6 +51,15 @@ class DesiredState:
     notices: tuple[Notice, ...] = ()
     since: Timestamp = NEVER
     """When the cordon was first desired; empty if none is."""
+    needs_room: bool = False
+    """The cordon is only set while `leaves_room_for_pods` holds. Once it is set, it stays."""
+
+
+def leaves_room_for_pods(in_service: Mapping[str, bool], node: str) -> bool:
+    """Return whether at least half of these nodes stay in service without one of them."""
+    return 2 * sum(serves for name, serves in in_service.items() if name != node) >= len(
+        in_service
+    )
 
 
 def merge_with_previous_desired_state(

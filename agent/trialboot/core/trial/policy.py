@@ -10,8 +10,10 @@ class Policy:
     armed: bool = False
     """False in observe mode: nothing is pinned, cordoned or rebooted."""
     unsure_rolls_back: bool = False
+    cordon_after_boot: bool = False
+    """A node that a boot has broken cordons itself, although there is no update to roll back."""
     cordon_at_rest: bool = False
-    """A worse verdict cordons the node even when no trial runs. It never causes a reboot then."""
+    """So does a node that breaks while it runs, however few nodes that leaves in service."""
     probation_seconds: float = 0.0
     """For how long after its blessing crashes can still fail a boot set."""
     second_trial: bool = False

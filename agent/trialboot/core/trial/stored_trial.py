@@ -60,6 +60,10 @@ class TrialFields:
     """Boot sets that the operator wants to try although a pre-check failed."""
     judged: Verdict | None = None
     """The verdict on `boot`; None until there is one."""
+    passed: tuple[str, ...] = ()
+    """The checks that have passed in `boot` before that verdict: see `list_passed_checks`."""
+    broken: str = ""
+    """The fault with which a boot has broken this node. It lasts until a verdict finds it gone."""
     story: tuple[TimelineEntry, ...] = ()
     report_only: str = ""
     """Why trialboot may only report, for example because a record could not be read."""
@@ -78,7 +82,9 @@ class StoredTrial(TrialFields):
     """A `Trial` with the fields of its stage, pin and lost one-shots among its own."""
 
     STORED_AS: ClassVar[str] = "Trial"
-    LEFT_OUT: ClassVar[frozenset[str]] = frozenset({"probation", "wants_reboot"})
+    LEFT_OUT: ClassVar[frozenset[str]] = frozenset(
+        {"passed", "broken", "probation", "wants_reboot"}
+    )
 
     phase: Phase = Phase.STEADY
     known_good: BootSet | None = None

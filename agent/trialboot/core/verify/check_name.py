@@ -141,3 +141,8 @@ def describe_check(name: str) -> str:
 def traits_of(name: str) -> Traits:
     """Return a check's traits. One from a later release is treated like the operator's own."""
     return _BY_NAME.get(name, CheckName.OPERATOR).traits
+
+
+def list_compared_parts(name: str) -> tuple[str, ...]:
+    """Return the fields of a contract that a check of this release compares."""
+    return _BY_NAME[name].parts

@@ -7,13 +7,13 @@ its own check undecided.
 """
 
 from collections import Counter
-from collections.abc import Iterator
+from collections.abc import Collection, Iterator
 from dataclasses import replace
 from fnmatch import fnmatchcase
 from typing import Final
 
 from trialboot.core.facts import Unknown
-from trialboot.core.verify.check_name import CheckName
+from trialboot.core.verify.check_name import CheckName, list_compared_parts
 from trialboot.core.verify.cluster.cluster_checks import (
     build_cluster_checks,
     with_node_ready_promise_if_unready,
@@ -66,11 +66,12 @@ def compare_with_contract(
     failures: tuple[BrokenPromise, ...] = (),
     *,
     on_trial: bool,
+    passed: Collection[str] = (),
 ) -> tuple[tuple[Check, ...], tuple[BrokenPromise, ...]]:
     """Compare a sample with the contract.
 
     Also return what has failed in this boot and has not been seen intact since. `failures` is that
-    result for the previous sample.
+    result for the previous sample. What the `passed` checks lack was removed from a running node.
     """
     case = build_comparison_context(
         with_node_ready_promise_if_unready(contract, seen.cluster) if on_trial else contract,
@@ -82,11 +83,13 @@ def compare_with_contract(
         may_get_pods=seen.cni.bound_pods != 0,
     )
     agents = check_cni_agents(case.contract.cni, seen.cni, amendments.pin)
-    policy = [check_network_policy(case, seen.enforcers)] if case.contract.policies else []
+    strict = {name for name in CheckName if on_trial and name not in passed}
+    for_policy = replace(case, on_trial=CheckName.POLICY in strict)
+    policy = [check_network_policy(for_policy, seen.enforcers)] if case.contract.policies else []
     checks = (*mark_runtime_only_losses(build_network_checks(case), case), agents, *policy)
     failures = update_known_failures(failures, checks, case, seen.cni)
-    work = build_cluster_checks(case.contract, seen.cluster, on_trial=on_trial, pinned=case.pinned)
-    host = build_host_checks(case.contract, seen.host, on_trial=on_trial, pinned=case.pinned)
+    work = build_cluster_checks(case.contract, seen.cluster, strict=strict, pinned=case.pinned)
+    host = build_host_checks(case.contract, seen.host, strict=strict, pinned=case.pinned)
     if contract.services:
         host += (check_services(contract.services, seen.services),)
     return (*mark_undecided_if_failed_earlier(checks, failures), *work, *host), failures
@@ -109,7 +112,9 @@ def build_network_checks(case: ComparisonContext) -> tuple[Check, ...]:
 
 def _mark_idle_or_untried(check: Check, case: ComparisonContext) -> Check:
     """Mark the check as idle or untried, with the reason, if it had nothing to compare."""
-    learned = (one for part in CheckName(check.name).parts for one in getattr(case.contract, part))
+    learned = (
+        one for part in list_compared_parts(check.name) for one in getattr(case.contract, part)
+    )
     # A gateway that was silent before promises nothing.
     promises = [promise for promise in learned if getattr(promise, "answers", True)]
     if not promises:

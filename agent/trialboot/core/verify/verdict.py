@@ -138,7 +138,7 @@ class Verdict:
     """The judgement of one boot."""
 
     LEFT_OUT: ClassVar[frozenset[str]] = frozenset(
-        {"elsewhere", "in_doubt", "kernel_errors", "rests_on_log", "shared_errors"}
+        {"elsewhere", "in_doubt", "kernel_errors", "rests_on_log", "shared_errors", "is_bearable"}
     )
 
     outcome: Outcome
@@ -154,6 +154,8 @@ class Verdict:
     """`Manifest.seen` of the CNI's programs, if this kernel refuses one and that is conclusive."""
     elsewhere: bool = False
     """It is worse, but all that is broken may have its cause outside this node."""
+    is_bearable: bool = False
+    """It is worse for a cause on this node, but this boot broke nothing that the node needs."""
     in_doubt: bool = False
     """It is worse, but no failure is proof."""
     kernel_errors: tuple[str, ...] = ()
@@ -162,3 +164,13 @@ class Verdict:
     """The failure is conclusive only because of `kernel_errors`."""
     shared_errors: tuple[str, ...] = ()
     """After a rollback: the `kernel_errors` of the failed trial that this boot logs too."""
+
+
+def is_cut_off(verdict: Verdict) -> bool:
+    """Return whether a verdict that is not sound was made without the API server."""
+    return verdict.outcome is not Outcome.SOUND and any(
+        (check.name == CheckName.CLUSTER and check.answer is CheckAnswer.FAIL)
+        or (check.answer is CheckAnswer.NO_VERDICT and bool(check.reasons))
+        for check in verdict.checks
+        if check.name in {CheckName.CLUSTER, CheckName.NODE}
+    )

@@ -8,7 +8,7 @@ from trialboot.cluster.api import AS_TABLE, Api, dicts_or_empty, raise_for_statu
 from trialboot.core.errors import ClusterAwayError
 from trialboot.core.facts import Unknown
 from trialboot.core.gate.board import Board, NodeFacts
-from trialboot.core.trial.node import CONTROL_PLANE_ROLES
+from trialboot.core.trial.node import CONTROL_PLANE_ROLES, leaves_room_for_pods
 from trialboot.features.fleet.rules.cluster_nodes import parse_node, parse_node_table
 from trialboot.features.fleet.rules.own_entry import ThisNode
 from trialboot.features.fleet.rules.poll import derive_node_facts, must_list_nodes
@@ -47,8 +47,14 @@ def _is_cordoned(api: Api, name: str) -> bool:
     return is_there and parse_node(raise_for_status(answer).body).is_cordoned
 
 
-def _list_nodes(api: Api) -> dict[str, bool] | None:
-    """Return whether each Node is Ready; None without the right to list them.
+def has_room_for_pods(api: Api, node: str) -> bool:
+    """Return whether enough nodes stay in service without one; true if they cannot be seen."""
+    in_service = _list_nodes(api, in_service=True)
+    return in_service is None or leaves_room_for_pods(in_service, node)
+
+
+def _list_nodes(api: Api, *, in_service: bool = False) -> dict[str, bool] | None:
+    """Return `parse_node_table` for all Nodes; None without the right to list them.
 
     This is the table of «kubectl get nodes», from the server's cache: a row is a small fraction
     of a Node.
@@ -56,7 +62,7 @@ def _list_nodes(api: Api) -> dict[str, bool] | None:
     answer = api.request("GET", f"/api/v1/nodes?{AS_TABLE}&resourceVersion=0")
     if answer.status == http.client.FORBIDDEN:
         return None
-    ready = parse_node_table(raise_for_status(answer).body)
+    ready = parse_node_table(raise_for_status(answer).body, in_service=in_service)
     if isinstance(ready, Unknown):
         raise ClusterAwayError(ready.why)
     return ready

@@ -12,9 +12,9 @@ from trialboot.core.facts import Unknown
 from trialboot.core.packages.transaction import Journal
 from trialboot.core.places import STATE
 from trialboot.core.timestamp import NEVER, Timestamp
-from trialboot.core.trial.state import Trial, is_last_failure_a_shared_fault
+from trialboot.core.trial.state import Trial
+from trialboot.core.trial.this_boot import find_end_of_suspect_period
 from trialboot.core.trial.values import Condemned
-from trialboot.core.words import Phase
 from trialboot.features.history.rules.boots import History, PastBoot, last_sound_boot_start_time
 from trialboot.features.history.rules.past_trial import find_trial_for_boot_index
 from trialboot.host.door import Host
@@ -31,15 +31,15 @@ def read_history(host: Host) -> History | Unknown:
 
 
 def read_last_sound_boot_time_if_needed(host: Host, trial: Trial) -> Timestamp:
-    """Return `StateSources.last_sound_start`. It is only read if the known-good failed too."""
-    if not trial.condemned or not (
-        trial.phase is Phase.STRANDED or is_last_failure_a_shared_fault(trial)
-    ):
-        return NEVER
+    """Return `StateSources.last_sound_start`. It is only read if packages may be to blame."""
+    until = find_end_of_suspect_period(trial, host.timestamp())
+    return read_last_sound_boot_time(host, until) if until else NEVER
+
+
+def read_last_sound_boot_time(host: Host, before: Timestamp) -> Timestamp:
+    """Return when the last boot began that was sound before a time; empty if that is not known."""
     history = read_history(host)
-    if isinstance(history, Unknown):
-        return NEVER
-    return last_sound_boot_start_time(history, trial.condemned[-1].at)
+    return NEVER if isinstance(history, Unknown) else last_sound_boot_start_time(history, before)
 
 
 def read_failed_differences(host: Host, trial: Trial) -> Differences | None:

@@ -23,7 +23,7 @@ class Delivered:
     """What the API server has accepted, as far as we know."""
 
     STORED_KEYS: ClassVar[dict[str, str]] = {"desired": "wish"}
-    LEFT_OUT: ClassVar[frozenset[str]] = frozenset({"drain"})
+    LEFT_OUT: ClassVar[frozenset[str]] = frozenset({"drain", "lacks_room"})
 
     desired: DesiredState
     cordoned: bool
@@ -33,6 +33,8 @@ class Delivered:
     ready: bool | None = None
     """Whether the Node was ready at that moment; None without a Ready condition."""
     notices: tuple[str, ...] = ()
+    lacks_room: bool = False
+    """The desired cordon is not set, because pods could not go elsewhere."""
     drain: Drain | None = None
     """The drain that is being watched in the boot of `desired`."""
 

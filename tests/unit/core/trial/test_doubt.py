@@ -219,8 +219,9 @@ def test_reboot_in_the_pause_would_not_try_the_change() -> None:
 
 
 def test_stranded_node_is_uncordoned_once_its_own_fault_is_over() -> None:
-    assert outcome(STRANDED, judged(CUT_OFF)) == "recovered: uncordon"
-    assert after(STRANDED, judged(CUT_OFF)).condemned == STRANDED.condemned
+    elsewhere = judged(replace(WORSE, elsewhere=True))
+    assert outcome(STRANDED, elsewhere) == "recovered: uncordon"
+    assert after(STRANDED, elsewhere).condemned == STRANDED.condemned
 
 
 def test_host_that_lost_one_shots_tries_the_next_update() -> None:

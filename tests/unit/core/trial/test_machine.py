@@ -743,10 +743,10 @@ def test_unsure_verdict_rolls_back_when_configured() -> None:
 
 @pytest.mark.parametrize("trial", [FRESH, STEADY, WAITING, RECOVERED], ids=lambda t: t.phase)
 @pytest.mark.parametrize("cordon", [False, True])
-def test_worse_verdict_at_rest_is_reported_but_cordons_only_if_configured(
+def test_fault_of_a_running_node_is_reported_but_cordons_only_if_configured(
     trial: Trial, *, cordon: bool
 ) -> None:
-    before = replace(trial, cordon=cordon)
+    before = replace(trial, cordon=cordon, judged=SOUND)
     assert outcome(before, judged(WORSE), ARMED) == f"{trial.phase}: cordon"
     lenient = step(before, judged(WORSE), LENIENT)
     assert (lenient.trial.phase, lenient.trial.cordon) == (trial.phase, False)
@@ -846,7 +846,9 @@ MESSAGES = {
     "back on 6.1-good: trial of 6.1-new: the trial ended": Case(
         replace(BACK, condemned=()), judged(SOUND), "Recovered"
     ),
-    "no change to blame, so no reboot: because worse": Case(STEADY, judged(WORSE), "NetworkWorse"),
+    "no change to blame, so no reboot: because worse": Case(
+        replace(STEADY, judged=SOUND), judged(WORSE), "NetworkWorse"
+    ),
     "this boot has passed its checks": Case(
         replace(FRESH, running=None), judged(SOUND), "BootProven"
     ),

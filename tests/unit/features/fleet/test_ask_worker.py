@@ -17,6 +17,7 @@ from trialboot.core import places
 from trialboot.core.errors import HostError
 from trialboot.core.facts import Unknown
 from trialboot.core.gate.board import Asked, Membership, Waiting
+from trialboot.core.gate.entries import Rebooting
 from trialboot.core.timestamp import NEVER
 from trialboot.core.trial.queries.downtime import Absence
 from trialboot.core.trial.state import Decision
@@ -99,14 +100,14 @@ def test_earlier_failure_of_this_node_stays_on_board(down, server):
     assert failed in said(server).all_reports
 
 
-def test_second_node_waits_and_writes_no_board_entry(down, server):
+def test_second_node_waits_and_reports_only_its_reboot(down, server):
     server.add_board({"node.worker-1": serialize_entry(says("worker-1", Said.TRYING))})
     server.add_node("worker-1")
     asked = down.asks()
     assert asked.permission.answer is Answer.WAIT
     assert "worker-1" in asked.permission.why
     assert [entry.node for entry in asked.entries] == ["worker-1"]
-    assert sent(server) == ["GET"]
+    assert isinstance(said(server), Rebooting)
     assert fleet_records.load_fleet_membership(down.host).claim is None
     assert is_candidate_waiting(down.host, ARMED)
     assert not is_cordoned(server), "it boots the known-good"
@@ -206,12 +207,31 @@ def test_node_without_board_is_cordoned_without_requesting_permission(single, se
 NO_TRIAL: dict[str, object] = {
     "observe mode": 'mode = "observe"',
     "no cluster": 'mode = "armed"\nnode.enabled = false',
-    "it rests": trials.STEADY,
     "the trial is on": flat_replace(ARMED, phase=Phase.TRIAL),
     "nothing is pinned": flat_replace(ARMED, pinned=False),
+}
+PLAIN_REBOOTS = {
+    "it rests": trials.STEADY,
     "there is no candidate": flat_replace(ARMED, candidate=None),
     "it was held a moment ago": replace(ARMED, hold=Hold(at=NEVER, why="freeze")),
 }
+
+
+@pytest.mark.parametrize("seen", [True, False], ids=["with a board", "without"])
+@pytest.mark.parametrize("trial", PLAIN_REBOOTS.values(), ids=PLAIN_REBOOTS)
+def test_plain_reboot_is_only_reported(down, server, trial, seen):
+    records.save(down.host, fleet_records.MEMBERSHIP, Membership(seen=seen))
+    trial_records.save_decision(down.host, Decision(trial=trial))
+    assert (down.asks(), sent(server)) == (None, ["GET", "PATCH"] * seen)
+    assert isinstance(said(server), Rebooting) is seen
+    assert not is_cordoned(server)
+
+
+def test_plain_reboot_goes_on_without_the_api_server(down, server, capsys):
+    trial_records.save_decision(down.host, Decision(trial=trials.STEADY))
+    server.refuse_connections()
+    assert down.asks() is None
+    assert "this reboot is not on the rollout board" in capsys.readouterr().err
 
 
 @pytest.mark.parametrize("seen", [True, False], ids=["with a board", "without"])
@@ -260,7 +280,7 @@ def test_no_permission_is_requested_if_systemctl_list_jobs_fails(down, server):
 
 
 @pytest.mark.parametrize("change", ["gone", "unread", "another"])
-def test_candidate_missing_from_outlook_waits_without_board_request(down, server, change):
+def test_candidate_missing_from_outlook_waits_without_requesting_permission(down, server, change):
     if change == "gone":
         down.host.path(boot_records.OUTLOOK).unlink()
     else:
@@ -270,7 +290,7 @@ def test_candidate_missing_from_outlook_waits_without_board_request(down, server
     asked = down.asks()
     assert asked.permission.answer is Answer.WAIT
     assert "what it changes was not read" in asked.permission.why
-    assert sent(server) == []
+    assert isinstance(said(server), Rebooting)
 
 
 def test_node_waits_if_granted_permission_cannot_be_stored(down):
@@ -285,8 +305,7 @@ def test_node_waits_if_granted_permission_cannot_be_stored(down):
 def test_permission_is_not_requested_again_after_turn_was_used(down, server):
     assert down.asks()
     records.remove(down.host, fleet_records.WAITING)  # as `take_turn` does
-    server.log.clear()
-    assert (down.asks(), sent(server)) == (None, [])
+    assert down.asks() is None
 
 
 def test_retry_gives_permission_at_next_reboot_even_before_board_is_polled(down, server):

@@ -11,7 +11,7 @@ from trialboot.core.timestamp import Timestamp
 from trialboot.core.trial.machine.node_updates import make_node_update_action
 from trialboot.core.trial.node import TRIAL_BEGINS, DesiredState
 from trialboot.core.trial.state import Trial, last_failure_reason
-from trialboot.core.trial.values import Choice
+from trialboot.core.trial.values import AT_REST, Choice
 from trialboot.core.words import Phase
 
 AHEAD: Final = "TrialAhead"
@@ -46,7 +46,9 @@ def desired_state_after_boot(
         return replace(before, boot=trial.boot, at=at, notices=())
     reason, words = _reason_and_message_after_boot(trial)
     update = make_node_update_action(trial, at, reason, words, cordon=trial.cordon)
-    return replace(update.desired, notices=())  # other Events report what happened
+    needs_room = before.needs_room and trial.phase in AT_REST
+    # Other Events report what happened.
+    return replace(update.desired, notices=(), needs_room=needs_room)
 
 
 def _reason_and_message_after_boot(trial: Trial) -> tuple[str, str]:

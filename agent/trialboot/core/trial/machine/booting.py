@@ -19,6 +19,7 @@ from trialboot.core.trial.state import (
     with_timeline_entry,
     without_candidate,
 )
+from trialboot.core.trial.this_boot import without_verdict
 from trialboot.core.trial.values import Armed, Choice, LostOneShots, Started
 from trialboot.core.words import Phase, short_fingerprint
 
@@ -36,12 +37,10 @@ def on_boot(trial: Trial, event: Booted, policy: Policy) -> Decision:
         return drill.on_network_drill_boot(trial, event, trial.drill)
     if isinstance(event.running, Unknown):
         # Decide nothing yet; the next snapshot tries again to read it.
-        trial = replace(trial, boot=event.boot, running=None, judged=None, misled=event.misled)
+        trial = replace(without_verdict(trial, event.boot), running=None, misled=event.misled)
         words = f"what this boot loaded is not known: {event.running.why}"
         return Decision(trial=with_timeline_entry(trial, event.at, words))
-    trial = replace(
-        trial, boot=event.boot, running=event.running, judged=None, misled=event.misled
-    )
+    trial = replace(without_verdict(trial, event.boot), running=event.running, misled=event.misled)
     if not policy.armed:
         return _on_boot_in_observe_mode(trial, event)
     return _dispatch_boot_by_phase(trial, event, event.running)

@@ -28,6 +28,7 @@ from trialboot.core.trial.state import (
     summarize_verdict_reasons,
     with_timeline_entry,
 )
+from trialboot.core.trial.this_boot import without_verdict
 from trialboot.core.trial.values import Choice, Drill, Drilled, Failure, Steady
 from trialboot.core.words import KNOWN_GOOD, Outcome, Phase
 
@@ -145,7 +146,7 @@ def is_network_drill_boot(drill: Drill, event: Booted) -> bool:
 def on_network_drill_boot(trial: Trial, event: Booted, drill: Drill) -> Decision:
     """Record that this boot has no network, and wait for its verdict, whatever it has loaded."""
     running = event.running if isinstance(event.running, Choice) else None
-    trial = replace(trial, boot=event.boot, running=running, judged=None)
+    trial = replace(without_verdict(trial, event.boot), running=running)
     if drill.cut_off == event.boot:
         return Decision(trial=trial)
     trial = replace(trial, stage=Steady(replace(drill, cut_off=event.boot)))

@@ -8,7 +8,7 @@ from trialboot.core.timestamp import Timestamp
 from trialboot.core.trial.actions import Discard, Reboot
 from trialboot.core.trial.blame import assign_blame
 from trialboot.core.trial.events import BootPartitionFull, Judgement, KeepFailed
-from trialboot.core.trial.machine import control, doubt, drill, failures, guard
+from trialboot.core.trial.machine import at_rest, control, doubt, drill, failures, guard
 from trialboot.core.trial.machine.node_updates import make_node_update_action
 from trialboot.core.trial.policy import Policy
 from trialboot.core.trial.state import (
@@ -29,6 +29,7 @@ from trialboot.core.trial.state import (
     without_candidate,
     without_previous,
 )
+from trialboot.core.trial.this_boot import name_packages, with_verdict
 from trialboot.core.trial.values import (
     AT_REST,
     Armed,
@@ -40,7 +41,7 @@ from trialboot.core.trial.values import (
     Steady,
     VaultShortage,
 )
-from trialboot.core.verify.verdict import Verdict, works_without_runtime_setup
+from trialboot.core.verify.verdict import Verdict, is_cut_off, works_without_runtime_setup
 from trialboot.core.words import Outcome, Phase
 
 
@@ -48,7 +49,7 @@ def on_verdict(trial: Trial, event: Judgement, policy: Policy) -> Decision:
     """Decide what follows from a verdict on the running boot."""
     if event.boot != trial.boot:
         return Decision(trial=trial)
-    trial = replace(trial, judged=event.verdict)
+    trial = at_rest.note_broken_boot(trial, with_verdict(trial, event), event.at, policy)
     if event.verdict.outcome is Outcome.SOUND:
         trial = control.mark_external_faults_resolved(trial)
     if not policy.armed:
@@ -57,51 +58,11 @@ def on_verdict(trial: Trial, event: Judgement, policy: Policy) -> Decision:
         return drill.on_verdict(trial, event)
     match trial.phase:
         case Phase.STEADY | Phase.ARMED | Phase.RECOVERED:
-            return _on_verdict_at_rest(trial, event, policy)
+            return at_rest.on_verdict(trial, event, policy)
         case Phase.TRIAL:
             return _on_verdict_during_trial(trial, event, policy)
         case Phase.CONDEMNED | Phase.STRANDED:
             return _on_verdict_after_rollback(trial, event)
-
-
-def _on_verdict_at_rest(trial: Trial, event: Judgement, policy: Policy) -> Decision:
-    """Update the Node object. Without a trial no change is to blame, so there is no reboot."""
-    match event.verdict.outcome:
-        case Outcome.WORSE:
-            # Without `cordon_at_rest` this also lifts a cordon from when that option was on.
-            # A fault elsewhere would cordon every node at once.
-            cordons = policy.cordon_at_rest and not event.verdict.elsewhere
-            no = "no reboot" if cordons else "no reboot, and no cordon by verify.cordon_at_rest"
-            if event.verdict.elsewhere:
-                no = "no reboot, and no cordon for a fault that may lie elsewhere"
-            words = f"no change to blame, so {no}: {summarize_verdict_reasons(event.verdict)}"
-            update = make_node_update_action(
-                trial, event.at, "NetworkWorse", words, cordon=cordons
-            )
-            return Decision(trial=trial, todo=(update,))
-        case Outcome.SOUND:
-            return _on_sound_verdict_at_rest(trial, event)
-        case Outcome.UNSURE:
-            return Decision(trial=trial)
-
-
-def _on_sound_verdict_at_rest(trial: Trial, event: Judgement) -> Decision:
-    running = trial.running
-    # If a known-good is pinned, another boot set that the operator boots does not replace it. A
-    # host whose wanted boot set is unknown is not pinned to the running one.
-    if running and trial.phase is Phase.STEADY and not (trial.pinned or trial.next_unknown):
-        trial = replace(trial, pin=Pinned(running.boot_set))
-        story = f"{running.boot_set.release} has passed and is the known-good"
-        trial = with_timeline_entry(trial, event.at, story)
-    words = f"{running.boot_set.release if running else 'this boot'} has passed its checks"
-    reason = "BootProven"
-    if trial.next_unknown:
-        reason, held = "NextBootUnknown", "it is kept" if trial.pinned else "nothing is armed"
-        words += (
-            f"; what this host itself boots next is not known, so {held}: {trial.next_unknown}"
-        )
-    update = make_node_update_action(trial, event.at, reason, words)
-    return Decision(trial=trial, todo=(update,))
 
 
 def _on_verdict_during_trial(trial: Trial, event: Judgement, policy: Policy) -> Decision:
@@ -215,10 +176,12 @@ def _on_verdict_after_rollback(trial: Trial, event: Judgement) -> Decision:
         # The failed candidate still runs: the reboot is under way, or has failed.
         return Decision(trial=trial)
     trial = control.without_shared_errors(trial, event.verdict)
+    # Without the API server, a stranded node's dead CNI looks like a fault elsewhere.
+    is_own_fault_gone = event.verdict.elsewhere and not is_cut_off(event.verdict)
     match event.verdict.outcome:
         case Outcome.SOUND:
             return mark_recovered(trial, event.at, running.boot_set, "has passed its checks")
-        case Outcome.WORSE if trial.phase is Phase.CONDEMNED or event.verdict.elsewhere:
+        case Outcome.WORSE if trial.phase is Phase.CONDEMNED or is_own_fault_gone:
             return _on_worse_verdict_after_rollback(trial, event)
         case Outcome.UNSURE if trial.phase is Phase.CONDEMNED:
             return _on_unsure_verdict_after_rollback(trial, event, running.boot_set)
@@ -250,7 +213,7 @@ def _on_worse_verdict_after_rollback(trial: Trial, event: Judgement) -> Decision
         why = f"{why}; any reboot may lose that, and the node works, so it is not kept cordoned"
         return _end_rollback(trial, event.at, "NetworkWorse", why)
     if not verdict.elsewhere:
-        return mark_stranded(trial, event.at, why)
+        return mark_stranded(trial, event.at, f"{why}{name_packages(event)}")
     why = f"{why}; its cause may lie outside this node, which is not kept cordoned"
     return _end_rollback(trial, event.at, "FaultElsewhere", why)
 

@@ -47,6 +47,7 @@ from trialboot.core.trial.state import (
     with_timeline_entry,
     without_candidate,
 )
+from trialboot.core.trial.this_boot import with_all_checks_passed
 from trialboot.core.trial.values import AT_REST, MAX_ALLOWED, Armed, Choice, Hold, Pinned, Started
 from trialboot.core.words import Phase
 
@@ -209,6 +210,7 @@ def on_bless_request(trial: Trial, event: Blessed, policy: Policy) -> Decision:
     if why_request_refused(trial, event, policy) or running is None:
         return Decision(trial=trial)
     words = f"is the known-good by the operator's decision: {event.why}"
+    trial = with_all_checks_passed(trial)
     if trial.phase is Phase.TRIAL:
         return bless_candidate(trial, event.at, words, policy, TimelineTag.BLESSED_BY_HAND)
     if is_known_good(trial, running) and trial.phase not in AT_REST:

@@ -2,7 +2,8 @@
 
 If the known-good would boot and leave the change waiting, that counts as one reason against a
 reboot, whatever holds the change back: see `reboot.why_change_held_back`. The setting
-`may_reboot.without_change` waives that reason for a change that is held or has failed.
+`may_reboot.without_change` waives that reason for a change that is held or has failed. A node
+that a boot has broken may always reboot, because its fix may need that.
 """
 
 from collections.abc import Iterator
@@ -36,6 +37,7 @@ def reboot_obstacles(
     no_permission: str = "",
     armed: bool = False,
     without_change: bool = False,
+    reboot_waits: str = "",
 ) -> tuple[str, ...]:
     """Return the reasons against a reboot; empty if it is safe. Missing information is a reason.
 
@@ -46,6 +48,7 @@ def reboot_obstacles(
       a node that wants a reboot without a trial: why it is not its turn.
     - `armed`: the operator wants each change tried.
     - `without_change`: the setting of that name.
+    - `reboot_waits`: why broken nodes keep this node from any reboot; or empty.
     """
     outdated = why_outlook_outdated(package_run, stale=stale)
     return (
@@ -58,6 +61,7 @@ def reboot_obstacles(
             trial, outlook, no_permission, without_change=without_change, is_current=not outdated
         ),
         *((no_permission,) if trial.wants_reboot and no_permission else ()),
+        *((reboot_waits,) if reboot_waits and reboot_waits != no_permission else ()),
     )
 
 
@@ -106,10 +110,15 @@ def _phase_obstacles(trial: Trial) -> Iterator[str]:
             yield "this boot is on trial and has not passed: a reboot counts against it"
         case Phase.CONDEMNED:
             yield "the trial failed and the known-good has not passed yet"
-        case Phase.STRANDED:
+        case Phase.STRANDED if not _may_reboot_for_fix(trial):
             yield describe_stranded_phase(trial)
-        case Phase.STEADY | Phase.ARMED | Phase.RECOVERED:
+        case _:
             return
+
+
+def _may_reboot_for_fix(trial: Trial) -> bool:
+    """Return whether a node is broken on its known-good, so that it has nothing to lose."""
+    return bool(trial.broken) and trial.running is not None and is_known_good(trial, trial.running)
 
 
 def _verdict_obstacles(trial: Trial) -> Iterator[str]:
@@ -149,7 +158,8 @@ def _next_boot_obstacles(
     )
     if held_back and not isinstance(outlook.next_entry, Unknown):
         is_waived = without_change and _is_change_on_hold_or_failed(trial, outlook)
-        if trial.phase in AT_REST and not is_waived:  # otherwise `_phase_obstacles` has a reason
+        # In the other phases, `_phase_obstacles` has a reason.
+        if trial.phase in AT_REST and not (is_waived or _may_reboot_for_fix(trial)):
             yield held_back
     elif isinstance(outlook.wanted, Unknown):
         yield f"what the next boot loads is not known: {outlook.wanted.why}"

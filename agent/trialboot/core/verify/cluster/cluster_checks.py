@@ -1,13 +1,13 @@
 """Checks that the node can do its work: it is Ready, its pods run, and its resources are there.
 
-Pods and resources also depend on the cluster, which changes all the time. So they can fail only a
-trial, or the known-good's boot that follows it. At rest a loss is a note, and the next contract no
-longer has its line.
+Pods and resources also depend on the cluster, which changes all the time. So they fail only a boot
+that lacks them from its start. A later loss is a note, and the next contract no longer has its
+line.
 """
 
 import re
 from collections import Counter
-from collections.abc import Iterator, Sequence
+from collections.abc import Collection, Iterator, Sequence
 from dataclasses import replace
 from typing import Final
 
@@ -55,33 +55,31 @@ _BUSY_CORES: Final = 0.25
 _POLL_AT_REST: Final = 30.0
 """The fewest seconds between two polls outside a trial: a whole fleet may be failing."""
 _STALE: Final = "the kubelet has not reported in this boot"
-_AT_REST: Final = "no change is on trial"
+_AT_REST: Final = "it was there earlier in this boot"
 
 
 def build_cluster_checks(
     contract: Contract,
     view: ClusterView | Unknown | None,
     *,
-    on_trial: bool,
+    strict: Collection[str],
     pinned: tuple[str, ...] = (),
 ) -> tuple[Check, ...]:
-    """Compare the API server's view with an amended contract; `view` is None if it is not read."""
+    """Compare the API server's view with an amended contract; `view` is None if it is not read.
+
+    `strict` are the checks whose losses came with this boot.
+    """
     if not isinstance(view, ClusterView):
-        return tuple(
-            _check_without_cluster_view(name, contract, view, on_trial=on_trial) for name in CHECKS
-        )
+        return tuple(_check_without_cluster_view(name, contract, view, strict) for name in CHECKS)
     node = _check_node_ready(contract, view)
     if not view.is_of_this_boot:
         stale = Unknown(_STALE)
-        return node, *(
-            _check_without_cluster_view(name, contract, stale, on_trial=on_trial)
-            for name in CHECKS[1:]
-        )
-    strict = ("*",) if on_trial else pinned
+        return node, *(_check_without_cluster_view(x, contract, stale, strict) for x in CHECKS[1:])
+    workloads, resources = (("*",) if name in strict else pinned for name in CHECKS[1:])
     return (
         node,
-        _check_workloads(contract, view, strict, pinned),
-        _check_resources(contract, view, strict),
+        _check_workloads(contract, view, workloads, pinned),
+        _check_resources(contract, view, resources),
     )
 
 
@@ -130,15 +128,15 @@ def with_node_ready_promise_if_unready(
 
 
 def _check_without_cluster_view(
-    name: CheckName, contract: Contract, view: Unknown | None, *, on_trial: bool
+    name: CheckName, contract: Contract, view: Unknown | None, strict: Collection[str]
 ) -> Check:
-    """Return a check that has nothing to compare with. Only a trial waits for the API server."""
+    """Return a check that has nothing to compare with. Only a strict one waits for the server."""
     if not any(getattr(contract, part) for part in name.parts):
         return make_check(name, idle=UNPROMISED)
     if view is None:
         return make_check(name, idle="«node.enabled» is off")
     why = f"{name}: {view.why}"
-    if on_trial:
+    if name in strict:
         return make_check(name, undecided=[why])
     return replace(make_check(name), untried=(f"{NOT_TRIED}{why}",))
 

@@ -1,10 +1,10 @@
 """Compares the host's devices, mounts, RAIDs and kernel with the contract.
 
-Outside a trial no change is to blame for a lost driver, mount or member, so the loss is a note,
-and the next contract no longer has the line. A line that the operator pinned always fails.
+A driver, mount or member that a boot lacks from its start fails that boot. One that is removed
+later is a note, and the next contract no longer has the line. A pinned line always fails.
 """
 
-from collections.abc import Callable, Iterable, Sequence
+from collections.abc import Callable, Collection, Iterable, Sequence
 from dataclasses import replace
 from enum import Enum, auto
 from functools import partial
@@ -65,10 +65,13 @@ class _Difference(NamedTuple):
 
 
 def build_host_checks(
-    contract: Contract, state: HostState, *, on_trial: bool, pinned: tuple[str, ...]
+    contract: Contract, state: HostState, *, strict: Collection[str], pinned: tuple[str, ...]
 ) -> tuple[Check, ...]:
-    """Compare one sample of the host with an amended contract: one check for each kind."""
-    check = partial(_check_promises, state=state, on_trial=on_trial, pinned=pinned)
+    """Compare one sample of the host with an amended contract: one check for each kind.
+
+    `strict` are the checks whose losses came with this boot.
+    """
+    check = partial(_check_promises, state=state, strict=strict, pinned=pinned)
     return (
         check(CheckName.DEVICES, contract.devices, _compare_devices),
         check(CheckName.MOUNTS, contract.mounts, _compare_mounts),
@@ -83,7 +86,7 @@ def _check_promises(
     compare: Callable[[Sequence[_P], HostState], Iterable[_Difference] | Unknown],
     *,
     state: HostState,
-    on_trial: bool,
+    strict: Collection[str],
     pinned: tuple[str, ...],
 ) -> Check:
     if not promises:
@@ -97,12 +100,12 @@ def _check_promises(
         is_pinned = weight is not _Severity.HARMLESS and promise_matches_any_pattern(
             promise, pinned
         )
-        if is_pinned or (on_trial and _fails_trial(weight)):
+        if is_pinned or (name in strict and _fails_trial(weight)):
             failed.append(Finding(promise.subject, words))
             has_proof |= is_proof
             if weight is _Severity.LOST:
                 clear.append(promise.subject)
-        elif on_trial and weight is _Severity.AWAITED:
+        elif name in strict and weight is _Severity.AWAITED:
             awaited.append(words)
         else:
             notes.append(words)

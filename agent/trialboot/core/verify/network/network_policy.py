@@ -11,7 +11,7 @@ from trialboot.core.verify.check_name import CheckName
 from trialboot.core.verify.network.comparison import ComparisonContext, split_failures_and_notes
 from trialboot.core.verify.verdict import Check, make_check
 
-_AT_REST: Final = "no change is on trial"
+_AT_REST: Final = "they were there earlier in this boot"
 
 
 def check_network_policy(case: ComparisonContext, enforcers: tuple[str, ...] | Unknown) -> Check:

@@ -46,6 +46,7 @@ MAX_NODES: Final = 30
 MAX_OF_A_STAGE: Final = 5
 NEEDS_PERSON: Final = (
     RolloutStage.STRANDED,
+    RolloutStage.BROKEN,
     RolloutStage.SILENT,
     RolloutStage.UNSURE,
     RolloutStage.STALLED,

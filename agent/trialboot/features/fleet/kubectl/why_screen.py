@@ -27,6 +27,7 @@ from trialboot.report.layout import Block, Command, Headline, Table
 MAX_EVENTS: Final = 5
 _ON_THE_NODE: Final = (
     RolloutStage.STRANDED,
+    RolloutStage.BROKEN,
     RolloutStage.UNSURE,
     RolloutStage.WORSE,
     RolloutStage.HELD,

@@ -4,10 +4,22 @@ from collections.abc import Mapping
 from typing import Final
 
 from trialboot.core.candidate import Candidate
-from trialboot.core.gate.board import Board, is_soak_confirmation_overdue
-from trialboot.core.gate.entries import Entry, Failed, Passed, Proven, Soaking, Stalled, Trying
+from trialboot.core.gate.board import Board, Gate, is_soak_confirmation_overdue
+from trialboot.core.gate.entries import (
+    ANY,
+    Entry,
+    Failed,
+    Passed,
+    Proven,
+    QuorumTurn,
+    Rebooting,
+    Soaking,
+    Stalled,
+    Trying,
+)
 from trialboot.core.language import Word
 from trialboot.core.timestamp import Timestamp, seconds_between
+from trialboot.features.fleet.rules.broken_nodes import is_broken
 from trialboot.features.fleet.rules.evidence import (
     DAY,
     RECENT_DAYS,
@@ -17,6 +29,7 @@ from trialboot.features.fleet.rules.evidence import (
 )
 from trialboot.features.fleet.rules.messages import NOTE
 from trialboot.features.fleet.rules.settings import SHIPPED_BUDGET
+from trialboot.features.fleet.rules.waits import FleetWait
 
 OVERDUE: Final = 900.0
 """Seconds from its permission after which a node that is not Ready counts as silent."""
@@ -27,12 +40,18 @@ LONGEST_TRIAL: Final = 3600.0
 class Exposure(Word):
     """Why a node is at risk."""
 
+    BROKEN = "broken"
     SILENT = "not reporting"
     UNWELL = "unhealthy"
     TRYING = "trying"
+    REBOOTING = "rebooting"
     SOAKING = "soaking"
     IDLE = "without load"
     REQUESTED = "to be rebooted"
+
+
+OUT_OF_ORDER: Final = frozenset({Exposure.BROKEN, Exposure.UNWELL})
+"""The reboot of such a node adds no risk, and may bring its fix."""
 
 
 def budget_size(board: Board) -> int:
@@ -52,12 +71,54 @@ def is_silent(board: Board, report: Entry, now: Timestamp) -> bool:
 
 def find_nodes_at_risk(board: Board, candidate: Candidate, now: Timestamp) -> dict[str, Exposure]:
     """Return the nodes that count against the budget for a node with this candidate."""
-    found: dict[str, Exposure] = {}
+    broken = find_broken_nodes(board, now)
+    found = dict(broken)
     for report in board.reports:
         is_node = report.node not in board.nodes.gone and not report.node.startswith(NOTE)
         if is_node and (exposure := _find_exposure(board, report, candidate, now)):
             found.setdefault(report.node, exposure)
+    for report in board.reports if broken else ():
+        if isinstance(report, Rebooting | QuorumTurn) and report.node not in board.nodes.gone:
+            found.setdefault(report.node, Exposure.REBOOTING)
     return found
+
+
+def find_broken_nodes(board: Board, now: Timestamp) -> dict[str, Exposure]:
+    """Return the nodes that have come up broken, or have not come back from a reboot."""
+    found: dict[str, Exposure] = {}
+    for report in board.reports:
+        if report.node in board.nodes.gone or report.node.startswith(NOTE):
+            continue
+        if is_broken(report):
+            found[report.node] = Exposure.BROKEN
+        elif _is_not_back(board, report, now):
+            found.setdefault(report.node, Exposure.SILENT)
+    return found
+
+
+def _is_not_back(board: Board, report: Entry, now: Timestamp) -> bool:
+    if isinstance(report, Rebooting) and board.nodes.count is None:
+        return seconds_between(report.at, now) >= LONGEST_TRIAL
+    return report.node in board.nodes.down and is_reboot_overdue(report, now)
+
+
+def is_reboot_overdue(report: Entry, now: Timestamp) -> bool:
+    """Return whether a report is of a reboot from which a healthy node would be Ready by now."""
+    is_reboot = report.is_under_way or isinstance(report, Rebooting)
+    return is_reboot and seconds_between(report.at, now) >= OVERDUE
+
+
+def why_reboot_waits(board: Board, node: str, now: Timestamp) -> str:
+    """Return why a node must not reboot, whatever for; empty if it may.
+
+    Once a node is broken, any reboot may break the next, and so needs room in the budget.
+    """
+    if board.rules.gate is Gate.OPEN or not find_broken_nodes(board, now):
+        return ""
+    users, size = find_nodes_at_risk(board, ANY, now), budget_size(board)
+    if users.pop(node, None) in OUT_OF_ORDER or len(users) < max(1, size):
+        return ""
+    return FleetWait.BROKEN.describe(describe_nodes_at_risk(users), f"{len(users)} of {size}")
 
 
 def describe_nodes_at_risk(users: Mapping[str, Exposure], most: int = 3) -> str:

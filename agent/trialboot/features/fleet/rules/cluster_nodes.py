@@ -49,15 +49,21 @@ def parse_node(found: Mapping[str, Any]) -> ClusterNode:
     )
 
 
-def parse_node_table(table: Mapping[str, Any]) -> dict[str, bool] | Unknown:
-    """Return whether each Node in the API server's table is Ready."""
+def parse_node_table(
+    table: Mapping[str, Any], *, in_service: bool = False
+) -> dict[str, bool] | Unknown:
+    """Return whether each Node in a table is Ready; with `in_service`, also uncordoned."""
     try:
         columns = [column["name"] for column in table["columnDefinitions"]]
         name, status = columns.index("Name"), columns.index("Status")
         rows = (row["cells"] for row in table["rows"])
-        return {cells[name]: "Ready" in str(cells[status]).split(",") for cells in rows}
+        found = {cells[name]: str(cells[status]).split(",") for cells in rows}
     except (LookupError, TypeError, ValueError):
         return Unknown("the API server sent no table of Nodes")
+    return {
+        node: "Ready" in words and not (in_service and "SchedulingDisabled" in words)
+        for node, words in found.items()
+    }
 
 
 def _mapping_or_empty(found: Mapping[str, Any], key: str) -> Mapping[str, Any]:

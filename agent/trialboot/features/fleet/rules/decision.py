@@ -28,11 +28,13 @@ from trialboot.core.timestamp import NEVER, Timestamp, seconds_between
 from trialboot.core.words import Answer
 from trialboot.features.fleet.rules.bad_soak import BAD_SOAK_LASTS
 from trialboot.features.fleet.rules.budget import (
+    OUT_OF_ORDER,
     Exposure,
     budget_size,
     describe_nodes_at_risk,
     find_nodes_at_risk,
     is_silent,
+    why_reboot_waits,
 )
 from trialboot.features.fleet.rules.evidence import (
     ChangeEvidence,
@@ -337,10 +339,12 @@ def is_named_first(rules: Rules, node: str) -> bool:
 
 def _keep_budget(asked: _Question) -> Iterator[Permission]:
     board = asked.board
+    if why := why_reboot_waits(board, asked.node, asked.now):
+        yield Permission(answer=Answer.WAIT, why=why)
     if board.rules.budget is None:
         return
     users = find_nodes_at_risk(board, asked.candidate, asked.now)
-    if users.pop(asked.node, None) is Exposure.UNWELL:  # it adds no risk, and may need the change
+    if users.pop(asked.node, None) in OUT_OF_ORDER:
         users = {n: why for n, why in users.items() if why in {Exposure.TRYING, Exposure.SOAKING}}
     for other in board.reports_by_others(asked.node):
         if _has_requested_reboot_first(asked, other):

@@ -18,6 +18,7 @@ from trialboot.core.gate.board import (
 )
 from trialboot.core.gate.entries import (
     ANY,
+    Broken,
     Entry,
     Passed,
     Proven,
@@ -32,7 +33,8 @@ from trialboot.core.trial.execution.reboot_cordon import AHEAD, OBSERVING
 from trialboot.core.trial.node import TRIAL_BEGINS
 from trialboot.core.words import Answer, Phase, Said
 from trialboot.features.fleet.rules.bad_soak import BAD_SOAK_LASTS
-from trialboot.features.fleet.rules.budget import OVERDUE, find_nodes_at_risk
+from trialboot.features.fleet.rules.broken_nodes import is_boot_report
+from trialboot.features.fleet.rules.budget import OVERDUE, find_nodes_at_risk, is_reboot_overdue
 from trialboot.features.fleet.rules.cluster_nodes import ClusterNode
 from trialboot.features.fleet.rules.control_group import is_control_report
 from trialboot.features.fleet.rules.decision import (
@@ -60,6 +62,8 @@ class RolloutStage(Word):
     """Where a node stands, the most urgent first."""
 
     STRANDED = "stranded"
+    BROKEN = "broken"
+    """A boot has broken it, and there is no update to roll back."""
     SILENT = "not reporting"
     GONE = "gone"
     """Its Node was deleted before it had a result, which counts as a doubt."""
@@ -214,7 +218,7 @@ def find_unmatched_settings(found: Sequence[NodeRolloutStatus], board: Board) ->
 
 
 def _is_about_change(report: Entry) -> bool:
-    others = (is_report_on_non_trial_reboot, is_quorum_turn, is_control_report)
+    others = (is_report_on_non_trial_reboot, is_quorum_turn, is_control_report, is_boot_report)
     return not any(is_other(report) for is_other in others)
 
 
@@ -229,6 +233,7 @@ def _derive_node_status(
         return _status_of_returning_node(node, node.summary, board)
     stages = (
         *_status_if_on_trial(node, reports, now),
+        *_status_if_broken(node, board.reports_by(node.name) if board else (), now),
         *_status_if_soaking(node, reports, board.rules if board else Rules(), now),
     )
     if stages:
@@ -236,6 +241,20 @@ def _derive_node_status(
     if node.summary:
         return _status_from_summary(node, node.summary, board)
     return _status_from_reports(node, reports, now)
+
+
+def _status_if_broken(
+    node: ClusterNode, reports: Sequence[Entry], now: Timestamp
+) -> Iterator[NodeRolloutStatus]:
+    """Yield the standing of a node that a reboot has broken, or that is not back from one."""
+    for report in filter(is_boot_report, reports):
+        found = NodeRolloutStatus(
+            node=node, stage=RolloutStage.BROKEN, why=report.why, since=report.at
+        )
+        if isinstance(report, Broken):
+            yield found
+        elif not node.is_ready and is_reboot_overdue(report, now):
+            yield replace(found, stage=RolloutStage.SILENT, why="it is not back from a reboot")
 
 
 def _status_of_returning_node(

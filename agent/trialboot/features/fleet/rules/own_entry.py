@@ -36,6 +36,7 @@ from trialboot.core.trial.machine.probation import why_crashes_block_fleet
 from trialboot.core.trial.outlook import Outlook
 from trialboot.core.trial.state import Trial
 from trialboot.core.words import Outcome, Phase, Said, short_fingerprint
+from trialboot.features.fleet.rules.broken_nodes import build_boot_report, is_boot_report
 from trialboot.features.fleet.rules.decision import is_unexpired_reboot_request
 from trialboot.features.fleet.rules.evidence import (
     RECENT_DAYS,
@@ -170,9 +171,12 @@ def build_own_entry(board: Board, this: ThisNode, *, now: Timestamp) -> Entry | 
     )
     named = (replace(entry, node=node) for entry in due if entry)
     new = list(_drop_redundant_reports(board, this, said, named, now))
-    back = filter(None, (own_report_on_non_trial_reboot(board, node, trial, now),))
+    reboots = (
+        own_report_on_non_trial_reboot(board, node, trial, now),
+        build_boot_report(board, node, trial, now),
+    )
     return merge_reports_into_entry(
-        *new, *select_still_valid_reports(said, new, board, trial, now), *back
+        *new, *select_still_valid_reports(said, new, board, trial, now), *filter(None, reboots)
     )
 
 
@@ -332,7 +336,7 @@ def merge_reports_into_entry(*said: Entry) -> Entry | None:
     if not rest:
         return first
     room, earlier = MAX_BYTES - _size(first) - len(',"earlier":[]'), []
-    for each in sorted(rest, key=lambda each: not is_quorum_turn(each)):
+    for each in sorted(rest, key=lambda each: not (is_quorum_turn(each) or is_boot_report(each))):
         if (size := _size(each)) <= room:
             earlier.append(each)
             room -= size + 1
@@ -348,7 +352,7 @@ def _report_sort_key(report: Entry) -> int:
     """Return a report's place in its entry. A fault from elsewhere must not hide a failure."""
     if isinstance(report, ControlReport):
         return len(_ORDER) + 1
-    if is_quorum_turn(report):
+    if is_quorum_turn(report) or is_boot_report(report):
         return len(_ORDER)
     is_elsewhere = isinstance(report, Undecided)
     said = Said.TRYING if isinstance(report, Soaking) else report.said
@@ -374,7 +378,14 @@ def select_still_valid_reports(
             if has_room and is_confirmed_success(each, board.rules, now):
                 yield stop_watching(each)
         elif isinstance(each, Rejected) and not _is_failure_withdrawn(each, trial):
-            yield replace(each, retries=False, unwell=False) if isinstance(each, Failed) else each
+            yield _without_present_trouble(each)
+
+
+def _without_present_trouble(report: Rejected) -> Entry:
+    """Return the report on a failure that the node itself no longer has a record of."""
+    if not isinstance(report, Failed):
+        return report
+    return replace(report, retries=False, unwell=False, serves=report.shared)
 
 
 def _failure_from_stalled_soak(report: Entry) -> Entry:

@@ -13,9 +13,14 @@ from trialboot.core.gate.armed import candidate_if_armed
 from trialboot.core.gate.board import Board, Candidate, Claim, NodeFacts, Permission, Rules
 from trialboot.core.gate.entries import Entry, Passed, Proven, Requested, Returning
 from trialboot.core.timestamp import Timestamp, seconds_between
-from trialboot.core.trial.state import Trial
+from trialboot.core.trial.state import Trial, is_exempt_from_permission
 from trialboot.core.words import Answer
-from trialboot.features.fleet.rules.budget import OVERDUE
+from trialboot.features.fleet.rules.broken_nodes import (
+    build_boot_report,
+    is_boot_report,
+    is_broken,
+)
+from trialboot.features.fleet.rules.budget import OVERDUE, is_reboot_overdue, why_reboot_waits
 from trialboot.features.fleet.rules.control_group import build_control_report, is_control_report
 from trialboot.features.fleet.rules.decision import decide_permission, find_waiting_worker_node
 from trialboot.features.fleet.rules.evidence import (
@@ -54,7 +59,8 @@ class PollDecision:
     """As in `Looked`."""
     return_turn: Permission | None = None
     quorum_waits: str = ""
-    """`return_turn` and `quorum_waits` are as in `Asked`."""
+    reboot_waits: str = ""
+    """`return_turn`, `quorum_waits` and `reboot_waits` are as in `Asked`."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -83,21 +89,20 @@ class Looked:
 
 def without_stale_running_boot_set(trial: Trial, boot: BootId) -> Trial:
     """Return the trial, without `running` and verdict if the trial has not seen this boot yet."""
-    return trial if trial.boot == boot else replace(trial, running=None, judged=None)
+    return trial if trial.boot == boot else replace(trial, running=None, judged=None, passed=())
 
 
 def must_list_nodes(board: Board, this: ThisNode, now: Timestamp) -> bool:
     """Return whether an answer depends on which Nodes are there and Ready.
 
-    At rest that is rare: only living nodes can clear firmware that has failed.
+    At rest that is rare: only living nodes can clear firmware that has failed, or be broken.
     """
     others = board.reports_by_others(this.node)
     if isinstance(this.wanted, Candidate):
         return any(not isinstance(each, Requested) for each in others)
     if any(e.is_proven and e.works_on for e in list_firmware_failures(board, this.node, now)):
         return True
-    overdue = (e for e in others if e.is_under_way and seconds_between(e.at, now) >= OVERDUE)
-    return bool(this.is_control_plane) and any(overdue)
+    return any(is_broken(each) or is_reboot_overdue(each, now) for each in others)
 
 
 def derive_node_facts(
@@ -137,7 +142,24 @@ def decide_entry_and_permission(board: Board, this: ThisNode, *, now: Timestamp)
     if this.is_undrainable:  # no other node must wait for its reboot
         entry = _with_report_replaced(entry, None, lambda e: isinstance(e, Requested | Returning))
     result = replace(result, entry=entry, return_turn=turn)
+    result = replace(result, reboot_waits=_why_reboot_waits(board, this, result, now))
     return _with_quorum_turn(result, board, this, now) if this.is_control_plane else result
+
+
+def _why_reboot_waits(board: Board, this: ThisNode, result: PollDecision, now: Timestamp) -> str:
+    """Return why broken nodes keep this node from a reboot, unless it has a turn already."""
+    turn = result.return_turn or (result.permission if candidate_if_armed(this.trial) else None)
+    if (turn and turn.is_granted) or is_exempt_from_permission(this.trial) or this.trial.broken:
+        return ""
+    return why_reboot_waits(board.with_entry(this.node, result.entry), this.node, now)
+
+
+def build_entry_for_plain_reboot(
+    board: Board, node: str, trial: Trial, now: Timestamp
+) -> Entry | None:
+    """Return a node's entry while it goes down for a reboot that is no trial."""
+    report = build_boot_report(board, node, trial, now, goes_down=True)
+    return _with_report_replaced(board.entry_for_node(node), report, is_boot_report)
 
 
 def _with_own_failures(board: Board, this: ThisNode, entry: Entry | None) -> Board:

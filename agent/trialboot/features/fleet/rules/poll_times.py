@@ -19,6 +19,7 @@ from trialboot.core.trial.machine.doubt import first_doubt, open_doubts
 from trialboot.core.trial.machine.probation import why_crashes_block_fleet
 from trialboot.core.trial.state import Trial, is_known_good
 from trialboot.core.words import Answer, Control, Outcome, Phase, short_fingerprint
+from trialboot.features.fleet.rules.broken_nodes import is_boot_report
 from trialboot.features.fleet.rules.evidence import DAY, is_waiting_for_work
 from trialboot.features.fleet.rules.own_entry import LEAVE_LASTS, ThisNode
 from trialboot.features.fleet.rules.poll import CONTROL_PLANE, Looked, has_own_entry_changed
@@ -90,6 +91,13 @@ def _needs_fresh_fleet_answer(known: LocalFleetState) -> bool:
     """Return whether a node has not asked about the reboot that it wants, or has just had."""
     if known.trial.wants_reboot:
         return known.asked is None or known.asked.return_turn is None
+    if (
+        known.trial.pinned
+        and known.trial.judged
+        and known.last
+        and known.last.boot != known.trial.boot
+    ):
+        return True  # the board may still say that it is rebooting
     is_server = known.last is not None and known.last.role == CONTROL_PLANE
     return known.asked is None and (is_server or known.trial.phase is Phase.RECOVERED)
 
@@ -103,6 +111,8 @@ def _applicable_poll_intervals(known: LocalFleetState, now: Timestamp) -> Iterat
         yield max(spacing, RARELY if has_failed else SOON)
     if trial.wants_reboot:
         yield SOON
+    if known.asked and known.asked.reboot_waits:
+        yield max(spacing, SOON)
     if last and last.has_quorum_turn:
         yield _WITH_QUORUM_TURN
     good = trial.known_good.fingerprint if trial.known_good else None
@@ -134,7 +144,7 @@ def _spacing(known: LocalFleetState) -> float:
 def do_others_wait(last: Looked | None) -> bool:
     """Return whether other nodes may be waiting for this node's next report."""
     reports = last.entry.all_reports if last and last.entry else ()
-    is_unwell = any(isinstance(each, Failed) and each.unwell for each in reports)
+    is_unwell = any(is_boot_report(e) or (isinstance(e, Failed) and e.unwell) for e in reports)
     return is_unwell or any(
         e.is_under_way or isinstance(e, Soaking) or is_waiting_for_work(e) for e in reports
     )

@@ -25,6 +25,7 @@ from trialboot.core.trial.machine.probation import why_cannot_recall_now
 from trialboot.core.trial.state import Trial
 from trialboot.core.words import Answer, Outcome, Said
 from trialboot.features.fleet.rules.bad_soak import find_expected_follower
+from trialboot.features.fleet.rules.budget import why_reboot_waits
 from trialboot.features.fleet.rules.evidence import count_distinct_nodes
 from trialboot.features.fleet.rules.quorum import why_quorum_waits
 from trialboot.features.fleet.rules.settings import find_recalled_change_part
@@ -108,6 +109,8 @@ def decide_non_trial_reboot_permission(
     target = Candidate(parts=(f"{RETURN}{trial.known_good.release}",), like="")
     is_worse = trial.judged is not None and trial.judged.outcome is Outcome.WORSE
     unwell = is_worse or any(is_returning_from_soak(trial, each) for each in trial.condemned[-1:])
+    if not unwell and (why := why_reboot_waits(board, node, now)):
+        return Permission(answer=Answer.WAIT, why=why), None
     is_open = board.rules.gate is Gate.OPEN
     if not is_open and (first := _find_node_to_return_first(board, node, now, unwell=unwell)):
         return FleetWait.REQUESTED.answer(first), None

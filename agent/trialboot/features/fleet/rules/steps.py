@@ -163,6 +163,7 @@ def decide_poll(
         reserved_at=clock if has_turn else this.reserved,
         control_plane=bool(this.is_control_plane),
         quorum_waits=found.quorum_waits,
+        reboot_waits=found.reboot_waits,
     )
     return PollResult(
         entry=found.entry,

@@ -111,6 +111,7 @@ def build_failure_report(trial: Trial, failed: Condemned, entry: Entry) -> Entry
     report = about.as_kind(
         Failed,
         shared=failed.is_shared,
+        serves=failed.is_shared and trial.phase is not Phase.STRANDED,
         doubts=doubts,
         local=bool(doubts) and any(map(is_about_node_pool, failed.reasons[:1])),
         retries=failed.in_doubt and _can_retry(trial, failed),

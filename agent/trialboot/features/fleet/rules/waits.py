@@ -27,6 +27,7 @@ class FleetWait(Enum):
     NOT_BACK = "{node} is not reporting: it is not back from its trial, and may hang"
     BUDGET = "the budget is in use by {node}: {why}"
     YOUNG = "twice the budget have got it, and it has not run long enough on {node}"
+    BROKEN = "healthy nodes do not reboot while the budget is in use by {node}: {why}"
     MAJORITY = "most of the control plane waits until it has run for «servers_wait» on {node}"
     SERVER_BEHIND = "{node} has missed the last update of the control plane, and goes first"
     RECHECK = "{node} soaked without load, and has not reported since the next node's reboot"

@@ -255,7 +255,8 @@ def test_majority_of_servers_waits(entries, how, expected):
 def test_nodes_are_listed_only_if_the_answer_depends_on_them():
     found, server = board(report(Trying, at=at(0))), this_node(BLESSED, is_control_plane=True)
     askers = (waiting_node(), server, this_node(BLESSED))
-    assert [must_list_nodes(found, each, NOW) for each in askers] == [True, True, False]
+    assert [must_list_nodes(found, each, NOW) for each in askers] == [True, True, True]
+    assert not must_list_nodes(board(report(Trying)), this_node(BLESSED), NOW)
     assert not must_list_nodes(board(report(Requested)), waiting_node(), NOW)
     assert not must_list_nodes(board(report(Trying)), server, NOW)
 

@@ -149,7 +149,7 @@ def test_second_trial_carries_the_first_doubt_and_its_failure_lasts() -> None:
     second = replace(FIRST, at=at(95), in_doubt=False, comparison=Comparison(result=Control.OVER))
     failed = this_node(replace(PAUSED, forgiven=(FIRST,), condemned=(second,)), claim=claim)
     assert build_own_entry(board(trying), failed, now=NOW) == altered(
-        DOUBT, at=at(95), doubts=2, retries=False, shared=True
+        DOUBT, at=at(95), doubts=2, retries=False, shared=True, serves=True
     )
 
 
@@ -206,7 +206,9 @@ def test_first_doubt_about_an_outage_ends_the_turn() -> None:
     trial = replace(
         PAUSED, condemned=(replace(FIRST, comparison=Comparison(result=Control.ELSEWHERE)),)
     )
-    assert build_own_entry(board(TRYING), this_node(trial), now=NOW) == altered(DOUBT, shared=True)
+    assert build_own_entry(board(TRYING), this_node(trial), now=NOW) == altered(
+        DOUBT, shared=True, serves=True
+    )
 
 
 def test_proof_is_reported_however_many_doubts_there_are() -> None:

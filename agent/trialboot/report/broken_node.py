@@ -1,0 +1,36 @@
+"""Decides what the screens say and advise about a node that a boot has broken."""
+
+from trialboot.report.advice import NEEDS_YOU, WAITING, WATCH, WHY, Situation
+from trialboot.report.rows import if_in_cluster
+from trialboot.report.state_types import State
+
+
+def broken_node_situation(state: State) -> Situation:
+    """Return the situation of a node that is broken, although it has no update to roll back."""
+    if not state["verdict"]:
+        text = "the last boot had broken this node; this one is being checked"
+        return Situation(WAITING, text, command=WATCH)
+    return advise_repair(state, f"this boot has broken the node{_describe_consequence(state)}")
+
+
+def advise_repair(state: State, text: str) -> Situation:
+    """Return a broken node's situation, with the command that undoes its package changes."""
+    others = state.get("other_packages")
+    undo = others.get("undo") if others else ""
+    then = "If the checks do not pass then, reboot this node"
+    if not undo:
+        return Situation(NEEDS_YOU, text, f"repair the fault. {then}", WHY)
+    peers = if_in_cluster(state, ", first on the other nodes that have them")
+    todo = f"install fixed packages or put the previous versions back{peers}. {then}"
+    return Situation(NEEDS_YOU, text, todo, undo)
+
+
+def _describe_consequence(state: State) -> str:
+    cluster = state["cluster"]
+    if state["mode"] == "observe":
+        return if_in_cluster(state, "; an armed node would have cordoned itself")
+    if cluster.get("lacks_room"):
+        return "; it is not cordoned, because too few nodes would stay in service"
+    if cluster["cordon_wished"]:
+        return if_in_cluster(state, ", which stays cordoned until its checks pass")
+    return ""

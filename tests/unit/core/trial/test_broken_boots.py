@@ -1,0 +1,259 @@
+"""A boot that is no trial: which verdicts break the node, and what the node does about it."""
+
+from dataclasses import replace
+
+import pytest
+
+from tests.unit.core.trial.outlooks import OUTLOOK
+from tests.unit.core.trial.samples import (
+    AT,
+    BACK,
+    BLIND,
+    DEFAULTS,
+    GOOD,
+    HERE,
+    LATER,
+    NEW,
+    RECOVERED,
+    SOUND,
+    STEADY,
+    STRANDED,
+    TRYING,
+    UNSURE,
+    WAITING,
+    WORSE,
+    booted,
+    judged,
+    outcome,
+)
+from trialboot.config import parse_config
+from trialboot.core.packages.change import PackageChange
+from trialboot.core.trial.events import Blessed
+from trialboot.core.trial.execution.reboot_cordon import desired_state_after_boot
+from trialboot.core.trial.machine.step import step
+from trialboot.core.trial.node import leaves_room_for_pods
+from trialboot.core.trial.queries.may_reboot import reboot_obstacles
+from trialboot.core.trial.this_boot import (
+    EVERY_CHECK,
+    find_end_of_suspect_period,
+    is_verdict_awaited,
+    list_passed_checks,
+)
+from trialboot.core.trial.values import Comparison
+from trialboot.core.verify.verdict import Check, CheckAnswer
+from trialboot.core.words import Control
+
+NOW = "2026-02-02T00:00:00Z"
+RUNC = PackageChange(name="runc", architecture="amd64", before="1.3.1", after="1.3.2")
+MOUNTS, PINGS = (Check(name=name, answer=CheckAnswer.PASS) for name in ("mounts", "proof"))
+NO_SERVER = Check(name="cluster", answer=CheckAnswer.NO_VERDICT, reasons=("no answer",))
+BY_HAND = Check(name="routes", answer=CheckAnswer.FAIL, is_runtime_only=True)
+ELSEWHERE, BEARABLE = replace(WORSE, elsewhere=True), replace(WORSE, is_bearable=True)
+CUT_OFF = replace(WORSE, checks=(NO_SERVER,))
+
+
+def after(trial, *events, policy=DEFAULTS):
+    for event in events:
+        trial = step(trial, event, policy).trial
+    return trial
+
+
+BROKEN = after(STEADY, judged(WORSE))
+
+
+@pytest.mark.parametrize("trial", [STEADY, WAITING, RECOVERED])
+def test_node_that_comes_up_broken_cordons_itself_and_does_not_reboot(trial):
+    assert outcome(trial, judged(WORSE), DEFAULTS) == f"{trial.phase}: cordon"
+    assert after(trial, judged(WORSE)).broken == "because worse"
+
+
+@pytest.mark.parametrize(
+    "verdict", [ELSEWHERE, BEARABLE, replace(WORSE, checks=(BY_HAND, PINGS)), UNSURE]
+)
+def test_other_verdicts_break_nothing(verdict):
+    trial = after(STEADY, judged(verdict))
+    assert (trial.broken, trial.cordon) == ("", False)
+
+
+def test_fault_after_a_sound_verdict_is_not_the_boots():
+    trial = after(STEADY, judged(SOUND), judged(WORSE), judged(WORSE))
+    assert (trial.broken, trial.cordon, list_passed_checks(trial)) == ("", False, (EVERY_CHECK,))
+
+
+def test_same_fault_is_the_next_boots():
+    trial = after(STEADY, judged(SOUND), judged(WORSE), booted(GOOD), judged(WORSE, LATER))
+    assert (trial.broken, trial.cordon) == ("because worse", True)
+
+
+def test_learning_what_runs_keeps_what_has_passed():
+    trial = after(STEADY, booted(BLIND), judged(SOUND, LATER), booted(GOOD))
+    assert (trial.judged, list_passed_checks(trial)) == (None, (EVERY_CHECK,))
+
+
+def test_passed_checks_add_up_until_the_next_boot():
+    verdicts = (replace(WORSE, checks=(check, BY_HAND)) for check in (MOUNTS, PINGS))
+    trial = after(STEADY, *map(judged, verdicts), judged(UNSURE))
+    assert list_passed_checks(trial) == ("mounts", "proof")
+    assert list_passed_checks(after(trial, booted(GOOD))) == ()
+
+
+@pytest.mark.parametrize(
+    ("events", "stays"),
+    [
+        ([judged(WORSE)], True),
+        ([judged(UNSURE)], True),
+        ([booted(GOOD)], True),
+        ([judged(replace(CUT_OFF, elsewhere=True))], True),
+        ([judged(CUT_OFF)], True),
+        ([judged(SOUND)], False),
+        ([judged(ELSEWHERE)], False),
+        ([judged(BEARABLE)], False),
+        ([booted(GOOD), judged(SOUND, LATER)], False),
+    ],
+)
+def test_node_stays_broken_and_cordoned_until_its_fault_is_gone(events, stays):
+    trial = after(BROKEN, *events)
+    assert (bool(trial.broken), trial.cordon) == (stays, stays)
+
+
+@pytest.mark.parametrize(
+    "check",
+    [NO_SERVER, replace(NO_SERVER, name="node"), replace(NO_SERVER, answer=CheckAnswer.FAIL)],
+)
+def test_node_that_is_cut_off_asks_for_no_cordon_until_it_is_judged_again(check):
+    trial = after(STEADY, judged(replace(WORSE, checks=(check,))))
+    assert (bool(trial.broken), trial.cordon, is_verdict_awaited(trial)) == (True, False, True)
+    assert after(trial, judged(WORSE)).cordon
+
+
+@pytest.mark.parametrize(
+    "check",
+    [
+        replace(NO_SERVER, name="mounts"),
+        replace(NO_SERVER, name="node", reasons=()),
+        replace(NO_SERVER, name="node", answer=CheckAnswer.FAIL),
+    ],
+)
+def test_other_open_checks_do_not_mean_that_a_node_is_cut_off(check):
+    assert after(STEADY, judged(replace(WORSE, checks=(check,)))).cordon
+
+
+@pytest.mark.parametrize(
+    ("verdicts", "is_awaited"),
+    [([], True), ([UNSURE], False), ([WORSE], False), ([SOUND], False), ([SOUND, CUT_OFF], False)],
+)
+def test_verdict_is_awaited_until_one_has_seen_the_cluster(verdicts, is_awaited):
+    assert is_verdict_awaited(after(STEADY, *map(judged, verdicts))) is is_awaited
+
+
+@pytest.mark.parametrize(
+    ("settings", "cordoned", "needs_room"),
+    [
+        ("", True, True),
+        ("verify.cordon_at_rest = false", False, False),
+        ("verify.cordon_at_rest = true", True, False),
+        ("verify.cordon_after_boot = false", False, False),
+        ("[verify]\ncordon_at_rest = false\ncordon_after_boot = true", True, True),
+    ],
+)
+def test_settings_decide_the_cordon_but_not_whether_the_node_is_broken(
+    settings, cordoned, needs_room
+):
+    policy = parse_config(f'mode = "armed"\n{settings}').policy
+    decision = step(STEADY, judged(WORSE), policy)
+    desired = decision.todo[0].desired
+    assert (desired.cordoned, desired.needs_room) == (cordoned, needs_room)
+    assert decision.trial.broken
+
+
+def test_cordon_keeps_its_limit_across_a_reboot_unless_that_is_a_trial():
+    before = step(STEADY, judged(WORSE), DEFAULTS).todo[0].desired
+    desired = desired_state_after_boot(after(BROKEN, booted(GOOD)), before, AT)
+    assert (desired.cordoned, desired.needs_room) == (True, True)
+    assert not desired_state_after_boot(replace(TRYING, boot=LATER), before, AT).needs_room
+
+
+@pytest.mark.parametrize(
+    ("others", "has_room"), [("", False), ("y", True), ("yn", False), ("yy", True), ("yyn", True)]
+)
+def test_cordon_needs_half_of_the_nodes_in_service(others, has_room):
+    nodes = {"this": True} | {str(number): word == "y" for number, word in enumerate(others)}
+    assert leaves_room_for_pods(nodes, "this") is has_room
+
+
+def test_event_and_timeline_name_the_fault_and_the_packages():
+    decision = step(STEADY, replace(judged(WORSE), packages=(RUNC,)), DEFAULTS)
+    text = (
+        "this boot has broken the node: because worse; "
+        "changed since the last good boot: runc 1.3.1 → 1.3.2"
+    )
+    assert decision.todo[0].desired.notices[0].message == text
+    trial = after(decision.trial, judged(WORSE), judged(SOUND), judged(SOUND))
+    assert [one.text for one in trial.story] == [text, "the fault that came with a boot is gone"]
+
+
+@pytest.mark.parametrize("cordons", [True, False])
+def test_observe_mode_records_what_it_would_have_done(cordons):
+    policy = replace(DEFAULTS, armed=False, cordon_after_boot=cordons)
+    decision = step(STEADY, judged(WORSE), policy)
+    assert decision.todo == ()
+    assert ("would have cordoned itself" in decision.trial.story[-1].text) is cordons
+
+
+def test_failed_trial_does_not_break_the_node_but_a_stranded_one_is_broken():
+    assert not after(TRYING, judged(WORSE)).broken
+    decision = step(BACK, replace(judged(WORSE), packages=(RUNC,)), DEFAULTS)
+    assert decision.trial.broken
+    assert [one.text.partition(":")[0] for one in decision.trial.story] == ["stranded"]
+    assert "runc 1.3.1 → 1.3.2" in decision.todo[-1].desired.message
+
+
+def test_outage_of_the_api_server_releases_no_stranded_node():
+    assert outcome(STRANDED, judged(replace(CUT_OFF, elsewhere=True)), DEFAULTS) == "stranded"
+    assert outcome(STRANDED, judged(ELSEWHERE), DEFAULTS) == "recovered: uncordon"
+
+
+@pytest.mark.parametrize("trial", [TRYING, after(BACK, judged(WORSE))])
+def test_blessed_boot_is_not_cordoned_by_its_next_verdict(trial):
+    blessed = after(trial, Blessed(at=AT, boot=HERE, why="intended"))
+    assert not blessed.broken
+    assert not after(blessed, judged(WORSE)).cordon
+
+
+def obstacles(trial, outlook=OUTLOOK, **more):
+    return reboot_obstacles(trial, outlook, package_run="", unfinished=False, stale=False, **more)
+
+
+def test_broken_node_may_reboot_for_its_fix():
+    assert obstacles(WAITING, no_permission="n2 goes first")
+    assert obstacles(replace(WAITING, broken="x"), no_permission="n2 goes first") == ()
+    assert obstacles(STRANDED)
+    assert obstacles(replace(STRANDED, broken="x")) == ()
+    assert obstacles(replace(STRANDED, broken="x", running=NEW))
+    assert obstacles(replace(STRANDED, broken="x", running=None))
+
+
+def test_broken_peers_are_one_reason_against_a_reboot():
+    assert obstacles(WAITING, reboot_waits="full") == ("full",)
+    reasons = obstacles(WAITING, no_permission="full", reboot_waits="full")
+    assert sum("full" in reason for reason in reasons) == 1
+
+
+SHARED = (replace(RECOVERED.condemned[0], comparison=Comparison(result=Control.OVER)),)
+
+
+@pytest.mark.parametrize(
+    ("trial", "until"),
+    [
+        (STEADY, ""),
+        (after(BROKEN, booted(GOOD)), NOW),
+        (replace(STEADY, judged=ELSEWHERE), NOW),
+        (replace(RECOVERED, judged=SOUND), ""),
+        (replace(RECOVERED, judged=SOUND, condemned=SHARED), AT),
+        (replace(STRANDED, judged=WORSE), AT),
+        (replace(STRANDED, judged=WORSE, running=NEW), ""),
+        (replace(TRYING, judged=WORSE), ""),
+    ],
+)
+def test_packages_are_suspects_only_if_no_update_explains_a_fault(trial, until):
+    assert find_end_of_suspect_period(trial, NOW) == until

@@ -1,0 +1,207 @@
+"""Nodes that a reboot has broken count against the budget, and keep healthy ones up."""
+
+from dataclasses import replace
+
+import pytest
+
+from tests.unit.core.trial.flat import flat_replace
+from tests.unit.core.trial.samples import HERE, LATER, SOUND, STEADY, UNSURE, WAITING, WORSE
+from tests.unit.features.fleet.rules.samples import NEW, at, board, says
+from trialboot.core.gate.board import Asked, Budget, Gate, Membership, NodeFacts, Permission, Rules
+from trialboot.core.gate.entries import QUORUM, REBOOT, Broken, Failed, QuorumTurn, Rebooting
+from trialboot.core.words import Answer, Said
+from trialboot.features.fleet.rules.budget import why_reboot_waits
+from trialboot.features.fleet.rules.cluster_nodes import ClusterNode, parse_node_table
+from trialboot.features.fleet.rules.decision import decide_permission
+from trialboot.features.fleet.rules.messages import parse_board, serialize_entry
+from trialboot.features.fleet.rules.overview import derive_node_statuses, summarize_changes
+from trialboot.features.fleet.rules.own_entry import ThisNode, build_own_entry
+from trialboot.features.fleet.rules.poll import (
+    Looked,
+    build_entry_for_plain_reboot,
+    decide_entry_and_permission,
+    must_list_nodes,
+)
+from trialboot.features.fleet.rules.poll_times import (
+    SOON,
+    LocalFleetState,
+    do_others_wait,
+    seconds_until_next_poll,
+)
+
+TWO = Rules(budget=Budget(2))
+HEALTHY, FAULTY = replace(STEADY, judged=SOUND), replace(STEADY, judged=WORSE, broken="no runc")
+
+
+def broken(node):
+    return Broken(node=node, at=at(0), candidate=REBOOT, why="no runc")
+
+
+def rebooting(node, minute=0):
+    return Rebooting(node=node, at=at(minute), candidate=REBOOT, boot="b")
+
+
+def stranded(node, **more):
+    return Failed(node=node, at=at(0), candidate=NEW, shared=True, doubts=1, **more)
+
+
+def cluster(*entries, rules=TWO, down="", gone="", count=10):
+    nodes = NodeFacts(down=frozenset(down), gone=frozenset(gone), count=count)
+    return replace(board(*entries, rules=rules), nodes=nodes)
+
+
+def this(trial=HEALTHY, **more):
+    return ThisNode(node="x", trial=trial, claim=None, **more)
+
+
+TURN = QuorumTurn(node="b", at=at(0), candidate=QUORUM)
+
+
+@pytest.mark.parametrize(
+    ("found", "waits"),
+    [
+        (cluster(), False),
+        (cluster(broken("a")), False),
+        (cluster(broken("a"), broken("b")), True),
+        (cluster(broken("a"), broken("b"), rules=Rules()), True),
+        (cluster(broken("a"), broken("b"), rules=Rules(), count=30), False),
+        (cluster(broken("a"), broken("b"), rules=replace(TWO, gate=Gate.OPEN)), False),
+        (cluster(broken("a"), broken("b"), gone="b"), False),
+        (cluster(broken("a"), broken("note.b")), False),
+        (cluster(broken("a"), broken("b"), broken("x")), False),
+        (cluster(broken("a"), rules=Rules(budget=Budget(0))), True),
+        (cluster(stranded("a"), stranded("b")), True),
+        (cluster(stranded("a"), stranded("b", serves=True)), False),
+        (cluster(broken("a"), rebooting("b", 19)), True),
+        (cluster(broken("a"), rebooting("b", 19), gone="b"), False),
+        (cluster(broken("a"), TURN), True),
+        (cluster(broken("a"), says("b", Said.TRYING, 19)), True),
+        (cluster(rebooting("a"), rebooting("b"), says("c", Said.TRYING)), False),
+        (cluster(rebooting("a"), rebooting("b"), down="ab"), True),
+        (cluster(rebooting("a", 10), rebooting("b", 10), down="ab"), False),
+        (cluster(says("a", Said.TRYING), TURN, down="ab"), True),
+    ],
+)
+def test_reboot_needs_room_in_the_budget_once_a_node_is_broken(found, waits):
+    assert bool(why_reboot_waits(found, "x", at(20))) is waits
+
+
+def test_node_that_cannot_list_nodes_counts_a_reboot_after_an_hour():
+    found = cluster(rebooting("a"), rebooting("b"), count=None)
+    assert [bool(why_reboot_waits(found, "x", at(minute))) for minute in (59, 60)] == [False, True]
+
+
+FULL = cluster(broken("a"), broken("b"))
+WHY = "healthy nodes do not reboot while the budget is in use by a (broken), b (broken): 2 of 2"
+
+
+@pytest.mark.parametrize("rules", [TWO, Rules()])
+def test_trial_waits_too_unless_the_node_is_broken_itself(rules):
+    found = replace(FULL, rules=rules)
+    assert decide_permission(found, "x", NEW, now=at(20)).why == WHY
+    assert decide_permission(found.with_entry("x", broken("x")), "x", NEW, now=at(20)).is_granted
+
+
+RECALLED = flat_replace(HEALTHY, wants_reboot="recalled")
+
+
+@pytest.mark.parametrize(
+    ("node", "why"),
+    [
+        (this(), WHY),
+        (this(WAITING, wanted=NEW), WHY),
+        (this(RECALLED), WHY),
+        (this(FAULTY), ""),
+        (this(replace(RECALLED, judged=WORSE)), ""),
+        (this(WAITING, wanted=NEW, reserved=at(19)), ""),
+        (
+            this(flat_replace(WAITING, alone=WAITING.candidate.boot_set.fingerprint), wanted=NEW),
+            "",
+        ),
+    ],
+)
+def test_poll_holds_only_the_voluntary_reboots_of_healthy_nodes(node, why):
+    assert decide_entry_and_permission(FULL, node, now=at(20)).reboot_waits == why
+
+
+def test_nodes_are_listed_only_if_one_may_be_broken():
+    boards = (cluster(rebooting("a", 19)), cluster(rebooting("a")), cluster(broken("a")))
+    assert [must_list_nodes(one, this(), at(20)) for one in boards] == [False, True, True]
+
+
+def test_report_of_a_reboot_lasts_until_the_next_boots_verdict():
+    entry = build_entry_for_plain_reboot(cluster(), "x", HEALTHY, at(0))
+    found, next_boot = cluster(entry), replace(STEADY, boot=LATER)
+
+    def reported(trial, minute):
+        return build_own_entry(found, this(trial), now=at(minute))
+
+    assert isinstance(entry, Rebooting)
+    assert (reported(HEALTHY, 9), reported(HEALTHY, 10)) == (entry, None)
+    assert reported(next_boot, 600) == entry
+    assert [reported(replace(next_boot, judged=x), 5) for x in (SOUND, UNSURE)] == [None, None]
+    assert reported(replace(FAULTY, boot=LATER), 5) == replace(broken("x"), at=at(5))
+
+
+def test_report_of_a_broken_node_keeps_its_time_across_reboots_and_ends_with_the_fault():
+    found = cluster(broken("x"))
+    assert build_entry_for_plain_reboot(found, "x", FAULTY, at(9)) == broken("x")
+    assert build_own_entry(found, this(FAULTY), now=at(9)) == broken("x")
+    assert build_own_entry(found, this(), now=at(9)) is None
+
+
+def test_observing_node_reports_nothing():
+    assert build_own_entry(cluster(), this(flat_replace(FAULTY, pinned=False)), now=at(0)) is None
+
+
+def test_report_of_a_reboot_keeps_the_nodes_other_reports():
+    failure = says("x", Said.WORSE)
+    entry = build_entry_for_plain_reboot(cluster(failure), "x", HEALTHY, at(1))
+    assert [type(one) for one in entry.all_reports] == [Failed, Rebooting]
+
+
+@pytest.mark.parametrize("entry", [broken("a"), rebooting("a"), stranded("a", serves=True)])
+def test_reports_pass_through_the_boards_text(entry):
+    assert parse_board({"node.a": serialize_entry(entry)}, "").entries == (entry,)
+    assert do_others_wait(Looked(boot=LATER, entry=entry)) is not isinstance(entry, Failed)
+
+
+def pause_until_poll(trial, polled_in, reboot_waits=""):
+    permission = Permission(answer=Answer.GO, why="")
+    known = LocalFleetState(
+        trial=trial,
+        wanted=None,
+        membership=Membership(seen=True, looked_at=at(0)),
+        asked=Asked(at=at(0), permission=permission, reboot_waits=reboot_waits),
+        last=Looked(boot=polled_in),
+        share=0.9,
+    )
+    return seconds_until_next_poll(known, now=at(0))
+
+
+def test_node_polls_after_its_first_verdict_and_while_it_is_held():
+    assert pause_until_poll(HEALTHY, "an earlier boot") == pause_until_poll(FAULTY, HERE) == 0
+    assert pause_until_poll(HEALTHY, HERE, WHY) == SOON
+    assert pause_until_poll(STEADY, "an earlier boot") == pause_until_poll(HEALTHY, HERE) > SOON
+
+
+def test_plugin_shows_broken_nodes_and_those_that_are_not_back():
+    found = cluster(broken("a"), rebooting("b"), rebooting("c"), rebooting("d", 19))
+    nodes = [ClusterNode(name=name, is_ready=name in "ac", reason="Booted") for name in "abcd"]
+    statuses = derive_node_statuses(nodes, found, at(20))
+    assert [(one.stage, one.why) for one in statuses] == [
+        ("broken", "no runc"),
+        ("not reporting", "it is not back from a reboot"),
+        ("steady", ""),
+        ("steady", ""),
+    ]
+    assert summarize_changes(statuses, found, at(20)) == []
+
+
+def test_cordoned_node_is_ready_but_not_in_service():
+    table = {
+        "columnDefinitions": [{"name": "Name"}, {"name": "Status"}],
+        "rows": [{"cells": ["a", "Ready"]}, {"cells": ["b", "Ready,SchedulingDisabled"]}],
+    }
+    assert parse_node_table(table) == {"a": True, "b": True}
+    assert parse_node_table(table, in_service=True) == {"a": True, "b": False}
