@@ -70,6 +70,8 @@ class OrdinaryWorld(World):
         """Those of each kernel's rollout."""
         self._rolled_back: set[str] = set()
         self._stopped: list[str] = []
+        self._mishaps: set[str] = set()
+        """The troubles that begin while the first good kernel is the newest."""
         super().__init__(layout)
 
     def deploy_applications(self) -> None:
@@ -113,6 +115,8 @@ class OrdinaryWorld(World):
 
     def _begin(self, trouble: str) -> None:
         self.note("cluster", trouble)
+        if self.updates[-1].number == self.layout.bad_kernels + 1:
+            self._mishaps.add(trouble)
         TROUBLES[trouble][1](self)
 
     def _on_write(self, name: str, text: str) -> None:
@@ -157,7 +161,7 @@ class OrdinaryWorld(World):
 
     def play(self) -> Result:
         result = Result(self.find_broken_laws())
-        mishaps = {self.layout.accident, *self._troubles.get(self.layout.bad_kernels + 1, ())}
+        mishaps = {self.layout.accident, *self._mishaps}
         if self._stopped and len(mishaps - {"", "bad release", "bad deployment"}) > 1:
             self.excuses.add("two unrelated mishaps stopped a good kernel until the next one")
         elif self._stopped and "crashes now and then" in mishaps:

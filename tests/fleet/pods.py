@@ -44,6 +44,8 @@ class App:
     is_task: bool = False
     """Its pods never restart. Their controller creates new ones after a reboot."""
     has_sidecar: bool = False
+    sleeps: bool = False
+    """It is scaled to zero for most of the time."""
     needs_person: bool = False
     """Each pod starts sealed, and is not ready until somebody has unsealed it."""
     exit_period: float = 0.0

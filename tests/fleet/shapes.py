@@ -18,7 +18,9 @@ def draw_shapes(site: Site, general: Sequence[Host], dice: random.Random) -> Non
     scheduler, has_mesh = site.scheduler, dice.random() < 1 / 3
     has_pool = len(general) < len(site.hosts)
     if dice.random() < 1 / 5:
-        app = scheduler.deploy(App("keda", is_sensitive=not has_pool), [dice.choice(general)])
+        app = scheduler.deploy(
+            App("keda", is_sensitive=not has_pool, sleeps=True), [dice.choice(general)]
+        )
         begin = dice.uniform(0, DAY)
         site.agenda.every(2 * DAY, begin, partial(scheduler.scale, app, 1))
         site.agenda.every(2 * DAY, begin + 8 * HOUR, partial(scheduler.scale, app, 0))

@@ -50,6 +50,7 @@ def test_application_that_has_always_ended_now_and_then_causes_no_rollback(code)
     app = App("leaks", exit_period=40 * MINUTE, exit_code=code)
     world = make_world(3, None, app, 1, is_local=False)
     assert (roll_out(world, DAY), count_rollbacks(world)) == (3, 0)
+    assert "unwell" not in world.trace()
 
 
 @pytest.mark.parametrize("owner", ["StatefulSet", "Cluster"])

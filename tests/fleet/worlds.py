@@ -130,8 +130,8 @@ class World(Site):
         """The hosts that have hung, by the number of the kernel."""
         self._watched: set[tuple[Pod, float]] = set()
         """The pods that a kernel breaks, each with its start."""
-        self._worked: set[tuple[str, int]] = set()
-        """The revisions of applications that have worked without the bug, for some time."""
+        self._worked: dict[tuple[str, int], float] = {}
+        """When each revision of an application was last seen to work without the bug."""
         self.left_broken = ""
         self._accident = layout.accident
         self._dice = random.Random(f"bug {layout.seed}")  # noqa: S311  it is no secret
@@ -281,7 +281,7 @@ class World(Site):
         seconds = self.agenda.seconds
         needs = 6 * HOUR if self.layout.bug.fault is Fault.NOW_AND_THEN else 5 * MINUTE
         self._worked.update(
-            (pod.app.name, pod.revision)
+            ((pod.app.name, pod.revision), seconds)
             for pod in host.pods
             if pod.is_healthy and not self.has_bug(host.runs) and seconds - pod.bound >= needs
         )
@@ -302,6 +302,11 @@ class World(Site):
             self.excuses.add("a person was told of a broken application, without a rollback")
         elif is_crashy or (pod.app.name, pod.revision) not in self._worked:
             self.excuses.add("a kernel broke a revision that had never worked without it")
+        elif (
+            pod.app.sleeps
+            and self._worked[pod.app.name, pod.revision] < host.node.started - 4 * DAY
+        ):
+            self.excuses.add("a kernel broke an application that had not worked for four days")
         else:
             self.note(host.name, f"leaves {pod.app.name} broken")
             self.left_broken = f"{pod.app.name} stays broken on {host.name}, unreported"

@@ -22,7 +22,7 @@ from trialboot.cluster.api import (
 )
 from trialboot.cluster.pod_list import read_pod_list, read_pod_pages
 from trialboot.core.plain_text import escape_to_single_line, shorten
-from trialboot.core.timestamp import NEVER, parse_rfc3339_time, seconds_between
+from trialboot.core.timestamp import NEVER, Timestamp, parse_rfc3339_time, seconds_between
 from trialboot.core.trial.node import CONTROL_PLANE_ROLES
 from trialboot.core.verify.sample.cluster_view import (
     Backend,
@@ -53,6 +53,8 @@ _INJECTED: Final = ("istio-", "linkerd-", "kuma-", "consul-", "vault-agent", "da
 """How the names of containers begin that admission webhooks add to a pod."""
 _SHORT_RUN: Final = 600.0
 """Seconds of running after which the kubelet no longer takes a container for a crash loop."""
+_PROPER_RUN: Final = 300.0
+"""Seconds after which a container that ends has at least started well."""
 _EPOCH: Final = "1970-01-01T00:00:00Z"
 """The start of a container that the runtime could not start."""
 _DNS_PORT: Final = 53
@@ -241,6 +243,10 @@ def _parse_pod(pod: Body, node: str) -> NodePod:
         release=_to_short_line(release and f"{metadata.get('namespace')}/{release}"),
         restarted_at=max(loops, default=NEVER),
         crash=max((end for end in exits if end.after_seconds >= _SHORT_RUN), default=None),
+        ran_until=max(
+            map(_find_end_of_proper_run, dicts_or_empty(status.get("containerStatuses"))),
+            default=NEVER,
+        ),
         is_dns=labels.get("k8s-app") == "kube-dns",
     )
 
@@ -273,19 +279,27 @@ def _parse_containers(spec: Body, status: Body) -> Iterator[tuple[PodContainer, 
         yield _parse_container_status(one, is_lasting=True), _parse_crash(one)
 
 
-def _parse_crash(status: Body) -> Crash | None:
-    """Return how a container's last run ended; None if it succeeded, or ended with a boot."""
+def _parse_last_run(status: Body) -> tuple[Body, Timestamp, float]:
+    """Return how and when a container's last run ended, and its seconds. A boot's end is none."""
     ended = dict_or_empty(dict_or_empty(status.get("lastState")).get("terminated"))
     began, at = (parse_rfc3339_time(str(ended.get(key))) for key in ("startedAt", "finishedAt"))
-    reason, restarts = ended.get("reason"), status.get("restartCount")
-    is_success = ended.get("exitCode") == 0 and reason != "OOMKilled"
-    if not at or is_success or reason in ("Unknown", "ContainerStatusUnknown"):
+    if not at or ended.get("reason") in ("Unknown", "ContainerStatusUnknown"):
+        return {}, NEVER, 0.0
+    return ended, at, seconds_between(began, at) if began > _EPOCH else 0.0
+
+
+def _find_end_of_proper_run(status: Body) -> Timestamp:
+    _, at, seconds = _parse_last_run(status)
+    return at if seconds >= _PROPER_RUN else NEVER
+
+
+def _parse_crash(status: Body) -> Crash | None:
+    """Return how a container's last run ended; None if it succeeded."""
+    (ended, at, seconds), restarts = _parse_last_run(status), status.get("restartCount")
+    if not at or (ended.get("exitCode") == 0 and ended.get("reason") != "OOMKilled"):
         return None
-    has_run = began > _EPOCH
     return Crash(
-        at=at,
-        after_seconds=seconds_between(began, at) if has_run else 0.0,
-        restarts=restarts if isinstance(restarts, int) else 0,
+        at=at, after_seconds=seconds, restarts=restarts if isinstance(restarts, int) else 0
     )
 
 

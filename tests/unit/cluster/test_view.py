@@ -280,6 +280,17 @@ def test_injected_sidecar_is_no_new_revision_of_an_application(metadata, sidecar
     assert (parsed(meshed).revision == parsed(pod(metadata)).revision) is is_same
 
 
+@pytest.mark.parametrize(("began", "is_proper"), [("11:55:00", True), ("11:55:01", False)])
+def test_run_of_five_minutes_is_a_proper_one(began: str, is_proper: bool) -> None:
+    last = {
+        "exitCode": 0,
+        "startedAt": f"2026-01-01T{began}Z",
+        "finishedAt": "2026-01-01T12:00:00Z",
+    }
+    found = parsed(pod(containerStatuses=[{"name": "c", "lastState": {"terminated": last}}]))
+    assert bool(found.ran_until) is is_proper
+
+
 def test_revision_of_a_daemonset_is_the_same_in_each_release() -> None:
     found = parsed(pod({**DAEMON, "labels": {"controller-revision-hash": "a"}}))
     assert found.revision == sha256(b"('a', ['etcd:3'])").hexdigest()[:16]

@@ -586,6 +586,11 @@ WORKING = Application(name="shop", revisions=("r1",), works=True, has_volumes=Fa
     ("pods", "found"),
     [
         ((YOUNG,), ()),
+        ((replace(unready(SHOP), ran_until=add_seconds(NOW, -299)),), (WORKING,)),
+        (
+            (replace(unready(SHOP), ran_until=add_seconds(NOW, -300)),),
+            (replace(WORKING, works=False),),
+        ),
         ((unready(SHOP),), (replace(WORKING, works=False),)),
         ((replace(SHOP, restarted_at=add_seconds(NOW, -599)),), (replace(WORKING, works=False),)),
         ((replace(SHOP, restarted_at=add_seconds(NOW, -600)),), (WORKING,)),

@@ -159,6 +159,10 @@ def _is_steady(pods: Sequence[NodePod], now: Timestamp, booted: Timestamp) -> bo
 
 
 def _is_working(pod: NodePod, patience: float, now: Timestamp) -> bool:
-    """Return whether a pod is ready, and has not been restarted again in twice `patience`."""
+    """Return whether a pod is ready, and has not been restarted again in twice `patience`.
+
+    After a proper run it gets its time to start again: some end after each piece of work.
+    """
     is_restarting = pod.restarted_at and seconds_between(pod.restarted_at, now) < 2 * patience
-    return pod.is_ready and not is_restarting
+    is_starting_again = bool(pod.ran_until) and seconds_between(pod.ran_until, now) < patience
+    return (pod.is_ready or is_starting_again) and not is_restarting

@@ -74,7 +74,7 @@ class NodePod:
     """One pod that is bound to this node, and is neither complete nor being deleted."""
 
     LEFT_OUT: ClassVar[frozenset[str]] = frozenset(
-        {"release", "restarted_at", "is_dns", "has_sandbox", "is_shut_down", "crash"}
+        {"release", "restarted_at", "is_dns", "has_sandbox", "is_shut_down", "crash", "ran_until"}
     )
 
     uid: str
@@ -99,6 +99,8 @@ class NodePod:
     restarted_at: Timestamp = NEVER
     """The last abnormal end of a short run, in a container with more than one restart."""
     crash: Crash | None = None
+    ran_until: Timestamp = NEVER
+    """The last end, with any exit code, of a container that had run for some minutes."""
     is_dns: bool = False
     """It belongs to the cluster's DNS."""
     has_sandbox: bool = False
