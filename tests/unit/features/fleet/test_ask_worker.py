@@ -302,7 +302,7 @@ def test_node_waits_if_granted_permission_cannot_be_stored(down):
     assert is_candidate_waiting(down.host, ARMED)
 
 
-def test_permission_is_not_requested_again_after_turn_was_used(down, server):
+def test_permission_is_not_requested_again_after_turn_was_used(down):
     assert down.asks()
     records.remove(down.host, fleet_records.WAITING)  # as `take_turn` does
     assert down.asks() is None
