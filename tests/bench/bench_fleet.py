@@ -22,7 +22,7 @@ from tests.system import kubeserver
 from tests.unit.cluster.desired_states import NOTICE, TRIAL
 from trialboot.host import records
 from trialboot.host.door import Host
-from trialboot.writers.store import node_records
+from trialboot.records import node_records
 
 _NODE: Final = "worker-1"
 _ROUNDS: Final = 5

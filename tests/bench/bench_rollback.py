@@ -32,7 +32,7 @@ from tests.unit.core.trial.flat import flat_trial
 from trialboot.core.trial.actions import SecureRollback
 from trialboot.core.trial.state import Decision
 from trialboot.core.words import Outcome, Phase
-from trialboot.writers.store import trial_records, verdict_records
+from trialboot.records import trial_records, verdict_records
 
 _ROUNDS: Final = 3
 _WORKER: Final = """\

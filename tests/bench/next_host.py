@@ -22,9 +22,9 @@ from trialboot.core.words import KNOWN_GOOD
 from trialboot.features.rehearsal.outlook import read_outlook
 from trialboot.loaders.grub import Grub
 from trialboot.nextboot import snapshot
+from trialboot.records import trial_records
 from trialboot.workers import snapshot as snapshot_worker
 from trialboot.writers import hash_cache
-from trialboot.writers.store import trial_records
 from trialboot.writers.vault import boot_sets, parts
 from trialboot.writers.vault.boot_sets import BootSetSources
 

@@ -29,8 +29,8 @@ from trialboot.core.verify.verdict import Verdict
 from trialboot.core.words import Level, Outcome
 from trialboot.host import records
 from trialboot.host.door import Host
-from trialboot.writers.store import boot_records, trial_records, verdict_records
-from trialboot.writers.worker_trouble import Trouble, worker_trouble_record
+from trialboot.records import boot_records, trial_records, verdict_records
+from trialboot.records.worker_trouble import Trouble, worker_trouble_record
 
 HERE: Final = Path(__file__).parent
 BOOT: Final = BootId("boot-now")

@@ -4,7 +4,7 @@ import pytest
 
 from tests.bus.conftest import AT, GOOD, NEW, Machine, outlook, wait_for
 from trialboot.core.trial.queries.behind import Behind, Wait
-from trialboot.writers.store import status_records
+from trialboot.records import status_records
 
 pytestmark = pytest.mark.bus
 

@@ -57,8 +57,8 @@ from trialboot.core.verify.unlearned import Unlearned
 from trialboot.core.words import NOT_LOOKED_AT, Area, Outcome, Phase
 from trialboot.features.notify import queue
 from trialboot.host import records
-from trialboot.writers.store import boot_records, node_records, request_records, verdict_records
-from trialboot.writers.worker_trouble import Trouble, worker_trouble_record
+from trialboot.records import boot_records, node_records, request_records, verdict_records
+from trialboot.records.worker_trouble import Trouble, worker_trouble_record
 
 pytestmark = pytest.mark.bus
 

@@ -12,7 +12,7 @@ from trialboot.core.errors import HostError
 from trialboot.core.trial.state import Decision
 from trialboot.core.trial.values import Condemned, Hold
 from trialboot.core.words import NOT_LOOKED_AT, Outcome
-from trialboot.writers.store.request_records import RETRY_REQUEST
+from trialboot.records.request_records import RETRY_REQUEST
 
 pytestmark = pytest.mark.bus
 

@@ -12,7 +12,7 @@ from trialboot.core.trial.state import Decision
 from trialboot.core.words import Answer, Phase
 from trialboot.features.fleet.rules.poll import Looked
 from trialboot.features.fleet.stored_state import LOOKED
-from trialboot.writers.store import fleet_records
+from trialboot.records import fleet_records
 
 pytestmark = pytest.mark.bus
 FLEET = "trialboot-fleet.service"

@@ -18,9 +18,9 @@ from trialboot.daemon.scheduler import DaemonContext, Scheduler
 from trialboot.daemon.state import StatePublisher
 from trialboot.host import records
 from trialboot.host.door import Host
+from trialboot.records.worker_trouble import Trouble, clear_worker_trouble, worker_trouble_record
 from trialboot.report.state import StateSources
 from trialboot.workers import fleet as poll_worker
-from trialboot.writers.worker_trouble import Trouble, clear_worker_trouble, worker_trouble_record
 
 _JOB = "/job"
 

@@ -26,16 +26,16 @@ from trialboot.core.trial.state import Decision
 from trialboot.core.trial.values import Choice
 from trialboot.core.update import Update
 from trialboot.core.verify.verdict import Verdict
-from trialboot.workers import ask_fleet as ask_worker
-from trialboot.workers import node
-from trialboot.writers import reboot_flag
-from trialboot.writers.store import (
+from trialboot.records import (
     boot_records,
     fleet_records,
     node_records,
     request_records,
     trial_records,
 )
+from trialboot.workers import ask_fleet as ask_worker
+from trialboot.workers import node
+from trialboot.writers import reboot_flag
 
 UPDATE: Final = ("kernel 6.12.117 #1 SMP Debian 6.12.117-1",)
 """What the update changes, as other nodes know it."""

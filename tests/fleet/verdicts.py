@@ -32,9 +32,11 @@ from trialboot.features.fleet.rules.soak import SoakObservation
 from trialboot.features.fleet.soak import judge_soak
 from trialboot.host import records
 from trialboot.host.door import Host
-from trialboot.verify import cluster_request, contract_store, proof, verification
-from trialboot.writers.contracts import CONTRACTS
-from trialboot.writers.store import node_records, trial_records
+from trialboot.records import node_records, trial_records
+from trialboot.records.contracts import CONTRACTS
+from trialboot.records.proof_records import PROOF
+from trialboot.records.shared_records import VIEW
+from trialboot.verify import contract_store, verification
 
 Learned: TypeAlias = tuple[tuple[str, str], ...]
 """The name and the text of each record that verifications have left on a node."""
@@ -197,11 +199,11 @@ class _Verification:
     def _systemd(self, *words: Any, **_: Any) -> Any:
         match words[3:]:
             case ("StartUnit", "trialboot-prove.service", _):
-                proof.RECORD.save(self._host, Proof(pods=(), pings=ping(self._scene)))
+                PROOF.save(self._host, Proof(pods=(), pings=ping(self._scene)))
             case ("StartUnit", "trialboot-view-cluster.service", _):
                 is_away = Fault.API_AWAY in self._scene.faults
                 view = Unknown("no answer") if is_away else view_of(self._scene)
-                records.save(self._host, cluster_request.VIEW, view, is_large=True)
+                records.save(self._host, VIEW, view, is_large=True)
             case ("Get", _, "Job"):
                 return (0, "/")
             case ("ListUnitsByNames", _):

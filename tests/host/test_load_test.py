@@ -29,8 +29,8 @@ from trialboot.features.load_test.rules.result import Accepted, Manifest, Refuse
 from trialboot.host import confined, records
 from trialboot.host.door import Host
 from trialboot.host.programs import ProgramResult, run_program_with_limits
+from trialboot.records import verdict_records
 from trialboot.workers import keep_objects
-from trialboot.writers.store import verdict_records
 
 pytestmark = pytest.mark.host
 

@@ -22,7 +22,8 @@ from trialboot.core.verify.network.pings import contract_lines_for_ping_baseline
 from trialboot.core.verify.verdict import CheckAnswer
 from trialboot.host import records
 from trialboot.host.door import Host
-from trialboot.host.shared_records import REACHED
+from trialboot.records.proof_records import PING_ORDER
+from trialboot.records.shared_records import REACHED
 from trialboot.verify import proof as proving
 
 pytestmark = pytest.mark.host
@@ -32,7 +33,7 @@ SECONDS = 1.0
 
 
 def send_pings(cluster: Cluster, ignore: tuple[str, ...] = ()) -> Proof:
-    records.save(Host(), proving.ORDER, build_ping_request(cluster.view(), ignore))
+    records.save(Host(), PING_ORDER, build_ping_request(cluster.view(), ignore))
     return proving.run_active_proof(Host(), Config(prove=ProveConfig(seconds=SECONDS)))
 
 

@@ -37,10 +37,10 @@ from trialboot.features.load_test.verdict import verify_with_load_test
 from trialboot.host import record_repair, records
 from trialboot.host.door import Host
 from trialboot.host.programs import ProgramResult
+from trialboot.records import node_records, trial_records, verdict_records
 from trialboot.verify import contract_store as learning
 from trialboot.verify.readings import PendingVerdict
 from trialboot.workers import verify
-from trialboot.writers.store import node_records, trial_records, verdict_records
 
 pytestmark = pytest.mark.host
 

@@ -12,7 +12,7 @@ from typing import Final
 from tests.interleavings.node import ExploredNode, Story
 from tests.interleavings.stages import SETTINGS, run_apt
 from trialboot.host.files import write_durably
-from trialboot.writers.store import package_records
+from trialboot.records import package_records
 
 Disturbance = Callable[[ExploredNode], Story]
 _WHY: Final = "the explorer says so"

@@ -26,8 +26,8 @@ from trialboot.core.words import Answer
 from trialboot.daemon.process import Daemon
 from trialboot.features.notify.queue import FOLDER
 from trialboot.host.door import Host, utc_now
+from trialboot.records import fleet_records, node_records, trial_records
 from trialboot.workers import pin, service, snapshot, verify
-from trialboot.writers.store import fleet_records, node_records, trial_records
 
 Story = Iterator[None]
 _EPOCH: Final = utc_now()

@@ -11,7 +11,7 @@ from typing import Final
 from tests.interleavings.node import ExploredNode, Story
 from tests.tour.node import BAD_FIRMWARE
 from tests.unit.scenarios.node import ICE, NEW, OLD, furnish
-from trialboot.writers.store import package_records
+from trialboot.records import package_records
 
 SETTINGS: Final = 'mode = "armed"\nprove.pings = false\nrehearsal.enabled = false\n'
 SECONDS: Final = 150

@@ -54,7 +54,12 @@ SUBJECTS: Final = (
         " cut-known-good-is-verified",
     ),
     _subject("daemon core/trial/execution", "", "interleavings"),
-    _subject("verify core/verify", "", "rules cluster churn silent-network lost-disks"),
+    _subject(
+        "verify core/verify records/observation_records.py records/packet_records.py"
+        " records/proof_records.py records/shared_records.py",
+        "",
+        "rules cluster churn silent-network lost-disks",
+    ),
     _subject("features/load_test host/bpf.py", "", "ebpf"),
     _subject("features/fleet core/gate cluster", "", "cluster-rollouts volume"),
     _subject("host", "packaging/test-oldest", "oldest-python"),

@@ -9,7 +9,7 @@ from trialboot.core.verify.verdict import Verdict
 from trialboot.core.words import Outcome
 from trialboot.host import records
 from trialboot.host.door import Host
-from trialboot.writers.store import verdict_records
+from trialboot.records import verdict_records
 
 Record = TypeVar("Record")
 

@@ -23,8 +23,8 @@ from trialboot.features.fleet.board_client import (
 )
 from trialboot.features.fleet.rules.messages import MAX_BYTES, serialize_entry
 from trialboot.host.door import utc_now
+from trialboot.records import node_records
 from trialboot.workers import node
-from trialboot.writers.store import node_records
 
 
 @pytest.fixture

@@ -12,7 +12,7 @@ from trialboot.core.record import to_json_value
 from trialboot.core.verify.network.ping_plan import PingOrder
 from trialboot.core.verify.sample.cluster_view import Backend, Service
 from trialboot.readers.cilium_nodes import PATH as CILIUM_NODES
-from trialboot.verify.proof import ORDER
+from trialboot.records.proof_records import PING_ORDER
 
 pytestmark = on_each_suite
 
@@ -138,7 +138,7 @@ def test_every_ping_kind_works_inside_service_sandboxes(
         dns=Service(address="10.96.0.1", port=53, backends=backends),
     )
     files = {
-        ORDER: {"format": 1, "value": to_json_value(order)},
+        PING_ORDER: {"format": 1, "value": to_json_value(order)},
         CILIUM_NODES: [{"Name": "n2", "IPv4HealthIP": "10.3.0.1"}],
     }
     for path, value in files.items():

@@ -10,7 +10,7 @@ from tests.system.nspawn import Machine
 from tests.system.packages import Installed
 from tests.unit.cluster.desired_states import TRIAL
 from trialboot.host.door import Host
-from trialboot.writers.store import node_records
+from trialboot.records import node_records
 
 PORT = 6443
 PLUGIN = "/home/kubernetes/bin/gke-exec-auth-plugin"

@@ -18,7 +18,7 @@ from trialboot.core.facts import EntryId
 from trialboot.core.trial.state import Decision, Trial
 from trialboot.core.trial.values import Choice
 from trialboot.core.words import Phase
-from trialboot.writers.store import trial_records
+from trialboot.records import trial_records
 
 WARNING = "the older release may not be able to read this node's record"
 OLDER_SPEC = """\

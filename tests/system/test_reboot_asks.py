@@ -12,8 +12,8 @@ from trialboot.core.gate.board import Asked, Membership
 from trialboot.core.trial.state import Decision
 from trialboot.core.words import Answer
 from trialboot.host import records
-from trialboot.writers.store import boot_records, fleet_records, trial_records
-from trialboot.writers.worker_trouble import Trouble
+from trialboot.records import boot_records, fleet_records, trial_records
+from trialboot.records.worker_trouble import Trouble
 
 UNITS = "/etc/systemd/system"
 SERVICE = """

@@ -23,7 +23,7 @@ from trialboot.features.rehearsal.last_result import RECORD
 from trialboot.features.rehearsal.rules.guest import FOLDER
 from trialboot.features.rehearsal.rules.result import Rehearsal, list_rehearsal_failures_as_changes
 from trialboot.host import records
-from trialboot.writers.store import boot_records
+from trialboot.records import boot_records
 
 pytestmark = pytest.mark.long
 

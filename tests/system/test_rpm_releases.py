@@ -17,7 +17,7 @@ from tests.vm import command
 from tests.vm.node import REPOSITORY
 from trialboot.core.trial.events import Judgement
 from trialboot.core.words import Outcome
-from trialboot.writers.store import verdict_records
+from trialboot.records import verdict_records
 
 PYTHON = "/usr/lib/trialboot/python/bin/python3"
 PLUGIN = "/usr/lib/python3/dist-packages/dnf-plugins/trialboot.py"

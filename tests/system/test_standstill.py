@@ -23,10 +23,11 @@ from trialboot.core.trial.queries.marks import find_other_job_that_used_a_boot
 from trialboot.core.trial.state import Decision, Trial
 from trialboot.core.words import Phase
 from trialboot.host.door import Host
-from trialboot.nextboot.boot_marks import FORETOLD, MARKS, read_marks, read_predicted_boot_entry
+from trialboot.nextboot.boot_marks import MARKS, read_marks, read_predicted_boot_entry
 from trialboot.readers import kernel
+from trialboot.records import trial_records
+from trialboot.records.mark_records import FORETOLD
 from trialboot.workers.standstill import GRACE
-from trialboot.writers.store import trial_records
 
 UNITS = "etc/systemd/system"
 # As after a failed check: the root is read-only, and nothing can be made in /tmp.

@@ -16,8 +16,8 @@ from trialboot.core.verify.learned.contract import Contract, contract_lines_with
 from trialboot.core.verify.verdict import Verdict
 from trialboot.core.words import Outcome
 from trialboot.host import records
-from trialboot.writers.contracts import CONTRACTS
-from trialboot.writers.store import verdict_records
+from trialboot.records import verdict_records
+from trialboot.records.contracts import CONTRACTS
 
 pytestmark = on_each_suite
 

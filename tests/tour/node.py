@@ -29,8 +29,8 @@ from trialboot.core.loaders.menu import BOOT_WORD
 from trialboot.core.verify.sample.facts import Cni, Observation
 from trialboot.host.door import Host, utc_now
 from trialboot.nextboot.boot_ends import UPTIMES
+from trialboot.records import package_records
 from trialboot.workers import pin, snapshot, take_turn, verify
-from trialboot.writers.store import package_records
 
 BAD_FIRMWARE: Final = "ice 1.3.36.0"
 """The network card does not start with this one."""

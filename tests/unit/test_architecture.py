@@ -95,6 +95,36 @@ def test_public_class_names_are_unique() -> None:
     assert [name for name, times in found.items() if times > 1] == []
 
 
+def declared_records(module: Path) -> Iterator[set[str]]:
+    """Yield, for each record that a module declares, the modules from which it takes the type."""
+    tree = ast.parse(module.read_text(encoding="utf-8"))
+    imports = (node for node in tree.body if isinstance(node, ast.ImportFrom))
+    homes = {name.asname or name.name: node.module for node in imports for name in node.names}
+    for call in ast.walk(tree):
+        if isinstance(call, ast.Call) and re.fullmatch(
+            r"(records\.)?Record(\[.*\])?", ast.unparse(call.func)
+        ):
+            names = (node.id for node in ast.walk(call.args[1]) if isinstance(node, ast.Name))
+            yield {homes.get(name, "") for name in names}
+
+
+def test_records_are_declared_in_one_folder_unless_type_belongs_to_feature() -> None:
+    found = [
+        (module.relative_to(AGENT / "trialboot").parts, homes)
+        for module in MODULES
+        if "Record" in module.read_text(encoding="utf-8")
+        for homes in declared_records(module)
+    ]
+    elsewhere = [
+        "/".join(path)
+        for path, homes in found
+        if path[0] != "records"
+        and not any(home.startswith(f"trialboot.features.{path[1]}.") for home in homes)
+    ]
+    assert len(found) > 50
+    assert elsewhere == []
+
+
 def test_tests_import_from_support_modules_not_from_other_tests() -> None:
     wrong = [
         f"{path}: {name}"

@@ -40,7 +40,7 @@ from trialboot.core.trial.policy import Policy
 from trialboot.core.trial.state import Decision
 from trialboot.daemon.settings import CurrentConfig
 from trialboot.host.door import Host
-from trialboot.writers.store import trial_records
+from trialboot.records import trial_records
 
 DEFAULTS = Config(
     mode=Mode.OBSERVE,

@@ -19,9 +19,9 @@ from trialboot.host import records
 from trialboot.host.door import Host
 from trialboot.host.kmod import _is_valid_module_index
 from trialboot.host.netlink import parse_dump
+from trialboot.records.worker_trouble import Trouble, worker_trouble_record
 from trialboot.verify.amendments import parse_contract_amendments
 from trialboot.workers import service
-from trialboot.writers.worker_trouble import Trouble, worker_trouble_record
 
 DEEP = "[" * 100_000
 LONG = "1" * 5_000

@@ -25,7 +25,7 @@ CONDEMN = f"""
 from dataclasses import replace
 from trialboot.core.trial.values import Condemned
 from trialboot.host.door import Host
-from trialboot.writers.store import trial_records
+from trialboot.records import trial_records
 host = Host()
 decision = trial_records.read_decision(host)
 at = "2026-01-01T00:00:00Z"

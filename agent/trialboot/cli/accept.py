@@ -30,13 +30,13 @@ from trialboot.core.words import Control, Outcome, Phase
 from trialboot.host import systemd
 from trialboot.host.door import Host
 from trialboot.host.files import lock_for_update
+from trialboot.records import loss_records, verdict_records
 from trialboot.report.blame import verdict_reasons_and_evidence
 from trialboot.report.rows import AT_REST
 from trialboot.report.state_types import State
 from trialboot.verify.amendments import PATH, read_amendments_file
 from trialboot.verify.contract_store import load_newest_contract
 from trialboot.verify.loss_store import read_baseline_lines
-from trialboot.writers.store import loss_records, verdict_records
 
 _NOT_SOUND: Final = 1
 _ARMING_SECONDS: Final = 120.0

@@ -20,13 +20,13 @@ from trialboot.features.history.rules.boots import End, History, PastBoot
 from trialboot.features.history.rules.past_trial import last_unsound_verdict
 from trialboot.features.history.timeline import TONES
 from trialboot.host.door import Host
+from trialboot.records import boot_records, status_records
 from trialboot.report.crashes import boot_end_to_json
 from trialboot.report.layout import Block, ColoredText, Headline, Table, Tone
 from trialboot.report.observed import PENDING, observed_reasons
 from trialboot.report.rows import WOULD, Row, format_mm_ss
 from trialboot.report.state import observed_boot_to_json
 from trialboot.report.state_types import ObservedBootJson
-from trialboot.writers.store import boot_records, status_records
 
 DIGITS: Final = 4
 """The minimum number of boot id digits shown; `trialboot report --boot` accepts them."""

@@ -21,9 +21,9 @@ from trialboot.core.gate.freshness import has_offer_expired
 from trialboot.core.timestamp import Timestamp, seconds_between
 from trialboot.core.words import Answer, Phase
 from trialboot.host.door import Host
+from trialboot.records.kured_note import note_caller
 from trialboot.report.next_boot import is_reboot_safe_but_not_a_trial
 from trialboot.report.state_types import State
-from trialboot.writers.kured_note import note_caller
 
 RESERVE_WAIT: Final = 120.0
 """Seconds for which a drained node waits for a yes, before kured has to uncordon it again."""

@@ -16,15 +16,14 @@ from trialboot.cli.terminal import print_message_to_stderr, print_text_or_json
 from trialboot.core.errors import HostError, StoreError
 from trialboot.core.gate.freshness import FRESH
 from trialboot.core.gate.questions import Questions, is_polled, note_question
-from trialboot.core.places import RUN
 from trialboot.core.timestamp import Timestamp, seconds_between
 from trialboot.core.words import Phase
 from trialboot.host.door import Host
-from trialboot.host.records import Record
+from trialboot.records.kured_note import note_caller
+from trialboot.records.question_records import QUESTIONS
+from trialboot.records.request_records import REBOOT_INTENT
 from trialboot.report import screens
 from trialboot.report.state_types import FleetJson, State
-from trialboot.writers.kured_note import note_caller
-from trialboot.writers.store.request_records import REBOOT_INTENT
 
 PAUSE: Final = 10.0
 """Seconds between two queries while waiting. Only a control plane node polls so often."""
@@ -33,7 +32,6 @@ NO, IDLE = 1, 3
 RESERVE_PATIENCE: Final = 30.0
 """Seconds to wait for the reservation of this node's turn."""
 _NOT_RESERVED: Final = "this node's turn could not be reserved on the rollout board"
-_QUESTIONS: Final = Record(f"{RUN}/questions.json", Questions)
 
 
 def may_reboot_command(host: Host, *, as_json: bool, wait: float, no_reserve: bool = False) -> int:
@@ -75,13 +73,13 @@ def _ask(host: Host, *, reserve: bool) -> State:
     if not (reserve and state.get("fleet")) or boots_another:
         return settle_turn(host, state, read, reserve=reserve)
     # Idle nodes whose sentinel is this command would hold the control plane's turn for ever.
-    stored = _QUESTIONS.load(host)
+    stored = QUESTIONS.load(host)
     before = stored if isinstance(stored, Questions) else Questions()
     state = settle_turn(host, state, read, reserve=not is_polled(before, host.timestamp()))
     after = note_question(before, host.timestamp(), is_yes=state["may_reboot"]["answer"])
     if (fleet := state.get("fleet")) and fleet.get("control_plane"):
         with suppress(StoreError):
-            _QUESTIONS.save(host, after)
+            QUESTIONS.save(host, after)
     return state
 
 

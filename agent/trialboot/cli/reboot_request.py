@@ -7,8 +7,8 @@ from typing import Final
 from trialboot.core.errors import HostError
 from trialboot.core.packages.reboot_hint import is_reboot_hinted
 from trialboot.host.door import Host
+from trialboot.records.package_records import JOURNAL
 from trialboot.writers.reboot_flag import is_reboot_requested_beyond_kernel
-from trialboot.writers.store.package_records import JOURNAL
 
 _DNF: Final = "/usr/bin/dnf"
 _ADDED: Final = "/etc/dnf/plugins/needs-restarting.d"

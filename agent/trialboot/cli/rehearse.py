@@ -17,9 +17,9 @@ from trialboot.features.rehearsal.rules.result import (
 )
 from trialboot.host import systemd
 from trialboot.host.door import Host
+from trialboot.records.worker_trouble import Trouble, worker_trouble_record
 from trialboot.report.layout import Block, ColoredText, Headline, Table, Tone
 from trialboot.report.rows import format_mm_ss, labeled_rows
-from trialboot.writers.worker_trouble import Trouble, worker_trouble_record
 
 _UNIT: Final = "trialboot-rehearse.service"
 _LIMIT: Final = 2760.0

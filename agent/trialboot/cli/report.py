@@ -17,7 +17,7 @@ from trialboot.features.history.rules.past_trial import (
 from trialboot.host.door import Host
 from trialboot.host.files import reraise_oserror_as
 from trialboot.host.output import write_and_flush
-from trialboot.writers.store import status_records, trial_records
+from trialboot.records import status_records, trial_records
 
 _HOST_NAME = "/proc/sys/kernel/hostname"
 

@@ -40,6 +40,8 @@ from trialboot.host import record_repair, records
 from trialboot.host.door import Host
 from trialboot.host.files import lock_for_update
 from trialboot.readers.ebpf_objects import read_bpf_objects
+from trialboot.records import loss_records, trial_records
+from trialboot.records.contracts import CONTRACTS
 from trialboot.report import state as report
 from trialboot.report.metrics import render_metrics_page
 from trialboot.report.metrics_server import serve_metrics_forever
@@ -52,8 +54,6 @@ from trialboot.verify.amendments import read_amendments_file
 from trialboot.verify.readings import (
     PendingVerdict,
 )
-from trialboot.writers.contracts import CONTRACTS
-from trialboot.writers.store import loss_records, trial_records
 
 OUTCOME_CODES: Final[Mapping[Outcome, int]] = {
     Outcome.SOUND: 0,

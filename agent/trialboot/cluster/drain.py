@@ -9,7 +9,6 @@ that is held up looks like the eviction of single pods, until it ends.
 """
 
 from collections.abc import Iterator, Mapping
-from dataclasses import dataclass
 from enum import Enum, auto
 from typing import Any, Final, TypeAlias
 
@@ -17,6 +16,7 @@ from trialboot.cluster.api import Api, dict_or_empty, dicts_or_empty
 from trialboot.cluster.pod_list import pods_path, read_pod_pages
 from trialboot.core.errors import ClusterError, RefusedError
 from trialboot.core.timestamp import Timestamp
+from trialboot.records.node_records import PodsSeen
 
 _EVICTION: Final = "EvictionByEvictionAPI"
 """The reason of the condition `DisruptionTarget`, from Kubernetes 1.26 on."""
@@ -32,23 +32,6 @@ class DrainProgress(Enum):
     BEGUN = auto()
     """Pods were evicted, and others are left. Our cordon waits for the end of the drain."""
     DONE = auto()
-
-
-@dataclass(frozen=True, slots=True, kw_only=True)
-class PodsSeen:
-    """The state that one check of this node's pods stores for the next."""
-
-    since: Timestamp
-    """When trialboot cordoned the node, by the API server's clock.
-
-    Whoever drained the node before that, for the reboot, has set their own cordon.
-    """
-    version: str
-    """The `resourceVersion` of the list of pods. The next check requests the events after it."""
-    evicted: bool = False
-    """Pods were evicted since trialboot cordoned the node."""
-    drained: bool = False
-    """Pods were evicted and no evictable pod is left. One eviction may only have made room."""
 
 
 def check_pods_for_signs_of_drain(

@@ -9,7 +9,7 @@ from trialboot.core.trial.queries.behind import update_behind
 from trialboot.core.trial.state import Trial
 from trialboot.daemon.clock import ClockWatch
 from trialboot.host.door import Host
-from trialboot.writers.store import status_records
+from trialboot.records import status_records
 
 
 class BehindClock:

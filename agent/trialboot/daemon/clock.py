@@ -9,7 +9,7 @@ from trialboot.core.errors import StoreError
 from trialboot.core.timestamp import to_timestamp
 from trialboot.host.door import Host
 from trialboot.readers.clock import is_ntp_synchronised
-from trialboot.writers.store import boot_records
+from trialboot.records import boot_records
 
 
 class ClockWatch:

@@ -36,8 +36,8 @@ from trialboot.features.fleet.rules.reservation import (
     is_second_trial_armed,
 )
 from trialboot.features.fleet.stored_state import read_last_fleet_answer, read_local_fleet_state
+from trialboot.records import fleet_records
 from trialboot.writers import reboot_flag
-from trialboot.writers.store import fleet_records
 
 FLEET: Final = "trialboot-fleet.service"
 FIRST_PAUSE: Final = 60.0

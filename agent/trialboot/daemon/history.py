@@ -18,7 +18,7 @@ from trialboot.features.history.rules.boots import (
 )
 from trialboot.host import records
 from trialboot.host.door import Host
-from trialboot.writers.store import status_records
+from trialboot.records import status_records
 
 _RELEASE = "/proc/sys/kernel/osrelease"
 

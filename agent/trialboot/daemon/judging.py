@@ -26,7 +26,7 @@ from trialboot.daemon.snapshots import SnapshotScheduler
 from trialboot.daemon.trial import TrialRunner
 from trialboot.daemon.verifications import VerificationTimes
 from trialboot.features.history.history_file import read_last_sound_boot_time
-from trialboot.writers.store import status_records, verdict_records
+from trialboot.records import status_records, verdict_records
 
 BOOT_CHECK: Final = "trialboot-boot-check.service"
 VERIFY: Final = "trialboot-verify.service"

@@ -18,7 +18,7 @@ from trialboot.core.trial.outlook import Outlook
 from trialboot.core.trial.state import Trial
 from trialboot.daemon.loop import DueTime
 from trialboot.daemon.scheduler import DaemonContext, Worker
-from trialboot.writers.store import node_records
+from trialboot.records import node_records
 
 NODE: Final = "trialboot-node.service"
 FIRST_PAUSE, LONGEST_PAUSE = 5.0, 60.0

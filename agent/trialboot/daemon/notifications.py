@@ -8,7 +8,6 @@ from contextlib import suppress
 from dataclasses import replace
 from typing import Final
 
-from trialboot.core import places
 from trialboot.core.errors import StoreError
 from trialboot.core.trial.execution.after_downgrade import is_placeholder_record
 from trialboot.core.trial.execution.observed import ObservedBoot, Would
@@ -17,22 +16,20 @@ from trialboot.daemon.loop import DueTime
 from trialboot.daemon.scheduler import DaemonContext, Worker
 from trialboot.features.history.history_file import read_package_runs
 from trialboot.features.notify import queue
+from trialboot.features.notify.queue import KNOWN
 from trialboot.features.notify.rules.events import derive_notifications, has_unresolved_problem
 from trialboot.features.notify.rules.notification import (
     Delivery,
     Known,
     must_still_keep_or_pin_boot_set,
 )
-from trialboot.host.records import Record
 from trialboot.readers.operator_programs import list_notifier_programs
-from trialboot.writers.store import status_records
+from trialboot.records import status_records
 
 NOTIFY: Final = "trialboot-notify.service"
 FIRST_PAUSE, LONGEST_PAUSE = 60.0, 14400.0
 """Seconds between two attempts to deliver: at first, and at most."""
 _BACKOFF_FACTOR: Final = 4
-KNOWN: Final = Record(f"{places.STATE}/notified.json", Known)
-"""The state at the last event, so that a decision just before a power cut is reported after it."""
 
 
 class NotificationScheduler:

@@ -28,8 +28,8 @@ from trialboot.core.trial.outlook import Outlook
 from trialboot.host import record_repair
 from trialboot.host.door import Host
 from trialboot.readers import spool
-from trialboot.writers.store import package_records
-from trialboot.writers.store.package_records import JOURNAL
+from trialboot.records import package_records
+from trialboot.records.package_records import JOURNAL
 
 MAX_BYTES: Final = 8 << 20
 """The maximum size of the journal. Ours has a limited number of rows, and memory is tight."""

@@ -36,10 +36,7 @@ from trialboot.features.history.history_file import (
 )
 from trialboot.host.door import Host
 from trialboot.host.record_repair import read_notes_about_lost_records
-from trialboot.report.loss_state import losses_to_json
-from trialboot.report.state import StateSources
-from trialboot.writers.fleet_firmware import load_fleet_firmware_failures
-from trialboot.writers.store import (
+from trialboot.records import (
     boot_records,
     loss_records,
     node_records,
@@ -47,6 +44,9 @@ from trialboot.writers.store import (
     status_records,
     trial_records,
 )
+from trialboot.records.fleet_firmware import load_fleet_firmware_failures
+from trialboot.report.loss_state import losses_to_json
+from trialboot.report.state import StateSources
 
 RENDER: Final = "trialboot-render.service"
 WATCHDOG: Final = 60.0

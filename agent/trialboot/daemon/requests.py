@@ -18,7 +18,7 @@ from trialboot.daemon import journal
 from trialboot.daemon.scheduler import DaemonContext
 from trialboot.daemon.snapshots import SnapshotScheduler
 from trialboot.daemon.trial import TrialRunner
-from trialboot.writers.store.request_records import RETRY_REQUEST, WAITING_REQUEST, WaitingRequest
+from trialboot.records.request_records import RETRY_REQUEST, WAITING_REQUEST, WaitingRequest
 
 Request = tuple[str, ...]
 """The name of a request, and its arguments as they came over the bus."""

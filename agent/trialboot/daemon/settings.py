@@ -15,7 +15,7 @@ from trialboot.core.trial.state import Trial
 from trialboot.daemon import journal
 from trialboot.daemon.state import StatePublisher
 from trialboot.host.door import Host
-from trialboot.writers.store import trial_records
+from trialboot.records import trial_records
 
 
 class CurrentConfig:

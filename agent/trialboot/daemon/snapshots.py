@@ -23,7 +23,7 @@ from trialboot.host.inotify import (
     IN_MOVED_TO,
     FolderWatch,
 )
-from trialboot.writers.store import package_records
+from trialboot.records import package_records
 
 SNAPSHOT: Final = "trialboot-snapshot.service"
 QUIET_AFTER_PACKAGES: Final = 5.0

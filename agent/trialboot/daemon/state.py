@@ -13,11 +13,11 @@ from trialboot.daemon import journal
 from trialboot.daemon.loop import DueTime
 from trialboot.host.door import Host
 from trialboot.host.systemd import why_unit_failed
+from trialboot.records import status_records
+from trialboot.records.worker_trouble import Trouble, worker_trouble_record
 from trialboot.report import state as report
 from trialboot.report import state_file
 from trialboot.report.state_types import State
-from trialboot.writers.store import status_records
-from trialboot.writers.worker_trouble import Trouble, worker_trouble_record
 
 RENDER_AFTER: Final = 10.0
 """Seconds from a change of the state to a new metrics page, so that a burst yields one page."""

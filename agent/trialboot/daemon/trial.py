@@ -60,10 +60,9 @@ from trialboot.daemon.settings import CurrentConfig
 from trialboot.daemon.snapshots import SnapshotScheduler
 from trialboot.host.door import Host
 from trialboot.host.files import free_bytes
-from trialboot.nextboot import drill
+from trialboot.records import boot_records, drill_order, status_records, trial_records
+from trialboot.records.worker_trouble import Trouble, clear_worker_trouble, worker_trouble_record
 from trialboot.writers import power
-from trialboot.writers.store import boot_records, status_records, trial_records
-from trialboot.writers.worker_trouble import Trouble, clear_worker_trouble, worker_trouble_record
 
 MAX_UNKNOWN_SECONDS: Final = 86400.0
 """Seconds for which a host stays pinned while its wanted boot set is unknown."""
@@ -190,7 +189,7 @@ class TrialRunner:
         """Pass on what runs and, if no package run has disturbed it, what would boot next."""
         if is_placeholder_record(self.decision.trial):  # the trial's record may be readable by now
             self.decision = self._published = trial_records.load_or_recover_decision(self._host)
-        order = drill.read_drill_order(self._host, self.decision.trial)
+        order = drill_order.read_drill_order(self._host, self.decision.trial)
         ends = boot_records.load_boot_ends(self._host)
         event = replace(make_booted_event(outlook), ends=ends.ends if ends else ())
         if order:
@@ -431,7 +430,7 @@ class TrialRunner:
     def persist_decision(self, decision: Decision) -> None:
         """Store a decision on disk."""
         trial_records.save_decision(self._host, decision)
-        drill.save_drill_order(self._host, decision.trial)
+        drill_order.save_drill_order(self._host, decision.trial)
         self._publisher.clear_trouble("record")
         self._replace_decision(decision)
 

@@ -17,10 +17,9 @@ from trialboot.core.trial.queries.marks import Foretold, Mark, parse_mark
 from trialboot.host import records
 from trialboot.host.door import Host
 from trialboot.host.files import reraise_oserror_as
-from trialboot.host.records import Record
+from trialboot.records.mark_records import FORETOLD
 
 MARKS: Final = f"{places.STATE}/boots"
-FORETOLD: Final = Record(f"{places.STATE}/foretold.json", Foretold)
 _ENDING: Final = ".mark"
 
 

@@ -33,10 +33,8 @@ from trialboot.core.loaders.menu import (
 )
 from trialboot.core.nextboot.provisional import can_be_provisional_known_good
 from trialboot.core.nextboot.snapshot import BootDetail, BootedSet
-from trialboot.core.places import RUN, STATE
 from trialboot.core.trial.state import Trial
 from trialboot.core.words import Phase
-from trialboot.host.records import Record
 from trialboot.loaders import menu_files as bootmenu
 from trialboot.loaders.one_shots.kexec import KexecCarrier
 from trialboot.nextboot.boot_marks import read_predicted_boot_entry
@@ -49,11 +47,9 @@ from trialboot.nextboot.detail import (
 from trialboot.nextboot.read_errors import try_read, value_or_raise_host_error
 from trialboot.nextboot.way_back import find_unmounted_boot_partition
 from trialboot.readers.kernel import parse_kernel_build_string
+from trialboot.records.snapshot_records import BOOTED_RECORDS
 from trialboot.writers.vault import boot_sets
 
-_RECORDS: Final = tuple(Record(f"{at}/ran.json", BootedSet) for at in (STATE, RUN))
-"""Where the result is stored. The second copy survives a purge and reinstallation within one boot;
-by then our own hard links have changed the files' ctime."""
 _UNTIL_REBOOT: Final = "; a reboot makes it known"
 
 
@@ -70,13 +66,13 @@ def read_booted_set(
     if remember and isinstance(booted, BootedSet) and booted is not stored:
         # On a full disk each snapshot identifies it again, as long as its files do not change.
         with suppress(StoreError):
-            for record in _RECORDS:
+            for record in BOOTED_RECORDS:
                 record.save(context.host, booted)
     return booted
 
 
 def _load_stored_booted_set(context: NextBootContext) -> BootedSet | None:
-    for record in _RECORDS:
+    for record in BOOTED_RECORDS:
         stored = record.load(context.host)
         if isinstance(stored, BootedSet) and stored.boot == context.kernel.boot:
             return stored

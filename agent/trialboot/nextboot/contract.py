@@ -3,10 +3,10 @@
 from trialboot.config import read_config_ignoring_errors
 from trialboot.core.verify.learning import BaselineWait, find_baseline_wait
 from trialboot.host.door import Host
-from trialboot.host.shared_records import CLUSTER_REFUSAL
 from trialboot.readers.cni.configuration import read_cni_configuration
-from trialboot.writers.contracts import CONTRACTS
-from trialboot.writers.store import verdict_records
+from trialboot.records import verdict_records
+from trialboot.records.contracts import CONTRACTS
+from trialboot.records.shared_records import CLUSTER_REFUSAL
 
 
 def read_baseline_wait(host: Host) -> BaselineWait:

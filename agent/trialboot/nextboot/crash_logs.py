@@ -11,7 +11,7 @@ from typing import Final
 from trialboot.core.trial.boot_end import MAX_DUMPS, Ends
 from trialboot.host.door import Host
 from trialboot.readers.crashes import identify_joined_logs, read_crash_logs
-from trialboot.writers.store import boot_records
+from trialboot.records import boot_records
 
 _MARK: Final = "parts in "
 """With the id of a boot: that boot has listed the parts."""

@@ -7,7 +7,7 @@ from trialboot.core.loaders.menu import MenuEntry
 from trialboot.core.trial.state import Trial
 from trialboot.host.hashes import cached_sha256
 from trialboot.nextboot.detail import NextBootContext, entry_file_paths
-from trialboot.writers.store import status_records
+from trialboot.records import status_records
 
 
 def find_good_entry(context: NextBootContext, trial: Trial) -> str:

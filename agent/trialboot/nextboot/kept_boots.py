@@ -12,11 +12,9 @@ from trialboot.core.errors import StoreError
 from trialboot.core.facts import Unknown
 from trialboot.core.loaders.menu import KNOWN_GOOD
 from trialboot.core.nextboot.snapshot import BootedSet
-from trialboot.core.places import STATE
 from trialboot.host.door import Host
-from trialboot.host.records import Record
+from trialboot.records.snapshot_records import KEPT_BOOTS
 
-_RECORD: Final = Record(f"{STATE}/kept-boots.json", tuple[Fingerprint, ...])
 _MOST: Final = 3
 """As many as the vault keeps."""
 
@@ -28,7 +26,7 @@ def read_known_good_boot_history(
 
     They are stored if `remember` is set. A damaged record is started again.
     """
-    stored = _RECORD.load(host)
+    stored = KEPT_BOOTS.load(host)
     before = stored if isinstance(stored, tuple) else ()
     if isinstance(booted, Unknown) or booted.entry != KNOWN_GOOD:
         return before
@@ -37,6 +35,6 @@ def read_known_good_boot_history(
     if remember and boots != before:
         with suppress(StoreError):  # on a full disk this boot still counts while it runs
             if isinstance(stored, Unknown):
-                _RECORD.set_aside(host)
-            _RECORD.save(host, boots)
+                KEPT_BOOTS.set_aside(host)
+            KEPT_BOOTS.save(host, boots)
     return boots

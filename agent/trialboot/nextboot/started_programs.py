@@ -4,22 +4,18 @@ The first snapshot of a boot stores it. Later, packages may have replaced the fi
 """
 
 from contextlib import suppress
-from typing import Final
 
 from trialboot.core.errors import StoreError
 from trialboot.core.facts import Unknown
 from trialboot.core.loaders.menu import MenuEntry
 from trialboot.core.nextboot.boot_programs import BootPrograms, SignedKernels
 from trialboot.core.nextboot.snapshot import BootedSet, StartedPrograms
-from trialboot.core.places import STATE
 from trialboot.host.hashes import cached_sha256
-from trialboot.host.records import Record
 from trialboot.loaders.menu_files import menu_path_to_host_path
 from trialboot.nextboot.detail import NextBootContext
 from trialboot.nextboot.read_errors import try_read
 from trialboot.readers.boot_programs import has_pe_signature
-
-_RECORD: Final = Record(f"{STATE}/started.json", StartedPrograms)
+from trialboot.records.snapshot_records import STARTED_PROGRAMS
 
 
 def read_loader_programs_of_this_boot(
@@ -27,7 +23,7 @@ def read_loader_programs_of_this_boot(
 ) -> BootPrograms | Unknown:
     """Return what started before this boot's kernel, and store it if `remember` is set."""
     kernel, now = context.kernel, context.snapshot.programs
-    stored = _RECORD.load(context.host)
+    stored = STARTED_PROGRAMS.load(context.host)
     # kexec bypasses the boot loader, so the last one that ran belongs to an earlier boot.
     if isinstance(stored, StartedPrograms) and (stored.boot == kernel.boot or kernel.by_kexec):
         return stored.programs
@@ -39,7 +35,7 @@ def read_loader_programs_of_this_boot(
     if remember:
         # On a full disk each snapshot reads it again, as long as the files do not change.
         with suppress(StoreError):
-            _RECORD.save(context.host, StartedPrograms(boot=kernel.boot, programs=now))
+            STARTED_PROGRAMS.save(context.host, StartedPrograms(boot=kernel.boot, programs=now))
     return now
 
 

@@ -36,11 +36,11 @@ from trialboot.host.initrd_gap import read_gap_after_initrd
 from trialboot.loaders.boot_files import has_dracut
 from trialboot.nextboot.detail import NextBootContext, entry_file_paths, read_kept_boot_set_details
 from trialboot.nextboot.read_errors import try_read, value_or_raise_host_error
-from trialboot.nextboot.released_failures import with_released_blame
 from trialboot.readers import initrd, initrd_firmware
 from trialboot.readers.firmware_files import hash_unpacked_firmware
 from trialboot.readers.initrd_firmware import InitrdContents
-from trialboot.writers.fleet_firmware import load_fleet_firmware_failures
+from trialboot.records.fleet_firmware import load_fleet_firmware_failures
+from trialboot.records.released_failures import with_released_blame
 from trialboot.writers.vault import layout, parts
 
 _MAX_BYTES: Final = 64 << 20

@@ -1,17 +1,13 @@
 """Keeps the record of the modules that this node's work has used in the last days."""
 
 from contextlib import suppress
-from typing import Final
 
 from trialboot.core.errors import StoreError
 from trialboot.core.facts import Unknown
 from trialboot.core.nextboot.snapshot import Snapshot
-from trialboot.core.nextboot.used_modules import UsedModule, update_used_modules
-from trialboot.core.places import STATE
+from trialboot.core.nextboot.used_modules import update_used_modules
 from trialboot.host.door import Host
-from trialboot.host.records import Record
-
-_RECORD: Final = Record(f"{STATE}/used-modules.json", tuple[UsedModule, ...])
+from trialboot.records.snapshot_records import USED_MODULES
 
 
 def read_used_modules(host: Host, taken: Snapshot, *, remember: bool) -> tuple[str, ...]:
@@ -19,7 +15,7 @@ def read_used_modules(host: Host, taken: Snapshot, *, remember: bool) -> tuple[s
 
     Data that cannot be read causes no objection, so a damaged record is started again.
     """
-    stored = _RECORD.load(host)
+    stored = USED_MODULES.load(host)
     loaded = () if isinstance(taken.modules, Unknown) else taken.modules
     used = update_used_modules(
         stored if isinstance(stored, tuple) else (), loaded, host.now().date()
@@ -27,6 +23,6 @@ def read_used_modules(host: Host, taken: Snapshot, *, remember: bool) -> tuple[s
     if remember and used != (stored or ()):
         with suppress(StoreError):  # on a full disk the modules in use now still count
             if isinstance(stored, Unknown):
-                _RECORD.set_aside(host)
-            _RECORD.save(host, used)
+                USED_MODULES.set_aside(host)
+            USED_MODULES.save(host, used)
     return tuple(one.name for one in used)

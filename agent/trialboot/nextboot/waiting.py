@@ -8,7 +8,7 @@ from trialboot.core.gate.one_shot import FleetSettings, reboot_needs_permission
 from trialboot.core.trial.state import Trial
 from trialboot.core.words import Phase
 from trialboot.host.door import Host
-from trialboot.writers.store import fleet_records
+from trialboot.records import fleet_records
 
 
 def needs_fleet_permission(host: Host) -> bool:

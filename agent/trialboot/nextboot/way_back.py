@@ -21,9 +21,10 @@ from trialboot.loaders.boot_files import list_file_names
 from trialboot.loaders.choice import read_writable_loader_and_menu
 from trialboot.loaders.menu_files import find_path_on_menu_file_system, kept_boot_sets_dir
 from trialboot.loaders.systemd_boot_files import why_efi_vars_select_other_entry
-from trialboot.nextboot.boot_marks import FORETOLD, list_marked_boot_ids, read_predicted_boot_entry
+from trialboot.nextboot.boot_marks import list_marked_boot_ids, read_predicted_boot_entry
 from trialboot.nextboot.read_errors import try_read, value_or_raise_host_error
 from trialboot.readers.efi import describe_efi_boot_next
+from trialboot.records.mark_records import FORETOLD
 from trialboot.writers import hash_cache
 from trialboot.writers.vault import boot_sets as vault
 from trialboot.writers.vault import parts

@@ -16,7 +16,7 @@ from itertools import chain
 from typing import Final
 
 from trialboot.core.formats.dns import build_ptr_query, check_dns_response
-from trialboot.core.verify.network.active_proof import Means, Way
+from trialboot.core.verify.network.active_proof import Door, Means, Way
 from trialboot.host.door import Host
 from trialboot.host.sockets import open_socket
 
@@ -29,15 +29,6 @@ _ETHERNET: Final = 1
 _ETH_P_ARP: Final = 0x0806
 _REQUEST, _REPLY = 1, 2
 _MAX_PACKET: Final = 2048
-
-
-@dataclass(frozen=True, slots=True, kw_only=True)
-class Door:
-    """The link and address of the default gateway."""
-
-    index: int
-    """Index of the link."""
-    gateway: str
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)

@@ -4,11 +4,11 @@ from collections.abc import Iterator
 from dataclasses import asdict
 
 from trialboot.core.drain import Blocker, parse_blockers
+from trialboot.records.node_records import Delivered
 from trialboot.report.advice import ATTENTION, NEEDS_YOU, Situation
 from trialboot.report.drain import choose_remedy
 from trialboot.report.state_types import BlockedDrainJson, State
 from trialboot.report.summary import is_verdict_worse
-from trialboot.writers.store.node_records import Delivered
 
 
 def blocked_drain_to_json(delivered: Delivered | None, boot: str) -> BlockedDrainJson | None:

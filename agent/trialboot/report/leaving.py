@@ -4,12 +4,12 @@ from trialboot.core.errors import HostError
 from trialboot.core.nextboot.sentence import format_truncated_name_list
 from trialboot.core.words import Answer
 from trialboot.host.door import Host
+from trialboot.records import trial_records
 from trialboot.report.blame import failure_reasons
 from trialboot.report.next_boot import failure_of_own_default
 from trialboot.report.state import StateSources, build_state_json
 from trialboot.report.state_file import read_state
 from trialboot.report.state_types import State
-from trialboot.writers.store import trial_records
 
 
 def read_warning_before_leaving(host: Host) -> list[str]:

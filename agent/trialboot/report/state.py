@@ -51,6 +51,7 @@ from trialboot.core.trial.this_boot import find_end_of_suspect_period, is_verdic
 from trialboot.core.trial.values import Choice
 from trialboot.core.verify.verdict import CheckAnswer, Verdict, is_check_idle
 from trialboot.core.words import Control, Phase
+from trialboot.records.node_records import Delivered
 from trialboot.report.crashes import crashes_to_json, does_return_after_reset, probation_to_json
 from trialboot.report.drain_state import blocked_drain_to_json
 from trialboot.report.failure_state import failure_to_json
@@ -74,7 +75,6 @@ from trialboot.report.state_types import (
     TransactionJson,
     VerdictJson,
 )
-from trialboot.writers.store.node_records import Delivered
 
 MAX_TRANSACTIONS: Final = 10
 MAX_PACKAGES: Final = 50

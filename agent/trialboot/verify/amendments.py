@@ -19,7 +19,7 @@ from trialboot.core.verify.learned.contract import Amendments, parse_promise_lin
 from trialboot.core.verify.losses import patterns_for_subjects
 from trialboot.host.door import Host
 from trialboot.host.files import reraise_oserror_as
-from trialboot.writers.store.loss_records import load_acceptances
+from trialboot.records.loss_records import load_acceptances
 
 PATH: Final = "/etc/trialboot/contract.toml"
 KEYS: Final = ("add", "ignore", "pin")

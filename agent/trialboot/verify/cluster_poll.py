@@ -13,7 +13,8 @@ from trialboot.core.verify.sample.cluster_view import ClusterView
 from trialboot.core.verify.verdict import Check
 from trialboot.host.door import Host
 from trialboot.readers.cni.runs import with_container_age_and_restarts
-from trialboot.verify.cluster_request import MORE_POLLS, VIEW, WORKER, poll_and_store_cluster_view
+from trialboot.records.shared_records import MORE_POLLS, VIEW
+from trialboot.verify.cluster_request import WORKER, poll_and_store_cluster_view
 from trialboot.verify.sub_workers import run_sub_worker
 from trialboot.verify.work_store import load_known_work
 

@@ -5,24 +5,16 @@ A trial asks with each sample, so the service stays while a trial's verification
 
 from contextlib import suppress
 from dataclasses import replace
-from typing import Any, Final
+from typing import Final
 
 from trialboot.config import read_config_ignoring_errors
 from trialboot.core.errors import ClusterAwayError, ClusterError, StoreError
 from trialboot.core.facts import Unknown
-from trialboot.core.places import RUN
 from trialboot.core.verify.sample.cluster_view import ClusterView
 from trialboot.host.door import Host
-from trialboot.host.records import Record
-from trialboot.host.shared_records import CLUSTER_REFUSAL
+from trialboot.records.shared_records import CLUSTER_REFUSAL, CLUSTER_SERVICES, MORE_POLLS, VIEW
 
 WORKER: Final = "view-cluster"
-_VIEW_OR_WHY_NOT: Final[Any] = ClusterView | Unknown
-VIEW: Final[Record[ClusterView | Unknown]] = Record(f"{RUN}/cluster.json", _VIEW_OR_WHY_NOT)
-_SERVICES: Final = Record(f"{RUN}/cluster-services.json", ClusterView)
-"""The Services as this boot has last seen them; it saves requests."""
-MORE_POLLS: Final = Record(f"{RUN}/cluster-polls.json", bool)
-"""Exists while a verification will ask again."""
 _SOCKET_SECONDS: Final = 4.0
 _LONGEST_STAY: Final = 110.0
 """Seconds after which no further poll begins. The unit's time limit has room for a last one."""
@@ -55,7 +47,7 @@ def poll_and_store_cluster_view(host: Host) -> None:
     with suppress(StoreError):
         if host.exists(CLUSTER_REFUSAL):
             CLUSTER_REFUSAL.remove(host)
-        _SERVICES.save(host, replace(view, pods=()))
+        CLUSTER_SERVICES.save(host, replace(view, pods=()))
 
 
 def _fetch_cluster_view(host: Host) -> ClusterView:
@@ -65,7 +57,7 @@ def _fetch_cluster_view(host: Host) -> ClusterView:
     from trialboot.cluster.view import read_cluster_view  # noqa: PLC0415
 
     config = read_config_ignoring_errors(host).node
-    kept = _SERVICES.load(host)
+    kept = CLUSTER_SERVICES.load(host)
     before = kept if isinstance(kept, ClusterView) else None
     with Api(host, config.kubeconfig or None, timeout=_SOCKET_SECONDS) as api:
         return read_cluster_view(

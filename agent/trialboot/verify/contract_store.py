@@ -5,7 +5,6 @@ from dataclasses import replace
 from glob import escape
 from typing import Final
 
-from trialboot.core import places
 from trialboot.core.errors import StoreError
 from trialboot.core.facts import Unknown
 from trialboot.core.trial.events import Judgement
@@ -33,19 +32,17 @@ from trialboot.host import record_repair
 from trialboot.host.door import Host
 from trialboot.host.files import lock_for_update
 from trialboot.host.output import print_error
-from trialboot.host.records import Record
-from trialboot.host.shared_records import REACHED
 from trialboot.readers import kernel
+from trialboot.records import node_records, verdict_records
+from trialboot.records.contracts import CONTRACTS, CONTRACTS_KEPT
+from trialboot.records.observation_records import OLD_FAULTS
+from trialboot.records.proof_records import PROOF
+from trialboot.records.shared_records import REACHED
 from trialboot.verify import proof as proving
 from trialboot.verify.amendments import read_contract_amendments
 from trialboot.verify.loss_store import end_acceptances, store_losses
 from trialboot.verify.work_store import remember_work
-from trialboot.writers.contracts import CONTRACTS, CONTRACTS_KEPT
-from trialboot.writers.store import node_records, verdict_records
 
-OLD_FAULTS: Final = Record(f"{places.STATE}/old-faults.json", OldFaults)
-SETTLED: Final = Record(f"{places.STATE}/settled.json", float)
-"""The seconds that the last sound trial needed for its verdict."""
 _NOT_READY: Final = "the cluster says that this node is not Ready"
 LOST: Final = (
     "this node's baseline is lost, and there is no copy ({why}): no boot is found "
@@ -153,7 +150,7 @@ def _store_old_faults(
     if faults is None:
         OLD_FAULTS.remove(host)
         return
-    proof = proving.RECORD.load(host)
+    proof = PROOF.load(host)
     if isinstance(proof, Proof):
         faults |= {one.target for one in proof.reaches if not one.reached}
     OLD_FAULTS.save(host, OldFaults(boot=judgement.boot, subjects=tuple(sorted(faults))))
@@ -218,6 +215,6 @@ def store_why_no_contract_was_learned(
 
 def store_reached_targets_if_sound(host: Host, judgement: Judgement) -> None:
     """Store what a sound boot reached from its pods: later boots are compared with it."""
-    proof = proving.RECORD.load(host)
+    proof = PROOF.load(host)
     if judgement.verdict.outcome is Outcome.SOUND and isinstance(proof, Proof):
         proving.store_reached_targets(host, proof)

@@ -1,14 +1,12 @@
 """Remembers the kernel's errors of a good boot, and gathers those of a trial or a bad boot."""
 
-from dataclasses import dataclass
 from typing import Final
 
-from trialboot.core import places
 from trialboot.core.differences import compare_boot_sets, is_new_kernel, names_change
 from trialboot.core.errors import HostError
 from trialboot.core.facts import Unknown
 from trialboot.core.nextboot.change import Change
-from trialboot.core.timestamp import Timestamp, seconds_between
+from trialboot.core.timestamp import seconds_between
 from trialboot.core.trial.events import Judgement
 from trialboot.core.trial.outlook import Outlook
 from trialboot.core.trial.state import Trial, is_known_good
@@ -20,25 +18,13 @@ from trialboot.core.verify.usual_errors import limit_errors, select_new_errors
 from trialboot.core.words import Outcome, Phase
 from trialboot.host.bind_mounts import MODULES
 from trialboot.host.door import Host
-from trialboot.host.records import Record
 from trialboot.readers.kernel_log import read_kernel_errors
+from trialboot.records import boot_records, status_records, trial_records
+from trialboot.records.observation_records import USUAL_ERRORS, UsualErrors
 from trialboot.verify.readings import Recording
-from trialboot.writers.store import boot_records, status_records, trial_records
 
 _RENEW_SECONDS: Final = 6 * 3600.0
 _MAX_CHANGES: Final = 100
-
-
-@dataclass(frozen=True, slots=True, kw_only=True)
-class UsualErrors:
-    """What the kernel logged in the last boot that was sound."""
-
-    boot: str
-    at: Timestamp
-    lines: tuple[str, ...]
-
-
-USUAL_ERRORS: Final = Record(f"{places.STATE}/kernel-errors.json", UsualErrors)
 
 
 def remember_errors_if_sound(host: Host, judgement: Judgement, recording: Recording) -> None:

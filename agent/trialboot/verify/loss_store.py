@@ -14,9 +14,9 @@ from trialboot.core.verify.network.pings import (
 from trialboot.core.verify.sample.facts import Network, empty_if_unknown
 from trialboot.core.words import Outcome, Phase
 from trialboot.host.door import Host
-from trialboot.host.shared_records import REACHED
+from trialboot.records import loss_records, trial_records
+from trialboot.records.shared_records import REACHED
 from trialboot.verify.amendments import read_contract_amendments
-from trialboot.writers.store import loss_records, trial_records
 
 
 def read_baseline_lines(host: Host, contract: Contract) -> list[tuple[str, str]]:

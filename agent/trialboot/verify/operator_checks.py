@@ -6,18 +6,16 @@ from typing import Final
 from trialboot.config import Config, read_config
 from trialboot.core.errors import HostError
 from trialboot.core.facts import Unknown
-from trialboot.core.places import RUN
 from trialboot.core.verify.host.operator_checks import (
     OperatorCheck,
     judge_operator_check_exit,
     make_result_for_unrunnable_check,
 )
 from trialboot.host.door import Host
-from trialboot.host.records import Record
 from trialboot.readers.operator_programs import CheckProgram, list_check_programs
+from trialboot.records.operator_check_records import OPERATOR_CHECKS
 from trialboot.verify.sub_workers import run_sub_worker
 
-RECORD: Final = Record(f"{RUN}/operator-checks.json", tuple[OperatorCheck, ...])
 MAX_CHECKS: Final = 64
 MAX_SECONDS: Final = 240.0
 """The time limit for all checks together. Their service has a minute more (TimeoutStartSec=)."""
@@ -32,13 +30,19 @@ def run_checks_via_systemd_service(host: Host) -> tuple[OperatorCheck, ...] | Un
     except HostError as error:
         return Unknown(str(error))
     return run_sub_worker(
-        host, "operator-checks", run_checks_and_store_results, RECORD, limit=MAX_SECONDS + 90
+        host,
+        "operator-checks",
+        run_checks_and_store_results,
+        OPERATOR_CHECKS,
+        limit=MAX_SECONDS + 90,
     )
 
 
 def run_checks_and_store_results(host: Host) -> None:
     """Run the checks and store the results. Raises `HostError`, `ConfigError`, `StoreError`."""
-    RECORD.save(host, run_operator_checks(host, read_config(host), list_check_programs(host)))
+    OPERATOR_CHECKS.save(
+        host, run_operator_checks(host, read_config(host), list_check_programs(host))
+    )
 
 
 def run_operator_checks(

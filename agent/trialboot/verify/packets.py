@@ -4,18 +4,16 @@ systemd starts the service in that namespace, so that our code need not enter a 
 """
 
 from collections.abc import Sequence
-from dataclasses import dataclass
 from typing import BinaryIO, Final
 
 from trialboot.core.errors import HostError
 from trialboot.core.facts import Unknown
-from trialboot.core.places import RUN
-from trialboot.core.verify.network.active_proof import Way
+from trialboot.core.verify.network.active_proof import Door, Way
 from trialboot.host.door import Host
 from trialboot.host.netns import Namespace, enter_namespace, own_network_namespace_inode
-from trialboot.host.records import Record
 from trialboot.readers.pod_networks import parse_api_service_from_environ
-from trialboot.readers.reachability import SILENCE, Door, probe_addresses
+from trialboot.readers.reachability import SILENCE, probe_addresses
+from trialboot.records.packet_records import PACKET_ORDER, PACKET_RESULT, Answered, PacketOrder
 from trialboot.verify.sub_workers import run_sub_worker
 
 _MAX_WAIT_SECONDS: Final = 90.0
@@ -23,42 +21,17 @@ _MAX_WAIT_SECONDS: Final = 90.0
 _MAX_ENVIRONMENT_BYTES: Final = 1 << 20
 
 
-@dataclass(frozen=True, slots=True, kw_only=True)
-class PacketOrder:
-    """The request to the service: the addresses to try, and from where."""
-
-    inode: int
-    """The inode of the network namespace to send from (`Namespace`)."""
-    door: Door
-    ways: tuple[Way, ...]
-    seconds: float
-
-
-@dataclass(frozen=True, slots=True, kw_only=True)
-class Answered:
-    """The result of a `PacketOrder`."""
-
-    errors: tuple[str, ...] = ()
-    """The error for each way; empty for one that was reached."""
-    service: Way | None = None
-    """The API server's Service, if the process has it in its environment."""
-
-
-_ASKED: Final = Record(f"{RUN}/reach.asked.json", PacketOrder)
-_ANSWERED: Final = Record(f"{RUN}/reach.json", Answered)
-
-
 def probe_from_namespace(
     host: Host, namespace: Namespace, door: Door, ways: Sequence[Way], seconds: float
 ) -> Answered | Unknown:
     """Try addresses from a network namespace, for at most twice `seconds`."""
     asked = PacketOrder(inode=namespace.inode, door=door, ways=tuple(ways), seconds=seconds)
-    _ASKED.save(host, asked)
+    PACKET_ORDER.save(host, asked)
     return run_sub_worker(
         host,
         "reach",
         lambda host: _enter_namespace_and_probe(host, namespace),
-        _ANSWERED,
+        PACKET_RESULT,
         limit=_MAX_WAIT_SECONDS,
         instance=str(namespace.pid),
     )
@@ -79,7 +52,7 @@ def probe_requested_addresses(host: Host, environment: BinaryIO) -> None:
 
     `environment` belongs to the process that owns the namespace. Raises `HostError`, `StoreError`.
     """
-    asked = _ASKED.load(host)
+    asked = PACKET_ORDER.load(host)
     if not isinstance(asked, PacketOrder):
         raise HostError(asked.why if asked else "nothing is asked")
     if own_network_namespace_inode(host) != asked.inode:
@@ -93,4 +66,4 @@ def probe_requested_addresses(host: Host, environment: BinaryIO) -> None:
         errors=tuple(errors[way] for way in asked.ways),
         service=parse_api_service_from_environ(environment.read(_MAX_ENVIRONMENT_BYTES)),
     )
-    _ANSWERED.save(host, answered)
+    PACKET_RESULT.save(host, answered)

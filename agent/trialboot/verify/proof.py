@@ -8,8 +8,8 @@ from typing import Final
 from trialboot.config import Config, read_config
 from trialboot.core.errors import HostError, StoreError
 from trialboot.core.facts import Unknown
-from trialboot.core.places import RUN
 from trialboot.core.verify.network.active_proof import (
+    Door,
     Means,
     Proof,
     Reach,
@@ -37,17 +37,16 @@ from trialboot.host import systemd
 from trialboot.host.door import Host
 from trialboot.host.netns import read_process_network_namespace
 from trialboot.host.output import print_line
-from trialboot.host.records import Record
-from trialboot.host.shared_records import REACHED
 from trialboot.readers.cilium_nodes import read_cilium_nodes
 from trialboot.readers.network import read_network
 from trialboot.readers.pod_networks import PodNetworkEndpoint, read_pod_network_endpoints
-from trialboot.readers.reachability import SILENCE, Door
-from trialboot.verify.packets import Answered, probe_from_namespace
+from trialboot.readers.reachability import SILENCE
+from trialboot.records.packet_records import Answered
+from trialboot.records.proof_records import PING_ORDER, PROOF
+from trialboot.records.shared_records import REACHED
+from trialboot.verify.packets import probe_from_namespace
 from trialboot.verify.sub_workers import run_sub_worker
 
-RECORD: Final = Record(f"{RUN}/proof.json", Proof)
-ORDER: Final = Record(f"{RUN}/proof.asked.json", PingOrder)
 MAX_PODS: Final = 3
 _MAX_PING_SECONDS: Final = 2.0
 """Seconds; a host of the cluster answers within a few milliseconds, or never."""
@@ -67,10 +66,8 @@ def run_proof_via_systemd_service(
     if not asked.enabled and not (asked.pings and systemd.is_booted_with_systemd(host)):
         return None
     try:
-        ORDER.save(host, order)
-        found = run_sub_worker(
-            host, "prove", run_proof_and_store_result, RECORD, limit=4 * 60 + 10
-        )
+        PING_ORDER.save(host, order)
+        found = run_sub_worker(host, "prove", run_proof_and_store_result, PROOF, limit=4 * 60 + 10)
     except StoreError as error:
         found = Unknown(str(error))
     if isinstance(found, Unknown) and not asked.enabled:
@@ -99,7 +96,7 @@ def clear_reached_targets(host: Host) -> None:
 
 def run_proof_and_store_result(host: Host) -> None:
     """Try the targets and store the result. Raises `HostError`, `ConfigError`, `StoreError`."""
-    RECORD.save(host, run_active_proof(host, read_config(host)))
+    PROOF.save(host, run_active_proof(host, read_config(host)))
 
 
 def run_active_proof(host: Host, config: Config) -> Proof:
@@ -118,7 +115,7 @@ def _send_pings(
     host: Host, config: Config, pods: Sequence[PodNetworkEndpoint]
 ) -> tuple[Ping, ...]:
     """Send the pings from the node, then from pods what got no answer. Raises `HostError`."""
-    order = ORDER.load(host) or PingOrder()
+    order = PING_ORDER.load(host) or PingOrder()
     if isinstance(order, Unknown):
         raise HostError(order.why)
     around = _read_topology_for_pings(host, pods)

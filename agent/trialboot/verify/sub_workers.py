@@ -9,7 +9,7 @@ from trialboot.core.facts import Unknown
 from trialboot.host import systemd
 from trialboot.host.door import Host
 from trialboot.host.records import Record
-from trialboot.writers.worker_trouble import Trouble, clear_worker_trouble, worker_trouble_record
+from trialboot.records.worker_trouble import Trouble, clear_worker_trouble, worker_trouble_record
 
 _T = TypeVar("_T")
 

@@ -34,10 +34,11 @@ from trialboot.host.door import Host
 from trialboot.readers import units
 from trialboot.readers.cni.inventory import read_cni_inventory
 from trialboot.readers.network import trigger_gateway_mac_resolution
+from trialboot.records import node_records, status_records, trial_records
+from trialboot.records.observation_records import SETTLED
 from trialboot.verify.amendments import read_contract_amendments
 from trialboot.verify.cluster_poll import ClusterPoller
 from trialboot.verify.contract_store import (
-    SETTLED,
     is_contract_outdated_by_new_cni,
     load_newest_contract,
     load_old_faults,
@@ -57,7 +58,6 @@ from trialboot.verify.readings import (
 )
 from trialboot.verify.sample import take_host_sample
 from trialboot.verify.slow_checks import SlowChecks
-from trialboot.writers.store import node_records, status_records, trial_records
 
 Look = Callable[[Host], Observation]
 """Takes one sample. The API server is polled unless the sample has its view."""

@@ -14,8 +14,8 @@ from trialboot.core.verify.cluster.usual_work import update_known_work
 from trialboot.core.verify.sample.cluster_view import ClusterView
 from trialboot.core.words import Phase
 from trialboot.host.door import Host
-from trialboot.writers.store import trial_records
-from trialboot.writers.store.work_records import WORK
+from trialboot.records import trial_records
+from trialboot.records.work_records import WORK
 
 
 def load_known_work(host: Host) -> KnownWork:

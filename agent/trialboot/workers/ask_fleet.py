@@ -60,9 +60,9 @@ from trialboot.host.door import Host
 from trialboot.host.output import print_error
 from trialboot.nextboot.waiting import is_candidate_waiting, needs_fleet_permission
 from trialboot.readers import startup
+from trialboot.records import fleet_records, node_records, trial_records
 from trialboot.workers import service
 from trialboot.workers.node import work as update_node
-from trialboot.writers.store import fleet_records, node_records, trial_records
 
 _SOCKET_SECONDS: Final = 5.0
 """The timeout of each wait for the API server; the unit's own limit is 45 seconds."""

@@ -14,8 +14,8 @@ from trialboot.readers.boot_counting import (
     is_boot_counting_active,
     is_recordfail_tied_to_boot_complete,
 )
+from trialboot.records import verdict_records
 from trialboot.workers import service
-from trialboot.writers.store import verdict_records
 
 _PAUSE = 2.0
 

@@ -19,12 +19,12 @@ from trialboot.core.trial.state import Decision, Trial
 from trialboot.core.trial.values import Failure
 from trialboot.host.door import Host
 from trialboot.loaders import safety_facts
-from trialboot.nextboot.drill import ORDER
 from trialboot.nextboot.way_back import read_menu_if_loader_writable, why_known_good_damaged
 from trialboot.readers import efi, kernel
+from trialboot.records import trial_records
+from trialboot.records.drill_order import ORDER
 from trialboot.workers import service
 from trialboot.writers import failing
-from trialboot.writers.store import trial_records
 
 _PATIENCE: Final = 120.0
 """Seconds to wait for a watchdog or a network card."""

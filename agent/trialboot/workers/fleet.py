@@ -77,12 +77,12 @@ from trialboot.features.fleet.stored_state import (
 from trialboot.host.door import Host
 from trialboot.host.output import print_error
 from trialboot.host.record_repair import repair_record
+from trialboot.records import boot_records, fleet_records, node_records, trial_records
+from trialboot.records.fleet_firmware import save_fleet_firmware_failures
+from trialboot.records.request_records import REBOOT_INTENT
 from trialboot.verify.work_store import load_known_work
 from trialboot.workers import service
 from trialboot.writers import reboot_flag
-from trialboot.writers.fleet_firmware import save_fleet_firmware_failures
-from trialboot.writers.store import boot_records, fleet_records, node_records, trial_records
-from trialboot.writers.store.request_records import REBOOT_INTENT
 
 _NO_BOARD: Final = Permission(answer=Answer.OFF, why="this cluster has no board")
 _NOT_ASKED: Final = Permission(

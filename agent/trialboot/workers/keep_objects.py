@@ -7,8 +7,8 @@ from trialboot.core.words import Outcome
 from trialboot.features.load_test.keep_objects import keep_objects_for_load_test
 from trialboot.host.door import Host
 from trialboot.host.output import print_line
+from trialboot.records import verdict_records
 from trialboot.workers import service
-from trialboot.writers.store import verdict_records
 
 _SECONDS = 240.0
 """Well within TimeoutStartSec of the unit."""

@@ -26,7 +26,7 @@ from trialboot.loaders.interface import Loader
 from trialboot.loaders.menu_files import menu_path_to_host_path
 from trialboot.loaders.systemd_boot_files import is_secure_boot_enabled
 from trialboot.nextboot.substitution import build_extra_initrds, read_files_from_initrd
-from trialboot.writers.store import boot_records
+from trialboot.records import boot_records
 from trialboot.writers.vault import boot_sets, remains
 from trialboot.writers.vault.boot_sets import BootSetSources
 from trialboot.writers.vault.layout import kept_firmware_path

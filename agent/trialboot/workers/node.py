@@ -16,7 +16,7 @@ from urllib.parse import urlsplit
 from trialboot.cluster.api import SOCKET_SECONDS, Api, Body
 from trialboot.cluster.blocked_drain import look_at_drain
 from trialboot.cluster.credential import has_traces_of_kubelet
-from trialboot.cluster.drain import DrainProgress, PodsSeen, check_pods_for_signs_of_drain
+from trialboot.cluster.drain import DrainProgress, check_pods_for_signs_of_drain
 from trialboot.cluster.kured import find_start_of_cordon
 from trialboot.cluster.node import (
     NodeUpdate,
@@ -26,7 +26,6 @@ from trialboot.cluster.node import (
     resolve_node_name,
 )
 from trialboot.config import Config, read_config
-from trialboot.core import places
 from trialboot.core.drain import Drain
 from trialboot.core.errors import (
     ClusterAwayError,
@@ -49,17 +48,17 @@ from trialboot.features.fleet.stored_state import read_reservation
 from trialboot.host.door import Host
 from trialboot.host.output import print_error
 from trialboot.host.record_repair import repair_record
-from trialboot.host.records import Record
-from trialboot.report.drain import describe_blocked_drain
-from trialboot.workers import service
-from trialboot.writers.store import (
+from trialboot.records import (
     boot_records,
     node_records,
     request_records,
     status_records,
     trial_records,
 )
-from trialboot.writers.store.request_records import RETRY_REQUEST
+from trialboot.records.node_records import PODS, PodsSeen
+from trialboot.records.request_records import RETRY_REQUEST
+from trialboot.report.drain import describe_blocked_drain
+from trialboot.workers import service
 
 _OVERRULED: Final = (
     "the cordon was taken off again and again: it stays off until this node has passed or "
@@ -67,8 +66,6 @@ _OVERRULED: Final = (
 )
 _LEAVING_SECONDS: Final = 2.0
 """The timeout of each wait for the API server while the package is being removed."""
-PODS: Final = Record(f"{places.RUN}/pods.json", PodsSeen)
-"""The last poll of this node's pods, kept while the node has our cordon."""
 
 
 def work(host: Host, *, timeout: float = SOCKET_SECONDS) -> None:

@@ -57,6 +57,7 @@ from trialboot.nextboot import way_back
 from trialboot.nextboot.boot_marks import disable_boot_marks, reset_boot_marks
 from trialboot.nextboot.waiting import needs_fleet_permission
 from trialboot.readers.critical_work import find_work_unsafe_to_interrupt
+from trialboot.records import boot_records, fleet_records, trial_records
 from trialboot.workers import service
 from trialboot.workers.keeping import (
     repair_kept_boot_set,
@@ -64,7 +65,6 @@ from trialboot.workers.keeping import (
     why_entry_file_missing,
 )
 from trialboot.writers import apt_protection, hash_cache
-from trialboot.writers.store import boot_records, fleet_records, trial_records
 from trialboot.writers.vault import (
     boot_sets,
     linked_modules,

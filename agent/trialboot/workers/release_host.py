@@ -12,9 +12,9 @@ from trialboot.loaders.choice import (
 from trialboot.loaders.errors import raise_if_unknown
 from trialboot.loaders.known_good_file import KNOWN_GOOD_FILE
 from trialboot.loaders.menu_files import read_menu
+from trialboot.records import trial_records
 from trialboot.workers import pin, service
 from trialboot.writers import apt_protection
-from trialboot.writers.store import trial_records
 
 
 def restore_host_configuration(host: Host) -> None:

@@ -6,7 +6,7 @@ from dataclasses import replace
 from trialboot.core.errors import HostError, StoreError, TrialbootError, VaultRoomError
 from trialboot.host.door import Host
 from trialboot.host.output import print_error, print_line
-from trialboot.writers.worker_trouble import Trouble, clear_worker_trouble, worker_trouble_record
+from trialboot.records.worker_trouble import Trouble, clear_worker_trouble, worker_trouble_record
 
 
 def run_worker_main(worker: str, work: Callable[[Host], None]) -> int:

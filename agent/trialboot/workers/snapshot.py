@@ -4,22 +4,18 @@ import signal
 import sys
 from dataclasses import replace
 
-from trialboot.core import places
 from trialboot.core.errors import StoreError
 from trialboot.core.facts import Package, Unknown
-from trialboot.core.nextboot.snapshot import Snapshot
 from trialboot.core.packages.change import PackageChange, diff_packages
 from trialboot.features.rehearsal.outlook import read_outlook
 from trialboot.host.door import Host
 from trialboot.host.hashes import Links
-from trialboot.host.records import Record
 from trialboot.nextboot import snapshot
 from trialboot.nextboot.boot_ends import record_how_earlier_boots_ended
+from trialboot.records import boot_records, package_records, trial_records
+from trialboot.records.snapshot_records import SNAPSHOT
 from trialboot.workers import service
 from trialboot.writers import hash_cache
-from trialboot.writers.store import boot_records, package_records, trial_records
-
-SNAPSHOT = Record(f"{places.STATE}/snapshot.json", Snapshot, is_large=True)
 
 
 def work(host: Host) -> None:

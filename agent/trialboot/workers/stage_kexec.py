@@ -24,8 +24,8 @@ from trialboot.host.door import Host
 from trialboot.loaders.menu_files import menu_path_to_host_path, read_menu
 from trialboot.loaders.one_shots.kexec import KexecCarrier
 from trialboot.readers import efi, kernel, startup
+from trialboot.records import trial_records
 from trialboot.workers import service
-from trialboot.writers.store import trial_records
 
 MARK: Final = f"{places.RUN}/kexec"
 """Exists when the staged kernel is ours. It is in memory, so it is gone after any reboot."""

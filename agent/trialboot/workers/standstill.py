@@ -20,9 +20,9 @@ from trialboot.loaders.one_shots.kexec import KexecCarrier
 from trialboot.nextboot import way_back
 from trialboot.readers import efi, kernel, startup
 from trialboot.readers.critical_work import find_work_unsafe_to_interrupt
+from trialboot.records import trial_records
 from trialboot.workers import service
 from trialboot.writers import power
-from trialboot.writers.store import trial_records
 
 GRACE: Final = 60.0
 """Seconds before the reboot, in which it can be stopped at the console."""

@@ -29,7 +29,6 @@ from trialboot.loaders.choice import read_writable_loader_and_menu
 from trialboot.loaders.interface import Loader
 from trialboot.nextboot import way_back
 from trialboot.nextboot.boot_marks import (
-    FORETOLD,
     read_predicted_boot_entry,
     reset_boot_marks,
     save_predicted_boot_entry,
@@ -38,9 +37,10 @@ from trialboot.nextboot.detail import HashingContext, read_boot_set
 from trialboot.nextboot.waiting import is_candidate_waiting, needs_fleet_permission
 from trialboot.readers.efi import describe_efi_boot_next
 from trialboot.readers.startup import read_next_boot_maintenance_task
+from trialboot.records import fleet_records, trial_records
+from trialboot.records.mark_records import FORETOLD
 from trialboot.workers import service
 from trialboot.writers import hash_cache
-from trialboot.writers.store import fleet_records, trial_records
 
 
 def work(host: Host) -> None:

@@ -3,15 +3,13 @@
 import sys
 from contextlib import suppress
 from functools import partial
-from typing import Any
 
 from trialboot.config import read_config, read_config_ignoring_errors
-from trialboot.core import places
 from trialboot.core.cause import sort_cause_first
 from trialboot.core.errors import ConfigError
 from trialboot.core.facts import Unknown
 from trialboot.core.trial.events import Judgement
-from trialboot.core.verify.sample.facts import BpfObjects, Observation
+from trialboot.core.verify.sample.facts import Observation
 from trialboot.core.verify.verdict import is_check_idle
 from trialboot.core.words import Outcome
 from trialboot.features.bundle.kept_verdicts import keep_verdict
@@ -21,8 +19,9 @@ from trialboot.features.load_test.verdict import (
 )
 from trialboot.host.door import Host
 from trialboot.host.output import print_error, print_line
-from trialboot.host.records import Record
 from trialboot.readers.ebpf_objects import read_bpf_objects
+from trialboot.records import verdict_records
+from trialboot.records.observation_records import EBPF, NETWORK, SETTLED
 from trialboot.report.progress import (
     VerifyProgress,
     delete_verification_progress,
@@ -36,14 +35,6 @@ from trialboot.verify.readings import (
 )
 from trialboot.verify.sample import take_host_sample
 from trialboot.workers import service
-from trialboot.writers.store import verdict_records
-
-NETWORK = Record(f"{places.STATE}/network.json", Observation)
-"""The last sample, from which the verdict was made; for people."""
-
-_OBJECTS_OR_WHY_NOT: Any = BpfObjects | Unknown
-EBPF: Record[BpfObjects | Unknown] = Record(f"{places.STATE}/ebpf.json", _OBJECTS_OR_WHY_NOT)
-"""The eBPF programs that are loaded, and what is kept of them; for people."""
 
 
 def work(host: Host, look: verification.Look = take_host_sample) -> None:
@@ -80,7 +71,7 @@ def work(host: Host, look: verification.Look = take_host_sample) -> None:
     )
     if baseline.on_trial and not baseline.before and judgement.verdict.outcome is Outcome.SOUND:
         seconds = host.monotonic() - booted
-        service.save_if_possible(lambda: contract_store.SETTLED.save(host, seconds))
+        service.save_if_possible(lambda: SETTLED.save(host, seconds))
     service.save_if_possible(lambda: remember_errors_if_sound(host, judgement, recordings[0]))
     service.save_if_possible(lambda: NETWORK.save(host, observation))
     service.save_if_possible(lambda: EBPF.save(host, objects))

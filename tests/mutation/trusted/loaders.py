@@ -16,8 +16,8 @@ MODULES = (
     *(f"loaders.{name}" for name in _LOADERS),
     *(f"loaders.one_shots.{name}" for name in _CARRIERS),
     "writers.power",
-    *(f"writers.store.{name}_records" for name in _SUBJECTS),
-    "writers.worker_trouble",
+    *(f"records.{name}_records" for name in _SUBJECTS),
+    "records.worker_trouble",
 )
 TESTS = ("tests/unit/loaders", "tests/unit/writers")
 EQUIVALENT = {

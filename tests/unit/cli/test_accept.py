@@ -27,12 +27,12 @@ from trialboot.core.trial.machine.step import step
 from trialboot.core.verify.network.pings import Group
 from trialboot.host.door import Host
 from trialboot.host.files import open_fd
+from trialboot.records import loss_records
 from trialboot.report.layout import Style, render_blocks
 from trialboot.report.loss_state import losses_to_json
 from trialboot.report.status_screen import build_status_screen
 from trialboot.report.why_screen import build_why_screen
 from trialboot.verify.amendments import PATH
-from trialboot.writers.store import loss_records
 
 STORAGE = route("10.7.0.0/24", device="eth1", protocol=KERNEL)
 TWO_CARDS = Moment(K3S.plus(links=(nic("eth1", 2),), routes=(STORAGE,)))

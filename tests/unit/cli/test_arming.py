@@ -24,7 +24,7 @@ from trialboot.core.trial.state import Decision, Trial
 from trialboot.core.verify.unlearned import Unlearned
 from trialboot.features.doctor.rules.diagnosis import ROWS
 from trialboot.host import records
-from trialboot.writers.store import trial_records, verdict_records
+from trialboot.records import trial_records, verdict_records
 
 RAID: Final = "22 1 9:0 / / rw - ext4 /dev/md0 rw\n"
 LEAST: Final = "boot.least_protection"

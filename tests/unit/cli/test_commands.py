@@ -30,13 +30,13 @@ from trialboot.core.nextboot.change import Change
 from trialboot.core.trial.state import Trial
 from trialboot.core.words import Area, Outcome, Phase
 from trialboot.host import records
-from trialboot.host.shared_records import REACHED
+from trialboot.records.contracts import CONTRACTS
+from trialboot.records.shared_records import REACHED
 from trialboot.report.layout import Style, render_blocks
 from trialboot.report.next_screen import build_next_boot_screen
 from trialboot.report.status_screen import build_status_screen
 from trialboot.report.why_screen import build_why_screen
 from trialboot.verify.proof import load_reached_targets
-from trialboot.writers.contracts import CONTRACTS
 
 # --- reading ------------------------------------------------------------------------------------
 

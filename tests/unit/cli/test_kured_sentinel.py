@@ -14,8 +14,8 @@ from trialboot.core.packages.change import PackageChange
 from trialboot.core.packages.transaction import Transaction
 from trialboot.core.timestamp import add_seconds
 from trialboot.core.words import Answer, Phase
+from trialboot.records.package_records import JOURNAL
 from trialboot.workers import render
-from trialboot.writers.store.package_records import JOURNAL
 
 
 @pytest.mark.parametrize("against", [(), ("a package run is under way (apt)",)])

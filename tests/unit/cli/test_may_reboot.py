@@ -14,7 +14,7 @@ from trialboot.core.errors import HostError
 from trialboot.core.gate.board import Asked, Permission
 from trialboot.core.words import Answer, Phase
 from trialboot.host import records
-from trialboot.writers.store.request_records import REBOOT_INTENT
+from trialboot.records.request_records import REBOOT_INTENT
 
 FIRST = "worker-1 tries it first"
 AWAY = "org.trialboot1 Status: The name org.trialboot1 was not provided by any .service files"

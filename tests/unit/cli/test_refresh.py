@@ -17,8 +17,8 @@ from trialboot.core.errors import HostError
 from trialboot.core.gate.board import Asked, Permission
 from trialboot.core.nextboot.change import Change
 from trialboot.core.words import NOT_LOOKED_AT, Answer, Area, Phase
+from trialboot.records.node_records import Delivered
 from trialboot.report import state_file
-from trialboot.writers.store.node_records import Delivered
 
 CHANGE = Change(area=Area.KERNEL, subject="release", before="6.1", after="6.2")
 

@@ -19,8 +19,8 @@ from trialboot.core.errors import ClusterAwayError
 from trialboot.core.timestamp import add_seconds
 from trialboot.features.fleet.rules.cluster_nodes import parse_node
 from trialboot.host.door import Host, utc_now
+from trialboot.records import node_records
 from trialboot.workers import node
-from trialboot.writers.store import node_records
 
 SHORT = DisruptionBudget(app="web", needs=2, has=1)
 WEB = Blocker(

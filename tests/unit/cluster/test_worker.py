@@ -18,9 +18,9 @@ from trialboot.core.trial.execution.reboot_cordon import AFTER_BOOT
 from trialboot.core.trial.queries.downtime import Absence
 from trialboot.host import records
 from trialboot.host.door import Host
+from trialboot.records import node_records, request_records, status_records
+from trialboot.records.node_records import PODS
 from trialboot.workers import node
-from trialboot.workers.node import PODS
-from trialboot.writers.store import node_records, request_records, status_records
 
 pytestmark = pytest.mark.usefixtures("compared")
 

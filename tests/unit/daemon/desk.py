@@ -13,8 +13,8 @@ from trialboot.daemon.loop import DueTime
 from trialboot.daemon.scheduler import DaemonContext, Scheduler
 from trialboot.daemon.state import StatePublisher
 from trialboot.host import records
+from trialboot.records.worker_trouble import Trouble, clear_worker_trouble, worker_trouble_record
 from trialboot.report.state import StateSources
-from trialboot.writers.worker_trouble import Trouble, clear_worker_trouble, worker_trouble_record
 
 
 class Desk:

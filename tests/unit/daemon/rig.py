@@ -25,10 +25,10 @@ from trialboot.daemon.settings import CurrentConfig
 from trialboot.daemon.snapshots import SnapshotScheduler
 from trialboot.daemon.state import StatePublisher
 from trialboot.daemon.trial import TrialRunner
+from trialboot.records import package_records, trial_records
+from trialboot.records.worker_trouble import Trouble, worker_trouble_record
 from trialboot.report.state import StateSources
 from trialboot.report.state_file import read_state
-from trialboot.writers.store import package_records, trial_records
-from trialboot.writers.worker_trouble import Trouble, worker_trouble_record
 
 BACKUP = ("shutdown", "backup", "it runs", "block", 0, 42)
 """A lock against shutdowns, as logind lists it."""

@@ -24,8 +24,8 @@ from trialboot.core.trial.actions import Reboot, SecureRollback
 from trialboot.core.trial.state import Decision
 from trialboot.core.trial.values import Choice
 from trialboot.core.words import Outcome, Phase
+from trialboot.records import trial_records
 from trialboot.report.state_file import read_state
-from trialboot.writers.store import trial_records
 
 dbus = pytest.importorskip("dbus")
 pytestmark = pytest.mark.deep

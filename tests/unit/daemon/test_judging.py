@@ -25,7 +25,7 @@ from trialboot.core.verify.unlearned import Unlearned
 from trialboot.core.verify.verdict import Verdict
 from trialboot.core.words import Outcome, Phase
 from trialboot.daemon.scheduler import CANCELED
-from trialboot.writers.store import status_records, verdict_records
+from trialboot.records import status_records, verdict_records
 
 TIMES = VerifyConfig()
 

@@ -20,7 +20,7 @@ from trialboot.daemon.node_object import (
     NodeReconciler,
 )
 from trialboot.daemon.scheduler import AGAIN
-from trialboot.writers.store import node_records
+from trialboot.records import node_records
 
 HOUR = 3600
 AT = "2026-01-01T00:00:00Z"

@@ -17,8 +17,8 @@ from trialboot.daemon.package_runs import MAX_BYTES, PackageRuns
 from trialboot.host import records
 from trialboot.host.record_repair import read_notes_about_lost_records
 from trialboot.readers.spool import FOLDER
-from trialboot.writers.store import package_records
-from trialboot.writers.store.package_records import JOURNAL
+from trialboot.records import package_records
+from trialboot.records.package_records import JOURNAL
 
 BOOT = BootId("boot-now")
 APT = 777

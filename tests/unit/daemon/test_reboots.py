@@ -22,8 +22,8 @@ from trialboot.core.trial.execution.inhibitors import PATIENCE
 from trialboot.core.trial.machine.node_updates import make_node_update_action
 from trialboot.daemon.reboots import NODE_LIMIT, NOTIFY_LIMIT
 from trialboot.daemon.retries import DELAYED, TRY_AGAIN
+from trialboot.records import node_records
 from trialboot.report import state_file
-from trialboot.writers.store import node_records
 
 ROLLBACK = (SecureRollback(GOOD.boot_set), Reboot("verdict worse", HERE))
 CHECK_LOCKS, SKIP_LOCKS = 1, 16

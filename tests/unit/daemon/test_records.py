@@ -21,7 +21,7 @@ from trialboot.core.trial.execution.observed import Observed, ObservedBoot, Woul
 from trialboot.core.trial.queries.behind import Behind, Wait
 from trialboot.core.trial.state import Trial
 from trialboot.daemon.behind import BehindClock
-from trialboot.writers.store import node_records, status_records
+from trialboot.records import node_records, status_records
 
 UPDATED = outlook_of(GOOD, NEW)
 BEHIND = Behind(since=AT, release="6.1-new", reason=Wait.FLEET, why="wait")

@@ -6,7 +6,7 @@ from tests.fakes.folder import write
 from tests.unit.core.trial.samples import AT, GOOD, HERE, LATER, LEAVING, NEW, STEADY, TRYING, seen
 from trialboot.core.errors import HostError, StoreError
 from trialboot.core.trial.actions import ForgetOnce, Reboot, SecureRollback
-from trialboot.writers.store.request_records import RETRY_REQUEST, WAITING_REQUEST
+from trialboot.records.request_records import RETRY_REQUEST, WAITING_REQUEST
 
 HOLD, BLESS = ("hold", "freeze", ""), ("bless", "it works")
 

@@ -35,7 +35,7 @@ from trialboot.core.trial.events import Damaged, DrillWanted, Held
 from trialboot.core.trial.values import Failure
 from trialboot.core.words import Phase
 from trialboot.daemon.trial import DELAYED, GIVE_BACK_AGAIN, TRY_AGAIN
-from trialboot.nextboot import drill
+from trialboot.records import drill_order
 
 ARMING = (PinKnownGood(GOOD.boot_set), Keep(NEW.boot_set, NEW.entry), BootOnce(NEW.entry))
 GIVE_BACK = (ForgetOnce(), Unpin())
@@ -106,7 +106,7 @@ def test_kexec_script_is_masked_only_when_setting_one_shot(start, todo, masked) 
 def test_requested_drill_is_stored_on_disk(start) -> None:
     rig = start(replace(STEADY, judged=SOUND))
     rig.process(DrillWanted(at=AT, boot=HERE, failure=Failure.PANIC))
-    assert drill.read_drill_order(rig.host, rig.trial) is not None
+    assert drill_order.read_drill_order(rig.host, rig.trial) is not None
 
 
 # --- a decision that is not finished

@@ -35,8 +35,13 @@ from trialboot.core.trial.values import Drill, Failure, Hold, Probation
 from trialboot.core.update import Update
 from trialboot.core.words import Phase
 from trialboot.daemon.trial import MAX_UNKNOWN_SECONDS
-from trialboot.nextboot import drill
-from trialboot.writers.store import boot_records, node_records, request_records, trial_records
+from trialboot.records import (
+    boot_records,
+    drill_order,
+    node_records,
+    request_records,
+    trial_records,
+)
 
 UNCHANGED = outlook_of(GOOD, GOOD)
 DAMAGED = replace(UNCHANGED, damage=("its kernel is gone",))
@@ -111,7 +116,7 @@ def test_crash_of_previous_boot_counts_against_probation(start) -> None:
 def test_drill_records_the_boot_in_which_it_cut_off_the_network(start) -> None:
     wanted = Drill(failure=Failure.NETWORK, at=AT, boot=LATER, entry=GOOD.entry)
     rig = start(of_last_boot(flat_replace(STEADY, drill=wanted)))
-    drill.ORDER.save(rig.host, Order(at=AT, boot=LATER, failed_at=AT, failed=HERE))
+    drill_order.ORDER.save(rig.host, Order(at=AT, boot=LATER, failed_at=AT, failed=HERE))
     rig.identify(UNCHANGED)
     assert rig.trial.drill.cut_off == HERE
 

@@ -12,10 +12,10 @@ from trialboot.core.trial.state import Trial
 from trialboot.daemon.loop import DueTime
 from trialboot.daemon.state import StatePublisher
 from trialboot.host import records
+from trialboot.records.worker_trouble import Trouble, worker_trouble_record
 from trialboot.report.metrics import render_metrics_page
 from trialboot.report.state import StateSources
 from trialboot.report.state_file import read_state
-from trialboot.writers.worker_trouble import Trouble, worker_trouble_record
 
 
 def test_metrics_are_rendered_again_only_for_a_state_that_may_change_them(tmp_path: Path) -> None:

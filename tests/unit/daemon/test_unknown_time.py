@@ -9,7 +9,7 @@ from trialboot.core.errors import HostError
 from trialboot.daemon.clock import ClockWatch, UnknownBootSetTimer
 from trialboot.host import records
 from trialboot.host.door import Host
-from trialboot.writers.store import boot_records
+from trialboot.records import boot_records
 
 NOON: Final = datetime(2026, 3, 1, 12, tzinfo=timezone.utc)
 DAY: Final = 86400.0

@@ -13,10 +13,10 @@ from trialboot.core.errors import StoreError
 from trialboot.core.facts import Unknown
 from trialboot.features.load_test.object_store import MANIFEST
 from trialboot.features.rehearsal.last_result import RECORD
-from trialboot.host import record_repair, records, shared_records
+from trialboot.host import record_repair, records
 from trialboot.host.door import Host
-from trialboot.writers.contracts import CONTRACTS
-from trialboot.writers.store import fleet_records, node_records, status_records
+from trialboot.records import fleet_records, node_records, shared_records, status_records
+from trialboot.records.contracts import CONTRACTS
 
 REACHED: Final = "/var/lib/trialboot/reached.json"
 WORDS: Final = tuple[str, ...]

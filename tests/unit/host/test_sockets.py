@@ -6,11 +6,11 @@ import socket
 import pytest
 
 from trialboot.core.errors import HostError
-from trialboot.core.verify.network.active_proof import Means, Way
+from trialboot.core.verify.network.active_proof import Door, Means, Way
 from trialboot.host import confined
 from trialboot.host.door import Host
 from trialboot.host.sockets import open_socket
-from trialboot.readers.reachability import Door, probe_addresses
+from trialboot.readers.reachability import probe_addresses
 
 
 def test_unsupported_address_family_is_named_in_error() -> None:

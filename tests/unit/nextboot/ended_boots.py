@@ -6,7 +6,7 @@ from tests.fakes.folder import folder_host, write
 from trialboot.core.trial.boot_end import Ends
 from trialboot.core.trial.state import Trial
 from trialboot.nextboot.boot_ends import UPTIMES, record_how_earlier_boots_ended
-from trialboot.writers.store import boot_records
+from trialboot.records import boot_records
 
 PANIC = "Kernel panic - not syncing: Fatal exception"
 LOG = f"<0>[ 9.1] {PANIC}\n"

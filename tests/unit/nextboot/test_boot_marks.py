@@ -10,7 +10,6 @@ from trialboot.core.facts import BootId, EntryId
 from trialboot.core.trial.queries.marks import Foretold, Mark
 from trialboot.host.door import Host
 from trialboot.nextboot.boot_marks import (
-    FORETOLD,
     MARKS,
     disable_boot_marks,
     read_marks,
@@ -19,6 +18,7 @@ from trialboot.nextboot.boot_marks import (
     reset_boot_marks,
     save_predicted_boot_entry,
 )
+from trialboot.records.mark_records import FORETOLD
 
 NOW = 1_700_000_000
 FORETOLD_BY_A = Foretold(boot=BootId("a"), entry=EntryId("first"), once=True)

@@ -9,7 +9,7 @@ import pytest
 from tests.fakes.folder import folder_host, write
 from tests.unit.nextboot.ended_boots import LOG, boot
 from trialboot.core.trial.boot_end import MAX_DUMPS, Ends
-from trialboot.writers.store import boot_records
+from trialboot.records import boot_records
 
 ARCHIVE = "var/lib/systemd/pstore"
 PART = f"{ARCHIVE}/dmesg-ramoops-0"

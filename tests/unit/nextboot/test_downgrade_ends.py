@@ -8,7 +8,7 @@ from tests.fakes.folder import folder_host, write
 from trialboot.core.facts import BootId
 from trialboot.core.trial.state import Trial
 from trialboot.nextboot.boot_ends import UPTIMES, record_how_earlier_boots_ended
-from trialboot.writers.store import boot_records
+from trialboot.records import boot_records
 
 
 @pytest.mark.parametrize(("last_seen", "ends"), [("a", [("a", "unknown")]), ("b", []), ("", [])])

@@ -5,7 +5,7 @@ from pathlib import Path
 from tests.unit.scenarios.node import node
 from tests.unit.workers.debian_host import NEW, OLD
 from trialboot.core.trial.execution.observed import Observed
-from trialboot.writers.store import status_records
+from trialboot.records import status_records
 
 
 def test_entry_is_found_in_the_present_menu_while_its_kernel_is_there(tmp_path: Path) -> None:

@@ -19,8 +19,8 @@ from trialboot.features.rehearsal.outlook import read_outlook
 from trialboot.host.hashes import MODULE_ENDINGS, file_sha256, hash_tree
 from trialboot.loaders.menu_files import menu_path_to_host_path, read_menu
 from trialboot.nextboot import snapshot
+from trialboot.records import trial_records
 from trialboot.workers import pin
-from trialboot.writers.store import trial_records
 from trialboot.writers.vault import boot_sets, parts
 
 RUNNING = {

@@ -64,8 +64,8 @@ from trialboot.loaders import own_menu
 from trialboot.loaders.one_shots.kexec import KNOWN_BY
 from trialboot.nextboot import read_errors, snapshot
 from trialboot.nextboot.boot_marks import save_predicted_boot_entry
-from trialboot.writers.contracts import CONTRACTS
-from trialboot.writers.store import verdict_records
+from trialboot.records import verdict_records
+from trialboot.records.contracts import CONTRACTS
 from trialboot.writers.vault import boot_sets, own_files, parts
 
 NOTHING: Final = "The next boot changes nothing that could be seen."

@@ -15,8 +15,8 @@ from trialboot.core.trial.values import Choice
 from trialboot.core.words import Phase
 from trialboot.host import records
 from trialboot.nextboot.waiting import needs_fleet_permission
-from trialboot.writers.contracts import CONTRACTS
-from trialboot.writers.store import fleet_records
+from trialboot.records import fleet_records
+from trialboot.records.contracts import CONTRACTS
 
 
 @pytest.fixture

@@ -18,10 +18,10 @@ from trialboot.core.facts import Unknown
 from trialboot.core.gate.board import Membership
 from trialboot.core.trial.state import Decision, Trial
 from trialboot.host import records
+from trialboot.records.fleet_records import MEMBERSHIP
 from trialboot.report import state as report
 from trialboot.report.state_file import write_state_and_login_message
 from trialboot.workers.late_start import LONGEST_START
-from trialboot.writers.store.fleet_records import MEMBERSHIP
 
 SYSTEMD = Path(__file__).parents[3] / "systemd"
 SERVICES = sorted(path.name for path in SYSTEMD.glob("*.service"))

@@ -6,9 +6,9 @@ import time
 
 import pytest
 
-from trialboot.core.verify.network.active_proof import Means, Way
+from trialboot.core.verify.network.active_proof import Door, Means, Way
 from trialboot.host.door import Host
-from trialboot.readers.reachability import Door, internet_checksum, probe_addresses
+from trialboot.readers.reachability import internet_checksum, probe_addresses
 
 NOWHERE = Door(index=0, gateway="")
 

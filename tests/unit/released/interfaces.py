@@ -32,7 +32,6 @@ from trialboot.cli.commands import GROUPS
 from trialboot.cli.parser import build_parser
 from trialboot.cli.standalone import OUTCOME_CODES
 from trialboot.cluster import node
-from trialboot.cluster.drain import PodsSeen
 from trialboot.config import Config
 from trialboot.core.errors import ClusterAwayError, ClusterError, HostError
 from trialboot.core.facts import ApiServer, Unknown
@@ -76,9 +75,9 @@ from trialboot.features.notify.rules.notification import Delivery, Known, Notifi
 from trialboot.features.notify.rules.notification import notification_to_json as document_of
 from trialboot.features.rehearsal.rules.result import Rehearsal
 from trialboot.host import records
+from trialboot.records.node_records import Delivered, PodsSeen
+from trialboot.records.worker_trouble import Trouble
 from trialboot.report.metrics import render_metrics_page as render
-from trialboot.writers.store.node_records import Delivered
-from trialboot.writers.worker_trouble import Trouble
 
 SOURCE: Final = Path(__file__).parents[3]
 PROMISED: Final = Path(__file__).parent / "interfaces.json"

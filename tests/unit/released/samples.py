@@ -45,9 +45,9 @@ from trialboot.features.doctor.rules.facts import DoctorRow, Severity
 from trialboot.features.history.rules.boots import History
 from trialboot.features.notify.rules.notification import Notification, NotifiedEvent
 from trialboot.features.rehearsal.rules.result import LostProgram, Rehearsal
+from trialboot.records.node_records import Delivered
 from trialboot.report.loss_state import losses_to_json
 from trialboot.report.metrics import CHECKS
-from trialboot.writers.store.node_records import Delivered
 
 HISTORY: Final[History] = incident().history
 

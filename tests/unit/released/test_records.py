@@ -44,11 +44,11 @@ from trialboot.features.load_test.rules.result import LoadTest, Manifest
 from trialboot.features.notify.rules.notification import Delivery, Known
 from trialboot.features.rehearsal.rules.result import Rehearsal
 from trialboot.host import records
-from trialboot.nextboot.released_failures import BroughtFirmware
-from trialboot.verify.kernel_evidence import UsualErrors
+from trialboot.records import node_records, trial_records
+from trialboot.records.observation_records import UsualErrors
+from trialboot.records.released_failures import BroughtFirmware
+from trialboot.records.worker_trouble import Trouble
 from trialboot.verify.work_store import KnownWork
-from trialboot.writers.store import node_records, trial_records
-from trialboot.writers.worker_trouble import Trouble
 
 RECORDS: Final = FOLDER / "0.1.0"
 KINDS: Final[dict[str, Any]] = {

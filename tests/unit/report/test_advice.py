@@ -19,11 +19,11 @@ from tests.unit.report.states import (
 from trialboot.core.update import MAX_VERSIONS
 from trialboot.core.verify.verdict import Check, CheckAnswer, Verdict
 from trialboot.core.words import Phase
+from trialboot.records.node_records import Delivered
 from trialboot.report.advice import NothingToDo
 from trialboot.report.layout import Style, render_blocks
 from trialboot.report.rows import describe_cordon
 from trialboot.report.situation import most_urgent_situation
-from trialboot.writers.store.node_records import Delivered
 
 
 @pytest.mark.parametrize(

@@ -8,9 +8,9 @@ from tests.unit.features.fleet.rules.clusters import BLOCKER
 from tests.unit.report.states import NEW, state, trial
 from trialboot.core.drain import Drain
 from trialboot.core.words import Phase
+from trialboot.records.node_records import Delivered
 from trialboot.report.situation import most_urgent_situation
 from trialboot.report.summary import FINE, LOOK, monitoring_exit_code
-from trialboot.writers.store.node_records import Delivered
 
 ARMED = trial(Phase.ARMED, candidate=NEW)
 

@@ -23,8 +23,8 @@ from trialboot.core.trial.state import Trial
 from trialboot.core.trial.values import Choice, Condemned, Refused
 from trialboot.core.verify.verdict import Check, CheckAnswer, Verdict
 from trialboot.core.words import Outcome, Phase, Said
+from trialboot.records.node_records import Delivered
 from trialboot.report.metrics import MAX_CONDEMNED, render_metrics_page
-from trialboot.writers.store.node_records import Delivered
 
 Samples = dict[tuple[str, tuple[str, ...]], float]
 

@@ -24,10 +24,10 @@ from trialboot.core.trial.values import Choice
 from trialboot.core.verify.check_name import CheckName
 from trialboot.core.verify.verdict import Verdict
 from trialboot.core.words import Answer, Outcome, Phase
+from trialboot.records.node_records import Delivered
 from trialboot.report.layout import Style, render_blocks
 from trialboot.report.progress import VerifyProgress
 from trialboot.report.status_screen import build_status_screen
-from trialboot.writers.store.node_records import Delivered
 
 OURS = Delivered(desired=WISH, cordoned=True, foreign=False)
 ON_TRIAL = state(trial(Phase.TRIAL, running=NEW, candidate=NEW), delivered=OURS)

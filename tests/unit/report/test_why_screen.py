@@ -15,7 +15,7 @@ from trialboot.core.packages.transaction import Transaction
 from trialboot.core.trial.outlook import Outlook
 from trialboot.core.trial.state import Trial
 from trialboot.core.words import Phase
-from trialboot.writers.store.node_records import Delivered
+from trialboot.records.node_records import Delivered
 
 
 def test_why_screen_reports_that_no_trial_has_run_yet() -> None:

@@ -27,8 +27,8 @@ from trialboot.core.trial.policy import Policy
 from trialboot.core.trial.state import Decision, Trial
 from trialboot.core.trial.values import Choice
 from trialboot.host import records
+from trialboot.records import boot_records, trial_records
 from trialboot.workers import snapshot
-from trialboot.writers.store import boot_records, trial_records
 from trialboot.writers.vault import boot_sets
 from trialboot.writers.vault.boot_sets import BootSetSources
 

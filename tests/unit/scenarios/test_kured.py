@@ -24,8 +24,8 @@ from trialboot.core.trial.machine.step import step
 from trialboot.core.trial.policy import Policy
 from trialboot.core.words import Phase
 from trialboot.host import records
+from trialboot.records import fleet_records, trial_records
 from trialboot.report import state_file
-from trialboot.writers.store import fleet_records, trial_records
 
 ROOT = Path(__file__).parents[3]
 PERIODS = 3

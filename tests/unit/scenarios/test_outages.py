@@ -19,7 +19,7 @@ from trialboot.core.trial.events import Booted
 from trialboot.core.trial.machine.step import step
 from trialboot.core.trial.queries.may_reboot import reboot_obstacles
 from trialboot.core.words import Phase
-from trialboot.writers.store import boot_records
+from trialboot.records import boot_records
 
 
 @pytest.mark.parametrize(

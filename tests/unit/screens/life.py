@@ -71,12 +71,7 @@ from trialboot.features.history.history_file import (
 from trialboot.host import records
 from trialboot.host.door import Host
 from trialboot.nextboot.boot_ends import UPTIMES, record_how_earlier_boots_ended
-from trialboot.report import state_file
-from trialboot.report.state import StateSources, build_state_json
-from trialboot.verify.readings import PendingVerdict
-from trialboot.workers import pin, snapshot, take_turn, verify
-from trialboot.writers import dropins
-from trialboot.writers.store import (
+from trialboot.records import (
     boot_records,
     fleet_records,
     node_records,
@@ -84,6 +79,11 @@ from trialboot.writers.store import (
     status_records,
     trial_records,
 )
+from trialboot.report import state_file
+from trialboot.report.state import StateSources, build_state_json
+from trialboot.verify.readings import PendingVerdict
+from trialboot.workers import pin, snapshot, take_turn, verify
+from trialboot.writers import dropins
 
 BEGIN: Final = datetime(2026, 12, 20, 22, 0, tzinfo=timezone.utc)
 _ENTRY: Final = re.compile(

@@ -27,8 +27,8 @@ from trialboot.core.words import Phase
 from trialboot.features.bundle.bundle_file import unpack_bundle
 from trialboot.features.bundle.replay import replay_bundle
 from trialboot.host import records
+from trialboot.records.contracts import CONTRACTS
 from trialboot.writers import dropins
-from trialboot.writers.contracts import CONTRACTS
 
 BUNDLES: Final = Path(__file__).parents[1] / "features/bundle/recorded/worse"
 KERNEL, FIRMWARE, ARGUMENT = "kernel", "firmware", "iommu=pt"

@@ -53,9 +53,9 @@ from trialboot.core.trial.values import MAX_TIMELINE
 from trialboot.core.verify.verdict import Verdict
 from trialboot.core.words import Outcome, Phase, Said
 from trialboot.host import records
+from trialboot.records import fleet_records
+from trialboot.records.contracts import CONTRACTS
 from trialboot.report import why_screen  # noqa: F401  nobody may not load it
-from trialboot.writers.contracts import CONTRACTS
-from trialboot.writers.store import fleet_records
 
 HERE: Final = Path(__file__).parent
 WIDTH: Final = 80

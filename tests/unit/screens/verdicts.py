@@ -25,7 +25,7 @@ from trialboot.features.load_test.rules.result import (
 from trialboot.features.load_test.verdict import verify_with_load_test
 from trialboot.host import records
 from trialboot.host.door import Host
-from trialboot.writers.contracts import CONTRACTS
+from trialboot.records.contracts import CONTRACTS
 
 BOOT: Final = BootId("0b5ff85b-2a12-4b58-8a6e-5f2f8a5d1c11")
 HEALTHY: Final = replace(

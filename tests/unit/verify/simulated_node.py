@@ -31,9 +31,9 @@ from trialboot.core.verify.sample.facts import Observation
 from trialboot.core.verify.verdict import Verdict
 from trialboot.features.bundle.bundle_file import Bundle, read_bundle
 from trialboot.features.bundle.kept_verdicts import FOLDER, list_kept_verdicts
-from trialboot.verify import proof
+from trialboot.records import node_records, status_records, trial_records, verdict_records
+from trialboot.records.proof_records import PROOF
 from trialboot.workers import verify
-from trialboot.writers.store import node_records, status_records, trial_records, verdict_records
 
 PROXY, APP = pod("proxy", in_host_network=True), pod("app", "")
 K3S = replace(
@@ -106,9 +106,7 @@ class SimulatedNode:
             pings = tuple(
                 replace(x, answered=x.group not in self.now.silent) for x in self.now.pings
             )
-            proof.RECORD.save(
-                self.host, Proof(pods=("veth*",), pings=pings, reaches=self.now.reaches)
-            )
+            PROOF.save(self.host, Proof(pods=("veth*",), pings=pings, reaches=self.now.reaches))
         restarts = self.now.restarts if path == "k3s-agent.service" else 0
         return {"Job": (0, "/"), "NRestarts": restarts}.get(words[-1], words[0])
 

@@ -30,7 +30,7 @@ from trialboot.core.trial.execution.observed import Would
 from trialboot.core.verify.verdict import Verdict
 from trialboot.core.words import Outcome
 from trialboot.features.bundle.replay import replay_bundle
-from trialboot.writers.contracts import CONTRACTS
+from trialboot.records.contracts import CONTRACTS
 
 MODULES = (
     test_false_alarms,

@@ -26,9 +26,10 @@ from trialboot.features.load_test.verdict import verify_with_load_test
 from trialboot.host import records
 from trialboot.host.door import Host
 from trialboot.nextboot.contract import read_baseline_wait
+from trialboot.records import node_records, trial_records
+from trialboot.records.contracts import CONTRACTS
+from trialboot.records.shared_records import MORE_POLLS
 from trialboot.verify import cluster_poll, cluster_request, contract_store, work_store
-from trialboot.writers.contracts import CONTRACTS
-from trialboot.writers.store import node_records, trial_records
 
 NODE = replace(FLANNEL, gateways=())
 SEEN = Observation(network=replace(NODE.network, routes=()), cni=NODE.cni, modules=())
@@ -146,7 +147,7 @@ def test_api_outage_fails_trial_only_if_server_was_reachable_before_reboot(
 def test_trial_is_sound_if_api_server_poll_succeeds(host: Host, server: ApiServer) -> None:
     reboot_into(host, server, flat_trial(phase=Phase.TRIAL), AHEAD)
     assert verify(host).outcome is Outcome.SOUND
-    assert not host.exists(cluster_request.MORE_POLLS), "the service would stay for nothing"
+    assert not host.exists(MORE_POLLS), "the service would stay for nothing"
 
 
 def test_unreachable_api_server_gives_unknown_result_without_raising(

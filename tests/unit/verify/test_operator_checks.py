@@ -18,6 +18,7 @@ from trialboot.core.verify.verdict import CheckAnswer
 from trialboot.host.door import Host
 from trialboot.host.programs import ProgramResult, run_program_with_limits
 from trialboot.readers.operator_programs import list_check_programs
+from trialboot.records.operator_check_records import OPERATOR_CHECKS
 from trialboot.verify import operator_checks
 
 pytestmark = pytest.mark.skipif(os.getuid() != 0, reason="checks must belong to root")
@@ -134,7 +135,7 @@ def test_results_of_checks_are_returned_and_stored_with_mode_600(host: Host) -> 
     check = combine_operator_checks(found)
     assert check.reasons == ("required.d/10-a said «away» (exit 2)",)
     assert check.notes == ("wanted.d/10-b said «poor» (exit 2)",)
-    record = host.path(operator_checks.RECORD)
+    record = host.path(OPERATOR_CHECKS)
     assert record.stat().st_mode & 0o777 == 0o600
     assert json.loads(record.read_text())["value"][0]["output"] == "away\n"
 

@@ -7,11 +7,11 @@ import pytest
 
 from trialboot.core.errors import HostError
 from trialboot.core.facts import Unknown
-from trialboot.core.verify.network.active_proof import Means, Way
+from trialboot.core.verify.network.active_proof import Door, Means, Way
 from trialboot.host.door import Host
 from trialboot.host.netns import Namespace, own_network_namespace_inode
-from trialboot.readers.reachability import Door
-from trialboot.verify.packets import Answered, probe_from_namespace, probe_requested_addresses
+from trialboot.records.packet_records import Answered
+from trialboot.verify.packets import probe_from_namespace, probe_requested_addresses
 
 DOOR = Door(index=0, gateway="")
 GATEWAY = Way(means=Means.GATEWAY)

@@ -11,7 +11,7 @@ from tests.unit.core.verify.nodes import cni
 from tests.unit.verify.simulated_node import APP, DEAD_UPLINK, K3S, PROXY, WELL, Moment, learned
 from trialboot.core.facts import ApiServer, Unknown
 from trialboot.features.bundle.replay import replay_bundle
-from trialboot.writers.store import node_records
+from trialboot.records import node_records
 
 AGENT = pod("agent")
 WITH_AGENT = Moment(replace(K3S, cluster=view(PROXY, APP, AGENT)))

@@ -13,7 +13,7 @@ from trialboot.core.verify.network.active_proof import Proof, Reach, check_activ
 from trialboot.core.verify.network.ping_plan import PingOrder
 from trialboot.core.verify.verdict import CheckAnswer
 from trialboot.host.door import Host
-from trialboot.host.shared_records import REACHED
+from trialboot.records.shared_records import REACHED
 from trialboot.verify import proof as proving
 
 ASKED = Config(prove=ProveConfig(enabled=True))

@@ -20,7 +20,7 @@ from trialboot.features.load_test.verdict import verify_with_load_test
 from trialboot.host import records
 from trialboot.host.door import Host
 from trialboot.readers.cni.agents import read_agents
-from trialboot.writers.contracts import CONTRACTS
+from trialboot.records.contracts import CONTRACTS
 
 LOG = json.loads((FOLDER / "cilium-1.17-refused-log.json").read_text(encoding="utf-8"))
 SENTENCE = (

@@ -18,6 +18,7 @@ from trialboot.core.verify.verdict import Check, CheckAnswer, Verdict
 from trialboot.core.words import Outcome
 from trialboot.host import records
 from trialboot.host.door import Host
+from trialboot.records.proof_records import PING_ORDER, PROOF
 from trialboot.verify import proof as proving
 from trialboot.verify.slow_checks import SlowChecks
 
@@ -49,7 +50,7 @@ def host_that_proves(root: Path, *proofs: Proof) -> Host:
 
     def call(_name: str, _path: str, _interface: str, member: str, *words: Any) -> Any:
         if member == "StartUnit":
-            records.save(host, proving.RECORD, next(results))
+            records.save(host, PROOF, next(results))
         return {"Job": (0, "/"), "Result": "success"}.get(words[-1], "/unit")
 
     return replace(host, call=call)
@@ -176,12 +177,10 @@ def test_proof_is_rerun_when_dns_pods_become_ready(tmp_path: Path) -> None:
     for _ in range(2):
         _, check = slow_checks.run_if_due((), NO_DNS_POD)
         assert (check.answer, check.untried) == (CheckAnswer.PASS, (untried,))
-    assert records.load(host, proving.ORDER, PingOrder) == PingOrder(api=API_SERVICE)
+    assert records.load(host, PING_ORDER, PingOrder) == PingOrder(api=API_SERVICE)
     _, check = slow_checks.run_if_due((), CLUSTER)
     assert (check.answer, check.broken) == (CheckAnswer.FAIL, (DNS_SUBJECT,))
-    assert records.load(host, proving.ORDER, PingOrder) == PingOrder(
-        api=API_SERVICE, dns=DNS_SERVICE
-    )
+    assert records.load(host, PING_ORDER, PingOrder) == PingOrder(api=API_SERVICE, dns=DNS_SERVICE)
 
 
 def test_proof_check_waits_for_dns_pod_starting_on_this_node(tmp_path: Path) -> None:
@@ -220,4 +219,4 @@ def test_earlier_proof_failure_is_dropped_if_now_ignored_or_obsolete(
     _, check = SlowChecks(host, Config(), before).run_if_due((), NO_DNS_POD)
     assert (check.answer, check.untried) == (CheckAnswer.PASS, ())
     asked = PingOrder(api=API_SERVICE, ignore=("reach: cluster DNS*",))
-    assert records.load(host, proving.ORDER, PingOrder) == asked
+    assert records.load(host, PING_ORDER, PingOrder) == asked

@@ -9,8 +9,9 @@ from tests.fakes.apiserver import ApiServer
 from tests.fakes.folder import Clock, folder_host
 from tests.unit.workers.debian_host import debian
 from trialboot.core.facts import Unknown
+from trialboot.records.shared_records import MORE_POLLS, VIEW
 from trialboot.verify.cluster_poll import ClusterPoller, poll_cluster_view
-from trialboot.verify.cluster_request import MORE_POLLS, VIEW, serve_polls
+from trialboot.verify.cluster_request import serve_polls
 
 ANSWER = Unknown("the service's answer")
 

@@ -12,8 +12,8 @@ from trialboot.core.facts import Unknown
 from trialboot.host import records
 from trialboot.host.door import Host
 from trialboot.host.records import Record
+from trialboot.records.worker_trouble import Trouble, worker_trouble_record
 from trialboot.verify.sub_workers import run_sub_worker
-from trialboot.writers.worker_trouble import Trouble, worker_trouble_record
 
 RECORD = Record("/run/trialboot/numbers.json", tuple[int, ...])
 

@@ -27,6 +27,7 @@ from trialboot.core.verify.verdict import Check, CheckAnswer, Verdict
 from trialboot.core.words import Outcome, Phase
 from trialboot.host import record_repair, records
 from trialboot.host.door import Host
+from trialboot.records import node_records, trial_records, verdict_records
 from trialboot.verify import contract_store as learning
 from trialboot.verify import verification
 from trialboot.verify.readings import (
@@ -36,7 +37,6 @@ from trialboot.verify.readings import (
     verdict_time_limits_from_config,
 )
 from trialboot.verify.slow_checks import SlowChecks
-from trialboot.writers.store import node_records, trial_records, verdict_records
 
 AT: Final = "2026-01-01T00:00:00Z"
 CONTRACTS: Final = "var/lib/trialboot/contracts.json"

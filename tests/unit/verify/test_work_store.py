@@ -23,9 +23,9 @@ from trialboot.features.fleet.rules.control_group import compare_with_control_gr
 from trialboot.features.fleet.rules.soak import SoakObservation
 from trialboot.features.fleet.soak import judge_soak
 from trialboot.host.door import Host
+from trialboot.records import trial_records
+from trialboot.records.contracts import CONTRACTS
 from trialboot.verify.work_store import load_known_work, remember_work
-from trialboot.writers.contracts import CONTRACTS
-from trialboot.writers.store import trial_records
 
 
 @pytest.fixture

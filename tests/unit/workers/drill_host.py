@@ -14,9 +14,9 @@ from trialboot.core.trial.state import Decision, Trial
 from trialboot.core.trial.values import Drill, Failure
 from trialboot.host.door import Host
 from trialboot.loaders.grub import Grub
-from trialboot.nextboot import drill as order
+from trialboot.records import drill_order as order
+from trialboot.records import trial_records
 from trialboot.workers import pin
-from trialboot.writers.store import trial_records
 
 AT = "2026-01-01T00:00:00Z"
 GROUPS = ("init.scope", "kubepods.slice", "system.slice", "user.slice")

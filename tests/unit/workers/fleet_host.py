@@ -19,8 +19,8 @@ from trialboot.host import records
 from trialboot.host.door import Host
 from trialboot.loaders.grub import Grub
 from trialboot.nextboot.detail import HashingContext, read_boot_set
+from trialboot.records import fleet_records, trial_records
 from trialboot.workers import pin
-from trialboot.writers.store import fleet_records, trial_records
 
 REBOOT = "  412 reboot.target start waiting\n"
 RELEASES = ("6.1.0-56-amd64", "6.12.117-amd64")

@@ -17,8 +17,8 @@ from trialboot.core.trial.values import Choice
 from trialboot.core.words import Phase
 from trialboot.host import records
 from trialboot.nextboot.detail import HashingContext, read_boot_set
+from trialboot.records import fleet_records, trial_records
 from trialboot.workers import pin, take_turn, uninstall
-from trialboot.writers.store import fleet_records, trial_records
 
 NEW = "the candidate"
 

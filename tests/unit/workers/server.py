@@ -13,8 +13,8 @@ from trialboot.core.trial.outlook import make_booted_event
 from trialboot.core.trial.policy import Policy
 from trialboot.core.words import Phase
 from trialboot.loaders.grub import Grub
+from trialboot.records import trial_records
 from trialboot.workers import pin
-from trialboot.writers.store import trial_records
 from trialboot.writers.vault import layout, parts
 
 AT = "2026-01-02T12:30:15Z"

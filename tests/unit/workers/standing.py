@@ -16,8 +16,8 @@ from trialboot.host.door import Host
 from trialboot.host.hashes import file_sha256, hash_tree
 from trialboot.loaders.grub import Grub
 from trialboot.loaders.menu_files import menu_path_to_host_path, read_menu
+from trialboot.records import trial_records
 from trialboot.workers import pin
-from trialboot.writers.store import trial_records
 
 
 def menu_of(host: Host) -> Menu:

@@ -16,8 +16,8 @@ from trialboot.core.timestamp import NEVER
 from trialboot.core.trial.state import Decision, Trial, desired_loader
 from trialboot.core.trial.values import Probation
 from trialboot.loaders.grub import Grub
+from trialboot.records import trial_records
 from trialboot.workers import downgrade
-from trialboot.writers.store import trial_records
 
 
 @pytest.fixture

@@ -13,7 +13,7 @@ from tests.unit.workers.drill_host import AT, GROUPS, make
 from tests.unit.workers.standstill_systemd import line_of
 from trialboot.core.errors import HostError, StoreError
 from trialboot.core.trial.values import Failure
-from trialboot.nextboot import drill as order
+from trialboot.records import drill_order as order
 from trialboot.workers import drill
 from trialboot.writers import failing
 

@@ -24,15 +24,15 @@ from trialboot.core.trial.events import Retried
 from trialboot.core.trial.held_firmware import FirmwareFailure
 from trialboot.core.words import Phase
 from trialboot.loaders.grub import Grub
-from trialboot.nextboot.released_failures import BROUGHT, BroughtFirmware
 from trialboot.readers import initrd, platform
 from trialboot.readers.initrd_firmware import read_firmware_files
+from trialboot.records import fleet_records
+from trialboot.records.fleet_firmware import save_fleet_firmware_failures
+from trialboot.records.released_failures import BROUGHT, BroughtFirmware
 from trialboot.report.leaving import read_warning_before_leaving
 from trialboot.report.next_screen import failed_firmware_rows
 from trialboot.report.state import StateSources, build_state_json
 from trialboot.workers import keeping, take_turn
-from trialboot.writers.fleet_firmware import save_fleet_firmware_failures
-from trialboot.writers.store import fleet_records
 from trialboot.writers.vault import layout
 from trialboot.writers.vault.room import measure_firmware
 

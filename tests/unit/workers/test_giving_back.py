@@ -19,8 +19,8 @@ from trialboot.loaders.choice import find_loader_even_if_menu_unreadable
 from trialboot.loaders.grub import Grub
 from trialboot.loaders.grub_bls import GrubBls
 from trialboot.loaders.menu_files import read_menu
+from trialboot.records import trial_records
 from trialboot.workers import pin, uninstall
-from trialboot.writers.store import trial_records
 
 CFG = "boot/grub/grub.cfg"
 CUSTOM = "/boot/grub/custom.cfg"

@@ -25,8 +25,8 @@ from trialboot.nextboot.way_back import (
     find_unmounted_boot_partition,
     list_boot_partition_mount_points,
 )
+from trialboot.records import boot_records, trial_records
 from trialboot.workers import snapshot, standstill, take_turn
-from trialboot.writers.store import boot_records, trial_records
 from trialboot.writers.vault import parts
 
 MOUNTS = "/proc/self/mountinfo"

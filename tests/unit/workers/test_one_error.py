@@ -11,7 +11,7 @@ from tests.unit.loaders.host_folder import failing_once
 from tests.unit.workers.pinned_node import NEW, Node
 from trialboot.core.errors import TrialbootError
 from trialboot.core.loaders.menu import KNOWN_GOOD
-from trialboot.writers.store import fleet_records
+from trialboot.records import fleet_records
 from trialboot.writers.vault import boot_sets
 
 KEPT = [

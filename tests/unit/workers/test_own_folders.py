@@ -17,8 +17,8 @@ from trialboot.core.loaders.menu import KNOWN_GOOD, ResolvedEntry, resolve_next_
 from trialboot.core.trial.actions import BootOnce, ForgetOnce, Keep, PinKnownGood, Unpin
 from trialboot.core.trial.state import Decision, Trial
 from trialboot.host.door import Host
+from trialboot.records import trial_records
 from trialboot.workers import pin
-from trialboot.writers.store import trial_records
 
 
 def with_block(node: Node) -> Host:

@@ -65,9 +65,9 @@ from trialboot.loaders.interface import Loader
 from trialboot.loaders.menu_files import menu_path_to_host_path
 from trialboot.loaders.one_shots.environment_block import EnvironmentBlock
 from trialboot.loaders.systemd_boot import SystemdBoot
+from trialboot.records import boot_records, trial_records
 from trialboot.workers import pin, uninstall
 from trialboot.writers import hash_cache
-from trialboot.writers.store import boot_records, trial_records
 from trialboot.writers.vault import boot_sets, layout, own_files, parts
 
 

@@ -29,8 +29,8 @@ from trialboot.core.trial.actions import (
 from trialboot.core.trial.state import Decision, Trial
 from trialboot.loaders.grub import Grub
 from trialboot.nextboot.boot_marks import MARKS, list_marked_boot_ids
+from trialboot.records import boot_records, trial_records
 from trialboot.workers import pin
-from trialboot.writers.store import boot_records, trial_records
 from trialboot.writers.vault import parts
 
 

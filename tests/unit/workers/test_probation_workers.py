@@ -13,8 +13,8 @@ from trialboot.core.timestamp import NEVER
 from trialboot.core.trial.state import Decision
 from trialboot.core.trial.values import Probation
 from trialboot.loaders.menu_files import read_menu
+from trialboot.records import trial_records
 from trialboot.workers import take_turn, uninstall
-from trialboot.writers.store import trial_records
 
 
 @pytest.fixture

@@ -9,8 +9,8 @@ from trialboot.core import places
 from trialboot.core.errors import LoaderError
 from trialboot.core.trial.state import Decision
 from trialboot.loaders.menu_files import read_menu
+from trialboot.records import trial_records
 from trialboot.workers.release_host import restore_host_configuration
-from trialboot.writers.store import trial_records
 
 EXTLINUX = "default linux\nlabel linux\n  kernel /vmlinuz\n  append root=/dev/sda2\n"
 

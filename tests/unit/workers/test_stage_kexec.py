@@ -20,8 +20,8 @@ from trialboot.core.trial.values import Choice
 from trialboot.core.words import Phase
 from trialboot.host.door import Host
 from trialboot.loaders.one_shots.kexec import KNOWN_BY, KexecCarrier
+from trialboot.records import trial_records
 from trialboot.workers import stage_kexec
-from trialboot.writers.store import trial_records
 
 REBOOT = "  412 reboot.target start waiting\n"
 KERNEL = "6.12.117-amd64"

@@ -23,14 +23,14 @@ from trialboot.host import records
 from trialboot.loaders.grub import Grub
 from trialboot.loaders.one_shots.environment_block import EnvironmentBlock
 from trialboot.nextboot.boot_marks import (
-    FORETOLD,
     MARKS,
     read_predicted_boot_entry,
     save_predicted_boot_entry,
 )
 from trialboot.nextboot.waiting import is_candidate_waiting
+from trialboot.records import fleet_records, trial_records
+from trialboot.records.mark_records import FORETOLD
 from trialboot.workers import take_turn
-from trialboot.writers.store import fleet_records, trial_records
 
 IDLE = "trialboot: this reboot boots the known-good 6.1.0-56-amd64, and 6.12.117-amd64 waits: "
 

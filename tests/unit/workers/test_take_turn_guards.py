@@ -18,9 +18,10 @@ from trialboot.core.trial.state import Decision
 from trialboot.core.trial.values import Probation
 from trialboot.loaders.grub import Grub
 from trialboot.loaders.one_shots.environment_block import EnvironmentBlock
-from trialboot.nextboot.boot_marks import FORETOLD, MARKS, read_predicted_boot_entry
+from trialboot.nextboot.boot_marks import MARKS, read_predicted_boot_entry
+from trialboot.records import fleet_records, trial_records
+from trialboot.records.mark_records import FORETOLD
 from trialboot.workers import take_turn
-from trialboot.writers.store import fleet_records, trial_records
 
 
 @pytest.fixture

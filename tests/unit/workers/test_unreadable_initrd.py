@@ -18,8 +18,8 @@ from trialboot.core.trial.state import Decision
 from trialboot.core.words import Phase
 from trialboot.host.hashes import file_sha256
 from trialboot.readers.initrd_firmware import read_firmware_files
+from trialboot.records import trial_records
 from trialboot.workers import pin
-from trialboot.writers.store import trial_records
 from trialboot.writers.vault import manifest, parts
 
 pytestmark = REQUIREMENTS

@@ -5,7 +5,7 @@ import pytest
 from tests.fakes.folder import folder_host, write
 from trialboot.core.gate.board import Membership
 from trialboot.nextboot.waiting import needs_fleet_permission
-from trialboot.writers.store import fleet_records
+from trialboot.records import fleet_records
 
 
 @pytest.mark.parametrize(

@@ -24,10 +24,11 @@ from trialboot.core.words import Outcome, Phase
 from trialboot.features.load_test.load_test import MANIFEST, RESULT
 from trialboot.features.load_test.rules.result import LoadTest, Manifest
 from trialboot.host import records
+from trialboot.records import boot_records, node_records, verdict_records
+from trialboot.records.snapshot_records import SNAPSHOT
 from trialboot.report import state_file
 from trialboot.workers import boot_check, keep_objects, load_test, node, render, snapshot
 from trialboot.writers import hash_cache
-from trialboot.writers.store import boot_records, node_records, verdict_records
 
 AT = "2026-01-01T00:00:00Z"
 
@@ -42,7 +43,7 @@ def test_snapshot_worker_stores_outlook_and_full_snapshot(tmp_path: Path) -> Non
     assert isinstance(outlook, Outlook)
     assert outlook.boot == BOOT
     assert (tmp_path / "run/trialboot/outlook.json").stat().st_mode & 0o777 == 0o600
-    taken = records.load(host, snapshot.SNAPSHOT, Snapshot)
+    taken = records.load(host, SNAPSHOT, Snapshot)
     assert isinstance(taken, Snapshot)
     assert not isinstance(taken.kernel, Unknown)
     assert taken.kernel.release == OLD

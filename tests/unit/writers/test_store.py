@@ -35,7 +35,7 @@ from trialboot.core.verify.verdict import Verdict
 from trialboot.core.words import Outcome, Phase
 from trialboot.host import records
 from trialboot.host.door import Host
-from trialboot.writers.store import (
+from trialboot.records import (
     boot_records,
     fleet_records,
     loss_records,
@@ -43,7 +43,7 @@ from trialboot.writers.store import (
     status_records,
     trial_records,
 )
-from trialboot.writers.store.node_records import Delivered
+from trialboot.records.node_records import Delivered
 
 AT: Final = "2026-01-01T00:00:00Z"
 DECISION: Final = "var/lib/trialboot/decision.json"

@@ -9,7 +9,7 @@ from trialboot.core.trial.boot_end import Ends
 from trialboot.core.trial.queries.downtime import Absence
 from trialboot.core.trial.state import Decision, Trial
 from trialboot.host import records
-from trialboot.writers.store import (
+from trialboot.records import (
     boot_records,
     node_records,
     package_records,
@@ -17,7 +17,7 @@ from trialboot.writers.store import (
     trial_records,
     verdict_records,
 )
-from trialboot.writers.worker_trouble import clear_worker_trouble, worker_trouble_record
+from trialboot.records.worker_trouble import clear_worker_trouble, worker_trouble_record
 
 
 def test_corrupt_record_of_how_boots_ended_loads_as_none(host):

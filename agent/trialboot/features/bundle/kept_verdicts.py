@@ -19,7 +19,7 @@ from trialboot.features.bundle.rules.retention import (
 from trialboot.host.door import Host
 from trialboot.host.files import sync_folder, write_durably
 from trialboot.readers.host_state import parse_key_value_lines
-from trialboot.verify import proof
+from trialboot.records.proof_records import PROOF
 from trialboot.verify.readings import Recording
 
 FOLDER: Final = f"{STATE}/verdicts"
@@ -57,7 +57,7 @@ def keep_verdict(host: Host, config: Config, judgement: Judgement, recording: Re
         config=config,
         recording=recording,
         system=tuple(_describe_system(host)),
-        pings=proof.RECORD.load(host),
+        pings=PROOF.load(host),
     )
     folder = host.path(FOLDER)
     folder.mkdir(mode=0o700, parents=True, exist_ok=True)

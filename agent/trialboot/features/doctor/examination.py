@@ -53,9 +53,9 @@ from trialboot.loaders.menu_files import (
 )
 from trialboot.nextboot.contract import read_baseline_wait
 from trialboot.readers.crashes import read_crash_capture_support
+from trialboot.records import fleet_records, loss_records, status_records, trial_records
 from trialboot.writers import apt_protection, dropins
 from trialboot.writers.dropins import DoctorSetting
-from trialboot.writers.store import fleet_records, loss_records, status_records, trial_records
 from trialboot.writers.vault.room import count_bytes_kept_on_boot_partition, measure_firmware
 
 _T = TypeVar("_T")

@@ -15,7 +15,7 @@ from trialboot.features.fleet.rules.identity import (
 from trialboot.host.door import Host
 from trialboot.readers.cni.configuration import read_cni_configuration
 from trialboot.readers.platform import read_processor_model
-from trialboot.writers.contracts import CONTRACTS
+from trialboot.records.contracts import CONTRACTS
 
 
 def read_candidate_parts_and_cohort(

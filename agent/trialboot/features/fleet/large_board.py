@@ -7,7 +7,7 @@ from typing import Final
 from trialboot.cluster.api import Api
 from trialboot.core.errors import ClusterError, HostError, RefusedError, StoreError
 from trialboot.core.gate.board import Board
-from trialboot.core.places import RUN, STATE
+from trialboot.core.places import RUN
 from trialboot.core.timestamp import Timestamp, seconds_between
 from trialboot.features.fleet.board_client import (
     LARGE,
@@ -21,14 +21,10 @@ from trialboot.features.fleet.rules.pruning import find_obsolete_entries
 from trialboot.host.door import Host
 from trialboot.host.files import write_durably
 from trialboot.host.output import print_error
-from trialboot.host.records import Record
+from trialboot.records.fleet_records import CLUSTER_SIZE, PRUNING_REFUSED
 
 COPY: Final = f"{RUN}/board-copy"
 """The API server's last answer for a large board."""
-_CLUSTER_SIZE: Final = Record(f"{STATE}/cluster-size.json", int)
-"""The number of Nodes when they were last listed."""
-_PRUNING_REFUSED: Final = Record(f"{RUN}/pruning-refused.json", str)
-"""When the admission policy last refused that, as those up to 0.6.0 do."""
 
 
 def read_board_unless_unchanged(host: Host, api: Api) -> Board | None:
@@ -49,16 +45,16 @@ def read_board_unless_unchanged(host: Host, api: Api) -> Board | None:
 
 def recall_cluster_size(host: Host, board: Board) -> int:
     """Return the number of Nodes, and store it for the polls that do not list them."""
-    stored, count = _CLUSTER_SIZE.load(host), board.nodes.count
+    stored, count = CLUSTER_SIZE.load(host), board.nodes.count
     if count and count != stored:
         with suppress(StoreError):
-            _CLUSTER_SIZE.save(host, count)
+            CLUSTER_SIZE.save(host, count)
     return count or (stored if isinstance(stored, int) else len(board.entries))
 
 
 def prune_board(host: Host, api: Api, board: Board) -> Board:
     """Remove obsolete entries, and return the board. A failure is left to the next node's poll."""
-    names, refused = find_obsolete_entries(board, api.server_time()), _PRUNING_REFUSED.load(host)
+    names, refused = find_obsolete_entries(board, api.server_time()), PRUNING_REFUSED.load(host)
     if not names or (
         isinstance(refused, str) and seconds_between(Timestamp(refused), host.timestamp()) < DAY
     ):
@@ -70,5 +66,5 @@ def prune_board(host: Host, api: Api, board: Board) -> Board:
             print_error(
                 f"entries of deleted Nodes stay until fleet.yaml or the chart is upgraded: {error}"
             )
-            _PRUNING_REFUSED.save(host, host.timestamp())
+            PRUNING_REFUSED.save(host, host.timestamp())
     return board

@@ -18,8 +18,8 @@ from trialboot.features.fleet.rules.poll_times import LocalFleetState, jitter_fr
 from trialboot.features.fleet.rules.reservation import Reservation, reservation_for_this_boot
 from trialboot.host.door import Host
 from trialboot.host.records import Record
-from trialboot.writers.store import boot_records, fleet_records
-from trialboot.writers.store.work_records import WORK
+from trialboot.records import boot_records, fleet_records
+from trialboot.records.work_records import WORK
 
 LOOKED: Final = Record(f"{places.STATE}/looked.json", Looked)
 """The result of the last poll of the board."""

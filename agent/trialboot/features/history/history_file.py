@@ -19,7 +19,7 @@ from trialboot.features.history.rules.boots import History, PastBoot, last_sound
 from trialboot.features.history.rules.past_trial import find_trial_for_boot_index
 from trialboot.host.door import Host
 from trialboot.host.records import Record, load_record_ignoring_backup
-from trialboot.writers.store.package_records import JOURNAL
+from trialboot.records.package_records import JOURNAL
 
 HISTORY: Final = Record(f"{STATE}/history.json", tuple[PastBoot, ...])
 

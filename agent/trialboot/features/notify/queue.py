@@ -11,10 +11,12 @@ from typing import Final
 
 from trialboot.core.errors import StoreError
 from trialboot.core.facts import Unknown
-from trialboot.features.notify.rules.notification import Delivery
+from trialboot.core.places import STATE
+from trialboot.features.notify.rules.notification import Delivery, Known
 from trialboot.host import records
 from trialboot.host.door import Host
 from trialboot.host.files import remove_durably, reraise_oserror_as, write_durably
+from trialboot.host.records import Record
 
 FOLDER: Final = "/var/lib/trialboot/notices"
 BESIDE: Final = "/run/trialboot/notices"
@@ -31,6 +33,10 @@ class QueuedDelivery:
     delivery: Delivery
     since: float
     """When it was stored, in seconds since 1970."""
+
+
+KNOWN: Final = Record(f"{STATE}/notified.json", Known)
+"""The state at the last event, so that a decision just before a power cut is reported after it."""
 
 
 def enqueue_deliveries(host: Host, deliveries: Iterable[Delivery]) -> None:

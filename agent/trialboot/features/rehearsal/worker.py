@@ -15,7 +15,7 @@ from trialboot.features.rehearsal.rules.result import (
 from trialboot.features.rehearsal.run import rehearse
 from trialboot.host.door import Host
 from trialboot.host.output import print_line
-from trialboot.writers.store import boot_records, trial_records
+from trialboot.records import boot_records, trial_records
 
 
 def rehearse_and_store_result(host: Host) -> None:

@@ -34,8 +34,8 @@ from trialboot.features.doctor.rules.facts import (
 )
 from trialboot.features.fleet.rules.settings import SHIPPED
 from trialboot.host import records
+from trialboot.records import boot_records, fleet_records, trial_records
 from trialboot.workers import snapshot
-from trialboot.writers.store import boot_records, fleet_records, trial_records
 from trialboot.writers.vault import boot_sets
 from trialboot.writers.vault.boot_sets import BootSetSources
 

@@ -21,8 +21,8 @@ from tests.unit.loaders.machines import of_fedora
 from trialboot.core.errors import HostError
 from trialboot.core.trial.state import Decision
 from trialboot.loaders.safety_facts import WATCHDOG_IN_INITRD
+from trialboot.records import trial_records
 from trialboot.writers.dropins import DROP_INS, DoctorSetting
-from trialboot.writers.store import trial_records
 
 PANIC: Final = DROP_INS[DoctorSetting.PANIC].path
 WATCHDOG: Final = DROP_INS[DoctorSetting.WATCHDOG].path

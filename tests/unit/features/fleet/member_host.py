@@ -14,7 +14,7 @@ from trialboot.core.trial.state import Decision, Trial
 from trialboot.core.trial.values import TimelineEntry
 from trialboot.host import records
 from trialboot.host.door import Host
-from trialboot.writers.store import boot_records, trial_records
+from trialboot.records import boot_records, trial_records
 
 MINE = "node.node-a"
 ARMED = TimelineEntry(at="2026-01-01T00:00:00Z", boot=trials.HERE, text="armed")

@@ -26,8 +26,8 @@ from trialboot.core.words import Answer, Phase, Said
 from trialboot.features.fleet.rules.messages import parse_board, serialize_entry
 from trialboot.host import records
 from trialboot.nextboot.waiting import is_candidate_waiting
+from trialboot.records import boot_records, fleet_records, status_records, trial_records
 from trialboot.workers import ask_fleet as ask_worker
-from trialboot.writers.store import boot_records, fleet_records, status_records, trial_records
 
 pytestmark = pytest.mark.usefixtures("compared")
 

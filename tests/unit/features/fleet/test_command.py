@@ -9,7 +9,7 @@ from tests.unit.report.states import NEW, state, trial
 from trialboot.core.gate.board import Asked, Permission
 from trialboot.core.words import Answer, Phase
 from trialboot.host import records
-from trialboot.writers.store import fleet_records
+from trialboot.records import fleet_records
 
 NOW = "2026-01-01T12:00:00Z"
 FIRST = "worker-1 tries it first"

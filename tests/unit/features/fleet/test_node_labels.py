@@ -15,9 +15,9 @@ from trialboot.core.trial.state import Decision, Trial
 from trialboot.features.fleet.rules.summary import RETRY, SUMMARY, parse_summary
 from trialboot.host import records
 from trialboot.host.door import Host
+from trialboot.records import node_records, trial_records
+from trialboot.records.request_records import RETRY_REQUEST
 from trialboot.workers import node, uninstall
-from trialboot.writers.store import node_records, trial_records
-from trialboot.writers.store.request_records import RETRY_REQUEST
 
 pytestmark = pytest.mark.usefixtures("compared")
 

@@ -33,10 +33,10 @@ from trialboot.features.fleet.rules.poll import Looked
 from trialboot.features.fleet.stored_state import LOOKED, read_why_candidate_lacks_permission
 from trialboot.host import records
 from trialboot.host.door import Host
+from trialboot.records import boot_records, fleet_records
 from trialboot.workers import ask_fleet as ask_worker
 from trialboot.workers import fleet as poll_worker
 from trialboot.writers import reboot_flag
-from trialboot.writers.store import boot_records, fleet_records
 
 pytestmark = pytest.mark.usefixtures("compared")
 

@@ -26,8 +26,8 @@ from trialboot.features.fleet.rules.poll import Looked
 from trialboot.features.fleet.rules.poll_times import RARELY, SOON
 from trialboot.features.fleet.stored_state import LOOKED
 from trialboot.host import records
+from trialboot.records import fleet_records
 from trialboot.writers import reboot_flag
-from trialboot.writers.store import fleet_records
 
 HOUR, DAY = 3600, 86400
 FAILED = Permission(answer=Answer.FAILED, why="it failed on worker-1")

@@ -20,10 +20,10 @@ from trialboot.core.words import IN_VAIN, Answer
 from trialboot.features.fleet.stored_state import read_last_fleet_answer
 from trialboot.host import records
 from trialboot.host.door import Host
+from trialboot.records import boot_records, fleet_records, trial_records
+from trialboot.records.request_records import REBOOT_INTENT
 from trialboot.workers import ask_fleet as ask_worker
 from trialboot.workers import fleet as poll_worker
-from trialboot.writers.store import boot_records, fleet_records, trial_records
-from trialboot.writers.store.request_records import REBOOT_INTENT
 
 NO_ANSWER = b"HTTP/1.0 502 Bad Gateway\r\n\r\n"
 

@@ -31,12 +31,12 @@ from trialboot.features.fleet.rules.quorum import new_quorum_turn
 from trialboot.features.fleet.stored_state import read_last_fleet_answer, read_reservation
 from trialboot.host import records
 from trialboot.host.door import Host
+from trialboot.records import boot_records, fleet_records, trial_records
+from trialboot.records.contracts import CONTRACTS
+from trialboot.records.request_records import REBOOT_INTENT
 from trialboot.verify.work_store import remember_work
 from trialboot.workers import ask_fleet as ask_worker
 from trialboot.workers import fleet as poll_worker
-from trialboot.writers.contracts import CONTRACTS
-from trialboot.writers.store import boot_records, fleet_records, trial_records
-from trialboot.writers.store.request_records import REBOOT_INTENT
 
 GPU = "nvidia.com/gpu"
 NO_NETWORK: dict[str, Any] = dict.fromkeys(

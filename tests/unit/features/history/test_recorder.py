@@ -18,7 +18,7 @@ from trialboot.features.history.history_file import HISTORY, read_history
 from trialboot.features.history.rules.boots import End
 from trialboot.host import records
 from trialboot.host.door import Host
-from trialboot.writers.store import status_records
+from trialboot.records import status_records
 
 
 @pytest.fixture

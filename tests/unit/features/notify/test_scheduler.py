@@ -21,7 +21,7 @@ from trialboot.daemon.notifications import (
     NotificationScheduler,
 )
 from trialboot.features.notify.queue import BESIDE, FOLDER
-from trialboot.writers.store import status_records
+from trialboot.records import status_records
 
 STEADY = flat_trial(known_good=GOOD.boot_set, pinned=True)
 TRIAL = flat_replace(STEADY, phase=Phase.TRIAL, candidate=NEW)

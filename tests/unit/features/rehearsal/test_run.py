@@ -42,7 +42,7 @@ from trialboot.features.rehearsal.rules.result import LostProgram, Rehearsal
 from trialboot.features.rehearsal.rules.root_disk import RootDisk
 from trialboot.features.rehearsal.run import plan_guest_root_disk, rehearse
 from trialboot.host import records
-from trialboot.writers.store import fleet_records
+from trialboot.records import fleet_records
 
 OLD, NEW = "6.12-old", "7.2-new"
 MENU = "".join(

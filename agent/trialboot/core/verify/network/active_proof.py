@@ -98,6 +98,15 @@ class Proof:
     """Why nothing was tried. Set only if the operator has not enabled targets."""
 
 
+@dataclass(frozen=True, slots=True, kw_only=True)
+class Door:
+    """The link and address of the default gateway."""
+
+    index: int
+    """Index of the link."""
+    gateway: str
+
+
 def parse_target(text: str) -> Target:
     """Parse a target: one way, or several separated by spaces. Raises `ValueError`.
 

@@ -6,6 +6,7 @@ from typing import ClassVar, Final
 from trialboot.core.drain import Drain
 from trialboot.core.facts import ApiServer, Unknown
 from trialboot.core.places import RUN, STATE
+from trialboot.core.timestamp import Timestamp
 from trialboot.core.trial.node import DesiredState, Notice
 from trialboot.host.door import Host
 from trialboot.host.records import Record
@@ -44,6 +45,27 @@ class Delivered:
 
 
 DELIVERED: Final = Record(f"{STATE}/delivered.json", Delivered)
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class PodsSeen:
+    """The state that one check of this node's pods stores for the next."""
+
+    since: Timestamp
+    """When trialboot cordoned the node, by the API server's clock.
+
+    Whoever drained the node before that, for the reboot, has set their own cordon.
+    """
+    version: str
+    """The `resourceVersion` of the list of pods. The next check requests the events after it."""
+    evicted: bool = False
+    """Pods were evicted since trialboot cordoned the node."""
+    drained: bool = False
+    """Pods were evicted and no evictable pod is left. One eviction may only have made room."""
+
+
+PODS: Final = Record(f"{RUN}/pods.json", PodsSeen)
+"""The last poll of this node's pods, kept while the node has our cordon."""
 
 
 def save_desired_state(host: Host, desired: DesiredState) -> None:

@@ -16,6 +16,10 @@ ASKED: Final = Record(f"{RUN}/fleet.json", Asked, mode=0o644)
 """The fleet's last answer, for people and metrics."""
 PERMISSION: Final = Record(f"{RUN}/leave", Asked)
 """The fleet's answer to the reboot that is under way."""
+CLUSTER_SIZE: Final = Record(f"{STATE}/cluster-size.json", int)
+"""The number of Nodes when they were last listed."""
+PRUNING_REFUSED: Final = Record(f"{RUN}/pruning-refused.json", str)
+"""When the admission policy last refused that, as those up to 0.6.0 do."""
 
 
 def load_fleet_membership(host: Host) -> Membership:

@@ -1,0 +1,32 @@
+"""Declares the records of what earlier verifications have observed."""
+
+from dataclasses import dataclass
+from typing import Any, Final
+
+from trialboot.core.facts import Unknown
+from trialboot.core.places import STATE
+from trialboot.core.timestamp import Timestamp
+from trialboot.core.verify.old_faults import OldFaults
+from trialboot.core.verify.sample.facts import BpfObjects, Observation
+from trialboot.host.records import Record
+
+OLD_FAULTS: Final = Record(f"{STATE}/old-faults.json", OldFaults)
+SETTLED: Final = Record(f"{STATE}/settled.json", float)
+"""The seconds that the last sound trial needed for its verdict."""
+NETWORK: Final = Record(f"{STATE}/network.json", Observation)
+"""The last sample, from which the verdict was made; for people."""
+_OBJECTS_OR_WHY_NOT: Any = BpfObjects | Unknown
+EBPF: Record[BpfObjects | Unknown] = Record(f"{STATE}/ebpf.json", _OBJECTS_OR_WHY_NOT)
+"""The eBPF programs that are loaded, and what is kept of them; for people."""
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class UsualErrors:
+    """What the kernel logged in the last boot that was sound."""
+
+    boot: str
+    at: Timestamp
+    lines: tuple[str, ...]
+
+
+USUAL_ERRORS: Final = Record(f"{STATE}/kernel-errors.json", UsualErrors)

@@ -1,0 +1,9 @@
+"""Declares the record of the results of the operator's checks."""
+
+from typing import Final
+
+from trialboot.core.places import RUN
+from trialboot.core.verify.host.operator_checks import OperatorCheck
+from trialboot.host.records import Record
+
+OPERATOR_CHECKS: Final = Record(f"{RUN}/operator-checks.json", tuple[OperatorCheck, ...])

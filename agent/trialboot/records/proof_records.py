@@ -1,0 +1,11 @@
+"""Declares the order for the service that sends pings, and its result."""
+
+from typing import Final
+
+from trialboot.core.places import RUN
+from trialboot.core.verify.network.active_proof import Proof
+from trialboot.core.verify.network.ping_plan import PingOrder
+from trialboot.host.records import Record
+
+PING_ORDER: Final = Record(f"{RUN}/proof.asked.json", PingOrder)
+PROOF: Final = Record(f"{RUN}/proof.json", Proof)
