@@ -47,11 +47,9 @@ def _add_title_to_man_page(name: str, text: str) -> str:
 
 def _adapt_page(app: Sphinx, name: str, source: list[str]) -> None:
     # Drawing a Mermaid diagram would take a script from the network.
-    text = source[0].replace("```mermaid", "```text").replace("adr/)", "adr/README.md)")
+    text = source[0].replace("```mermaid", "```text")
     if name == root_doc:
         text += _make_navigation(Path(app.srcdir, f"{_CONTENTS}.md").read_text(encoding="utf-8"))
-    elif name == "docs/adr/README":
-        text += "\n```{toctree}\n:glob:\n:titlesonly:\n\n*\n```\n"
     elif name.startswith("docs/man/"):
         text = _add_title_to_man_page(name, text)
     source[0] = text

@@ -13,7 +13,7 @@ from tests.fleet.year import Year
 from tests.unit.recorded import compare_block
 from trialboot.core.gate.entries import Failed, Proven, Soaking, Stalled
 
-PAGE: Final = Path(__file__).parents[2] / "docs/operations/rollout-example.md"
+PAGE: Final = Path(__file__).parents[2] / "docs/operations/rollouts.md"
 NAMES: Final = ("server-1", "server-2", "server-3", "worker-1", "worker-2", "worker-3")
 STEP: Final = 5 * MINUTE
 PER_HOUR: Final = round(HOUR / STEP)

@@ -35,7 +35,6 @@ else:
 ROOT: Final = Path(__file__).parents[2]
 MANUALS: Final = sorted((ROOT / "docs/man").glob("*.md"))
 PAGES: Final = sorted([*ROOT.glob("*.md"), *(ROOT / "docs").rglob("*.md")])
-DECISIONS: Final = sorted((ROOT / "docs/adr").glob("[0-9]*.md"))
 ROW: Final = re.compile(r"^\| (`[^|]*`|[0-9]+) \|", re.MULTILINE)
 PACKAGE: Final = ROOT / "agent/trialboot"
 SOURCE_FOLDERS: Final = ("agent", "debian", "docs", "packaging", "systemd", "tests")
@@ -174,7 +173,7 @@ def test_contents_list_every_page_once() -> None:
     contents = ROOT / "docs/operations/index.md"
     targets = re.findall(r"(?m)^- \[.+?\]\((.+?)\)", contents.read_text(encoding="utf-8"))
     listed = [(contents.parent / target).resolve() for target in targets]
-    assert sorted([*listed, contents, ROOT / "README.md", *DECISIONS]) == PAGES
+    assert sorted([*listed, contents, ROOT / "README.md"]) == PAGES
 
 
 @pytest.mark.parametrize(
@@ -184,6 +183,7 @@ def test_contents_list_every_page_once() -> None:
         ("one-shots", "Old bytes in a RAID member"),
         ("one-shots", "What carries the one-shot"),
         *((name, "") for name in ("arming", "cluster", "kured", "metrics", "observe")),
+        *((name, "") for name in ("bundles", "doctor", "firmware", "index", "wrong-verdict")),
     ],
 )
 def test_pages_that_released_screens_name_stay(name: str, heading: str) -> None:
@@ -255,14 +255,14 @@ def test_documented_source_paths_exist() -> None:
 
 
 def test_documented_identifiers_exist() -> None:
-    """Pages for operators and seen.md are left out: they also name other programs' settings."""
+    """Pages for operators are left out: they also name other programs' settings."""
     code = [ROOT / "Makefile", *(path for path in source_files() if path.suffix != ".md")]
     words = {word for path in code for word in re.findall(rb"\w+", path.read_bytes())}
     is_identifier = re.compile(r"(?=.*[A-Z_(])(?:[A-Z]\w+\.)?\w+(?:\([\w, .]*\))?").fullmatch
     missing = [
         (document.name, text)
         for document in PAGES
-        if document.parent.name != "operations" and document.name != "seen.md"
+        if document.parent.name != "operations" and document.stem not in {"seen", "CHANGELOG"}
         for text in literals(document)
         if is_identifier(text) and not words.issuperset(re.findall(rb"\w+", text.encode()))
     ]
@@ -294,14 +294,11 @@ def test_architecture_lists_every_feature() -> None:
     assert re.findall(r"(?m)^    (\w+)/", tree) == features
 
 
-def test_adrs_are_numbered_dated_and_have_standard_sections() -> None:
-    for number, path in enumerate(DECISIONS, 1):
-        text = path.read_text(encoding="utf-8")
-        assert path.name.startswith(f"{number:04}-")
-        assert text.startswith(f"# {number}. ")
-        assert re.search(r"^20\d\d-\d\d-\d\d, accepted$", text, re.MULTILINE)
-        titles = re.findall(r"(?m)^## (.*)$", text)
-        assert titles == ["Context", "Decision", "Consequence"]
+def test_each_decision_that_the_source_cites_is_explained() -> None:
+    numbers = re.findall(r"(?m)^### (\d+)\. ", page("docs/decisions.md"))
+    code = "".join(path.read_text(encoding="utf-8") for path in PACKAGE.rglob("*.py"))
+    assert len(numbers) == len(set(numbers))
+    assert set() < set(re.findall(r"\bADR (\d+)", code)) <= set(numbers)
 
 
 def test_changelog_has_section_for_current_version() -> None:

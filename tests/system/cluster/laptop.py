@@ -39,8 +39,9 @@ _SECONDS: Final = 900.0
 
 
 def commands_of_manual() -> list[str]:
-    """Return each command of the page «On a whole cluster», with its continuation lines joined."""
-    script = "".join(re.findall(r"(?s)```sh\n(.*?)```", _MANUAL.read_text(encoding="utf-8")))
+    """Return each command of the steps of «Set up a cluster», with continuation lines joined."""
+    steps, _ = _MANUAL.read_text(encoding="utf-8").split("\n## The Helm chart\n")
+    script = "".join(re.findall(r"(?s)```sh\n(.*?)```", steps))
     lines = re.sub(r"\\\n\s*", "", script).splitlines()
     return [line for line in lines if line and not line.startswith("#")]
 

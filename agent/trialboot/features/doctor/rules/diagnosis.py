@@ -56,7 +56,7 @@ ROWS: Final[Mapping[str, Callable[[DoctorFacts], DoctorRow | None]]] = {
     "Secure Boot": boot.check_secure_boot,
     "rpm host": boot.warn_if_rpm_or_bls_host,
 }
-"""The function that judges each subject. docs/operations/arming.md lists the same subjects."""
+"""The function that judges each subject. docs/operations/doctor.md lists the same subjects."""
 _WITHOUT_TRIALS: Final = frozenset({
     "this boot",
     "boot loader",

@@ -1,6 +1,6 @@
 """Decides whether a node may try its candidate now.
 
-The seven rules stand in the order of the seven questions in docs/operations/fleet.md. The
+The seven rules stand in the order of the seven questions in docs/operations/rollouts.md. The
 first rule that has an answer gives it.
 """
 

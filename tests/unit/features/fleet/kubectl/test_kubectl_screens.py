@@ -19,7 +19,7 @@ from tests.unit.features.fleet.rules.clusters import (
 from tests.unit.features.fleet.rules.samples import at
 
 HERE = Path(__file__).parent
-MANUAL = HERE.parents[4] / "docs/operations/kubectl.md"
+MANUAL = HERE.parents[4] / "docs/operations/steering.md"
 EVENTS = [
     {"lastTimestamp": at(50), "reason": "TrialFailed", "message": REFUSED},
     {"lastTimestamp": at(48), "reason": "TrialRunning", "message": f"first boot of {NEW}"},
