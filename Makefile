@@ -6,7 +6,7 @@ RUN = PYTHONPATH=agent $(PYTHON)
 
 VM_TESTS = $(PYTHON) -m pytest --capture=tee-sys -v -raR --reruns=2 --only-rerun=InfrastructureError
 
-.PHONY: help tour run demo rehearse quick test test-host test-coverage test-deep test-oldest test-machines test-system test-cluster images test-stories test-incident test-rehearsals test-some-on-oldest test-beside-incident test-long test-exhaustive lint format docs picture renew bench bench-cluster fleet deb rpm dist clean set-up set-up-machines
+.PHONY: help tour run demo rehearse quick test test-host test-coverage test-deep test-oldest test-machines test-system test-cluster images test-stories test-incident test-rehearsals test-some-on-oldest test-beside-incident test-long test-exhaustive lint format docs renew bench bench-cluster fleet deb rpm dist clean set-up set-up-machines
 
 help:  ## list the targets
 	@sed -n 's/^\([a-z-]*\):.*## /  make \1\t/p' Makefile | expand -t 22
@@ -126,9 +126,6 @@ docs:  ## build the manual as a site in build/docs; a broken link fails
 	@packaging/libraries python3-venv
 	@rm -rf build/docs
 	@packaging/build-docs build/docs
-
-picture: set-up-machines  ## draw the README's picture from a virtual machine
-	$(RUN) -m tests.vm.picture
 
 renew: PLACE = tests/fleet/test_rollout_example.py tests/unit/cli/test_parser.py tests/unit/features/fleet/kubectl tests/unit/screens tests/unit/scenarios tests/unit/packaging/test_completions.py tests/unit/packaging/test_package_hook.py tests/unit/test_architecture.py tests/unit/test_documents.py
 renew: set-up  ## regenerate recorded screens and tables; review the diff

@@ -66,7 +66,7 @@ for page in docs/man/*.[1-8].md; do
 done
 sed -i 's,/usr/bin/python3,%{interpreter},' systemd/*.service packaging/examples/checks.d/*
 mkdir manual
-cp -pR $(cat debian/trialboot.docs) README.md CHANGELOG.md docs/incident.svg \
+cp -pR $(cat debian/trialboot.docs) README.md \
     systemd/trialboot-operator-checks.service.d.example packaging/examples manual/
 packaging/relink-manual manual
 

@@ -14,7 +14,7 @@ import pytest
 from tests.unit.recorded import compare
 
 HERE: Final = Path(__file__).parent
-PAGES: Final = sorted(HERE.parents[1].glob("docs/**/*.md"))
+PAGES: Final = [HERE.parents[1] / "README.md", *sorted(HERE.parents[1].glob("docs/**/*.md"))]
 SCREEN: Final = re.compile(r"(<!-- screen: (\S+) (\$ .+) -->\n)(?:```text\n(?s:.*?)```\n)?")
 END: Final = re.compile(r"(?m)^(?:\$ |At (?:the|50) .*:$|# 50 columns|\[ends with)")
 

@@ -60,6 +60,7 @@ PLACES: Final = (
     Placement("docs", "seen.md", DOCUMENTS),
     Placement("docs", "simulation.md", DOCUMENTS),
     Placement(".", "SECURITY.md", DOCUMENTS),
+    Placement(".", "CHANGELOG.md", DOCUMENTS),
     Placement("docs/man", "*.md", DOCUMENTS),
     Placement("packaging/examples", "**/*", DOCUMENTS),
     Placement("packaging/grafana", "*", DOCUMENTS),
