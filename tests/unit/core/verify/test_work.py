@@ -700,6 +700,16 @@ def test_task_counts_once_it_has_lasted_or_has_failed_in_this_boot(task, uptime,
     assert found == tuple(replace(WORKING, works=one, is_task=True) for one in works)
 
 
+@pytest.mark.parametrize(
+    ("uptime", "loop", "works"), [(101, "", True), (100, "", False), (101, ago(100), False)]
+)
+def test_only_a_proper_run_in_this_boot_gives_time_to_start_again(uptime, loop, works) -> None:
+    one = replace(unready(SHOP), ran_until=ago(100), restarted_at=loop)
+    assert list_results(learn_usual_work(view(one), NOW, None, ago(uptime))) == {
+        WORKING.digest: works
+    }
+
+
 def test_young_task_does_not_hide_those_that_have_failed() -> None:
     found = learn_usual_work(replace(view(), tasks=(YOUNG, unready(SHOP))), NOW)
     assert list_results(found) == {WORKING.digest: False}

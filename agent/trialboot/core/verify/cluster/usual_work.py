@@ -118,7 +118,10 @@ def group_applications(
         Application(
             name=name,
             revisions=(revision,),
-            works=any(_is_working(pod, patience, now) for pod in own),
+            works=any(
+                _is_working(pod, patience, now) or _is_starting_again(pod, patience, now, booted)
+                for pod in own
+            ),
             has_volumes=any(pod.has_volumes for pod in own),
             is_task=is_task,
             is_steady=_is_steady(own, now, booted),
@@ -159,10 +162,15 @@ def _is_steady(pods: Sequence[NodePod], now: Timestamp, booted: Timestamp) -> bo
 
 
 def _is_working(pod: NodePod, patience: float, now: Timestamp) -> bool:
-    """Return whether a pod is ready, and has not been restarted again in twice `patience`.
+    """Return whether a pod is ready, and has not been restarted again in twice `patience`."""
+    return pod.is_ready and not _is_in_crash_loop(pod, patience, now)
 
-    After a proper run it gets its time to start again: some end after each piece of work.
-    """
-    is_restarting = pod.restarted_at and seconds_between(pod.restarted_at, now) < 2 * patience
-    is_starting_again = bool(pod.ran_until) and seconds_between(pod.ran_until, now) < patience
-    return (pod.is_ready or is_starting_again) and not is_restarting
+
+def _is_starting_again(pod: NodePod, patience: float, now: Timestamp, booted: Timestamp) -> bool:
+    """Return whether a pod has just had a proper run in this boot. Some end after each job."""
+    has_just_run = pod.ran_until > booted and seconds_between(pod.ran_until, now) < patience
+    return has_just_run and not _is_in_crash_loop(pod, patience, now)
+
+
+def _is_in_crash_loop(pod: NodePod, patience: float, now: Timestamp) -> bool:
+    return bool(pod.restarted_at) and seconds_between(pod.restarted_at, now) < 2 * patience
