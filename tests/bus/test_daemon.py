@@ -463,6 +463,7 @@ def test_change_with_objection_is_armed_only_after_allow_command(
     assert machine.state()["may_reboot"] == {
         "answer": False,
         "reasons": ["ice is missing from the next kernel"],
+        "refusal": "other",
     }
     assert "It is not tried" in machine.host.read_text("/run/trialboot/motd")
     machine.ask("Allow")

@@ -162,7 +162,7 @@ REST_WAITS: Final = {
 }
 JUST_RECOVERED: Final = {
     **REST_WAITS,
-    "story": [{"at": FAILED.at, "boot": "b", "text": "recovered: it has passed its checks"}],
+    "story": [{"at": FAILED.at, "boot": "b", "text": "recovered: it has passed", "tag": "recovered"}],
 }
 
 

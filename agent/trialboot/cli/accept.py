@@ -32,6 +32,7 @@ from trialboot.host.door import Host
 from trialboot.host.files import lock_for_update
 from trialboot.records import loss_records, verdict_records
 from trialboot.report.blame import verdict_reasons_and_evidence
+from trialboot.report.older_facts import with_facts_from_older_sentences
 from trialboot.report.rows import AT_REST
 from trialboot.report.state_types import State
 from trialboot.verify.amendments import PATH, read_amendments_file
@@ -230,5 +231,4 @@ def _wait_until(host: Host, seconds: float, holds: Callable[[State], bool]) -> S
 
 
 def _query_state(host: Host) -> State:
-    state: State = json.loads(call_daemon(host, "Status"))
-    return state
+    return with_facts_from_older_sentences(json.loads(call_daemon(host, "Status")))

@@ -17,12 +17,14 @@ from trialboot.core.errors import HostError, StoreError
 from trialboot.core.gate.freshness import FRESH
 from trialboot.core.gate.questions import Questions, is_polled, note_question
 from trialboot.core.timestamp import Timestamp, seconds_between
+from trialboot.core.trial.queries.waits import RebootRefusal
 from trialboot.core.words import Phase
 from trialboot.host.door import Host
 from trialboot.records.kured_note import note_caller
 from trialboot.records.question_records import QUESTIONS
 from trialboot.records.request_records import REBOOT_INTENT
 from trialboot.report import screens
+from trialboot.report.older_facts import with_facts_from_older_sentences
 from trialboot.report.state_types import FleetJson, State
 
 PAUSE: Final = 10.0
@@ -44,15 +46,7 @@ def may_reboot_command(host: Host, *, as_json: bool, wait: float, no_reserve: bo
     print_answer(state, as_json=as_json)
     if state["may_reboot"]["answer"]:
         return 0
-    return IDLE if _waits_only_for_turn(state) else NO
-
-
-def _waits_only_for_turn(state: State) -> bool:
-    """Return whether a reboot would be safe, but is not this node's turn or would try nothing."""
-    fleet, turns = state.get("fleet"), {state["next"] and state["next"].get("held_back")}
-    if fleet:
-        turns |= {fleet.get("return_waits"), fleet.get("quorum_waits"), fleet.get("reboot_waits")}
-    return turns.issuperset(state["may_reboot"]["reasons"])
+    return NO if state["may_reboot"]["refusal"] == RebootRefusal.OTHER else IDLE
 
 
 def print_answer(state: State, *, as_json: bool = False) -> None:
@@ -61,9 +55,12 @@ def print_answer(state: State, *, as_json: bool = False) -> None:
     print_text_or_json(lines, state["may_reboot"], for_tools=as_json)
 
 
-def with_reasons(state: State, *reasons: str) -> State:
+def with_reasons(
+    state: State, *reasons: str, refusal: RebootRefusal = RebootRefusal.OTHER
+) -> State:
     """Return the state with these reasons against a reboot instead of its own."""
-    return {**state, "may_reboot": {"answer": not reasons, "reasons": [*reasons]}}
+    kind = str(refusal if reasons else RebootRefusal.NONE)
+    return {**state, "may_reboot": {"answer": not reasons, "reasons": [*reasons], "refusal": kind}}
 
 
 def _ask(host: Host, *, reserve: bool) -> State:
@@ -91,7 +88,7 @@ def settle_turn(host: Host, state: State, read: Callable[[], State], *, reserve:
     began, end = host.timestamp(), host.monotonic() + RESERVE_PATIENCE
     while _needs_poll(state, began, reserve=reserve):
         if host.monotonic() >= end:
-            state = with_reasons(state, *state["may_reboot"]["reasons"] or [_NOT_RESERVED])
+            state = with_reasons(state, _NOT_RESERVED) if state["may_reboot"]["answer"] else state
             break
         if not _request_poll(host, reserve=reserve and state["may_reboot"]["answer"]):
             break
@@ -101,7 +98,9 @@ def settle_turn(host: Host, state: State, read: Callable[[], State], *, reserve:
         with suppress(StoreError):
             REBOOT_INTENT.remove(host)
     why = (fleet := state.get("fleet")) and fleet.get("quorum_waits")
-    return with_reasons(state, why) if why and state["may_reboot"]["answer"] else state
+    if why and state["may_reboot"]["answer"]:
+        return with_reasons(state, why, refusal=RebootRefusal.TURN)
+    return state
 
 
 def _needs_poll(state: State, now: Timestamp, *, reserve: bool) -> bool:
@@ -152,7 +151,7 @@ def _request_poll(host: Host, *, reserve: bool) -> bool:
 def query_daemon_status(host: Host) -> State:
     """Return the daemon's state. Raises `HostError`."""
     try:
-        state: State = json.loads(call_daemon(host, "Status"))
+        state = with_facts_from_older_sentences(json.loads(call_daemon(host, "Status")))
     except HostError as error:
         raise HostError(f"whether a reboot is safe is not known: {error}") from error
     return state

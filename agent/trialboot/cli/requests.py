@@ -15,12 +15,13 @@ from trialboot.core.words import Phase
 from trialboot.host.door import Host
 from trialboot.report import state_file
 from trialboot.report.blame import failure_reasons, is_change_to_blame
-from trialboot.report.state_types import BootSetJson, State
+from trialboot.report.older_facts import with_facts_from_older_sentences
+from trialboot.report.state_types import BootSetJson
 
 
 def retry_command(host: Host) -> int:
     """Ask the daemon to allow another trial of failed boot sets."""
-    state: State = json.loads(call_daemon(host, "Status"))
+    state = with_facts_from_older_sentences(json.loads(call_daemon(host, "Status")))
     call_daemon(host, "Retry")
     if state["condemned"]:
         for failed in state["condemned"]:

@@ -13,6 +13,8 @@ A class can have these class variables:
 - `SKIPS_UNKNOWN`: unknown keys are ignored, such as those of a newer release after a downgrade.
 - `LEFT_OUT`: keys that are not written while they are empty, so that a release which does not
   know them can read the record.
+- `complete_older_record`: a static method that adds to a stored object the keys which an older
+  release did not write, where a default would be wrong. Its object has not been checked yet.
 """
 
 import json
@@ -217,12 +219,14 @@ def _make_dataclass_reader(kind: Any) -> _Reader:
         return lambda value: restore(_make_reader_for_type(form)(value))
     name, names = stored_class_name(kind), field_names_by_stored_key(kind)
     skips_unknown = getattr(kind, "SKIPS_UNKNOWN", False)
+    complete = getattr(kind, "complete_older_record", None)
 
     def read(value: Any) -> Any:
         if not isinstance(value, Mapping):
             raise _wrong_type_error("object", value)
         if value.get(_IS, name) != name:
             raise _TypeMismatchError(f"{name} expected, found {value[_IS]}")
+        value = complete(value) if complete else value
         readers, required = _make_field_readers(kind)
         unknown = [key for key in value if key not in readers and key != _IS]
         if unknown and not skips_unknown:

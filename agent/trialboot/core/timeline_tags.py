@@ -1,8 +1,4 @@
-"""Defines the tags with which timeline entries and the reasons of failures begin.
-
-A record has such a text as `TAG: DETAILS`. The tag is not a field of its own, because an older
-release sets a record with an unknown field aside.
-"""
+"""Defines the tags that say what a timeline entry, or the reason of a failure, is about."""
 
 from typing import Final
 
@@ -12,6 +8,7 @@ from trialboot.core.language import Word
 class TimelineTag(Word):
     """What has happened. Records store these values: never change one."""
 
+    NONE = ""
     ARMED = "armed"
     WITHDRAWN = "no longer armed"
     POSTPONED = "not armed yet"
@@ -30,8 +27,8 @@ class TimelineTag(Word):
     SAME_FAULT = "the known-good had the same fault"
 
     def with_details(self, details: str) -> str:
-        """Return the text that a record stores."""
-        return f"{self}: {details}"
+        """Return the text for people, which begins with the tag."""
+        return f"{self}: {details}" if self else details
 
 
 BLESSINGS: Final = frozenset({TimelineTag.BLESSED, TimelineTag.BLESSED_BY_HAND})
@@ -39,9 +36,10 @@ _BY_VALUE: Final = {str(tag): tag for tag in TimelineTag} | {"condemned": Timeli
 """Also has the tag that older releases wrote for a failure."""
 
 
-def read_tag(text: str) -> TimelineTag | None:
-    """Return the tag of a stored text; None if it has none."""
-    tag = _BY_VALUE.get(text.partition(": ")[0])
+def read_tag_of_older_text(stored: object) -> TimelineTag:
+    """Return the tag of a text from a release up to 0.7.0, which had no field for it."""
+    text = str(stored)
+    tag = _BY_VALUE.get(text.partition(": ")[0], TimelineTag.NONE)
     if tag is TimelineTag.BLESSED and "by the operator" in text:  # releases up to 0.6.0
         return TimelineTag.BLESSED_BY_HAND
     return tag

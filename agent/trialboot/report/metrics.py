@@ -17,7 +17,7 @@ from trialboot.core.gate.freshness import OFFER_LASTS
 from trialboot.core.language import Word
 from trialboot.core.packages.transaction import RunState
 from trialboot.core.plain_text import escape_to_single_line
-from trialboot.core.timeline_tags import TimelineTag, read_tag
+from trialboot.core.timeline_tags import TimelineTag
 from trialboot.core.timestamp import Timestamp, seconds_between
 from trialboot.core.verify.check_name import CheckName
 from trialboot.core.verify.verdict import CheckAnswer
@@ -100,7 +100,7 @@ def _phase_samples(state: _TimedState) -> _Samples:
     Showing `recovered` until its trial would hide `armed` from `TrialbootNotBack`, and showing
     both would break each query that joins on the phase.
     """
-    ends = (x["at"] for x in state["story"] if read_tag(x["text"]) is TimelineTag.RECOVERED)
+    ends = (x["at"] for x in state["story"] if x["tag"] == TimelineTag.RECOVERED)
     is_recent = is_rolled_back(state) and any(
         state["now"] < seconds_between(_EPOCH, at) + RECOVERED_LASTS for at in ends
     )

@@ -4,6 +4,7 @@ from collections.abc import Mapping
 from typing import Final
 
 from trialboot.core.nextboot.change import Kind
+from trialboot.core.trial.queries.waits import RebootRefusal
 from trialboot.core.words import (
     KNOWN_GOOD,
     NOT_LOOKED_AT,
@@ -100,8 +101,7 @@ def list_rehearsal_cautions(state: State) -> list[str]:
 
 def is_reboot_safe_but_not_a_trial(state: State) -> bool:
     """Return whether the only reason against a reboot is that it would not try the change."""
-    held_back = state["next"] and state["next"].get("held_back")
-    return bool(held_back) and state["may_reboot"]["reasons"] == [held_back]
+    return state["may_reboot"]["refusal"] == RebootRefusal.HELD_BACK
 
 
 def is_delayed_by_foreign_one_shot(state: State) -> bool:

@@ -4,7 +4,7 @@ from collections.abc import Iterable, Iterator, Mapping, Sequence
 from typing import Final, TypeAlias
 
 from trialboot.core.cause import without_count_of_others
-from trialboot.core.timeline_tags import BLESSINGS, TimelineTag, read_tag
+from trialboot.core.timeline_tags import BLESSINGS, TimelineTag
 from trialboot.core.words import Phase
 from trialboot.report.layout import (
     Cell,
@@ -105,7 +105,7 @@ def truncate_value_list(
 def last_trial_start_or_end_event(state: State) -> TimelineEntryJson | None:
     """Return the last moment that began or ended a trial; None if the story has none."""
     moments = reversed(state["story"])
-    return next((each for each in moments if read_tag(each["text"]) in _TURNING_POINTS), None)
+    return next((each for each in moments if each["tag"] in _TURNING_POINTS), None)
 
 
 def boot_set_if_last_trial_failed(state: State) -> FailureJson | None:
@@ -117,10 +117,10 @@ def boot_set_if_last_trial_failed(state: State) -> FailureJson | None:
         return failed
     turn = last_trial_start_or_end_event(state)
     if failed.get("recalled") or failed.get("in_soak"):  # not in older states
-        is_last = any(moment["text"] == failed["why"] for moment in state["story"])
+        is_last = any(moment["at"] == failed["at"] for moment in state["story"])
         return failed if is_last and (not turn or turn["at"] <= failed["at"]) else None
     if turn:
-        return failed if read_tag(turn["text"]) is TimelineTag.FAILED else None
+        return failed if turn["tag"] == TimelineTag.FAILED else None
     return failed if state["phase"] in _AFTER_FAILURE else None
 
 

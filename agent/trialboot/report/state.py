@@ -35,13 +35,14 @@ from trialboot.core.trial.outlook import Outlook
 from trialboot.core.trial.queries.behind import Behind
 from trialboot.core.trial.queries.may_reboot import (
     current_half_installed_packages,
-    describe_stranded_phase,
 )
 from trialboot.core.trial.queries.next_reboot import (
     is_arming_due,
     why_change_held_back,
     will_next_boot_set_differ,
 )
+from trialboot.core.trial.queries.wait_sentences import describe_wait
+from trialboot.core.trial.queries.waits import WaitReason, classify_refusal, find_stranded_wait
 from trialboot.core.trial.state import (
     Trial,
     desired_loader,
@@ -122,7 +123,7 @@ class StateSources:
     """The API server has not accepted the desired state yet."""
     trouble: tuple[str, ...] = ()
     counters: Mapping[str, int] = field(default_factory=dict)
-    against_reboot: tuple[str, ...] = ()
+    against_reboot: tuple[WaitReason, ...] = ()
     being_kept: bool = False
     """The known-good is not in the vault yet."""
     unfinished: bool = False
@@ -198,7 +199,8 @@ def build_state_json(view: StateSources) -> State:
         "next": _next_boot_to_json(view),
         "may_reboot": {
             "answer": not view.against_reboot,
-            "reasons": list(view.against_reboot),
+            "reasons": [describe_wait(reason) for reason in view.against_reboot],
+            "refusal": str(classify_refusal(view.against_reboot)),
         },
         "half_installed": [
             to_json_without_type_tags(row)
@@ -236,7 +238,9 @@ def _describe_phase(view: StateSources) -> str:
         return "back on the known-good; the change gets a second trial"
     control = trial.condemned[-1].control if trial.condemned else None
     meaning = (
-        describe_stranded_phase(trial) if trial.phase is Phase.STRANDED else _PHASES[trial.phase]
+        describe_wait(find_stranded_wait(trial))
+        if trial.phase is Phase.STRANDED
+        else _PHASES[trial.phase]
     )
     return _COMPARED.get((trial.phase, control), meaning)
 

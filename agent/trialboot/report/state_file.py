@@ -25,6 +25,7 @@ from trialboot.report.daemon_down import (
     is_shutting_down,
 )
 from trialboot.report.notice import build_login_notice_lines
+from trialboot.report.older_facts import with_facts_from_older_sentences
 from trialboot.report.state_types import State, present
 from trialboot.report.summary import format_duration
 
@@ -121,5 +122,6 @@ def read_state(host: Host) -> State:
         raise HostError(
             f"{STATE_FILE} is of another version: «systemctl restart trialbootd» renews it"
         )
-    masked: State = mask_json(state)  # an older release may have written it
-    return masked
+    return with_facts_from_older_sentences(
+        mask_json(state)
+    )  # an older release may have written it

@@ -296,6 +296,7 @@ class MayRebootJson(TypedDict):
 
     answer: bool
     reasons: list[str]
+    refusal: str
 
 
 class HalfInstalledJson(TypedDict):
@@ -324,6 +325,7 @@ class TimelineEntryJson(TypedDict):
     at: Timestamp
     boot: str
     text: str
+    tag: str
 
 
 class BlockedDrainJson(TypedDict):

@@ -11,7 +11,7 @@ from trialboot.core.cause import (
     without_count_of_others,
 )
 from trialboot.core.packages.change import PackageChange, describe_package_change
-from trialboot.core.timeline_tags import BLESSINGS, TimelineTag, read_tag
+from trialboot.core.timeline_tags import BLESSINGS, TimelineTag
 from trialboot.core.timestamp import format_short_time
 from trialboot.core.words import Control, Outcome, Phase
 from trialboot.report.advice import (
@@ -92,7 +92,7 @@ from trialboot.report.summary import is_verdict_worse
 _MAX_MOMENTS: Final = 5
 _MAX_PACKAGES: Final = 6
 _NO_TRIAL: Final = "No trial has run on this host yet."
-_STEPS: Final[Mapping[TimelineTag | None, Cell]] = {
+_STEPS: Final[Mapping[str, Cell]] = {
     TimelineTag.ARMED: "prepared",  # on screens, «armed» is only the mode
     TimelineTag.WITHDRAWN: "withdrawn",
     TimelineTag.POSTPONED: "postponed",
@@ -140,8 +140,8 @@ def build_why_screen(
         situation = _with_failure_as_headline(situation, state, failed)
         rows += _failure_and_origin_rows(state, failed, situation, verbose=verbose)
         rows += _other_package_rows(state, verbose=verbose, is_beside_update=True)
-    elif turn and (tag := read_tag(turn["text"])) in BLESSINGS and _is_calm(state, situation):
-        how = "was blessed by hand" if tag is TimelineTag.BLESSED_BY_HAND else "passed its trial"
+    elif turn and (tag := turn["tag"]) in BLESSINGS and _is_calm(state, situation):
+        how = "was blessed by hand" if tag == TimelineTag.BLESSED_BY_HAND else "passed its trial"
         name = boot_set_display_name(state, state["known_good"])
         situation = Situation(OK, f"{name} {how} at {format_month_day_time(turn['at'])} UTC")
         rows += _passed_trial_rows(state, turn, verbose=verbose)
@@ -398,10 +398,10 @@ def _timeline_table(state: State, lines: int) -> Block:
     """Return the last moments, each cut after `lines`; with 0, all moments, whole."""
     rows: list[Row] = []
     for moment in state["story"][-_MAX_MOMENTS if lines else 0 :]:
-        tag, rest = read_tag(moment["text"]), moment["text"].partition(": ")[2]
+        tag, rest = moment["tag"], moment["text"].partition(": ")[2]
         step, text = (_STEPS[tag], rest) if tag in _STEPS else ("", moment["text"])
         if (
-            tag is TimelineTag.FAILED
+            tag == TimelineTag.FAILED
             and state["condemned"]
             and not is_change_to_blame(state["condemned"][-1])
         ):

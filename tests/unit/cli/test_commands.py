@@ -247,7 +247,12 @@ def test_may_reboot_exit_code_shows_whether_reboot_is_safe(shell: Shell) -> None
     assert shell.out.startswith("no:\n  this boot is on trial\nto do: nothing: a trial that fails")
     assert shell.run("may-reboot", "--json") == 1
     found = json.loads(shell.out)
-    assert found == {"format": 1, "answer": False, "reasons": ["this boot is on trial"]}
+    assert found == {
+        "format": 1,
+        "answer": False,
+        "reasons": ["this boot is on trial"],
+        "refusal": "other",
+    }
 
 
 def test_may_reboot_fails_if_daemon_is_down_even_with_state_file(shell: Shell) -> None:

@@ -12,6 +12,7 @@ from tests.unit.report.states import NEW, state, trial
 from trialboot.cli.may_reboot import PAUSE, RESERVE_PATIENCE
 from trialboot.core.errors import HostError
 from trialboot.core.gate.board import Asked, Permission
+from trialboot.core.trial.queries.waits import WaitKind, WaitReason
 from trialboot.core.words import Answer, Phase
 from trialboot.host import records
 from trialboot.records.request_records import REBOOT_INTENT
@@ -146,7 +147,12 @@ def test_may_reboot_exits_1_if_reservation_fails(tmp_path: Path) -> None:
 def test_may_reboot_exits_3_while_node_waits_for_permission_to_roll_back(shell: Shell) -> None:
     wait = Permission(answer=Answer.WAIT, why="worker-1 is to be rebooted first")
     asked = Asked(at=shell.host.timestamp(), permission=wait, return_turn=wait)
-    waiting = state(trial(Phase.STEADY), asked=asked, is_member=True, against_reboot=(wait.why,))
+    waiting = state(
+        trial(Phase.STEADY),
+        asked=asked,
+        is_member=True,
+        against_reboot=(WaitReason(WaitKind.TURN, wait.why),),
+    )
     shell.daemon = waiting
     assert shell.run("may-reboot") == 3
 
@@ -198,7 +204,12 @@ def test_idle_server_waits_for_another_with_exit_code_3(tmp_path: Path) -> None:
     daemon = IdleServer(tmp_path)
     daemon.waits = "the control plane node s2 is not Ready"
     assert daemon.run("may-reboot", "--json") == 3
-    assert json.loads(daemon.out) == {"format": 1, "answer": False, "reasons": [daemon.waits]}
+    assert json.loads(daemon.out) == {
+        "format": 1,
+        "answer": False,
+        "reasons": [daemon.waits],
+        "refusal": "turn",
+    }
     assert not daemon.host.exists(REBOOT_INTENT)
     daemon.waits = ""
     assert daemon.run("may-reboot", "--wait", "2m") == 0
@@ -241,7 +252,11 @@ class BesideBrokenNodes(Shell):
             self.asked_at = self.host.timestamp()
         why = "" if self.asked_at == OLD else "the budget is in use by worker-1 (broken)"
         asked = Asked(at=self.asked_at, permission=TURN, reboot_waits=why)
-        view = {"asked": asked, "is_member": True, "against_reboot": (why,) if why else ()}
+        view = {
+            "asked": asked,
+            "is_member": True,
+            "against_reboot": (WaitReason(WaitKind.TURN, why),) if why else (),
+        }
         return json.dumps(state(trial(Phase.STEADY), **view))
 
 

@@ -2,12 +2,12 @@
 
 import pytest
 
-from trialboot.core.timeline_tags import TimelineTag, read_tag
+from trialboot.core.timeline_tags import TimelineTag, read_tag_of_older_text
 
 
-@pytest.mark.parametrize("tag", TimelineTag)
+@pytest.mark.parametrize("tag", [tag for tag in TimelineTag if tag])
 def test_tag_is_read_back(tag):
-    assert read_tag(tag.with_details("failed: armed: anything")) is tag
+    assert read_tag_of_older_text(tag.with_details("failed: armed: anything")) is tag
 
 
 @pytest.mark.parametrize(
@@ -16,8 +16,8 @@ def test_tag_is_read_back(tag):
         ("condemned: worse", TimelineTag.FAILED),
         ("blessed: 6.1 is good by the operator's decision: fine", TimelineTag.BLESSED_BY_HAND),
         ("failed: rolled back by the operator: slow", TimelineTag.FAILED),
-        ("held by the operator: freeze", None),
+        ("held by the operator: freeze", TimelineTag.NONE),
     ],
 )
 def test_texts_of_older_releases_are_understood(text, tag):
-    assert read_tag(text) is tag
+    assert read_tag_of_older_text(text) is tag

@@ -10,9 +10,11 @@ from trialboot.core.facts import BootId, EntryId
 from trialboot.core.nextboot.change import Change
 from trialboot.core.packages.transaction import RunState, Transaction
 from trialboot.core.protection import Protection
+from trialboot.core.timeline_tags import read_tag_of_older_text
 from trialboot.core.trial.execution.observed import ObservedBoot, Would
 from trialboot.core.trial.node import DesiredState
 from trialboot.core.trial.outlook import Outlook
+from trialboot.core.trial.queries.waits import WaitKind, WaitReason
 from trialboot.core.trial.state import Trial
 from trialboot.core.trial.values import Choice, Condemned, Refused, TimelineEntry
 from trialboot.core.verify.verdict import Check, CheckAnswer, Verdict
@@ -91,7 +93,10 @@ def trial(phase: Phase, **other: Any) -> Trial:
 
 
 def told(*texts: str) -> tuple[TimelineEntry, ...]:
-    return tuple(TimelineEntry(at=AT, boot=BootId("boot-1"), text=text) for text in texts)
+    return tuple(
+        TimelineEntry(at=AT, boot=BootId("boot-1"), text=text, tag=read_tag_of_older_text(text))
+        for text in texts
+    )
 
 
 def condemned(*reasons: str) -> tuple[Condemned, ...]:
@@ -112,7 +117,16 @@ def view(made: Trial, **other: Any) -> report.StateSources:
         "trouble": (),
         "counters": {"blessed": 1},
     }
-    return report.StateSources(**{**parts, **other})
+    against = (_as_reason(why, other) for why in other.get("against_reboot", ()))
+    return report.StateSources(**{**parts, **other, "against_reboot": tuple(against)})
+
+
+def _as_reason(why: str | WaitReason, other: dict[str, Any]) -> WaitReason:
+    """Let a sentence stand for the fleet's reason, or else for one that makes a reboot unsafe."""
+    if isinstance(why, WaitReason):
+        return why
+    is_fleets = why == other.get("no_permission")
+    return WaitReason(WaitKind.FLEET if is_fleets else WaitKind.NEXT_BOOT_UNFIT, why)
 
 
 def state(made: Trial, **other: Any) -> dict[str, Any]:

@@ -27,6 +27,7 @@ from trialboot.core.errors import HostError
 from trialboot.core.facts import Unknown
 from trialboot.core.packages.transaction import Transaction
 from trialboot.core.protection import Protection
+from trialboot.core.trial.queries.waits import WaitKind, WaitReason
 from trialboot.core.trial.state import Trial
 from trialboot.core.words import Level, Phase
 from trialboot.host.door import Host
@@ -205,7 +206,7 @@ def test_login_notice_shows_how_long_change_will_wait_for_contract() -> None:
 
 
 def test_may_reboot_command_shows_how_long_change_will_wait_for_contract() -> None:
-    held_back = awaiting_baseline()["next"]["held_back"]
+    held_back = WaitReason(WaitKind.OBSTACLE, release="6.1-new")
     assert screens.format_may_reboot_answer(awaiting_baseline(against_reboot=(held_back,))) == [
         "no: a reboot is safe, but tries no change",
         f"  {HELD}",

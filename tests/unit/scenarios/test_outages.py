@@ -6,6 +6,7 @@ import pytest
 
 from tests.unit.core.nextboot.module_trees import compared, tree
 from tests.unit.core.trial import samples
+from tests.unit.core.trial.outlooks import describe_reboot_obstacles
 from tests.unit.core.trial.probations import AT, GUARDED, NEW, OLD, POLICY
 from tests.unit.core.verify.cluster_views import view
 from tests.unit.features.fleet.rules.applications import FALL, Pods, apps, broken, seen
@@ -17,7 +18,6 @@ from trialboot.core.timestamp import add_seconds
 from trialboot.core.trial.boot_end import BootEnd, Ending
 from trialboot.core.trial.events import Booted
 from trialboot.core.trial.machine.step import step
-from trialboot.core.trial.queries.may_reboot import reboot_obstacles
 from trialboot.core.words import Phase
 from trialboot.records import boot_records
 
@@ -47,7 +47,9 @@ def test_cut_menu_forbids_the_reboot(tmp_path: Path) -> None:
         after = node.decide(trial)
         outlook = boot_records.OUTLOOK.load(node.host)
         found.append(
-            reboot_obstacles(after, outlook, package_run="", unfinished=False, stale=False)
+            describe_reboot_obstacles(
+                after, outlook, package_run="", unfinished=False, stale=False
+            )
         )
     whole, (cut,) = found
     assert whole == ()

@@ -3,13 +3,12 @@
 from trialboot.core.facts import Unknown
 from trialboot.core.gate.board import Asked, Candidate, Membership, Waiting
 from trialboot.core.part import PartKind, parse_part, select_parts
-from trialboot.core.timestamp import NEVER, Timestamp
 from trialboot.core.trial.machine.doubt import first_doubt
 from trialboot.core.trial.outlook import Outlook
 from trialboot.core.trial.state import Decision, Trial, is_exempt_from_permission
 from trialboot.core.trial.values import Choice
 from trialboot.core.update import Dependency
-from trialboot.core.words import Phase, short_fingerprint
+from trialboot.core.words import Phase
 
 
 def armed_candidate_if_pinned(decision: Decision) -> Choice | None:
@@ -32,15 +31,6 @@ def wanted_boot_set_as_fleet_candidate(outlook: Outlook) -> Candidate | None:
         unmerged=tuple(x for x in update.parts if x not in parts) if update and is_merged else (),
         loads_firmware=bool(select_parts(parts, PartKind.FIRMWARE)),
     )
-
-
-def time_when_candidate_was_armed(trial: Trial) -> Timestamp:
-    """Return when the candidate was armed or, failing that, the oldest time in the story."""
-    if trial.candidate is None or not trial.story:
-        return NEVER
-    digits = short_fingerprint(trial.candidate.boot_set.fingerprint)
-    times = (moment.at for moment in reversed(trial.story) if digits in moment.text)
-    return next(times, trial.story[0].at)
 
 
 def is_awaiting_permission(

@@ -5,7 +5,8 @@ from typing import ClassVar
 
 from trialboot.core.boot_set import BootSet, Fingerprint
 from trialboot.core.cause import sort_cause_first
-from trialboot.core.timestamp import Timestamp
+from trialboot.core.timeline_tags import TimelineTag
+from trialboot.core.timestamp import NEVER, Timestamp
 from trialboot.core.trial.actions import Action
 from trialboot.core.trial.stored_trial import StoredTrial, TrialFields
 from trialboot.core.trial.values import (
@@ -50,6 +51,11 @@ class Trial(TrialFields):
     def replaced(self) -> Choice | None:
         """As in `Armed`."""
         return self.stage.replaced if isinstance(self.stage, Armed) else None
+
+    @property
+    def armed_at(self) -> Timestamp:
+        """When the candidate that waits for its trial was armed; empty if none waits."""
+        return self.stage.since if isinstance(self.stage, Armed) else NEVER
 
     @property
     def alone(self) -> Fingerprint | None:
@@ -255,10 +261,12 @@ def unpinned(trial: Trial) -> Trial:
     return replace(trial, pin=Unpinned(trial.known_good, trial.previous))
 
 
-def with_timeline_entry(trial: Trial, at: Timestamp, text: str) -> Trial:
+def with_timeline_entry(
+    trial: Trial, at: Timestamp, text: str, tag: TimelineTag = TimelineTag.NONE
+) -> Trial:
     """Add one line to a trial's story, and drop the oldest lines beyond `MAX_TIMELINE`."""
-    story = (*trial.story, TimelineEntry(at=at, boot=trial.boot, text=text))
-    return replace(trial, story=story[-MAX_TIMELINE:])
+    entry = TimelineEntry(at=at, boot=trial.boot, text=tag.with_details(text), tag=tag)
+    return replace(trial, story=(*trial.story, entry)[-MAX_TIMELINE:])
 
 
 def summarize_verdict_reasons(verdict: Verdict) -> str:

@@ -1,10 +1,12 @@
 """Defines the flat form in which all releases store a trial."""
 
+from collections.abc import Mapping
 from dataclasses import dataclass
 from typing import ClassVar
 
 from trialboot.core.boot_set import BootSet, Fingerprint
 from trialboot.core.facts import BootId
+from trialboot.core.record import parse_record
 from trialboot.core.timestamp import NEVER, Timestamp
 from trialboot.core.trial.values import (
     NO_BOOT,
@@ -26,7 +28,7 @@ from trialboot.core.trial.values import (
     VaultShortage,
 )
 from trialboot.core.verify.verdict import Verdict
-from trialboot.core.words import Phase
+from trialboot.core.words import Phase, short_fingerprint
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -98,6 +100,25 @@ class StoredTrial(TrialFields):
     loses_once: str = ""
     probation: Probation | None = None
     wants_reboot: str = ""
+    armed_at: Timestamp = NEVER
+
+    @staticmethod
+    def complete_older_record(stored: Mapping[str, object]) -> Mapping[str, object]:
+        """Add `armed_at`, which releases up to 0.7.0 only have in the timeline.
+
+        If the line that names the candidate has been dropped, the oldest line stands in for it.
+        """
+        if "armed_at" in stored:
+            return stored
+        try:
+            trial = parse_record(StoredTrial, {**stored, "armed_at": NEVER})
+        except ValueError:  # the caller meets the same fault, and knows its whole path
+            return stored
+        if trial.candidate is None or not trial.story:
+            return stored
+        digits = short_fingerprint(trial.candidate.boot_set.fingerprint)
+        times = (moment.at for moment in reversed(trial.story) if digits in moment.text)
+        return {**stored, "armed_at": next(times, trial.story[0].at)}
 
     @property
     def stage(self) -> Stage:
@@ -107,7 +128,7 @@ class StoredTrial(TrialFields):
         if self.phase is Phase.ARMED:
             armed = self.candidate
             is_alone = armed is not None and self.alone == armed.boot_set.fingerprint
-            return Armed(armed, self.replaced, alone=is_alone)
+            return Armed(armed, self.replaced, alone=is_alone, since=self.armed_at)
         return Started(self.phase, self.candidate)
 
     @property

@@ -1,11 +1,13 @@
 """Defines the values of which the state of a trial is made."""
 
+from collections.abc import Mapping
 from dataclasses import dataclass
 from typing import ClassVar, Final, Literal, TypeAlias
 
 from trialboot.core.boot_set import BootSet, Fingerprint
 from trialboot.core.facts import BootId, EntryId
 from trialboot.core.language import Word
+from trialboot.core.timeline_tags import TimelineTag, read_tag_of_older_text
 from trialboot.core.timestamp import NEVER, Timestamp
 from trialboot.core.update import FirmwareRequest, PlainNames, Update
 from trialboot.core.words import SHARED, Control, Phase
@@ -92,6 +94,14 @@ class Condemned:
     kernel_errors: tuple[str, ...] = ()
     rests_on_log: bool = False
     """Both as in `Verdict`."""
+    by_operator: bool = False
+    """The operator has rolled it back."""
+
+    @staticmethod
+    def complete_older_record(stored: Mapping[str, object]) -> Mapping[str, object]:
+        """Add `by_operator`, which releases up to 0.7.0 only have in the reason."""
+        tag = read_tag_of_older_text(stored.get("why"))
+        return {"by_operator": tag is TimelineTag.ROLLED_BACK_BY_HAND, **stored}
 
     @property
     def is_conclusive(self) -> bool:
@@ -222,6 +232,13 @@ class TimelineEntry:
     at: Timestamp
     boot: BootId
     text: str
+    """For people. It begins with the tag."""
+    tag: TimelineTag = TimelineTag.NONE
+
+    @staticmethod
+    def complete_older_record(stored: Mapping[str, object]) -> Mapping[str, object]:
+        """Add `tag`, which releases up to 0.7.0 only have in the text."""
+        return {"tag": read_tag_of_older_text(stored.get("text")), **stored}
 
 
 @dataclass(frozen=True, slots=True)
@@ -255,6 +272,8 @@ class Armed:
     """The previously armed candidate. After a power cut it may still have been booted."""
     alone: bool = False
     """A reboot may try the candidate without the fleet's permission."""
+    since: Timestamp = NEVER
+    """When the candidate was armed."""
 
 
 @dataclass(frozen=True, slots=True)

@@ -10,7 +10,7 @@ from tests.unit.core.trial.stalled_trial import GOOD, NEW, OTHER, TRIAL
 from tests.unit.features.fleet.rules.answers import GO, NO
 from trialboot.core.boot_set import Fingerprint
 from trialboot.core.facts import EntryId, Unknown
-from trialboot.core.gate.armed import is_awaiting_permission, time_when_candidate_was_armed
+from trialboot.core.gate.armed import is_awaiting_permission
 from trialboot.core.gate.board import Candidate, Claim, Membership, Waiting
 from trialboot.core.gate.turn import (
     OneShotAction,
@@ -204,12 +204,8 @@ def seen(trial, at, name):
 
 
 def test_armed_time_is_when_current_candidate_was_first_armed():
-    assert time_when_candidate_was_armed(trials.STEADY) == ""
+    assert trials.STEADY.armed_at == ""
     first = seen(trials.STEADY, "1", "first")
-    assert time_when_candidate_was_armed(first) == "1"
+    assert first.armed_at == "1"
     second = seen(seen(first, "2", "second"), "3", "second")
-    assert time_when_candidate_was_armed(second) == "2"
-    assert time_when_candidate_was_armed(replace(second, story=second.story[2:])) == "3", (
-        "the earliest still known"
-    )
-    assert time_when_candidate_was_armed(replace(second, story=())) == ""
+    assert second.armed_at == replace(second, story=()).armed_at == "2"

@@ -11,6 +11,8 @@ from tests.unit.core.trial.samples import (
 from trialboot.core.facts import BootId
 from trialboot.core.nextboot.change import Change, Kind
 from trialboot.core.trial.outlook import Outlook
+from trialboot.core.trial.queries.may_reboot import reboot_obstacles
+from trialboot.core.trial.queries.wait_sentences import describe_wait
 from trialboot.core.trial.values import Hold
 from trialboot.core.words import Area, Risk
 
@@ -34,3 +36,8 @@ OUTLOOK = Outlook(
     protection=BLIND,
 )
 HELD = replace(STEADY, hold=Hold(at="", why="freeze"))
+
+
+def describe_reboot_obstacles(trial, outlook, **facts):
+    """Return the reasons against a reboot as `may-reboot` prints them."""
+    return tuple(map(describe_wait, reboot_obstacles(trial, outlook, **facts)))

@@ -4,7 +4,7 @@ from dataclasses import replace
 
 import pytest
 
-from tests.unit.core.trial.outlooks import OUTLOOK
+from tests.unit.core.trial.outlooks import OUTLOOK, describe_reboot_obstacles
 from tests.unit.core.trial.samples import (
     AT,
     BACK,
@@ -32,7 +32,6 @@ from trialboot.core.trial.events import Blessed
 from trialboot.core.trial.execution.reboot_cordon import desired_state_after_boot
 from trialboot.core.trial.machine.step import step
 from trialboot.core.trial.node import leaves_room_for_pods
-from trialboot.core.trial.queries.may_reboot import reboot_obstacles
 from trialboot.core.trial.this_boot import (
     EVERY_CHECK,
     find_end_of_suspect_period,
@@ -221,7 +220,9 @@ def test_blessed_boot_is_not_cordoned_by_its_next_verdict(trial):
 
 
 def obstacles(trial, outlook=OUTLOOK, **more):
-    return reboot_obstacles(trial, outlook, package_run="", unfinished=False, stale=False, **more)
+    return describe_reboot_obstacles(
+        trial, outlook, package_run="", unfinished=False, stale=False, **more
+    )
 
 
 def test_broken_node_may_reboot_for_its_fix():

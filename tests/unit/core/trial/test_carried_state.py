@@ -99,7 +99,7 @@ def test_comparison_with_known_good_concerns_only_the_last_failure():
 def test_exemption_from_the_fleet_lasts_while_its_boot_set_waits():
     assert after(EXEMPT, booted(GOOD, pending=True)).stage == EXEMPT.stage
     renamed = choice("new", "renamed")
-    assert after(EXEMPT, seen(renamed)).stage == Armed(renamed, NEW, alone=True)
+    assert after(EXEMPT, seen(renamed)).stage == Armed(renamed, NEW, alone=True, since=AT)
 
 
 def test_go_alone_does_not_arm_a_failed_candidate():
@@ -128,7 +128,7 @@ def test_hold_does_not_expire_by_a_wrong_clock():
     held = replace(STEADY, hold=Hold(at=AT, why="migration", until=add_seconds(AT, 60)))
     later = replace(seen(NEW), at=add_seconds(AT, 120))
     assert after(held, replace(later, clock_is_right=False)) == held
-    assert after(held, later).stage == Armed(NEW)
+    assert after(held, later).stage == Armed(NEW, since=later.at)
 
 
 def test_refusal_keeps_its_first_time():
@@ -195,7 +195,7 @@ def test_operator_blesses_what_runs_and_only_a_trial_gets_a_probation(trial, pro
 @pytest.mark.parametrize(
     "trial",
     [
-        replace(WAITING, stage=Armed(NEW, OTHER, alone=True), lost=LostOneShots()),
+        replace(WAITING, stage=Armed(NEW, OTHER, alone=True, since=AT), lost=LostOneShots()),
         replace(unpinned(BLESSED), lost=LostOneShots("twice")),
         flat_replace(BLESSED, probation=Probation(blessed=NEW, since=AT), wants_reboot="recalled"),
     ],

@@ -6,6 +6,7 @@ import pytest
 
 from tests.unit.core.trial import stalled_trial as standstill
 from tests.unit.core.trial.flat import flat_replace
+from tests.unit.core.trial.outlooks import describe_reboot_obstacles
 from tests.unit.core.trial.samples import (
     ARMED,
     AT,
@@ -44,7 +45,6 @@ from trialboot.core.trial.machine.drill import Order
 from trialboot.core.trial.machine.requests import why_request_refused
 from trialboot.core.trial.machine.step import step
 from trialboot.core.trial.policy import Policy
-from trialboot.core.trial.queries.may_reboot import reboot_obstacles
 from trialboot.core.trial.state import Decision, Trial
 from trialboot.core.trial.values import Choice, Drill, Failure, Hold
 from trialboot.core.words import Phase
@@ -174,7 +174,9 @@ def test_network_drill_reboots_if_cancelled_or_vault_fails_and_refuses_rollback(
         assert why_request_refused(CUT_OFF, wish, ARMED).startswith(
             "this boot has no network, for a drill"
         )
-    reasons = reboot_obstacles(CUT_OFF, None, package_run="", unfinished=False, stale=False)
+    reasons = describe_reboot_obstacles(
+        CUT_OFF, None, package_run="", unfinished=False, stale=False
+    )
     assert reasons[0].startswith("this boot has no network, for a drill")
 
 
@@ -247,7 +249,7 @@ def test_cancel_is_refused_without_pending_drill() -> None:
 
 
 def test_pending_drill_is_listed_as_reboot_obstacle() -> None:
-    reasons = reboot_obstacles(READY, None, package_run="", unfinished=False, stale=False)
+    reasons = describe_reboot_obstacles(READY, None, package_run="", unfinished=False, stale=False)
     assert reasons[0] == "a drill waits: the next boot ends in a panic on purpose"
 
 

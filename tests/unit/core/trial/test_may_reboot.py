@@ -7,12 +7,12 @@ import pytest
 
 from tests.unit.core.trial import outlooks
 from tests.unit.core.trial.flat import flat_replace, flat_trial
+from tests.unit.core.trial.outlooks import describe_reboot_obstacles
 from tests.unit.core.trial.samples import GOOD, LACKING, NEW, REFUSED, SOUND, STEADY, condemned
 from trialboot.core.facts import Unknown
 from trialboot.core.nextboot.change import Change
 from trialboot.core.packages.transaction import Condition, HalfDone
 from trialboot.core.trial.outlook import Outlook
-from trialboot.core.trial.queries.may_reboot import reboot_obstacles
 from trialboot.core.trial.state import Trial
 from trialboot.core.trial.values import Hold
 from trialboot.core.words import KNOWN_GOOD, NOT_LOOKED_AT, Area, Outcome, Phase, Risk
@@ -34,7 +34,7 @@ def reasons(
     trial: Trial | None = None, outlook: Outlook | None = OUTLOOK, **more: Any
 ) -> tuple[str, ...]:
     known = {"package_run": "", "unfinished": False, "stale": False, **more}
-    return reboot_obstacles(trial or Trial(), outlook, **known)
+    return describe_reboot_obstacles(trial or Trial(), outlook, **known)
 
 
 @pytest.mark.parametrize("phase", [Phase.STEADY, Phase.ARMED, Phase.RECOVERED])

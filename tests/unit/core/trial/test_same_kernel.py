@@ -61,7 +61,7 @@ def arming(candidate):
 )
 def test_other_firmware_is_a_change_of_its_own(trial, wanted):
     decision = step(trial, seen(wanted), ARMED)
-    assert decision.trial.stage == Armed(wanted, NEW if trial is WAITING else None)
+    assert decision.trial.stage == Armed(wanted, NEW if trial is WAITING else None, since=AT)
     assert decision.todo == arming(wanted)
 
 
@@ -86,7 +86,7 @@ def test_new_firmware_gives_lost_one_shots_another_chance():
 def test_new_firmware_calls_a_drill_off():
     drill = Drill(failure=Failure.PANIC, at=AT, boot=HERE)
     decision = step(replace(STEADY, stage=Steady(drill)), seen(UPDATE), ARMED)
-    assert decision.trial.stage == Armed(UPDATE)
+    assert decision.trial.stage == Armed(UPDATE, since=AT)
 
 
 def test_recall_of_firmware_asks_for_a_reboot():

@@ -28,6 +28,7 @@ from trialboot.core.trial.machine.step import step
 from trialboot.core.trial.node import DesiredState
 from trialboot.core.trial.policy import Policy
 from trialboot.core.trial.state import Decision
+from trialboot.core.trial.values import Armed
 from trialboot.core.verify.verdict import Verdict
 from trialboot.core.words import Outcome
 
@@ -317,11 +318,15 @@ class Shelf:
 def bare(decision: Decision) -> Decision:
     """Drop what `step` never reads: words, times and the verdict that it was told."""
     trial = decision.trial
-    condemned = sorted((replace(c, why="") for c in trial.condemned), key=lambda c: c.fingerprint)
+    condemned = sorted(
+        (replace(c, why="", by_operator=False) for c in trial.condemned),
+        key=lambda c: c.fingerprint,
+    )
     allowed = tuple(sorted(set(trial.allowed)))
     trial = replace(
         trial,
         story=(),
+        stage=replace(trial.stage, since="") if isinstance(trial.stage, Armed) else trial.stage,
         judged=None,
         drilled=None,
         forgiven=tuple(c for c in trial.forgiven if c.in_doubt or (c.blame and c.blame.ended_by)),

@@ -8,17 +8,16 @@ from tests.fakes.apiserver import ApiServer
 from tests.fakes.folder import folder_host, write
 from tests.fakes.pki import PKI
 from tests.unit.core.trial import samples as trials
+from tests.unit.core.trial.flat import flat_replace
 from tests.unit.core.trial.outlooks import OUTLOOK
 from tests.unit.features.fleet.rules.samples import NEW
 from trialboot.core.trial.state import Decision, Trial
-from trialboot.core.trial.values import TimelineEntry
 from trialboot.host import records
 from trialboot.host.door import Host
 from trialboot.records import boot_records, trial_records
 
 MINE = "node.node-a"
-ARMED = TimelineEntry(at="2026-01-01T00:00:00Z", boot=trials.HERE, text="armed")
-WAITING = replace(trials.WAITING, story=(ARMED,))
+WAITING = flat_replace(trials.WAITING, armed_at="2026-01-01T00:00:00Z")
 
 
 def armed_host(tmp_path: Path, keys: PKI, server: ApiServer) -> Host:

@@ -19,7 +19,6 @@ from trialboot.config import Config, FleetConfig, NodeConfig
 from trialboot.core.errors import ClusterAwayError, RefusedError
 from trialboot.core.gate.board import Asked, Membership, Permission, Recall
 from trialboot.core.trial.state import Decision
-from trialboot.core.trial.values import TimelineEntry
 from trialboot.core.words import Answer
 from trialboot.daemon.fleet import FleetPollScheduler
 from trialboot.features.fleet.rules.poll import Looked
@@ -218,8 +217,7 @@ def test_overdue_candidate_waits_until_fleetlock_server_grants_slot(
     desk: FleetDesk,
 ) -> None:
     desk.config = Config(fleet=FleetConfig(lock="http://127.0.0.1:1"))
-    story = (TimelineEntry(at=at(0), boot=trials.LATER, text="armed"),)
-    desk.decision = Decision(trial=replace(trials.WAITING, story=story))
+    desk.decision = Decision(trial=flat_replace(trials.WAITING, armed_at=at(0)))
     assert "has not been asked yet" in desk.fleet.why_no_permission
     assert desk.later(20) == [10]
     assert desk.fleet.why_no_permission == NO.permission.why
@@ -336,7 +334,8 @@ def test_node_without_a_board_asks_once_for_its_second_trial(
 ) -> None:
     desk.host.path("/run").mkdir(exist_ok=True)
     doubt = replace(trials.condemned(trials.NEW), in_doubt=True)
-    story = (TimelineEntry(at=at(armed_at), boot=trials.HERE, text="armed"),)
-    desk.decision = Decision(trial=replace(trials.WAITING, forgiven=(doubt,), story=story))
+    desk.decision = Decision(
+        trial=flat_replace(trials.WAITING, forgiven=(doubt,), armed_at=at(armed_at))
+    )
     desk.fleet.reschedule_if_changed()
     assert desk.host.exists(reboot_flag.FLAG) is is_raised

@@ -9,13 +9,13 @@ import pytest
 
 from tests.fakes.folder import NOON, folder_host, write
 from tests.fakes.lockserver import LockServer
+from tests.unit.core.trial.flat import flat_replace
 from tests.unit.core.trial.outlooks import OUTLOOK
 from tests.unit.features.fleet.rules.nodes import BLESSED, WAITING
 from tests.unit.features.fleet.rules.samples import NEW, at
 from trialboot.core.facts import BootId
 from trialboot.core.gate.board import Asked
 from trialboot.core.trial.state import Decision
-from trialboot.core.trial.values import TimelineEntry
 from trialboot.core.words import IN_VAIN, Answer
 from trialboot.features.fleet.stored_state import read_last_fleet_answer
 from trialboot.host import records
@@ -53,8 +53,7 @@ class Node:
 
     def boot(self, name: str) -> None:
         write(self.root, "/proc/sys/kernel/random/boot_id", f"{name}\n")
-        story = (TimelineEntry(at=at(0), boot=WAITING.boot, text="armed"),)
-        trial = replace(WAITING, boot=BootId(name), story=story, judged=BLESSED.judged)
+        trial = flat_replace(WAITING, boot=BootId(name), armed_at=at(0), judged=BLESSED.judged)
         trial_records.save_decision(self.host, Decision(trial=trial))
 
     def poll(self) -> Asked:

@@ -154,7 +154,7 @@ def _on_snapshot_at_rest(
         # Arm nothing now: the first snapshot after that boot arms the change.
         why = f"{_describe_foreign_one_shot(once)}; the change is tried after that"
         return _refuse_boot_set(
-            trial, event.at, replace(wanted, obstacles=(why,)), head=TimelineTag.POSTPONED
+            trial, event.at, replace(wanted, obstacles=(why,)), tag=TimelineTag.POSTPONED
         )
     story = trial.story if failures.is_rest_of_last_failure(trial, wanted) else ()
     return _arm_candidate(replace(trial, story=story), event.at, wanted)
@@ -168,18 +168,19 @@ def _on_snapshot_while_armed(
     if once := find_foreign_one_shot(trial, event):
         # It has replaced our one-shot. A failure of its boot must not count against our candidate.
         disarmed = with_timeline_entry(
-            disarmed, at, TimelineTag.WITHDRAWN.with_details(_describe_foreign_one_shot(once))
+            disarmed, at, _describe_foreign_one_shot(once), TimelineTag.WITHDRAWN
         )
         return _on_snapshot_at_rest(disarmed, event, wanted, good)
     if trial.hold:
-        words = TimelineTag.WITHDRAWN.with_details("the operator holds changes")
-        return with_timeline_entry(disarmed, at, words)
+        words = "the operator holds changes"
+        return with_timeline_entry(disarmed, at, words, TimelineTag.WITHDRAWN)
     if obstacles_and_objections(trial, wanted):
         # This can happen to an armed candidate: a module may have come into use since.
         return _refuse_boot_set(disarmed, at, wanted)
     if armed and armed.entry == wanted.entry and armed.boot_set.fingerprint == fingerprint:
         armed = replace(armed, update=wanted.update or armed.update)
-        return replace(trial, stage=Armed(armed, trial.replaced, alone=bool(trial.alone)))
+        stage = Armed(armed, trial.replaced, alone=bool(trial.alone), since=trial.armed_at)
+        return replace(trial, stage=stage)
     if fingerprint == good.fingerprint:
         words = "the change was undone"
     elif find_failure(trial.condemned, wanted):
@@ -193,7 +194,9 @@ def _describe_foreign_one_shot(once: Choice) -> str:
     return f"somebody has set «{once.entry}» to boot once"
 
 
-def _refuse_boot_set(trial: Trial, at: Timestamp, wanted: Choice, *, head: str = "") -> Trial:
+def _refuse_boot_set(
+    trial: Trial, at: Timestamp, wanted: Choice, *, tag: TimelineTag = TimelineTag.NONE
+) -> Trial:
     """Record why a boot set is not tried. The boot loader's default is the known-good already."""
     refused = Refused(
         fingerprint=wanted.boot_set.fingerprint,
@@ -205,13 +208,14 @@ def _refuse_boot_set(trial: Trial, at: Timestamp, wanted: Choice, *, head: str =
     if trial.refused and replace(trial.refused, at=at) == refused:
         return trial
     why = "this host cannot try it" if refused.obstacles else "a pre-check failed"
-    words = f"{head or why}: {refused.release}: {obstacles_and_objections(trial, wanted)[0]}"
-    return with_timeline_entry(replace(trial, refused=refused), at, words)
+    details = f"{refused.release}: {obstacles_and_objections(trial, wanted)[0]}"
+    words = details if tag else f"{why}: {details}"
+    return with_timeline_entry(replace(trial, refused=refused), at, words, tag)
 
 
 def _arm_candidate(trial: Trial, at: Timestamp, wanted: Choice) -> Trial:
     replaced = trial.candidate if trial.phase is Phase.ARMED else None
-    stage = Armed(wanted, replaced, alone=trial.alone == wanted.boot_set.fingerprint)
+    stage = Armed(wanted, replaced, alone=trial.alone == wanted.boot_set.fingerprint, since=at)
     trial = replace(trial, stage=stage, refused=None, lack=None)
     name = (
         f"{wanted.summary or wanted.boot_set.release} "
@@ -221,4 +225,4 @@ def _arm_candidate(trial: Trial, at: Timestamp, wanted: Choice) -> Trial:
         name += f", for a second trial; the first was inconclusive: {first.why}"
     elif earlier := failures.find_ended_blame(trial, wanted):
         name += f", for a new trial with {describe_new_version(earlier.ended_by)}"
-    return with_timeline_entry(trial, at, TimelineTag.ARMED.with_details(name))
+    return with_timeline_entry(trial, at, name, TimelineTag.ARMED)

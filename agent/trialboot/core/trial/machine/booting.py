@@ -85,7 +85,7 @@ def _on_boot_while_armed(trial: Trial, event: Booted, running: Choice) -> Decisi
     trial = failures.without_story_of_last_failure(trial)
     trial = replace(trial, stage=Started(Phase.TRIAL, candidate), lost=None)
     trial = with_timeline_entry(
-        trial, event.at, TimelineTag.TRIAL.with_details(f"{release} has booted ({digits})")
+        trial, event.at, f"{release} has booted ({digits})", TimelineTag.TRIAL
     )
     update = make_node_update_action(trial, event.at, "TrialRunning", f"first boot of {release}")
     return Decision(trial=trial, todo=(update,))
@@ -99,9 +99,8 @@ def _on_known_good_booted_instead(trial: Trial, event: Booted) -> Decision:
     # FALLBACK then reports the failure of the replaced candidate, if there was one.
     untold = event.instead != FALLBACK or trial.replaced is not None
     if _is_own_one_shot_pending(trial, event) and untold:
-        return Decision(
-            trial=replace(trial, stage=Armed(trial.candidate, alone=bool(trial.alone)))
-        )
+        stage = Armed(trial.candidate, alone=bool(trial.alone), since=trial.armed_at)
+        return Decision(trial=replace(trial, stage=stage))
     return _on_candidate_one_shot_gone(trial, event)
 
 

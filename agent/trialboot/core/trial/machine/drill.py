@@ -76,10 +76,10 @@ def on_drill_requested(trial: Trial, event: DrillWanted, policy: Policy) -> Deci
     if why_drill_cannot_start(trial, event, policy):
         return Decision(trial=trial)
     drill = Drill(failure=event.failure, at=event.at, boot=event.boot)
-    words = TimelineTag.DRILL.with_details(
-        f"the next boot is to end in a {event.failure.display_name} on purpose"
+    words = f"the next boot is to end in a {event.failure.display_name} on purpose"
+    trial = with_timeline_entry(
+        replace(trial, stage=Steady(drill)), event.at, words, TimelineTag.DRILL
     )
-    trial = with_timeline_entry(replace(trial, stage=Steady(drill)), event.at, words)
     return Decision(trial=trial)
 
 
@@ -151,7 +151,7 @@ def on_network_drill_boot(trial: Trial, event: Booted, drill: Drill) -> Decision
         return Decision(trial=trial)
     trial = replace(trial, stage=Steady(replace(drill, cut_off=event.boot)))
     trial = with_timeline_entry(
-        trial, event.at, TimelineTag.DRILL.with_details("this boot has no network on purpose")
+        trial, event.at, "this boot has no network on purpose", TimelineTag.DRILL
     )
     return Decision(trial=trial)
 
@@ -168,7 +168,7 @@ def on_verdict(trial: Trial, event: Judgement) -> Decision:
         )
     words = f"verdict {outcome}: {summarize_verdict_reasons(event.verdict)}"
     trial = replace(trial, stage=Steady(replace(drill, left=words)))
-    return _reboot_to_known_good(trial, event.at, TimelineTag.DRILL.with_details(words))
+    return _reboot_to_known_good(trial, event.at, words, TimelineTag.DRILL)
 
 
 def on_known_good_damaged(trial: Trial, at: Timestamp, why: str) -> Decision:
@@ -180,8 +180,11 @@ def on_known_good_damaged(trial: Trial, at: Timestamp, why: str) -> Decision:
     return replace(left, todo=(*repair, *left.todo))
 
 
-def _reboot_to_known_good(trial: Trial, at: Timestamp, words: str) -> Decision:
-    return Decision(trial=with_timeline_entry(trial, at, words), todo=(Reboot(words, trial.boot),))
+def _reboot_to_known_good(
+    trial: Trial, at: Timestamp, words: str, tag: TimelineTag = TimelineTag.NONE
+) -> Decision:
+    reboot = Reboot(tag.with_details(words), trial.boot)
+    return Decision(trial=with_timeline_entry(trial, at, words, tag), todo=(reboot,))
 
 
 def _describe_drill_result(event: Booted, drill: Drill, *, is_back: bool) -> str:

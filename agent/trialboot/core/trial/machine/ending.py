@@ -82,7 +82,7 @@ def _on_verdict_during_trial(trial: Trial, event: Judgement, policy: Policy) -> 
             update = make_node_update_action(
                 trial, event.at, "TrialUnsure", _prefix_with_kernel_release(trial, words)
             )
-            trial = with_timeline_entry(trial, event.at, TimelineTag.UNSURE.with_details(reason))
+            trial = with_timeline_entry(trial, event.at, reason, TimelineTag.UNSURE)
             return Decision(trial=trial, todo=(update,))
 
 
@@ -98,7 +98,7 @@ def bless_candidate(
     trial = failures.clear_passed_parts(doubt.without_doubts(trial), proven)
     trial = replace(without_candidate(trial), pin=pin)
     words = f"{proven.boot_set.release} {why}"
-    trial = with_timeline_entry(trial, at, tag.with_details(words))
+    trial = with_timeline_entry(trial, at, words, tag)
     update = make_node_update_action(trial, at, "BootProven", words, notice="Normal")
     return Decision(trial=trial, todo=(update,))
 
@@ -129,6 +129,7 @@ def end_trial_as_failed(
     *,
     in_doubt: bool = False,
     may_split: bool = False,
+    by_operator: bool = False,
 ) -> Decision:
     """End a trial, and record that its boot set has failed."""
     candidate = trial.candidate
@@ -139,6 +140,7 @@ def end_trial_as_failed(
             why=why,
             at=at,
             in_doubt=in_doubt,
+            by_operator=by_operator,
         )
         failed = _with_findings(failed, verdict) if verdict else failed
         if candidate.update:
@@ -146,7 +148,7 @@ def end_trial_as_failed(
             failed = replace(failed, blame=blame)
         trial = failures.add_failure(trial, failed, candidate)
     trial = replace(trial, stage=Started(Phase.CONDEMNED, candidate))
-    trial = with_timeline_entry(trial, at, TimelineTag.FAILED.with_details(why))
+    trial = with_timeline_entry(trial, at, why, TimelineTag.FAILED)
     update = make_node_update_action(
         trial, at, "TrialFailed", _prefix_with_kernel_release(trial, why)
     )
@@ -220,7 +222,7 @@ def _on_worse_verdict_after_rollback(trial: Trial, event: Judgement) -> Decision
 
 def _end_rollback(trial: Trial, at: Timestamp, reason: str, why: str) -> Decision:
     trial = end_trial(trial, Started(Phase.RECOVERED, trial.candidate))
-    trial = with_timeline_entry(trial, at, TimelineTag.RECOVERED.with_details(why))
+    trial = with_timeline_entry(trial, at, why, TimelineTag.RECOVERED)
     update = make_node_update_action(trial, at, reason, _prefix_with_kernel_release(trial, why))
     return Decision(trial=trial, todo=(update,))
 
@@ -228,9 +230,7 @@ def _end_rollback(trial: Trial, at: Timestamp, reason: str, why: str) -> Decisio
 def mark_recovered(trial: Trial, at: Timestamp, good: BootSet, why: str) -> Decision:
     """End a rollback on a known-good that has proven itself."""
     trial = end_trial(trial, Started(Phase.RECOVERED, trial.candidate))
-    trial = with_timeline_entry(
-        trial, at, TimelineTag.RECOVERED.with_details(f"{good.release} {why}")
-    )
+    trial = with_timeline_entry(trial, at, f"{good.release} {why}", TimelineTag.RECOVERED)
     unproven = "; the update is not blamed" if is_last_failure_a_shared_fault(trial) else ""
     words = (
         f"back on {good.release}{unproven}: "
@@ -242,7 +242,7 @@ def mark_recovered(trial: Trial, at: Timestamp, good: BootSet, why: str) -> Deci
 def mark_stranded(trial: Trial, at: Timestamp, why: str) -> Decision:
     """Keep the node cordoned, and stop rebooting."""
     trial = end_trial(trial, Started(Phase.STRANDED, trial.candidate))
-    trial = with_timeline_entry(trial, at, TimelineTag.STRANDED.with_details(why))
+    trial = with_timeline_entry(trial, at, why, TimelineTag.STRANDED)
     update = make_node_update_action(
         trial, at, "Stranded", _prefix_with_kernel_release(trial, why)
     )

@@ -7,7 +7,7 @@ from typing import Final
 
 from trialboot.core.boot_set import Fingerprint
 from trialboot.core.nextboot.firmware_parts import part_subject, select_firmware_parts
-from trialboot.core.timeline_tags import BLESSINGS, TimelineTag, read_tag
+from trialboot.core.timeline_tags import BLESSINGS, TimelineTag
 from trialboot.core.timestamp import Timestamp
 from trialboot.core.trial import blame
 from trialboot.core.trial.state import (
@@ -56,7 +56,7 @@ def is_rest_of_last_failure(trial: Trial, wanted: Choice) -> bool:
         return False
     failed = trial.condemned[-1]
     since = _list_moments_since_failure(trial, failed)
-    if not since or any(read_tag(x.text) in {TimelineTag.TRIAL, *BLESSINGS} for x in since):
+    if not since or any(x.tag in {TimelineTag.TRIAL, *BLESSINGS} for x in since):
         return False
     suspects, present = (
         {*map(part_subject, select_firmware_parts(parts))}
@@ -74,7 +74,7 @@ def _list_moments_since_failure(trial: Trial, failed: Condemned) -> tuple[Timeli
 def without_story_of_last_failure(trial: Trial) -> Trial:
     """Drop the failed trial that the story has kept while the rest of its update was armed."""
     since = _list_moments_since_failure(trial, trial.condemned[-1]) if trial.condemned else ()
-    story = tuple(dropwhile(lambda x: read_tag(x.text) is not TimelineTag.ARMED, since))
+    story = tuple(dropwhile(lambda x: x.tag is not TimelineTag.ARMED, since))
     return replace(trial, story=story or trial.story)
 
 

@@ -102,8 +102,8 @@ def on_retry_request(trial: Trial, event: Retried) -> Decision:
     forgiven = blamed if trial.condemned else trial.forgiven
     trial = replace(trial, condemned=(), cures=(), forgiven=forgiven)
     trial = replace(trial, report_only="", lost=None)
-    words = TimelineTag.RETRY.with_details("the operator lets what has failed be tried again")
-    return Decision(trial=with_timeline_entry(trial, event.at, words))
+    words = "the operator lets what has failed be tried again"
+    return Decision(trial=with_timeline_entry(trial, event.at, words, TimelineTag.RETRY))
 
 
 def on_allow_request(trial: Trial, event: Allowed) -> Decision:
@@ -112,11 +112,9 @@ def on_allow_request(trial: Trial, event: Allowed) -> Decision:
     if refused is None or not refused.objections:
         return Decision(trial=trial)
     fingerprints = (*trial.allowed, refused.fingerprint)[-MAX_ALLOWED:]
-    words = TimelineTag.ALLOW.with_details(
-        f"the operator wants {refused.release} to be tried anyway"
-    )
+    words = f"the operator wants {refused.release} to be tried anyway"
     trial = replace(trial, allowed=fingerprints, refused=None)
-    return Decision(trial=with_timeline_entry(trial, event.at, words))
+    return Decision(trial=with_timeline_entry(trial, event.at, words, TimelineTag.ALLOW))
 
 
 # --- hold and release ---------------------------------------------------------------------------
@@ -153,11 +151,10 @@ def on_request_to_bypass_fleet(trial: Trial, event: GoesAlone, policy: Policy) -
     if why_request_refused(trial, event, policy) or trial.candidate is None:
         return Decision(trial=trial)
     boot_set = trial.candidate.boot_set
-    words = TimelineTag.GO_ALONE.with_details(
-        f"{boot_set.release} is tried here without the fleet's permission: {event.why}"
-    )
-    trial = replace(trial, stage=Armed(trial.candidate, trial.replaced, alone=True))
-    return Decision(trial=with_timeline_entry(trial, event.at, words))
+    words = f"{boot_set.release} is tried here without the fleet's permission: {event.why}"
+    stage = Armed(trial.candidate, trial.replaced, alone=True, since=trial.armed_at)
+    trial = replace(trial, stage=stage)
+    return Decision(trial=with_timeline_entry(trial, event.at, words, TimelineTag.GO_ALONE))
 
 
 # --- roll-back ----------------------------------------------------------------------------------
@@ -171,7 +168,7 @@ def on_rollback_request(trial: Trial, event: RolledBack, policy: Policy) -> Deci
     words = TimelineTag.ROLLED_BACK_BY_HAND.with_details(event.why)
     if trial.phase is not Phase.TRIAL:
         trial = replace(trial, stage=Started(Phase.CONDEMNED, running), pin=Pinned(target))
-    return with_reboot(end_trial_as_failed(trial, event.at, words), words)
+    return with_reboot(end_trial_as_failed(trial, event.at, words, by_operator=True), words)
 
 
 def _rollback_target(trial: Trial) -> BootSet | None:
@@ -234,7 +231,7 @@ def _bless_without_trial(trial: Trial, at: Timestamp, running: Choice, words: st
         condemned=tuple(c for c in trial.condemned if c.fingerprint != fingerprint),
     )
     trial = with_timeline_entry(
-        without_doubts(trial), at, TimelineTag.BLESSED_BY_HAND.with_details(f"{release} {words}")
+        without_doubts(trial), at, f"{release} {words}", TimelineTag.BLESSED_BY_HAND
     )
     update = make_node_update_action(trial, at, "BootProven", f"{release} {words}")
     return Decision(trial=trial, todo=(update,))

@@ -1,17 +1,17 @@
 """Tracks since when this node has had an update that it does not run, and why."""
 
-from collections.abc import Iterator
+from collections.abc import Mapping
 from dataclasses import dataclass
-from typing import ClassVar
+from typing import ClassVar, Final
 
 from trialboot.core.facts import Unknown
 from trialboot.core.language import Word
 from trialboot.core.timestamp import Timestamp
-from trialboot.core.trial.blame import find_failure
 from trialboot.core.trial.outlook import Outlook
+from trialboot.core.trial.queries.wait_sentences import describe_as_behind
+from trialboot.core.trial.queries.waits import WaitKind, list_update_waits
 from trialboot.core.trial.state import Trial
 from trialboot.core.trial.values import Choice
-from trialboot.core.words import Phase
 
 
 class Wait(Word):
@@ -34,6 +34,23 @@ class Wait(Word):
     STRANDED = "stranded"
     UNKNOWN = "unknown"
     """What runs, or what would boot, is not known."""
+
+
+_LABELS: Final[Mapping[WaitKind, Wait]] = {
+    WaitKind.REPORT_ONLY: Wait.OBSTACLE,
+    WaitKind.STRANDED: Wait.STRANDED,
+    WaitKind.STRANDED_OFF_KNOWN_GOOD: Wait.STRANDED,
+    WaitKind.TRIAL: Wait.TRIAL,
+    WaitKind.ROLLBACK: Wait.TRIAL,
+    WaitKind.HOLD: Wait.HOLD,
+    WaitKind.SECOND_TRIAL: Wait.DOUBT,
+    WaitKind.RECALLED: Wait.RECALLED,
+    WaitKind.FAILED: Wait.FAILED,
+    WaitKind.OBSTACLE: Wait.OBSTACLE,
+    WaitKind.REFUSED: Wait.REFUSED,
+    WaitKind.FLEET: Wait.FLEET,
+}
+"""The released name of each reason that can keep a node from a known update."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -72,26 +89,7 @@ def update_behind(
     stays = not trial.pinned or trial.known_good == running.boot_set
     if wanted.boot_set == running.boot_set and stays:
         return None
-    waits = list(_list_waits(trial, wanted, no_permission)) if trial.pinned else []
-    reason, why = waits[0] if waits else (Wait.REBOOT, "it waits for a reboot")
-    if trial.report_only:
-        reason, why = Wait.OBSTACLE, trial.report_only
-    return Behind(since=since, release=release, reason=reason, why=why)
-
-
-def _list_waits(trial: Trial, wanted: Choice, no_permission: str) -> Iterator[tuple[Wait, str]]:
-    """Yield what keeps an armed host from its update, starting with what must end first."""
-    if trial.phase is Phase.STRANDED:
-        yield Wait.STRANDED, "this node is stranded, and tries nothing"
-    if trial.phase in {Phase.TRIAL, Phase.CONDEMNED}:
-        yield Wait.TRIAL, "a trial is under way"
-    if trial.hold:
-        yield Wait.HOLD, f"the operator holds it: {trial.hold.why}"
-    if failed := find_failure(trial.condemned, wanted):
-        final = Wait.RECALLED if failed.recalled and not failed.in_soak else Wait.FAILED
-        yield Wait.DOUBT if failed.in_doubt else final, failed.why
-    if trial.refused:
-        yield from ((Wait.OBSTACLE, why) for why in trial.refused.obstacles)
-        yield from ((Wait.REFUSED, why) for why in trial.refused.objections)
-    if no_permission:
-        yield Wait.FLEET, no_permission
+    for wait in list_update_waits(trial, wanted, no_permission):
+        why = describe_as_behind(wait)
+        return Behind(since=since, release=release, reason=_LABELS[wait.kind], why=why)
+    return Behind(since=since, release=release, reason=Wait.REBOOT, why="it waits for a reboot")

@@ -10,7 +10,7 @@ from typing import Final
 
 from trialboot.core.boot_set import Fingerprint
 from trialboot.core.facts import BootId
-from trialboot.core.gate.armed import candidate_if_armed, time_when_candidate_was_armed
+from trialboot.core.gate.armed import candidate_if_armed
 from trialboot.core.gate.board import Permission
 from trialboot.core.timestamp import NEVER, Timestamp, seconds_between
 from trialboot.core.trial.machine.doubt import first_doubt
@@ -58,10 +58,7 @@ def reservation_for_this_boot(stored: Reservation | None, trial: Trial) -> Reser
 
 def has_reboot_skipped_candidate(trial: Trial, now: Timestamp, uptime: float) -> bool:
     """Return whether the candidate was armed before this boot, so that a reboot has missed it."""
-    return (
-        candidate_if_armed(trial) is not None
-        and seconds_between(time_when_candidate_was_armed(trial), now) > uptime
-    )
+    return candidate_if_armed(trial) is not None and seconds_between(trial.armed_at, now) > uptime
 
 
 def is_second_trial_armed(trial: Trial) -> bool:

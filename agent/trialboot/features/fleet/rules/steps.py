@@ -4,7 +4,7 @@ from dataclasses import dataclass, replace
 
 from trialboot.core.candidate import Candidate
 from trialboot.core.facts import BootId, Unknown
-from trialboot.core.gate.armed import candidate_if_armed, time_when_candidate_was_armed
+from trialboot.core.gate.armed import candidate_if_armed
 from trialboot.core.gate.board import Asked, Board, Claim, Permission
 from trialboot.core.gate.entries import Entry, Passed
 from trialboot.core.timestamp import NEVER, Timestamp, seconds_between
@@ -71,7 +71,7 @@ def describe_this_node(
         claim=known.membership.claim,
         wanted=wanted,
         refused=known.refused,
-        since=time_when_candidate_was_armed(known.trial),
+        since=known.trial.armed_at,
         late=late,
         second_trial=second_trial,
         is_control_plane=is_control_plane,

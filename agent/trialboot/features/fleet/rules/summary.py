@@ -15,7 +15,6 @@ from typing import Any, Final
 from trialboot.core.candidate import Candidate
 from trialboot.core.drain import Blocker, parse_blockers
 from trialboot.core.facts import Unknown
-from trialboot.core.gate.armed import candidate_if_armed, time_when_candidate_was_armed
 from trialboot.core.masking import mask_json
 from trialboot.core.plain_text import shorten
 from trialboot.core.timestamp import NEVER, Timestamp, parse_rfc3339_time
@@ -126,7 +125,7 @@ def build_node_summary(
         waits=True,
         held=shorten(held, _LONGEST_REASON),
         alone=has_lock or is_exempt,
-        since=time_when_candidate_was_armed(trial) if candidate_if_armed(trial) else NEVER,
+        since=trial.armed_at,
         late=int(late),
     )
 

@@ -4,14 +4,14 @@ An entry is derived from the current state of the trial, not from single moves. 
 written, because of a full disk or a power cut, the next event therefore makes up for it.
 """
 
-from collections.abc import Sequence
+from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, replace
 from typing import Final, TypeAlias
 
 from trialboot.core.facts import BootId, Unknown
 from trialboot.core.language import Word
 from trialboot.core.nextboot.change import Change
-from trialboot.core.timeline_tags import BLESSINGS, read_tag
+from trialboot.core.timeline_tags import BLESSINGS, TimelineTag, read_tag_of_older_text
 from trialboot.core.timestamp import NEVER, Timestamp
 from trialboot.core.trial.events import Judgement
 from trialboot.core.trial.outlook import Outlook
@@ -87,6 +87,19 @@ class PastBoot:
     """The version of trialboot."""
     drill: str = ""
     """The result of the drill that preceded this boot; empty without one."""
+    by_operator: bool = False
+    is_shared: bool = False
+    """Both as in `Condemned`."""
+
+    @staticmethod
+    def complete_older_record(stored: Mapping[str, object]) -> Mapping[str, object]:
+        """Add the two facts that releases up to 0.7.0 only have in the reason."""
+        tag = read_tag_of_older_text(stored.get("why"))
+        return {
+            "by_operator": tag is TimelineTag.ROLLED_BACK_BY_HAND,
+            "is_shared": tag is TimelineTag.SAME_FAULT,
+            **stored,
+        }
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -157,6 +170,8 @@ def _record_failed_boot_set(
             end=End.CONDEMNED,
             condemned_at=failed.at,
             why=_failure_reason_not_in_verdict(failed),
+            by_operator=failed.by_operator,
+            is_shared=failed.is_shared,
         )
         return (*history[:-1], ended)
     return (*history, _build_failed_boot_entry(trial, failed, boot, now.version))
@@ -169,7 +184,7 @@ def _is_history_entry_for_failure(past: PastBoot, failed: Condemned) -> bool:
 def _with_shared_fault_as_reason(past: PastBoot, failed: Condemned) -> PastBoot:
     """Add to the boot of a failed boot set that the known-good had the same fault, if it had."""
     is_shared = failed.is_shared and _is_history_entry_for_failure(past, failed)
-    return replace(past, why=failed.why) if is_shared else past
+    return replace(past, why=failed.why, is_shared=True) if is_shared else past
 
 
 def _failure_reason_not_in_verdict(failed: Condemned) -> str:
@@ -211,6 +226,8 @@ def _build_failed_boot_entry(
         known_good=trial.known_good.release if is_last and trial.known_good else "",
         condemned_at=failed.at,
         why=_failure_reason_not_in_verdict(failed),
+        by_operator=failed.by_operator,
+        is_shared=failed.is_shared,
         verdicts=judged,
         story=tuple(m for m in trial.story if m.at <= failed.at) if is_last else (),
         version=version,
@@ -270,7 +287,7 @@ def _mark_trial_cut_short_if_unfinished(past: PastBoot, running: BootId) -> Past
 def _restore_blessing(past: PastBoot, trial: Trial) -> PastBoot:
     """Mark a trial as blessed again that an older release, without the record, cut short."""
     is_good = trial.known_good is not None and trial.known_good.fingerprint == past.fingerprint
-    was_blessed = any(m.boot == past.boot and read_tag(m.text) in BLESSINGS for m in past.story)
+    was_blessed = any(m.boot == past.boot and m.tag in BLESSINGS for m in past.story)
     is_lost = past.end is End.CUT_SHORT and is_good and was_blessed
     return replace(past, end=End.BLESSED) if is_lost else past
 

@@ -8,7 +8,6 @@ from trialboot.core.differences import (
     Differences,
     compare_releases,
 )
-from trialboot.core.timeline_tags import TimelineTag, read_tag
 from trialboot.core.timestamp import NEVER, Timestamp
 from trialboot.core.trial.execution.observed import ObservedBoot, Would
 from trialboot.core.trial.values import TimelineEntry
@@ -144,10 +143,10 @@ def _format_failure_headline(trial: PastTrial, node: str) -> str:
     if not boot.trial:
         head = f"{boot.release} was given up on {node}"
     how = " by itself"
-    if read_tag(boot.why) is TimelineTag.ROLLED_BACK_BY_HAND:
+    if boot.by_operator:
         head, how = f"The operator rolled back {boot.release} on {node}", ""
     back = last.release if last else boot.known_good or "the known-good"
-    if read_tag(boot.why) is TimelineTag.SAME_FAULT:
+    if boot.is_shared:
         human = "; the node needs a human" if last and last.end is End.STRANDED else ""
         head = f"The trial of {boot.release} on {node} decided nothing"
         return f"{head}: {back} had the same fault{human}"

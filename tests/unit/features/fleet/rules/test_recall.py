@@ -6,13 +6,12 @@ import pytest
 
 from tests.unit.core.trial import samples as trials
 from tests.unit.core.trial.flat import flat_replace
-from tests.unit.core.trial.outlooks import OUTLOOK
+from tests.unit.core.trial.outlooks import OUTLOOK, describe_reboot_obstacles
 from tests.unit.features.fleet.rules.nodes import BLESSED, CLAIM, RECALLED, this_node
 from tests.unit.features.fleet.rules.samples import KERNEL, NEW, altered, at, board, says
 from trialboot.core.gate.armed import why_no_permission
 from trialboot.core.gate.board import ENOUGH, Asked, Gate, Membership, Recall, Rules
 from trialboot.core.gate.entries import Entry
-from trialboot.core.trial.queries.may_reboot import reboot_obstacles
 from trialboot.core.trial.state import Trial
 from trialboot.core.words import Answer, Said
 from trialboot.features.fleet.rules.decision import decide_permission
@@ -118,7 +117,7 @@ def test_recalled_node_loses_its_turn_if_it_is_not_rebooted_in_time() -> None:
 
 def test_may_reboot_command_refuses_until_recalled_node_has_its_turn() -> None:
     why = why_no_permission(RECALLED, asked_of(poll("b", going("a"))), seen=True)
-    reasons = reboot_obstacles(
+    reasons = describe_reboot_obstacles(
         RECALLED, OUTLOOK, package_run="", unfinished=False, stale=False, no_permission=why
     )
     assert "a is to be rebooted first" in reasons

@@ -8,7 +8,6 @@ from tests.unit.features.fleet.rules.nodes import BLESSED, CLAIM, WAITING, waiti
 from tests.unit.features.fleet.rules.samples import NEW, at, board, says
 from trialboot.core.facts import BootId
 from trialboot.core.gate.board import Gate, Rules
-from trialboot.core.trial.values import TimelineEntry
 from trialboot.core.words import IN_VAIN, Phase, Said
 from trialboot.features.fleet.rules.decision import decide_permission
 from trialboot.features.fleet.rules.poll import decide_entry_and_permission
@@ -94,7 +93,7 @@ def test_node_stops_expecting_fleet_answer_at_shutdown_after_unanswered_requests
 
 
 def test_candidate_still_armed_from_earlier_boot_counts_as_skipped_by_reboot() -> None:
-    armed = replace(WAITING, story=(TimelineEntry(at=at(0), boot=WAITING.boot, text="armed"),))
+    armed = flat_replace(WAITING, armed_at=at(0))
     assert [has_reboot_skipped_candidate(armed, at(10), uptime) for uptime in (599, 600)] == [
         True,
         False,

@@ -16,7 +16,6 @@ from tests.unit.features.fleet.rules.samples import NEW, at
 from trialboot.core.facts import Unknown
 from trialboot.core.trial.outlook import Outlook
 from trialboot.core.trial.state import Trial
-from trialboot.core.trial.values import TimelineEntry
 from trialboot.core.words import Phase
 from trialboot.features.fleet.rules.summary import (
     NodeSummary,
@@ -57,7 +56,7 @@ def test_without_a_summary_all_labels_are_empty() -> None:
 
 
 def test_summary_of_armed_node_includes_fields_needed_to_decide_permission() -> None:
-    trial = replace(WAITING, story=(TimelineEntry(at=at(5), boot=WAITING.boot, text="armed"),))
+    trial = flat_replace(WAITING, armed_at=at(5))
     summary = build_node_summary(trial, CHANGED, late=60.0)
     assert (summary.candidate, summary.since, summary.late) == (NEW, at(5), 60)
     assert (summary.held, summary.alone) == ("", False)

@@ -8,6 +8,7 @@ from tests.unit.core.trial.incident import incident
 from tests.unit.features.history.rules.stories import STORIES, played
 from tests.unit.report.states import observed
 from trialboot.core.facts import BootId
+from trialboot.core.record import parse_record, to_json_value
 from trialboot.core.trial.events import Judgement
 from trialboot.core.trial.execution.observed import Would
 from trialboot.core.verify.verdict import Verdict
@@ -142,7 +143,7 @@ def test_reason_for_boot_outcome_prefers_a_failure_to_a_sound_verdict() -> None:
 
 
 def test_rollback_by_hand_is_not_said_to_have_happened_by_itself() -> None:
-    boot = failed(why="rolled back by the operator: packet loss")
+    boot = failed(why="rolled back by the operator: packet loss", by_operator=True)
     assert format_trial_headline(PastTrial(boot=boot, after=(past(End.RECOVERED),)), "n1") == (
         "The operator rolled back 6.1-b on n1, and the node rolled back to 6.1-a, which has "
         "passed its checks."
@@ -160,3 +161,18 @@ def test_boot_without_recorded_changes_differs_by_its_kernel() -> None:
     boot = PastBoot(boot=BootId("b"), at="1", release="6.12", end=End.BLESSED, known_good="6.1")
     (change,) = PastTrial(boot=boot).differences.changes
     assert (change.before, change.after) == ("6.1", "6.12")
+
+
+@pytest.mark.parametrize(
+    ("why", "facts"),
+    [
+        ("rolled back by the operator: slow", (True, False)),
+        ("the known-good had the same fault: no DNS", (False, True)),
+        ("it never came up", (False, False)),
+    ],
+)
+def test_older_boot_gets_its_facts_from_its_reason(why: str, facts: tuple[bool, bool]) -> None:
+    stored = to_json_value(failed(why=why))
+    del stored["by_operator"], stored["is_shared"]
+    boot = parse_record(PastBoot, stored)
+    assert (boot.by_operator, boot.is_shared) == facts

@@ -1,0 +1,85 @@
+"""Turns the reasons why a node waits into sentences, for screens, JSON and the board."""
+
+from collections.abc import Mapping
+from typing import Final
+
+from trialboot.core.nextboot.sentence import format_truncated_name_list
+from trialboot.core.trial.blame import list_suspects
+from trialboot.core.trial.machine.drill import CUT_OFF
+from trialboot.core.trial.queries.waits import WaitKind, WaitReason
+from trialboot.core.words import NOT_LOOKED_AT, Control
+
+_SENTENCES: Final[Mapping[WaitKind, str]] = {
+    WaitKind.PACKAGE_RUN: "a package run is under way ({detail})",
+    WaitKind.OUTDATED: NOT_LOOKED_AT,
+    WaitKind.LOADER_NOT_SET: "the boot loader is not set as decided yet",
+    WaitKind.HALF_INSTALLED: "{detail}",
+    WaitKind.DRILL_RUNS: CUT_OFF,
+    WaitKind.DRILL_WAITS: "a drill waits: the next boot ends in a {detail} on purpose",
+    WaitKind.REPORT_ONLY: "{detail}",
+    WaitKind.STRANDED: "no working fallback is left: this node needs a human",
+    WaitKind.STRANDED_OFF_KNOWN_GOOD: "the known-good has not booted: this node needs a human",
+    WaitKind.TRIAL: "this boot is on trial and has not passed: a reboot counts against it",
+    WaitKind.ROLLBACK: "the trial failed and the known-good has not passed yet",
+    WaitKind.NO_VERDICT: "a trial could reach no verdict: {detail}",
+    WaitKind.NO_BOOT_PASSED: (
+        "no boot has passed here yet, so that a reboot would be no trial: ask in a minute"
+    ),
+    WaitKind.NO_FALLBACK: "a reboot would be no trial, and has no fallback: {detail}",
+    WaitKind.UPDATE_UNKNOWN: "what this host itself would boot is not known",
+    WaitKind.HOLD: "the operator holds it{until} ({detail})",
+    WaitKind.SECOND_TRIAL: "{release} gets a second trial after a pause",
+    WaitKind.RECALLED: "{release} is recalled and is not booted again",
+    WaitKind.FAILED: "{release} has failed here and is not booted again",
+    WaitKind.OBSTACLE: "this host cannot try {release}",
+    WaitKind.REFUSED: "a pre-check refuses {release}",
+    WaitKind.NOT_ARMED: "it is not armed yet",
+    WaitKind.FLEET: "{detail}",
+    WaitKind.NO_SNAPSHOT: "what the next boot loads was not looked at yet",
+    WaitKind.NEXT_BOOT_UNKNOWN: "what the next boot loads is not known: {detail}",
+    WaitKind.NEXT_BOOT_UNFIT: "{detail}",
+    WaitKind.NEXT_BOOT_FAILED: "the next boot loads {release}, which failed its trial: {detail}",
+    WaitKind.KNOWN_GOOD_DAMAGED: "the known-good is not whole: {detail}",
+    WaitKind.LOADER_DANGER: "{detail}",
+    WaitKind.TURN: "{detail}",
+}
+_NOTHING_IS_TRIED: Final = "nothing else is tried until somebody has looked at this node"
+_AS_HELD_BACK: Final[Mapping[WaitKind, str]] = {
+    WaitKind.STRANDED: _NOTHING_IS_TRIED,
+    WaitKind.STRANDED_OFF_KNOWN_GOOD: _NOTHING_IS_TRIED,
+    WaitKind.TRIAL: "this boot is on trial, and has not passed",
+    WaitKind.ROLLBACK: "the known-good has to be checked first",
+}
+"""These differ from the reasons against a reboot. A program that finds `next.held_back` as the
+only such reason may conclude that a reboot is safe."""
+_TRIES_NOTHING: Final = "this node is stranded, and tries nothing"
+_AS_BEHIND: Final[Mapping[WaitKind, str]] = {
+    WaitKind.STRANDED: _TRIES_NOTHING,
+    WaitKind.STRANDED_OFF_KNOWN_GOOD: _TRIES_NOTHING,
+    WaitKind.TRIAL: "a trial is under way",
+    WaitKind.ROLLBACK: "a trial is under way",
+    WaitKind.HOLD: "the operator holds it: {detail}",
+}
+
+
+def describe_wait(reason: WaitReason) -> str:
+    """Return a reason as one against a reboot."""
+    failed, release = reason.failure, reason.release
+    if failed and failed.release != release:
+        suspects = format_truncated_name_list(sorted(list_suspects(failed)))
+        return f"{release} would boot with what has failed here: {suspects}"
+    is_unproven = failed and (failed.is_shared or failed.control is Control.DOUBTED)
+    if is_unproven and reason.kind is WaitKind.FAILED:
+        return f"{release} did not pass here, and is not booted again by itself"
+    until = f" until {reason.hold.until}" if reason.hold and reason.hold.until else ""
+    return _SENTENCES[reason.kind].format(detail=reason.detail, release=release, until=until)
+
+
+def describe_as_held_back(reason: WaitReason) -> str:
+    """Return a reason as why the next boot is the known-good."""
+    return _AS_HELD_BACK.get(reason.kind) or describe_wait(reason)
+
+
+def describe_as_behind(reason: WaitReason) -> str:
+    """Return a reason as the explanation of its label in `Behind`."""
+    return _AS_BEHIND.get(reason.kind, "{detail}").format(detail=reason.detail)

@@ -1,0 +1,74 @@
+"""`status`, the metrics, the plugin and `may-reboot` name the same reason first."""
+
+from dataclasses import replace
+
+import pytest
+
+from tests.unit.core.trial.outlooks import OUTLOOK
+from tests.unit.core.trial.samples import AT, BACK, RECOVERED, REFUSED, STEADY, STRANDED, TRYING
+from trialboot.core.trial.queries.behind import Wait, update_behind
+from trialboot.core.trial.queries.may_reboot import reboot_obstacles
+from trialboot.core.trial.queries.next_reboot import find_held_back_reason, why_change_held_back
+from trialboot.core.trial.queries.wait_sentences import describe_wait
+from trialboot.core.trial.queries.waits import (
+    RebootRefusal,
+    WaitKind,
+    WaitReason,
+    classify_refusal,
+)
+from trialboot.core.trial.values import Hold
+
+HOLD = Hold(at=AT, why="freeze")
+
+
+@pytest.mark.parametrize(
+    ("trial", "kind", "label", "refusal"),
+    [
+        (replace(STRANDED, hold=HOLD), WaitKind.STRANDED, Wait.STRANDED, RebootRefusal.OTHER),
+        (replace(TRYING, hold=HOLD), WaitKind.TRIAL, Wait.TRIAL, RebootRefusal.OTHER),
+        (replace(BACK, hold=HOLD), WaitKind.ROLLBACK, Wait.TRIAL, RebootRefusal.OTHER),
+        (replace(RECOVERED, hold=HOLD), WaitKind.HOLD, Wait.HOLD, RebootRefusal.HELD_BACK),
+        (
+            replace(RECOVERED, refused=REFUSED),
+            WaitKind.FAILED,
+            Wait.FAILED,
+            RebootRefusal.HELD_BACK,
+        ),
+        (
+            replace(STEADY, refused=REFUSED),
+            WaitKind.REFUSED,
+            Wait.REFUSED,
+            RebootRefusal.HELD_BACK,
+        ),
+    ],
+)
+def test_all_answers_begin_with_the_same_reason(trial, kind, label, refusal):
+    against = reboot_obstacles(trial, OUTLOOK, package_run="", unfinished=False, stale=False)
+    assert against[0] == find_held_back_reason(trial, OUTLOOK)
+    assert (against[0].kind, update_behind(None, trial, OUTLOOK).reason) == (kind, label)
+    assert classify_refusal(against) is refusal
+    # Programs written against 0.7.0 compare the two sentences.
+    is_same = describe_wait(against[0]) == why_change_held_back(trial, OUTLOOK)
+    assert is_same is (refusal is RebootRefusal.HELD_BACK)
+
+
+@pytest.mark.parametrize(
+    ("kinds", "refusal"),
+    [
+        ((), RebootRefusal.NONE),
+        ((WaitKind.UPDATE_UNKNOWN,), RebootRefusal.HELD_BACK),
+        ((WaitKind.FLEET,), RebootRefusal.HELD_BACK),
+        ((WaitKind.TURN,), RebootRefusal.TURN),
+        ((WaitKind.HOLD, WaitKind.TURN), RebootRefusal.TURN),
+        ((WaitKind.NO_FALLBACK,), RebootRefusal.OTHER),
+        ((WaitKind.NO_SNAPSHOT, WaitKind.TURN), RebootRefusal.OTHER),
+        ((WaitKind.PACKAGE_RUN, WaitKind.FLEET), RebootRefusal.OTHER),
+    ],
+)
+def test_refusal_follows_from_the_kinds_and_not_from_the_words(kinds, refusal):
+    assert classify_refusal([WaitReason(kind, "the same words") for kind in kinds]) is refusal
+
+
+@pytest.mark.parametrize("kind", WaitKind)
+def test_each_kind_has_a_sentence(kind):
+    assert describe_wait(WaitReason(kind, "a detail with {braces}", "6.1"))
