@@ -1,5 +1,7 @@
 """Implements the command line."""
 
+import atexit
+import gc
 import traceback
 from typing import Final
 
@@ -12,6 +14,7 @@ FAULT: Final = 70
 
 def main() -> int:
     """Run the command of this process. A fault in trialboot has an exit code of its own."""
+    atexit.register(gc.freeze)  # taking all classes apart at the end costs a tenth of a command
     try:
         return run()
     except Exception:  # noqa: BLE001  whatever it is, 1 would be an answer

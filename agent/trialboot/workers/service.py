@@ -1,5 +1,7 @@
 """Runs a worker as a service: its work, its exit code, and the file that says why it failed."""
 
+import atexit
+import gc
 from collections.abc import Callable
 from dataclasses import replace
 
@@ -11,6 +13,7 @@ from trialboot.records.worker_trouble import Trouble, clear_worker_trouble, work
 
 def run_worker_main(worker: str, work: Callable[[Host], None]) -> int:
     """Do the work of a worker on this host; if it fails, store why for the daemon."""
+    atexit.register(gc.freeze)  # taking all classes apart at the end costs a tenth of a short run
     host = Host()
     # A worker killed at its time limit stores no reason, and an older one must not be read then.
     clear_worker_trouble(host, worker)
