@@ -69,6 +69,7 @@ def bare(package: Path, tmp_path_factory: pytest.TempPathFactory) -> Iterator[Le
     def prepare(place: Path, _suite: str) -> None:
         shutil.copy(package, place / PACKAGE[1:])
         roots.chroot_run(place, ("sh", "-ec", _AGE))
+        roots.compile_libraries(place)
         toys.lay(place)
         roots.chroot_run(place, ("apt-get", "-q", "update"))
 

@@ -96,6 +96,16 @@ def root(suite: str, packages: Sequence[str] | None = None) -> Path:
     return folder
 
 
+def compile_libraries(place: Path) -> None:
+    """Give the Python libraries in a copy the byte code that they have on a real host.
+
+    A new root has none, and a sandboxed worker cannot write it: it would compile at each start.
+    """
+    libraries = (name for name in BASE if name.startswith("python3-"))
+    script = 'for name; do py3compile --package "$name"; done'
+    chroot_run(place, ("sh", "-ec", script, "sh", *libraries), timeout=600)
+
+
 def require() -> None:
     """Skip the test, saying why, where no root can be made or entered."""
     if os.geteuid() != 0:

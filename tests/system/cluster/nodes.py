@@ -37,6 +37,7 @@ def template(folder: Path) -> Iterator[Path]:
     """Lend a node that was never switched on, and has no trialboot yet."""
     with roots.copy(debian(), folder / "installed") as installed:
         shutil.copy(kubeserver.programs() / "kubelet", installed / "usr/bin")
+        roots.compile_libraries(installed)
         toys.lay(installed)
         Installed(installed).apt("update")
         with cluster_node.bootable(installed, folder, FILES) as place:
