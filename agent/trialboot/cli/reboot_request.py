@@ -5,9 +5,7 @@ from contextlib import suppress
 from typing import Final
 
 from trialboot.core.errors import HostError
-from trialboot.core.packages.reboot_hint import is_reboot_hinted
 from trialboot.host.door import Host
-from trialboot.records.package_records import JOURNAL
 from trialboot.writers.reboot_flag import is_reboot_requested_beyond_kernel
 
 _DNF: Final = "/usr/bin/dnf"
@@ -19,7 +17,15 @@ def is_reboot_requested(host: Host) -> bool:
     """Return whether /run/reboot-required asks for such a reboot, or dnf would."""
     if is_reboot_requested_beyond_kernel(host):
         return True
-    journal = JOURNAL.load(host) if host.exists(_DNF) else None
+    return host.exists(_DNF) and _would_dnf_request_reboot(host)
+
+
+def _would_dnf_request_reboot(host: Host) -> bool:
+    # The journal's classes are a tenth of the cost of kured's sentinel, which runs each minute.
+    from trialboot.core.packages.reboot_hint import is_reboot_hinted  # noqa: PLC0415
+    from trialboot.records.package_records import JOURNAL  # noqa: PLC0415
+
+    journal = JOURNAL.load(host)
     return isinstance(journal, tuple) and is_reboot_hinted(
         journal, host.boot_id(), _read_added_packages(host)
     )

@@ -1,14 +1,9 @@
-"""Puts a blocked drain into the state, and reads it from there for `trialboot status`."""
+"""Puts a blocked drain into the state."""
 
-from collections.abc import Iterator
 from dataclasses import asdict
 
-from trialboot.core.drain import Blocker, parse_blockers
 from trialboot.records.node_records import Delivered
-from trialboot.report.advice import ATTENTION, NEEDS_YOU, Situation
-from trialboot.report.drain import choose_remedy
-from trialboot.report.state_types import BlockedDrainJson, State
-from trialboot.report.summary import is_verdict_worse
+from trialboot.report.state_types import BlockedDrainJson
 
 
 def blocked_drain_to_json(delivered: Delivered | None, boot: str) -> BlockedDrainJson | None:
@@ -17,20 +12,3 @@ def blocked_drain_to_json(delivered: Delivered | None, boot: str) -> BlockedDrai
     if drain is None or not drain.blockers:
         return None
     return {"blockers": [*map(asdict, drain.blockers)], "kured_at": drain.kured_at}
-
-
-def read_blockers(state: State) -> tuple[Blocker, ...]:
-    """Return the pods that block this node's drain."""
-    drain = state["cluster"].get("blocked_drain")  # not in older states
-    return parse_blockers(drain["blockers"]) if drain else ()
-
-
-def blocked_drain_situations(state: State) -> Iterator[Situation]:
-    """Yield what to do about a blocked drain, if there is one."""
-    if blockers := read_blockers(state):
-        remedy, rolls_back = choose_remedy(blockers), state.get("wants_reboot")
-        word = NEEDS_YOU if rolls_back or is_verdict_worse(state) else ATTENTION
-        text = (
-            f"a blocked drain keeps this node from {'rolling back' if rolls_back else 'rebooting'}"
-        )
-        yield Situation(word, text, remedy.todo, remedy.command)

@@ -33,7 +33,7 @@ from trialboot.report.blame import (
     shared_fault_status_of_last_failure,
 )
 from trialboot.report.broken_node import broken_node_situation
-from trialboot.report.drain_state import blocked_drain_situations
+from trialboot.report.drain_situation import blocked_drain_situations
 from trialboot.report.failure_advice import advise_on_failed_update
 from trialboot.report.loss_advice import REBOOT_IN_TURN, build_accept_command
 from trialboot.report.next_boot import (

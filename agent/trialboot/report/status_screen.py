@@ -11,7 +11,7 @@ from trialboot.report.blame import (
     verdict_reasons_and_evidence,
 )
 from trialboot.report.drain import describe_blocker
-from trialboot.report.drain_state import read_blockers
+from trialboot.report.drain_situation import read_blockers
 from trialboot.report.layout import (
     Block,
     Cell,

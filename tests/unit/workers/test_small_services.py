@@ -10,7 +10,9 @@ from types import ModuleType
 import pytest
 
 from tests.fakes.folder import write
+from trialboot.cli import kured
 from trialboot.features.load_test.object_store import FOLDER
+from trialboot.records import node_records, package_records
 from trialboot.workers import prove, reach, view_cluster
 
 AGENT = Path(__file__).parents[3] / "agent"
@@ -22,6 +24,13 @@ def test_service_of_a_sample_does_not_load_the_trial(worker: ModuleType) -> None
     loaded = subprocess.check_output([sys.executable, "-c", code], cwd=AGENT, text=True).split()
     assert "trialboot.workers.service" in loaded
     assert "trialboot.core.trial.state" not in loaded
+
+
+@pytest.mark.parametrize("module", [package_records, node_records])
+def test_sentinel_does_not_load_records_that_it_seldom_reads(module: ModuleType) -> None:
+    code = f"import sys, {kured.__name__}; print(*sys.modules)"
+    loaded = subprocess.check_output([sys.executable, "-c", code], cwd=AGENT, text=True).split()
+    assert module.__name__ not in loaded
 
 
 def setting(worker: str, key: str) -> str:
