@@ -172,6 +172,13 @@ def modules_of_daemon() -> str:
     return done.stdout.decode()
 
 
+@pytest.mark.parametrize("module", ["core.verify.learned.contract", "core.nextboot.snapshot"])
+def test_daemon_does_not_load_what_only_workers_read(module: str) -> None:
+    """Their classes would take the daemon over its limit of memory."""
+    assert find_spec(f"trialboot.{module}")
+    assert f"trialboot.{module}" not in modules_of_daemon().split()
+
+
 def test_daemon_imports_nothing_after_its_start() -> None:
     """Its package may have been upgraded by then."""
     loaded = modules_of_daemon().split()

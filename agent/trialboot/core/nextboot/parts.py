@@ -14,12 +14,12 @@ from trialboot.core.nextboot.change import Change
 from trialboot.core.nextboot.facts import Module
 from trialboot.core.nextboot.firmware_changes import index_firmware_files, list_requests_by_driver
 from trialboot.core.nextboot.firmware_files import requested_name
-from trialboot.core.nextboot.firmware_parts import (
+from trialboot.core.nextboot.firmware_names import (
     name_changed_microcode,
     name_firmware_file,
     name_used_firmware,
-    part_subject,
 )
+from trialboot.core.nextboot.firmware_parts import part_subject
 from trialboot.core.nextboot.snapshot import BootDetail
 from trialboot.core.part import GONE, Part, PartKind, parse_part, select_parts
 from trialboot.core.update import Dependency, FirmwareRequest, PlainNames, Update

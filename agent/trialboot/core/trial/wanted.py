@@ -11,7 +11,7 @@ from trialboot.core.boot_set import BootSet
 from trialboot.core.candidate import Candidate
 from trialboot.core.facts import EntryId, Unknown
 from trialboot.core.file_tree import hash_file_tree
-from trialboot.core.nextboot import firmware_parts, substitution
+from trialboot.core.nextboot import firmware_names, firmware_parts, substitution
 from trialboot.core.nextboot.change import Change
 from trialboot.core.nextboot.facts import Module
 from trialboot.core.nextboot.firmware_changes import firmware_changes, list_requests_by_driver
@@ -107,11 +107,11 @@ def _choose(trial: Trial, facts: FirmwareFacts, base: BootDetail) -> tuple[dict[
     used = frozenset(firmware_parts.select_firmware_parts(update.parts))
     needed = find_needed_files(base, own, facts.loaded)
     installed = InstalledFirmware(
-        changed=used.union(firmware_parts.name_firmware_files(own, (x.subject for x in rows))),
+        changed=used.union(firmware_names.name_firmware_files(own, (x.subject for x in rows))),
         used=used,
         chains=tuple(each.parts for each in update.requests),
         plain_names=update.plain_names,
-        needed=frozenset(firmware_parts.name_firmware_files(own, needed)),
+        needed=frozenset(firmware_names.name_firmware_files(own, needed)),
     )
     if facts.elsewhere and (change := facts.identify(base, own, rows)):
         installed = replace(installed, on_board=frozenset(change.parts), cohort=change.like)
@@ -132,8 +132,8 @@ def _has_accepted_failed_firmware(facts: FirmwareFacts) -> bool:
     if not proven or good.boot_set.release == facts.own.detail.boot_set.release:
         return False
     paths = {firmware_parts.part_subject(part) for each in proven for part in each.parts}
-    files = firmware_parts.name_firmware_files(good, paths.union(dict(good.firmware.files)))
-    kept = {*files, firmware_parts.name_microcode_revision(good)}
+    files = firmware_names.name_firmware_files(good, paths.union(dict(good.firmware.files)))
+    kept = {*files, firmware_names.name_microcode_revision(good)}
     return any(not kept.isdisjoint(each.parts) for each in resolve_recalls(proven, kept))
 
 
@@ -176,7 +176,7 @@ def _make_plan(
     detail = own.detail
     if len(files) < len(held):
         plan = replace(
-            plan, microcode=(*firmware_parts.find_changed_microcode_files(old, detail),)
+            plan, microcode=(*firmware_names.find_changed_microcode_files(old, detail),)
         )
         detail = replace(
             detail, microcode=old.microcode, microcode_revision=old.microcode_revision

@@ -10,7 +10,7 @@ import pytest
 from tests.unit.core.nextboot.snapshots import BEFORE, BLIND, USE
 from trialboot.core.file_tree import Tree
 from trialboot.core.formats import newc
-from trialboot.core.nextboot import firmware_parts, substitution
+from trialboot.core.nextboot import firmware_names, substitution
 from trialboot.core.nextboot.compare import list_boot_changes
 
 
@@ -81,5 +81,5 @@ def test_extra_initrds_never_change_because_that_would_cost_each_such_node_a_tri
 def test_microcode_is_named_by_this_processors_revision(files, revision, parts, why):
     before = replace(BEFORE, microcode=(("a", "1"),), microcode_revision="cpu 0x1")
     after = replace(BEFORE, microcode=files, microcode_revision=revision)
-    assert firmware_parts.name_changed_microcode(before, after) == parts
+    assert firmware_names.name_changed_microcode(before, after) == parts
     assert [row.why for row in list_boot_changes(before, after, USE)] == why

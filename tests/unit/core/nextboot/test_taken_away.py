@@ -8,7 +8,7 @@ from tests.unit.core.nextboot.snapshots import BEFORE, BLIND, ETH0, NEXT, TREE, 
 from trialboot.core.file_tree import Tree
 from trialboot.core.nextboot.compare import list_boot_changes, list_objections
 from trialboot.core.nextboot.facts import Driver, Equipment, Module, ModuleFile, Setting
-from trialboot.core.nextboot.firmware_parts import name_used_firmware
+from trialboot.core.nextboot.firmware_names import name_used_firmware
 from trialboot.core.nextboot.sentence import summarize_changes
 from trialboot.core.nextboot.snapshot import FactsOutsideBootSet
 from trialboot.core.words import Risk

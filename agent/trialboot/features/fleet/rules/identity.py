@@ -5,29 +5,23 @@ itself, and the UUID of its root file system.
 """
 
 import re
-from collections.abc import Iterable, Mapping
+from collections.abc import Iterable
 from typing import Final
 
 from trialboot.core.facts import Package, Unknown
 from trialboot.core.nextboot.change import Change
 from trialboot.core.nextboot.facts import Driver, Interface
-from trialboot.core.nextboot.firmware_parts import name_changed_microcode
+from trialboot.core.nextboot.firmware_names import name_changed_microcode
 from trialboot.core.nextboot.parts import name_parts_by_kind, short_digest
 from trialboot.core.nextboot.snapshot import BootDetail
 from trialboot.core.part import Part, PartKind
 from trialboot.core.verify.learned.contract import CniPromise, Contract
-from trialboot.features.fleet.rules.messages import json_size, replace_unprintable
-
-MAX_OF_A_KIND: Final = 12
-"""The maximum number of parts of one kind. More are merged into one part with a digest."""
-ROOM: Final[Mapping[PartKind, int]] = {
-    PartKind.KERNEL: 220,
-    PartKind.MICROCODE: 80,
-    PartKind.FIRMWARE: 1200,
-    PartKind.MODULE: 600,
-    PartKind.ARGUMENT: 600,
-}
-"""The bytes that each kind of part may use in an entry. Parts that need more are merged too."""
+from trialboot.features.fleet.rules.messages import (
+    MAX_OF_A_KIND,
+    ROOM,
+    json_size,
+    replace_unprintable,
+)
 
 _DISK_OR_GPU: Final = re.compile(r"pci:(v\w{8}d\w{8})sv\w{8}sd\w{8}bc(01|03|12)sc(\w\w)", re.ASCII)
 """The modalias of a storage controller, a display controller or an accelerator."""

@@ -14,6 +14,7 @@ from trialboot.core.facts import Unknown
 from trialboot.core.gate.board import Board, Candidate
 from trialboot.core.gate.entries import ANY, Entry, StoredEntry, Trying
 from trialboot.core.masking import mask_json, mask_secrets
+from trialboot.core.part import PartKind
 from trialboot.core.plain_text import shorten
 from trialboot.core.timestamp import NEVER, Timestamp, parse_rfc3339_time
 from trialboot.core.words import Said
@@ -25,6 +26,16 @@ MAX_BYTES: Final = 4096
 """The maximum size of an entry that the admission policy lets a node write."""
 MAX_PARTS_BYTES: Final = 2700
 """The bytes of an entry reserved for `parts`, as JSON. The rest suffices for the other keys."""
+MAX_OF_A_KIND: Final = 12
+"""The maximum number of parts of one kind. More are merged into one part with a digest."""
+ROOM: Final[Mapping[PartKind, int]] = {
+    PartKind.KERNEL: 220,
+    PartKind.MICROCODE: 80,
+    PartKind.FIRMWARE: 1200,
+    PartKind.MODULE: 600,
+    PartKind.ARGUMENT: 600,
+}
+"""The bytes that each kind of part may use in an entry. Parts that need more are merged too."""
 
 _NODE: Final = "node."
 NOTE: Final = "note."

@@ -20,8 +20,7 @@ from trialboot.core.trial.state import Trial, list_withdrawn_failures
 from trialboot.core.trial.values import Condemned
 from trialboot.core.update import Dependency, dependency_name, find_changed_dependency
 from trialboot.core.words import short_fingerprint
-from trialboot.features.fleet.rules.identity import MAX_OF_A_KIND, ROOM
-from trialboot.features.fleet.rules.messages import json_size
+from trialboot.features.fleet.rules.messages import MAX_OF_A_KIND, ROOM, json_size
 
 _MAX_CONTENTS: Final = 12
 """The most digests that an entry has room for."""

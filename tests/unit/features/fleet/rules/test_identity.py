@@ -17,14 +17,14 @@ from trialboot.core.nextboot.snapshot import BootDetail
 from trialboot.core.verify.learned.contract import CniPromise, Contract
 from trialboot.core.words import Said
 from trialboot.features.fleet.rules.identity import (
-    MAX_OF_A_KIND,
-    ROOM,
     compute_cohort_id,
     identify_changed_parts,
 )
 from trialboot.features.fleet.rules.messages import (
     MAX_BYTES,
+    MAX_OF_A_KIND,
     MAX_PARTS_BYTES,
+    ROOM,
     parse_board,
     serialize_entry,
 )
