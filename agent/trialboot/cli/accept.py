@@ -32,7 +32,7 @@ from trialboot.host.door import Host
 from trialboot.host.files import lock_for_update
 from trialboot.records import loss_records, verdict_records
 from trialboot.report.blame import verdict_reasons_and_evidence
-from trialboot.report.older_facts import with_facts_from_older_sentences
+from trialboot.report.older_states import complete_state
 from trialboot.report.rows import AT_REST
 from trialboot.report.state_types import State
 from trialboot.verify.amendments import PATH, read_amendments_file
@@ -73,7 +73,7 @@ def accept_command(host: Host, *, lines: Sequence[str], undo: bool, yes: bool = 
     # Before 0.6.0 no losses were stored. But this boot had all faults of that trial, and is sound.
     if failed and (
         frees_failed_trial(last, failed["at"], accepted)
-        or (failed.get("control") == Control.NODE and not was_in_order)
+        or (failed["control"] == Control.NODE and not was_in_order)
     ):
         _retry_update(host, failed["release"], failed["fingerprint"])
     elif failed and state["phase"] == Phase.RECOVERED:
@@ -231,4 +231,4 @@ def _wait_until(host: Host, seconds: float, holds: Callable[[State], bool]) -> S
 
 
 def _query_state(host: Host) -> State:
-    return with_facts_from_older_sentences(json.loads(call_daemon(host, "Status")))
+    return complete_state(json.loads(call_daemon(host, "Status")))

@@ -41,7 +41,7 @@ def drill_command(host: Host, *, failure: str, yes: bool, call_off: bool) -> int
         raise HostError(f"no drill was started: {against}")
     raise_if_daemon_refuses(host, "drill", failure)
     _announce_drill(host, kind, state)
-    if (fleet := state.get("fleet")) and fleet.get("control_plane"):  # not in older states
+    if (fleet := state["fleet"]) and fleet["control_plane"]:
         print_message_to_stderr(
             "WARNING: a drill takes no turn. If another control plane node is down, etcd can lose "
             "its quorum: ask «trialboot may-reboot» first."
@@ -63,7 +63,7 @@ def _cancel_drill(host: Host) -> int:
     """Cancel a pending drill, or end the boot in which a drill has cut off the network."""
     drill = state_file.read_state(host)["drill"]
     call_daemon(host, "CallOffDrill", "by the operator")
-    if drill and drill.get("cut_off"):
+    if drill and drill["cut_off"]:
         print_message_to_stderr(
             "the drill is called off; this host reboots now, into its known-good"
         )

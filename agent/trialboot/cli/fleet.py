@@ -28,9 +28,9 @@ def fleet_command(host: Host, *, as_json: bool) -> int:
     if uses_board:
         _poll_board(host)
     state = state_file.read_state(host)
-    answer = state.get("fleet")  # an older version's state file has none
+    answer = state["fleet"]
     if as_json:
-        held_back = state["next"].get("held_back", "") if state["next"] else ""
+        held_back = state["next"]["held_back"] if state["next"] else ""
         summary = {
             "phase": state["phase"],
             "known_good": state["known_good"],
@@ -63,7 +63,7 @@ def _poll_board(host: Host) -> None:
 
 def _was_board_read_since(host: Host, since: Timestamp) -> bool:
     """Return whether the board was read at or after a time, and the state file has the result."""
-    if fleet := state_file.read_state(host).get("fleet"):
+    if fleet := state_file.read_state(host)["fleet"]:
         return bool((fleet["at"] or "") >= since)
     asked = read_last_fleet_answer(host)
     return asked is not None and asked.at >= since and asked.permission.answer is Answer.OFF

@@ -54,8 +54,8 @@ def kured_command(
             else read_state_after_board_poll(host, read)
         )
         # If kured's reboot command reserves nothing, reboots could miss the change without end.
-        fleet = state.get("fleet")
-        is_needed = not no_reserve and bool(fleet and fleet.get("was_missed"))
+        fleet = state["fleet"]
+        is_needed = not no_reserve and bool(fleet and fleet["was_missed"])
         return settle_turn(host, state, read, reserve=step == "reserve" or is_needed)
 
     state = wait_for_yes(host, RESERVE_WAIT if step == "reserve" else 0, ask)
@@ -66,7 +66,7 @@ def kured_command(
 def _read_for_sentinel(host: Host, read: Callable[[], State]) -> State:
     """Return the sentinel's answer after a poll, if one is due."""
     state = read_state_after_spaced_board_poll(host, read)
-    state, seen_at = answer_for_sentinel(state, host.timestamp()), state["cluster"].get("seen_at")
+    state, seen_at = answer_for_sentinel(state, host.timestamp()), state["cluster"]["seen_at"]
     is_old = seen_at and abs(seconds_between(seen_at, host.timestamp())) >= LOOK_LATER
     if state["may_reboot"]["answer"] and is_old:  # nothing else tells the node of kured's drain
         with suppress(HostError):
@@ -78,13 +78,13 @@ def answer_for_sentinel(state: State, now: Timestamp) -> State:
     """Return the result of `answer_for_kured`, but with a no if a drain would be in vain."""
     if not state["may_reboot"]["answer"]:
         return state
-    drain = state["cluster"].get("blocked_drain")  # not in older states
+    drain = state["cluster"]["blocked_drain"]
     if drain and must_leave_lock_to_others(drain["kured_at"], now):
         return with_reasons(state, "this node's drain is blocked, so other nodes go first")
-    fleet = state.get("fleet")
+    fleet = state["fleet"]
     if fleet and fleet["at"] and fleet["answer"] == Answer.GO and state["phase"] == Phase.ARMED:
         age = seconds_between(fleet["at"], now)
-        if has_offer_expired(spacing=fleet.get("spacing", 0), age=age):
+        if has_offer_expired(spacing=fleet["spacing"], age=age):
             return with_reasons(state, "this node offers its reboot again after its next poll")
     return state
 
@@ -100,16 +100,16 @@ def answer_for_kured(state: State, *, is_requested: bool) -> State:
     Such a request waits with a change that will get its turn, but not with one that has failed.
     """
     if state["may_reboot"]["answer"]:
-        is_of_use = is_requested or (state["next"] and state["next"].get("boots_another"))
+        is_of_use = is_requested or (state["next"] and state["next"]["boots_another"])
         return (
             state
             if is_of_use
             else with_reasons(state, "a reboot is not known to change what runs")
         )
-    fleet = state.get("fleet")
+    fleet = state["fleet"]
     will_come = state["phase"] == Phase.ARMED and not (fleet and fleet["answer"] == Answer.FAILED)
     if will_come or state["hold"] or not (is_requested and is_reboot_safe_but_not_a_trial(state)):
         return state
-    if fleet and not fleet.get("control_plane"):  # there is no trial to reserve
+    if fleet and not fleet["control_plane"]:  # there is no trial to reserve
         state = {**state, "fleet": {**fleet, "must_reserve": False}}
     return with_reasons(state)

@@ -55,7 +55,7 @@ def _wait_until_kured_may_start(host: Host) -> _Waited:
         else:
             if why := why_kured_must_not_start(state, host.boot_id()):
                 saw_verdict, until = True, host.monotonic() + UNCORDON_WAIT
-                was_broken = was_broken or bool(state.get("broken"))
+                was_broken = was_broken or bool(state["broken"])
             elif state["cluster"]["cordon_wished"] and host.monotonic() < until:
                 why = "trialboot's own cordon is not lifted yet"
             else:
@@ -69,13 +69,13 @@ def _wait_until_kured_may_start(host: Host) -> _Waited:
 def why_kured_must_not_start(state: State, boot: str) -> str:
     """Return why the node must keep kured's cordon and lock. Empty if kured may start."""
     is_armed = state["mode"] == "armed" or state["pinned"]
-    if is_armed and (fault := state.get("broken")):
+    if is_armed and (fault := state["broken"]):
         return f"a boot has broken this node: {fault}"
     if state["phase"] in {*_ON_TRIAL, Phase.STRANDED}:
         return "; ".join(state["may_reboot"]["reasons"]) or state["meaning"]
     if state["phase"] == Phase.ARMED and not (state["running"] and state["boot"] == boot):
         return "whether this boot is a trial is not known yet"
-    is_open = state["boot"] != boot or state.get("awaits_verdict")
+    is_open = state["boot"] != boot or state["awaits_verdict"]
     return "this boot has no verdict yet" if is_armed and is_open else ""
 
 

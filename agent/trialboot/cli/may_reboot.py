@@ -24,7 +24,7 @@ from trialboot.records.kured_note import note_caller
 from trialboot.records.question_records import QUESTIONS
 from trialboot.records.request_records import REBOOT_INTENT
 from trialboot.report import screens
-from trialboot.report.older_facts import with_facts_from_older_sentences
+from trialboot.report.older_states import complete_state
 from trialboot.report.state_types import FleetJson, State
 
 PAUSE: Final = 10.0
@@ -66,15 +66,15 @@ def with_reasons(
 def _ask(host: Host, *, reserve: bool) -> State:
     read = partial(query_daemon_status, host)
     state = read_state_after_board_poll(host, read)
-    boots_another = state["next"] and state["next"].get("boots_another")
-    if not (reserve and state.get("fleet")) or boots_another:
+    boots_another = state["next"] and state["next"]["boots_another"]
+    if not (reserve and state["fleet"]) or boots_another:
         return settle_turn(host, state, read, reserve=reserve)
     # Idle nodes whose sentinel is this command would hold the control plane's turn for ever.
     stored = QUESTIONS.load(host)
     before = stored if isinstance(stored, Questions) else Questions()
     state = settle_turn(host, state, read, reserve=not is_polled(before, host.timestamp()))
     after = note_question(before, host.timestamp(), is_yes=state["may_reboot"]["answer"])
-    if (fleet := state.get("fleet")) and fleet.get("control_plane"):
+    if (fleet := state["fleet"]) and fleet["control_plane"]:
         with suppress(StoreError):
             QUESTIONS.save(host, after)
     return state
@@ -97,7 +97,7 @@ def settle_turn(host: Host, state: State, read: Callable[[], State], *, reserve:
     if reserve and host.exists(REBOOT_INTENT):  # a later poll must not reserve for nobody
         with suppress(StoreError):
             REBOOT_INTENT.remove(host)
-    why = (fleet := state.get("fleet")) and fleet.get("quorum_waits")
+    why = (fleet := state["fleet"]) and fleet["quorum_waits"]
     if why and state["may_reboot"]["answer"]:
         return with_reasons(state, why, refusal=RebootRefusal.TURN)
     return state
@@ -108,10 +108,10 @@ def _needs_poll(state: State, now: Timestamp, *, reserve: bool) -> bool:
 
     `now` is the time of the question, so that a slow poll still counts.
     """
-    fleet = state.get("fleet")
+    fleet = state["fleet"]
     if not fleet:
         return False
-    is_stale = bool(fleet.get("control_plane")) and not (
+    is_stale = fleet["control_plane"] and not (
         fleet["at"] and -FRESH < seconds_between(fleet["at"], now) < PAUSE
     )
     if not state["may_reboot"]["answer"]:
@@ -120,7 +120,7 @@ def _needs_poll(state: State, now: Timestamp, *, reserve: bool) -> bool:
         return bool(state["phase"] != Phase.ARMED)
     if is_stale or _may_have_missed_broken_nodes(state, fleet, now, reserve=reserve):
         return True
-    wants_turn = reserve and fleet.get("must_reserve") and not fleet.get("quorum_waits")
+    wants_turn = reserve and fleet["must_reserve"] and not fleet["quorum_waits"]
     return bool(wants_turn) and not _is_recent(fleet["reserved_at"], now)
 
 
@@ -128,9 +128,9 @@ def _may_have_missed_broken_nodes(
     state: State, fleet: FleetJson, now: Timestamp, *, reserve: bool
 ) -> bool:
     """Return whether a yes rests on an old poll. Without an update, a node polls once a day."""
-    lasts = FRESH if reserve else max(FRESH, fleet.get("spacing", 0))
+    lasts = FRESH if reserve else max(FRESH, fleet["spacing"])
     is_old = fleet["at"] is not None and abs(seconds_between(fleet["at"], now)) >= lasts
-    return is_old and state["phase"] != Phase.ARMED and not state.get("broken")
+    return is_old and state["phase"] != Phase.ARMED and not state["broken"]
 
 
 def _is_recent(at: Timestamp | None, now: Timestamp) -> bool:
@@ -151,7 +151,7 @@ def _request_poll(host: Host, *, reserve: bool) -> bool:
 def query_daemon_status(host: Host) -> State:
     """Return the daemon's state. Raises `HostError`."""
     try:
-        state = with_facts_from_older_sentences(json.loads(call_daemon(host, "Status")))
+        state = complete_state(json.loads(call_daemon(host, "Status")))
     except HostError as error:
         raise HostError(f"whether a reboot is safe is not known: {error}") from error
     return state

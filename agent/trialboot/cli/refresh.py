@@ -44,16 +44,16 @@ def read_state_after_spaced_board_poll(host: Host, read: Callable[[], State]) ->
     """Do the same for a caller that asks each minute on every node, with fewer polls."""
 
     def poll_time_if_due(state: State) -> Timestamp | None:
-        fleet, behind, now = state.get("fleet"), state.get("behind"), host.timestamp()
+        fleet, behind, now = state["fleet"], state["behind"], host.timestamp()
         if (
             fleet
-            and state.get("wants_reboot")
-            and not any(each.get("recalled") for each in state["condemned"][-1:])
+            and state["wants_reboot"]
+            and not any(each["recalled"] for each in state["condemned"][-1:])
         ):
             return fleet["at"]  # its applications are down, so it must not miss its turn
         at = _last_board_poll_time_if_waiting(state)
         interval = sentinel_poll_interval(
-            spacing=fleet.get("spacing", 0) if fleet else 0,
+            spacing=fleet["spacing"] if fleet else 0,
             waited=seconds_between(behind["since"], now) if behind else 0,
             is_yes=state["may_reboot"]["answer"],
         )
@@ -90,17 +90,16 @@ def _read_state_after_poll(
 
 def _last_board_poll_time_if_waiting(state: State) -> Timestamp | None:
     """Return when the fleet was asked about a reboot that waits; None if none does."""
-    fleet = state.get("fleet")
-    is_held = fleet and (fleet.get("return_waits") or fleet.get("reboot_waits"))
+    fleet = state["fleet"]
+    is_held = fleet and (fleet["return_waits"] or fleet["reboot_waits"])
     waits = is_held or state["phase"] == Phase.ARMED
     return fleet["at"] if fleet and waits else None
 
 
 def _last_node_poll_time(state: State) -> Timestamp | None:
     cluster = state["cluster"]
-    # Missing in older states and without a cluster. While a delivery is pending, the daemon
-    # retries by itself.
-    return None if cluster["waiting"] else cluster.get("seen_at")
+    # The time is empty without a cluster. While a delivery is pending, the daemon retries.
+    return None if cluster["waiting"] else cluster["seen_at"]
 
 
 def _read_state_after_snapshot(host: Host) -> State:

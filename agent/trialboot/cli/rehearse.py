@@ -74,7 +74,7 @@ def _why_snapshot_outdated(host: Host) -> str:
         following = read_latest_state(host)["next"]
     except HostError:  # without a daemon the service reads the host itself
         return ""
-    return following.get("outdated", "") if following else ""
+    return following["outdated"] if following else ""
 
 
 def code_of(found: Rehearsal) -> int:

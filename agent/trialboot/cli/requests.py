@@ -15,13 +15,13 @@ from trialboot.core.words import Phase
 from trialboot.host.door import Host
 from trialboot.report import state_file
 from trialboot.report.blame import failure_reasons, is_change_to_blame
-from trialboot.report.older_facts import with_facts_from_older_sentences
+from trialboot.report.older_states import complete_state
 from trialboot.report.state_types import BootSetJson
 
 
 def retry_command(host: Host) -> int:
     """Ask the daemon to allow another trial of failed boot sets."""
-    state = with_facts_from_older_sentences(json.loads(call_daemon(host, "Status")))
+    state = complete_state(json.loads(call_daemon(host, "Status")))
     call_daemon(host, "Retry")
     if state["condemned"]:
         for failed in state["condemned"]:
@@ -93,7 +93,7 @@ def go_alone_command(host: Host, *, reason: str, yes: bool) -> int:
     if state["phase"] != Phase.ARMED:
         raise HostError("no change waits for a reboot here: there is nothing to try")
     new = _kernel_release(state["candidate"])
-    held_back = state["next"] and state["next"].get("held_back")
+    held_back = state["next"] and state["next"]["held_back"]
     although = f", although {held_back}" if held_back else ""
     announcement = f"The next reboot will try {new} on this host{although}."
     _confirm_and_send_request(host, "go-alone", reason, announcement=announcement, yes=yes)
@@ -105,8 +105,7 @@ def roll_back_command(host: Host, *, reason: str, yes: bool) -> int:
     """Mark the running boot set as failed, and reboot into the one before it."""
     state = state_file.read_state(host)
     running = _kernel_release(state["running"])
-    # An older version's state file has no `previous`. The daemon knows whether there is one.
-    before = state["known_good"] if state["phase"] == Phase.TRIAL else state.get("previous")
+    before = state["known_good"] if state["phase"] == Phase.TRIAL else state["previous"]
     target = _kernel_release(before) if before else "the boot set before it"
     announcement = f"{running} will count as failed, and this host reboots into {target} now."
     _confirm_and_send_request(host, "roll-back", reason, announcement=announcement, yes=yes)

@@ -127,18 +127,7 @@ def why_command(host: Host, *, as_json: bool, verbose: bool = False) -> int:
     """Print the last trial: its cause, its result and its timeline."""
     state = state_file.read_state(host)
     if as_json:
-        keys = ("phase", "story", "condemned", "verdict")
-        newer = (
-            "broken",
-            "other_packages",
-            "brought",
-            "crashes",
-            "probation",
-            "second_trial",
-            "observed",
-        )
-        answer = {key: state.get(key) for key in (*keys, *newer, "differences", "losses")}
-        print_json({**answer, "failure": boot_set_if_last_trial_failed(state)})
+        print_json({**state, "failure": boot_set_if_last_trial_failed(state)})
     else:
         stale = _explain_why_state_is_stale(host, state)
         progress = None if stale else read_verification_progress(host, state)
@@ -180,7 +169,7 @@ def _starting_situation(host: Host) -> Situation:
 
 def _exit_code_for_next_boot(outlook: NextBootJson | None) -> int:
     """Return whether the next boot changes what runs: 0 no, 1 yes (as git-diff(1)), 2 unknown."""
-    if not outlook or outlook.get("outdated") or outlook["loads"] is None:
+    if not outlook or outlook["outdated"] or outlook["loads"] is None:
         return _UNKNOWN_CHANGE
-    another: bool | None = outlook.get("boots_another")
+    another = outlook["boots_another"]
     return _UNKNOWN_CHANGE if another is None else int(another)

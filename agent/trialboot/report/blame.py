@@ -10,19 +10,19 @@ from trialboot.report.state_types import FailureJson, ObservedBootJson, State, V
 
 def shared_fault_status_of_last_failure(state: State) -> str | None:
     """Return what the known-good showed about the last failed trial; None if nothing."""
-    return state["condemned"][-1].get("control") if state["condemned"] else None
+    return state["condemned"][-1]["control"] if state["condemned"] else None
 
 
 def is_change_to_blame(failed: FailureJson) -> bool:
-    """Return whether a failed trial counts against its boot set; older states say nothing else."""
-    return not failed.get("in_doubt") and failed.get("control") not in {*SHARED, Control.DOUBTED}
+    """Return whether a failed trial counts against its boot set."""
+    return not failed["in_doubt"] and failed["control"] not in {*SHARED, Control.DOUBTED}
 
 
 def failure_reasons(failed: FailureJson | ObservedBootJson) -> list[str]:
     """Return why a boot set failed: the cause first, then the other findings."""
     release, why = f"{failed['release']} ", failed["why"]
     own = f"it {why.removeprefix(release)}" if why.startswith(release) else why
-    return sort_cause_first(failed.get("reasons", ())) or [own]
+    return sort_cause_first(failed["reasons"]) or [own]
 
 
 def verdict_reasons_and_evidence(verdict: VerdictJson | None) -> list[str]:
@@ -34,7 +34,7 @@ def verdict_reasons_and_evidence(verdict: VerdictJson | None) -> list[str]:
 
 def describe_what_ends_failure(failed: FailureJson) -> str:
     """Return what would give a failed update a new trial; empty after a doubt or a recall."""
-    ends = failed.get("ends_with")  # not in older states
+    ends = failed["ends_with"]
     if not ends or failed["in_doubt"] or failed["recalled"]:
         return ""
     return f"after {', '.join(ends)}, or «trialboot retry»"

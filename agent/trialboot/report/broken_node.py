@@ -15,8 +15,8 @@ def broken_node_situation(state: State) -> Situation:
 
 def advise_repair(state: State, text: str) -> Situation:
     """Return a broken node's situation, with the command that undoes its package changes."""
-    others = state.get("other_packages")
-    undo = others.get("undo") if others else ""
+    others = state["other_packages"]
+    undo = others["undo"] if others else ""
     then = "If the checks do not pass then, reboot this node"
     if not undo:
         return Situation(NEEDS_YOU, text, f"repair the fault. {then}", WHY)
@@ -29,7 +29,7 @@ def _describe_consequence(state: State) -> str:
     cluster = state["cluster"]
     if state["mode"] == "observe":
         return if_in_cluster(state, "; an armed node would have cordoned itself")
-    if cluster.get("lacks_room"):
+    if cluster["lacks_room"]:
         return "; it is not cordoned, because too few nodes would stay in service"
     if cluster["cordon_wished"]:
         return if_in_cluster(state, ", which stays cordoned until its checks pass")

@@ -11,14 +11,14 @@ from trialboot.report.summary import is_verdict_worse
 
 def read_blockers(state: State) -> tuple[Blocker, ...]:
     """Return the pods that block this node's drain."""
-    drain = state["cluster"].get("blocked_drain")  # not in older states
+    drain = state["cluster"]["blocked_drain"]
     return parse_blockers(drain["blockers"]) if drain else ()
 
 
 def blocked_drain_situations(state: State) -> Iterator[Situation]:
     """Yield what to do about a blocked drain, if there is one."""
     if blockers := read_blockers(state):
-        remedy, rolls_back = choose_remedy(blockers), state.get("wants_reboot")
+        remedy, rolls_back = choose_remedy(blockers), state["wants_reboot"]
         word = NEEDS_YOU if rolls_back or is_verdict_worse(state) else ATTENTION
         text = (
             f"a blocked drain keeps this node from {'rolling back' if rolls_back else 'rebooting'}"

@@ -10,7 +10,7 @@ from trialboot.core.cause import is_refused_by_verifier
 from trialboot.core.part import PartKind, select_parts
 from trialboot.report.advice import RETRY, WHY, NothingToDo
 from trialboot.report.blame import describe_retry_after_cni_upgrade, failure_reasons
-from trialboot.report.state_types import FailureJson, OriginJson, State
+from trialboot.report.state_types import FailureJson, State
 
 
 class FailureAdvice(NamedTuple):
@@ -24,22 +24,21 @@ class FailureAdvice(NamedTuple):
 def advise_on_failed_update(state: State) -> FailureAdvice:
     """Return the advice on the last failure, which is final and counts against its update."""
     failed = state["condemned"][-1] if state["condemned"] else None
-    # Older states lack these keys.
-    brought, differences = state.get("brought"), state.get("differences")
+    brought, differences = state["brought"], state["differences"]
     by_hand = differences["undo"] if differences else ""
-    cni = state["next"].get("cni", "") if state["next"] else ""
-    retry = describe_retry_after_cni_upgrade(failed.get("depends_on", ()) if failed else (), cni)
+    cni = state["next"]["cni"] if state["next"] else ""
+    retry = describe_retry_after_cni_upgrade(failed["depends_on"] if failed else (), cni)
     if failed and is_refused_by_verifier(failure_reasons(failed)):
         return _advise_on_refused_cni(failed, cni, by_hand, is_noticed=bool(retry))
     hint = retry and f"; {retry}"
     if by_hand or not brought:
         return FailureAdvice(f"{by_hand or 'install a newer version of what failed'}{hint}")
-    if not _needs_action(brought):
+    if not brought["needs_action"]:
         return FailureAdvice(NothingToDo(f"the next kernel is tried when it is installed{hint}"))
-    todo, undo = brought.get("advice", ""), brought.get("undo", "")
+    todo, undo = brought["advice"], brought["undo"]
     if f"«{undo}»" not in todo:
         return FailureAdvice(f"{todo or 'install a newer version of what failed'}{hint}")
-    removes = is_undo_a_kernel_removal(brought)
+    removes = brought["removes_kernel"]
     todo = todo.replace(f"«{undo}»", "this command")
     return FailureAdvice(todo if removes else f"{todo}{hint}", undo, removes_kernel=removes)
 
@@ -53,19 +52,9 @@ def _advise_on_refused_cni(
     failed: FailureJson, cni: str, by_hand: str, *, is_noticed: bool
 ) -> FailureAdvice:
     """Advise the upgrade. Undoing an argument would only boot a new kernel's verifier again."""
-    has_kernel = select_parts(failed.get("suspects", ()), PartKind.KERNEL) or not by_hand
+    has_kernel = select_parts(failed["suspects"], PartKind.KERNEL) or not by_hand
     upgrade = advise_cni_upgrade(cni, failed["release"] if has_kernel else "this update")
     then = (
         "; the update then gets a new trial by itself" if is_noticed else f", then run «{RETRY}»"
     )
     return FailureAdvice(f"{upgrade}{then}{'' if has_kernel else f'. Or {by_hand}'}")
-
-
-def is_undo_a_kernel_removal(brought: OriginJson) -> bool:
-    """Return whether the command that undoes a package run removes the failed kernel."""
-    return brought.get("removes_kernel", brought.get("undo", "").startswith("dpkg --remove "))
-
-
-def _needs_action(brought: OriginJson) -> bool:
-    is_calm = brought.get("advice", "").startswith("nothing: ")  # older states have only the text
-    return brought.get("needs_action", not is_calm)

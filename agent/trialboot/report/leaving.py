@@ -34,23 +34,21 @@ def read_warning_before_leaving(host: Host) -> list[str]:
 
 
 def _why_own_default_is_bad(state: State) -> str:
-    outlook, refused, fleet = state["next"], state["refused"], state.get("fleet")
+    outlook, refused, fleet = state["next"], state["refused"], state["fleet"]
     failed, verb = failure_of_own_default(state), "will"
-    if state["condemned"] and (
-        not outlook or not outlook.get("wanted") or outlook.get("outdated")
-    ):
+    if state["condemned"] and (not outlook or not outlook["wanted"] or outlook["outdated"]):
         failed, verb = failed or state["condemned"][-1], "may"
     if failed:
         what = "was recalled" if failed.get("recalled") else "has failed here"
         cause = failure_reasons(failed)[0]
-        name, wanted = failed["release"], outlook and outlook.get("wanted")
+        name, wanted = failed["release"], outlook and outlook["wanted"]
         if failed.get("applies") and wanted and wanted["release"] != name:
             name = f"{wanted['release']} with a part of an earlier update"
         return f"the next boot {verb} load {name}, which {what}: {cause}"
-    if outlook and (held := outlook.get("held_firmware")):  # not in older states
+    if outlook and (held := outlook["held_firmware"]):
         names = format_truncated_name_list(held)
         return f"the next boot will load the installed {names}, which was in a boot that failed"
-    if second := state.get("second_trial"):  # not in older states
+    if second := state["second_trial"]:
         return f"the next boot will load {second['release']}, which did not pass: {second['why']}"
     if refused and refused["objections"]:
         cause = refused["objections"][0]

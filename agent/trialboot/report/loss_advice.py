@@ -12,7 +12,7 @@ REBOOT_IN_TURN: Final = "trialboot may-reboot && systemctl reboot"
 
 def build_accept_command(state: State) -> Command | None:
     """Return the command, ready to paste; None if nothing is lost that may be intended."""
-    losses = state.get("losses")  # not in older states
+    losses = state["losses"]
     if not losses or not losses["offered"]:
         return None
     command = shlex.join(["trialboot", "accept", *losses["offered"]])

@@ -118,8 +118,8 @@ def _boot_set_samples(state: State) -> _Samples:
     newest = state["condemned"][::-1]
     failed = dict.fromkeys(item["release"] for item in newest if is_change_to_blame(item))
     others = [item for item in newest if not is_change_to_blame(item)]
-    unproven = dict.fromkeys(item["release"] for item in others if not item.get("in_doubt"))
-    in_doubt = dict.fromkeys(item["release"] for item in others if item.get("in_doubt"))
+    unproven = dict.fromkeys(item["release"] for item in others if not item["in_doubt"])
+    in_doubt = dict.fromkeys(item["release"] for item in others if item["in_doubt"])
     releases = {
         "candidate": [state["candidate"]["release"]] if state["candidate"] else [],
         "condemned": list(failed)[:MAX_CONDEMNED],
@@ -137,20 +137,18 @@ def _samples_for_check_success(state: State) -> _Samples:
 
 def _samples_for_undecided_checks(state: State) -> _Samples:
     verdict = state["verdict"]
-    if not verdict or "undecided" not in verdict:  # 0.2.0 has no such key
+    if not verdict:
         return {}
     busy = [c for c in CHECKS if c in verdict["checks"] and c not in verdict["idle"]]
     return {(check,): check in verdict["undecided"] for check in busy}
 
 
 def _bpf_instruction_count_samples(state: State) -> _Samples:
-    largest = state["verdict"].get("headroom", []) if state["verdict"] else []
+    largest = state["verdict"]["headroom"] if state["verdict"] else []
     return {(size["program"],): size["verified_instructions"] for size in largest}
 
 
 def _crash_count_samples(state: State) -> _Samples:
-    if not state.get("crashes"):
-        return {}
     running, counts = state["running"], state["crashes"]["by_release"]
     counts = {running["release"]: 0, **counts} if running else counts
     return {(release,): count for release, count in counts.items()}
@@ -158,29 +156,25 @@ def _crash_count_samples(state: State) -> _Samples:
 
 def _count_next_boot_changes(state: State) -> int | None:
     rows = state["next"] and state["next"]["changes"]
-    return None if rows is None else sum(row.get("unlisted") or 1 for row in rows)
+    return None if rows is None else sum(row["unlisted"] or 1 for row in rows)
 
 
 def _changes_by_risk_samples(state: State) -> _Samples:
     rows = state["next"] and state["next"]["changes"]
     if rows is None:
         return {}
-    counts = [(row["risk"], row.get("unlisted") or 1) for row in rows]
+    counts = [(row["risk"], row["unlisted"] or 1) for row in rows]
     return {(str(risk),): sum(n for each, n in counts if each == risk) for risk in Risk}
 
 
 def _fleet_answer_samples(state: State) -> _Samples:
-    # A node without a rollout board has null; the state of an older version lacks the key.
-    fleet = state.get("fleet")
-    has_none = fleet is None and "fleet" in state
-    return _one_hot_samples(
-        words.Answer, words.Answer.OFF if has_none else fleet and fleet["answer"]
-    )
+    fleet = state["fleet"]
+    return _one_hot_samples(words.Answer, fleet["answer"] if fleet else words.Answer.OFF)
 
 
 def _seconds_waiting_for_other_nodes(state: State) -> float | None:
-    fleet = state.get("fleet")
-    if not (fleet and fleet["at"] and (since := fleet.get("trying_since"))):
+    fleet = state["fleet"]
+    if not (fleet and fleet["at"] and (since := fleet["trying_since"])):
         return None
     return max(
         0.0, seconds_between(since, fleet["at"])
@@ -188,31 +182,30 @@ def _seconds_waiting_for_other_nodes(state: State) -> float | None:
 
 
 def _answered_fleet(state: State) -> FleetJson | None:
-    fleet = state.get("fleet")
+    fleet = state["fleet"]
     return fleet if fleet and fleet["answer"] not in {None, words.Answer.AWAY} else None
 
 
 def _offer_expiry(state: State) -> float | None:
-    fleet = state.get("fleet")
-    if not (fleet and fleet["at"] and fleet.get("spacing")):
+    fleet = state["fleet"]
+    if not (fleet and fleet["at"] and fleet["spacing"]):
         return None
     return seconds_between(_EPOCH, fleet["at"]) + OFFER_LASTS
 
 
 def _pending_since(state: State) -> float | None:
-    since = (behind := state.get("behind")) and behind["since"]
+    since = (behind := state["behind"]) and behind["since"]
     return seconds_between(_EPOCH, since) if since else None
 
 
 def _pending_return_samples(state: State) -> _Samples:
-    is_pending = bool(state.get("wants_reboot"))
-    is_recall = any(last.get("recalled") for last in state["condemned"][-1:])
+    is_pending = bool(state["wants_reboot"])
+    is_recall = any(last["recalled"] for last in state["condemned"][-1:])
     return {("recalled",): is_pending and is_recall, ("unwell",): is_pending and not is_recall}
 
 
 def _observed_boot_samples(state: State) -> _Samples:
-    counts = state["observed"]["counts"] if state.get("observed") else {}
-    return {(result,): count for result, count in counts.items()}
+    return {(result,): count for result, count in state["observed"]["counts"].items()}
 
 
 # --- the metrics, in the order of the page and the manual ---------------------------------------
@@ -251,17 +244,17 @@ METRICS: Final = (
     Metric(
         "trialboot_node_broken",
         "1 while the node has a fault of its own that came with a boot",
-        lambda state: bool(state.get("broken")),
+        lambda state: bool(state["broken"]),
     ),
     Metric(
         "trialboot_boot_duration_seconds",
         "From power-on (BIOS: the kernel's start) to the first verdict",
-        lambda state: state.get("boot_duration_seconds"),
+        lambda state: state["boot_duration_seconds"],
     ),
     Metric(
         "trialboot_out_of_service_seconds",
         "From the reboot into a trial to the uncordon in this boot",
-        lambda state: state.get("out_of_service_seconds"),
+        lambda state: state["out_of_service_seconds"],
     ),
     Metric(
         "trialboot_protection",
@@ -325,13 +318,13 @@ METRICS: Final = (
     Metric(
         "trialboot_update_pending_info",
         "1 for why that update waits",
-        lambda state: {(behind["reason"],): 1} if (behind := state.get("behind")) else None,
+        lambda state: {(behind["reason"],): 1} if (behind := state["behind"]) else None,
         ("reason",),
     ),
     Metric(
         "trialboot_second_trial_pending",
         "1 from an inconclusive failure to the end of the second trial",
-        lambda state: bool(state.get("second_trial")),
+        lambda state: bool(state["second_trial"]),
     ),
     Metric(
         "trialboot_observed_boots",
@@ -343,7 +336,7 @@ METRICS: Final = (
     Metric(
         "trialboot_reboot_pending",
         "1 if a trial or a return to the known-good awaits a reboot",
-        lambda state: state["phase"] == Phase.ARMED or bool(state.get("wants_reboot")),
+        lambda state: state["phase"] == Phase.ARMED or bool(state["wants_reboot"]),
     ),
     Metric(
         "trialboot_return_pending",
@@ -354,7 +347,7 @@ METRICS: Final = (
     Metric(
         "trialboot_return_after_reset",
         "1 if it asks for that only because it was reset in its soak, as by a power cut",
-        lambda state: bool(state.get("returns_after_reset")),
+        lambda state: state["returns_after_reset"],
     ),
     Metric(
         "trialboot_may_reboot",
@@ -381,14 +374,12 @@ METRICS: Final = (
     Metric(
         "trialboot_reboot_held",
         "1 if this node may not reboot, because other nodes are broken and the budget is in use",
-        lambda state: (
-            bool(fleet.get("reboot_waits")) if (fleet := _answered_fleet(state)) else None
-        ),
+        lambda state: bool(fleet["reboot_waits"]) if (fleet := _answered_fleet(state)) else None,
     ),
     Metric(
         "trialboot_fleet_budget_missing",
         "1 if the rollout board had no budget at the last poll",
-        lambda state: fleet.get("lacks_budget") if (fleet := _answered_fleet(state)) else None,
+        lambda state: fleet["lacks_budget"] if (fleet := _answered_fleet(state)) else None,
     ),
     Metric(
         "trialboot_reboot_offer_expiry_timestamp_seconds",
@@ -398,24 +389,22 @@ METRICS: Final = (
     Metric(
         "trialboot_soak_failing",
         "1 if this node's work fails on an update that has passed its trial",
-        lambda state: (
-            bool(fleet.get("soak_trouble")) if (fleet := _answered_fleet(state)) else None
-        ),
+        lambda state: bool(fleet["soak_trouble"]) if (fleet := _answered_fleet(state)) else None,
     ),
     Metric(
         "trialboot_firmware_held_back",
         "Installed firmware files, and microcode, that boots do without because they have failed",
-        lambda state: len(state["next"].get("held_firmware", ())) if state["next"] else None,
+        lambda state: len(state["next"]["held_firmware"]) if state["next"] else None,
     ),
     Metric(
         "trialboot_boot_space_shortfall_bytes",
         "What `/boot` lacks for a kernel update beside trialboot's kept files",
-        lambda state: state["next"].get("boot_shortfall_bytes") if state["next"] else None,
+        lambda state: state["next"]["boot_shortfall_bytes"] if state["next"] else None,
     ),
     Metric(
         "trialboot_accepted_losses",
         "Losses that `trialboot accept` has allowed",
-        lambda state: len(losses["accepted"]) if (losses := state.get("losses")) else 0,
+        lambda state: len(losses["accepted"]) if (losses := state["losses"]) else 0,
     ),
     Metric(
         "trialboot_last_package_transaction",
@@ -467,7 +456,7 @@ METRICS: Final = (
     Metric(
         "trialboot_probation_crashes",
         "Crashes of the known-good during its probation",
-        lambda state: (probation := state.get("probation")) and probation["crashes"],
+        lambda state: (probation := state["probation"]) and probation["crashes"],
     ),
     Metric(
         "trialboot_rollback_reboots_total",

@@ -7,7 +7,6 @@ from trialboot.core.nextboot.change import Kind
 from trialboot.core.trial.queries.waits import RebootRefusal
 from trialboot.core.words import (
     KNOWN_GOOD,
-    NOT_LOOKED_AT,
     WAITS_FOR_CONTRACT,
     Answer,
     Area,
@@ -83,7 +82,7 @@ def is_waiting_for_fleet(state: State) -> bool:
 
 def is_board_not_asked_yet(state: State) -> bool:
     """Return whether the armed candidate waits only because it is newer than the last poll."""
-    fleet, armed = state.get("fleet"), state["candidate"]
+    fleet, armed = state["fleet"], state["candidate"]
     if not (fleet and armed and is_waiting_for_fleet(state)):
         return False
     return fleet["fingerprint"] != armed["fingerprint"] and fleet["answer"] != Answer.AWAY
@@ -95,7 +94,7 @@ def list_rehearsal_cautions(state: State) -> list[str]:
     return [
         f"a rehearsal saw «{row['subject']}» refused ({row['why']})"
         for row in rows
-        if row.get("kind") == Kind.REHEARSAL_LOST  # not in older states
+        if row["kind"] == Kind.REHEARSAL_LOST
     ]
 
 
@@ -118,8 +117,8 @@ def describe_wait_for_contract(state: State) -> str:
     if not refused or refused["objections"] or len(refused["obstacles"]) != 1:
         return ""
     (why,) = refused["obstacles"]
-    wait = state["next"].get("baseline_wait") if state["next"] else None
-    # Older states have only the stored text, and so has a boot before its first snapshot.
+    wait = state["next"]["baseline_wait"] if state["next"] else None
+    # Before the first snapshot of a boot there is only the stored text.
     is_waiting = why.startswith(WAITS_FOR_CONTRACT) if wait is None else why == wait
     details = why.removeprefix(WAITS_FOR_CONTRACT)
     return f"waits for a baseline (contract){details}" if is_waiting else ""
@@ -163,10 +162,10 @@ def is_pinned_but_record_lost(state: State) -> bool:
 
 def why_known_good_boots_next(state: State) -> str:
     """Return why the known-good boots next instead of the wanted boot set; or empty."""
-    # Older state files have neither key. A recall asks for a reboot, so nothing is `held_back`.
+    # A recall asks for a reboot, so nothing is `held_back`.
     outlook = present(state["next"])
     is_recalled = state["phase"] != Phase.ARMED and outlook["changes"]
-    return outlook.get("held_back") or (state.get("wants_reboot", "") if is_recalled else "")
+    return outlook["held_back"] or (state["wants_reboot"] if is_recalled else "")
 
 
 def find_override_of_default_entry(state: State) -> ChangeJson | None:
@@ -182,7 +181,7 @@ def failure_of_own_default(state: State) -> FailureJson | ObservedBootJson | Non
 
     A kernel that has failed still counts after its initrd was rebuilt, until it runs well.
     """
-    wanted = state["next"] and state["next"].get("wanted")
+    wanted = state["next"] and state["next"]["wanted"]
     if not wanted:
         return None
     is_sound = state["verdict"] and state["verdict"]["outcome"] == Outcome.SOUND
@@ -193,7 +192,7 @@ def failure_of_own_default(state: State) -> FailureJson | ObservedBootJson | Non
         failed
         for failed in reversed(known)
         if is_same_boot_set(failed, wanted)
-        or failed.get("applies")
+        or failed.get("applies")  # an observed boot has no such key
         or (is_new_kernel and failed["release"] == wanted["release"])
     )
     return next(failures, None)
@@ -201,7 +200,7 @@ def failure_of_own_default(state: State) -> FailureJson | ObservedBootJson | Non
 
 def _observed_failure(state: State) -> list[ObservedBootJson]:
     """Return the last changed boot of observe mode, if it was bad and has not worked since."""
-    last = state["observed"]["last"] if state.get("observed") else None  # not in older states
+    last = state["observed"]["last"]
     if not last or last["result"] != "rolled-back":
         return []
     working = (state["observed"]["good"], state["known_good"])
@@ -219,12 +218,10 @@ def failure_that_boots_next(state: State) -> FailureJson | ObservedBootJson | No
 def is_trial_being_prepared(state: State) -> bool:
     """Return whether nothing speaks against a change, and the daemon has yet to arm it."""
     # A probation's one-shot is deleted in a decision of its own, before the change is armed.
-    is_due = state["next"] is not None and state["next"].get("arming_due", False)
-    return is_due and bool(state.get("probation")) and not state["trouble"]
+    is_due = state["next"] is not None and state["next"]["arming_due"]
+    return is_due and bool(state["probation"]) and not state["trouble"]
 
 
 def is_snapshot_due(outlook: NextBootJson) -> bool:
     """Return whether the next boot is outdated only until a snapshot that begins at once."""
-    why = outlook.get("outdated")
-    # Older states have only the text.
-    return bool(why) and not outlook.get("awaits_package_run", why != NOT_LOOKED_AT)
+    return bool(outlook["outdated"]) and not outlook["awaits_package_run"]

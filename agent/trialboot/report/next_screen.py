@@ -96,8 +96,7 @@ def summarize_next_boot(state: State) -> NextBootSummary:
     if outlook["loads"] is not None and (found := _summarize_if_known_good_boots_next(state)):
         return found
     if outlook["changes"] is None:
-        why = outlook.get("changes_unknown", outlook["sentence"])  # not in older states
-        return _summarize_unknown_next_boot(why)
+        return _summarize_unknown_next_boot(outlook["changes_unknown"])
     return _summarize_wanted_boot_set(state)
 
 
@@ -174,9 +173,9 @@ def build_next_boot_screen(state: State, *, verbose: bool = False) -> Screen:
     # A broken boot loader endangers the known-good too, and is never held back.
     loader = [row for row in _pending_changes(state) if row["area"] == Area.LOADER]
     is_broken = any(row["risk"] == Risk.DANGER for row in loader)
-    if is_broken or outlook["damage"] or state.get("half_installed"):  # not in older states
+    if is_broken or outlook["damage"] or state["half_installed"]:
         headline = headline._replace(tone=Tone.BAD, state="DANGER")
-    elif outlook.get("outdated"):  # not in older states
+    elif outlook["outdated"]:
         headline = headline._replace(tone=Tone.WARNING, state="OUTDATED")
     facts = [*_reason_and_problem_rows(state, following, verbose=verbose)]
     told = "\n".join(_cell_text(value) for _, value in facts)
@@ -212,7 +211,7 @@ def _reason_and_problem_rows(
     state: State, following: NextBootSummary, *, verbose: bool
 ) -> Iterator[Row]:
     outlook = present(state["next"])
-    if outlook.get("outdated"):  # not in older states
+    if outlook["outdated"]:
         yield warning_text("outdated"), outlook["outdated"]
     if following.why:
         yield "reason", following.why
@@ -222,20 +221,20 @@ def _reason_and_problem_rows(
         error_text("damage"), (f"the known-good: {why}" for why in outlook["damage"])
     )
     yield from labeled_rows(
-        error_text("packages"), (row["what"] for row in state.get("half_installed", ()))
+        error_text("packages"), (row["what"] for row in state["half_installed"])
     )
 
 
 def failed_firmware_rows(state: State) -> Iterator[Row]:
     """Yield what becomes of installed firmware that has failed."""
-    if sentence := state["next"] and state["next"].get("failed_firmware"):  # not in older states
+    if sentence := state["next"] and state["next"]["failed_firmware"]:
         yield warning_text("firmware"), sentence
         yield "", "a package with another version of it ends that"
 
 
 def _upcoming_trial_rows(state: State) -> Iterator[Row]:
     outlook = present(state["next"])
-    if outlook.get("rehearsed"):  # not in older states
+    if outlook["rehearsed"]:
         yield "rehearsal", outlook["rehearsed"].removeprefix("Rehearsed: ")
     if state["phase"] == Phase.ARMED and not is_waiting_for_fleet(state):
         if outlook["loads"] is not None:
@@ -270,7 +269,7 @@ def _rows_for_unknowns_and_reboot_hints(
 def _advice_blocks(state: State) -> Iterator[Block]:
     """Yield the advice of `status`, if it is about the next boot."""
     outlook = present(state["next"])
-    if command := outlook.get("firmware_command"):  # not in older states
+    if command := outlook["firmware_command"]:
         yield Command(command, "To put the known-good's firmware back, run:")
     situation = most_urgent_situation(state)
     if state["mode"] == "observe" and situation.word != NEEDS_YOU:
@@ -317,7 +316,7 @@ def _is_minor_change(change: ChangeJson) -> bool:
 
 def _module_renamed_or_rebuilt_label(change: ChangeJson) -> str:
     """Return what has happened to a module that is still there; empty for any other change."""
-    kind = change.get("kind")  # not in older states
+    kind = change["kind"]
     if kind == Kind.MODULE_RENAMED and not change["why"]:  # with a reason, it is just not needed
         return "renamed"
     return "rebuilt" if kind == Kind.MODULE_REBUILT else ""
@@ -327,7 +326,7 @@ def _summarize_minor_changes(area: str, changes: Sequence[ChangeJson]) -> list[C
     other = "not used by this host" if area == Area.FIRMWARE else "minor"
     counts: Counter[str] = Counter()
     for change in changes:
-        counts[_module_renamed_or_rebuilt_label(change) or other] += change.get("unlisted") or 1
+        counts[_module_renamed_or_rebuilt_label(change) or other] += change["unlisted"] or 1
     text = ", ".join(f"{count} {kind}" for kind, count in counts.items())
     return [dimmed_text(f"{text} (--verbose)")] if changes else []
 
@@ -341,7 +340,7 @@ def _cells_for_change(change: ChangeJson, told: str) -> list[Cell]:
         f"{_prefix_naming_what_changed(change)}"
         f"{_format_before_after(change['before'], change['after'])}{why}"
     )
-    if change.get("kind") == Kind.REHEARSAL_LOST:  # not in older states
+    if change["kind"] == Kind.REHEARSAL_LOST:
         return [warning_text("CAUTION", f" {text}")]
     return [error_text("DANGER", f" {text}") if change["risk"] == Risk.DANGER else text]
 

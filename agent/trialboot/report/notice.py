@@ -35,9 +35,7 @@ def trial_protection_gaps(state: State) -> list[str]:
     if state["phase"] != Phase.ARMED or not state["next"] or is_waiting_for_fleet(state):
         return []
     protection = state["next"]["protection"]
-    return [
-        why for why in protection["reasons"] if why not in protection.get("this_boot_only", ())
-    ]
+    return [why for why in protection["reasons"] if why not in protection["this_boot_only"]]
 
 
 def protection_warning_lines(state: State) -> list[str]:
@@ -59,9 +57,9 @@ def _known_good_damage_lines(state: State) -> list[str]:
 
 
 def _previous_failure_lines(state: State) -> list[str]:
-    """Return a line if the candidate has failed here before; older state files lack the key."""
-    why = state.get("failed_before")
-    if reason := state.get("retried_with"):
+    """Return a line if the candidate has failed here before."""
+    why = state["failed_before"]
+    if reason := state["retried_with"]:
         return [f"It has failed here before, and gets a new trial with {reason}."]
     return [f"It has failed here before: {why}."] if why else []
 
@@ -89,7 +87,7 @@ def _notices_by_urgency(state: State) -> Iterator[str]:
     """Yield what everybody at this host should know, the worst first."""
     outlook, refused = state["next"], state["refused"]
     is_calm = state["phase"] in {Phase.STEADY, Phase.ARMED}
-    yield from (f"No reboot yet: {row['what']}." for row in state.get("half_installed", ()))
+    yield from (f"No reboot yet: {row['what']}." for row in state["half_installed"])
     yield from (
         _notices_when_steady_or_armed(state) if is_calm else _notices_during_or_after_trial(state)
     )

@@ -18,7 +18,7 @@ PHRASES: Final = {
 
 def last_observed_boot(state: State) -> ObservedBootJson | None:
     """Return the last changed boot that has a result; None on an armed node."""
-    last = state["observed"]["last"] if state.get("observed") else None  # not in older states
+    last = state["observed"]["last"]
     return last if last and state["mode"] == "observe" and last["result"] != PENDING else None
 
 

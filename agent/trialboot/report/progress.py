@@ -48,7 +48,7 @@ def delete_verification_progress(host: Host) -> None:
 
 def read_verification_progress(host: Host, state: State) -> VerifyProgress | None:
     """Return the progress, with the time as of now; None if no verification has reported any."""
-    if not state.get("verifying"):  # not in older states
+    if not state["verifying"]:
         return None
     try:
         found = json.loads(host.read_text(FILE))

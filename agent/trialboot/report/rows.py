@@ -113,10 +113,10 @@ def boot_set_if_last_trial_failed(state: State) -> FailureJson | None:
     if not state["condemned"]:
         return None
     failed: FailureJson = state["condemned"][-1]
-    if state.get("rest_waits"):  # not in older states
+    if state["rest_waits"]:
         return failed
     turn = last_trial_start_or_end_event(state)
-    if failed.get("recalled") or failed.get("in_soak"):  # not in older states
+    if failed["recalled"] or failed["in_soak"]:
         is_last = any(moment["at"] == failed["at"] for moment in state["story"])
         return failed if is_last and (not turn or turn["at"] <= failed["at"]) else None
     if turn:
@@ -143,7 +143,7 @@ def rows_on_why_change_is_not_tried(
 
 def probation_rows(state: State) -> Iterator[Row]:
     """Yield until when the known-good is on probation, and what has happened in it."""
-    if not (probation := state.get("probation")):  # not in older states
+    if not (probation := state["probation"]):
         return
     until = f"until {format_month_day_time(probation['until'])} UTC"
     crashes, others = probation["crashes"], probation["abrupt_ends"] - probation["crashes"]
@@ -159,16 +159,16 @@ def probation_rows(state: State) -> Iterator[Row]:
 
 def second_trial_rows(state: State, *, verbose: bool) -> Iterator[Row]:
     """Yield why the candidate is tried again, if it is."""
-    second, lines = state.get("second_trial"), 2 * (not verbose)  # not in older states
+    second, lines = state["second_trial"], 2 * (not verbose)
     if second and not second["at"]:
         text = f"the first was inconclusive: {second['why']}"
         yield "2nd trial", cell_with_max_lines(text, lines)
-    elif why := state.get("failed_before"):
+    elif why := state["failed_before"]:
         cause = without_count_of_others(why).removeprefix("verdict worse: ")
         cells: list[Cell] = [
             cell_with_max_lines(warning_text("it has failed here before", f": {cause}"), lines)
         ]
-        if reason := state.get("retried_with"):  # not in older states
+        if reason := state["retried_with"]:
             cells.insert(0, f"it gets a new trial with {reason}")
         yield from labeled_rows("retry", cells)
 
@@ -194,7 +194,7 @@ def describe_cordon(state: State) -> Cell:
     """Return who has cordoned the node, or that nobody has."""
     cluster = state["cluster"]
     if cluster["foreign_cordon"]:
-        whose = cluster.get("whose_cordon") or "cordoned by somebody else; left alone"
+        whose = cluster["whose_cordon"] or "cordoned by somebody else; left alone"
         if state["phase"] not in AT_REST or is_verdict_worse(state):
             whose = whose.partition("; «kubectl uncordon ")[0]  # the node is not fit for pods
         word, blank, rest = whose.partition(" ")

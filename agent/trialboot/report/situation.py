@@ -7,7 +7,7 @@ from collections.abc import Callable, Iterator, Mapping
 from typing import Final
 
 from trialboot.core.protection import FIRST_REBOOT
-from trialboot.core.words import IN_VAIN, Answer, Control, Outcome, Phase, Said
+from trialboot.core.words import Answer, Control, Outcome, Phase, Said
 from trialboot.report.advice import (
     ATTENTION,
     BLESS,
@@ -76,7 +76,7 @@ def most_urgent_situation(state: State, progress: VerifyProgress | None = None) 
         if is_at_rest
         else trial_or_rollback_situation(state, progress)
     )._replace(accept=build_accept_command(state))
-    for row in state.get("half_installed", ()):  # not in older states
+    for row in state["half_installed"]:
         text = "packages are half installed" if is_at_rest else found.text
         todo = "finish the package run, and do not reboot before that"
         return Situation(NEEDS_YOU, text, todo, row["command"])
@@ -106,7 +106,7 @@ def _situations_at_rest(state: State) -> Iterator[Situation]:
     if state["verdict"] and state["verdict"]["outcome"] == Outcome.UNSURE:
         text = "the checks cannot tell whether this boot is sound"
         yield Situation(ATTENTION, text, "clear up the reasons; it is checked again", VERIFY)
-    if (fleet := state.get("fleet")) and (why := fleet.get("reboot_waits")):
+    if (fleet := state["fleet"]) and (why := fleet["reboot_waits"]):
         todo = "repair the broken nodes first: «kubectl trialboot status» says what is wrong there"
         yield Situation(ATTENTION, why, todo)
     yield _BY_PHASE[Phase(state["phase"])](state)
@@ -121,7 +121,7 @@ def _broken_node_situations(state: State) -> Iterator[Situation]:
         yield Situation(NEEDS_YOU, "the known-good is damaged", todo)
     if bad := bad_change_that_runs(state):
         yield _bad_observed_change_situation(state, bad)
-    if state.get("broken"):
+    if state["broken"]:
         yield broken_node_situation(state)
     if is_verdict_worse(state):
         yield from _worse_verdict_situations(state)
@@ -138,7 +138,7 @@ def _bad_observed_change_situation(state: State, bad: ObservedBootJson) -> Situa
 
 def _worse_verdict_situations(state: State) -> Iterator[Situation]:
     text = "this node is worse than on its last sound boot"
-    if (drill := state.get("drill")) and drill["cut_off"]:
+    if (drill := state["drill"]) and drill["cut_off"]:
         yield Situation(ROLLING_BACK, drill["text"], NothingToDo("it reboots by itself"))
     elif (
         state["phase"] == Phase.RECOVERED
@@ -147,7 +147,7 @@ def _worse_verdict_situations(state: State) -> Iterator[Situation]:
         text = "the known-good has the same fault, which may lie outside this node"
         todo = _look_elsewhere_advice(state)
         yield Situation(NEEDS_YOU, text, todo, WHY)
-    elif present(state["verdict"]).get("elsewhere"):  # not in older states
+    elif present(state["verdict"])["elsewhere"]:
         text = "checks fail, but the cause may lie outside this node"
         yield Situation(NEEDS_YOU, text, _look_elsewhere_advice(state), VERIFY)
     elif state["phase"] == Phase.ARMED:
@@ -169,10 +169,10 @@ def _look_elsewhere_advice(state: State) -> str:
 
 def _probation_situations(state: State) -> Iterator[Situation]:
     back = boot_set_display_name(state, state["known_good"])
-    if state.get("wants_reboot") and state["phase"] != Phase.ARMED:  # not in older states
+    if state["wants_reboot"] and state["phase"] != Phase.ARMED:
         todo = f"drain this node and reboot into {back}, unless a reboot daemon does that"
         yield Situation(ATTENTION, state["wants_reboot"], todo, REBOOT_IN_TURN)
-    if (fleet := state.get("fleet")) and (why := fleet.get("soak_trouble")):
+    if (fleet := state["fleet"]) and (why := fleet["soak_trouble"]):
         todo = "look at this node's pods, and at what the rollout does about it"
         yield Situation(ATTENTION, f"{back} is failing its soak: {why}", todo, FLEET)
     if has_excess_crashes_on_probation(state) and state["phase"] == Phase.STEADY:
@@ -207,10 +207,10 @@ def _refused_change_situation(state: State) -> Situation:
 
 
 def _steady_situation(state: State) -> Situation:
-    if hold := state.get("hold"):  # not in older states
+    if hold := state["hold"]:
         end = "the hold ends by itself" if hold["until"] else "«trialboot release» ends the hold"
         return Situation(HELD, "no update is tried", NothingToDo(end))
-    if drill := state.get("drill"):  # not in older states
+    if drill := state["drill"]:
         return Situation(WAITING, f"a drill is under way: {drill['text']}")
     if needs_reboot_to_identify_boot_set(state):
         return Situation(ATTENTION, "what runs now is not known", FIRST_REBOOT)
@@ -224,7 +224,7 @@ def _no_pending_change_situation(state: State) -> Situation:
     running = boot_set_display_name(state, state["running"]) if state["running"] else "this boot"
     if not state["verdict"]:
         return Situation(WAITING, f"{running} is being checked", command=WATCH)
-    if state["next"] and state["next"].get("baseline_wait"):  # not in older states
+    if state["next"] and state["next"]["baseline_wait"]:
         text = f"{running} is sound; its baseline is not learned yet"
         return Situation(WAITING, text, NothingToDo("that follows within minutes"), WATCH)
     return _checked_boot_situation(state, running)
@@ -251,10 +251,10 @@ def _recovered_situation(state: State) -> Situation:
         shared_fault_status_of_last_failure(state),
     )
     text = f"{describe_as_failed_or_in_doubt(state)}; back on {back}"
-    if hold := state.get("hold"):  # not in older states
+    if hold := state["hold"]:
         end = "it ends by itself" if hold["until"] else "«trialboot release» ends it"
         return Situation(RECOVERED, text, f"no update is tried during the hold; {end}", WHY)
-    if (second := state.get("second_trial")) and second["at"]:  # not in older states
+    if (second := state["second_trial"]) and second["at"]:
         when = f"after {format_month_day_time(second['at'])} UTC"
         return Situation(RECOVERED, text, NothingToDo(f"a reboot {when} tries it once more"), WHY)
     if control in {Control.OVER, Control.NODE, Control.ELSEWHERE}:
@@ -262,23 +262,23 @@ def _recovered_situation(state: State) -> Situation:
             f"{boot_set_display_name(state, state['condemned'][-1])} is neither kept nor to blame"
         )
         when = "the fault is over, so" if control == Control.OVER else "once the cause is known,"
-        fleet = "; other nodes wait for that" if state.get("fleet") else ""
+        fleet = "; other nodes wait for that" if state["fleet"] else ""
         return Situation(ATTENTION, text, f"{when} try the update again{fleet}", RETRY)
     advice = advise_on_failed_update(state)
     return Situation(RECOVERED, text, advice.todo, advice.command)
 
 
 def _armed_situation(state: State) -> Situation:
-    new, fleet = boot_set_display_name(state, state["candidate"]), state.get("fleet")
+    new, fleet = boot_set_display_name(state, state["candidate"]), state["fleet"]
     if is_waiting_for_fleet(state):
         armed = state["candidate"] and state["candidate"]["fingerprint"]
         is_current = fleet and fleet["fingerprint"] in {None, armed}
         return _waiting_for_fleet_situation(fleet if is_current else None, new)
     for why in state["may_reboot"]["reasons"]:
         return Situation(WAITING, f"{new} is to be tried", f"no reboot yet: {why}", WATCH)
-    must_reserve = fleet and fleet.get("must_reserve") and not fleet["reserved_at"]
+    must_reserve = fleet and fleet["must_reserve"] and not fleet["reserved_at"]
     # Another server may be down.
-    must_reserve = must_reserve or (fleet and fleet.get("control_plane"))
+    must_reserve = must_reserve or (fleet and fleet["control_plane"])
     drain = "" if state["cluster"]["cordoned"] is None else "drain this node and "
     word, text = READY, f"the next reboot tries {new}"
     if is_rolled_back(state):
@@ -286,7 +286,7 @@ def _armed_situation(state: State) -> Situation:
         text = f"{describe_as_failed_or_in_doubt(state)}; {REST_IS_TRIED}"
     check = ""
     if list_rehearsal_cautions(state):
-        cni = present(state["next"]).get("cni") or "this node's network"  # not in older states
+        cni = present(state["next"])["cni"] or "this node's network"
         check = f"check that {cni} can do without what the rehearsal saw refused. Then "
     return Situation(
         word,
@@ -299,11 +299,11 @@ def _armed_situation(state: State) -> Situation:
 def _waiting_for_fleet_situation(fleet: FleetJson | None, new: str) -> Situation:
     entries = fleet["entries"] if fleet else []
     text = f"{new} waits, and the rollout has stopped"
-    failures = [e for e in entries if e["says"] in {Said.WORSE, Said.REFUSED} or e.get("shared")]
+    failures = [e for e in entries if e["says"] in {Said.WORSE, Said.REFUSED} or e["shared"]]
     match fleet and fleet["answer"]:
         case Answer.WAIT if fleet and (todo := _stalled_rollout_advice(fleet)):
             return Situation(ATTENTION, text, todo, FLEET)
-        case Answer.FAILED if failures and all(e.get("shared") for e in failures):
+        case Answer.FAILED if failures and all(e["shared"] for e in failures):
             todo = f"repair {failures[0]['node']}, then run «{RETRY}» there"
             return Situation(ATTENTION, text, todo, FLEET)
         case Answer.FAILED:
@@ -313,7 +313,7 @@ def _waiting_for_fleet_situation(fleet: FleetJson | None, new: str) -> Situation
             text = f"{new} waits, because the rollout board is not reached"
             return Situation(ATTENTION, text, "find out why", "trialboot doctor")
         case _:
-            is_in_doubt = any(entry.get("in_doubt") for entry in entries)
+            is_in_doubt = any(entry["in_doubt"] for entry in entries)
             what = "a second trial on another node" if is_in_doubt else "this node's turn"
             later = NothingToDo(f"a later reboot tries it{' if that passes' * is_in_doubt}")
             return Situation(WAITING, f"{new} waits for {what}", later, FLEET)
@@ -322,11 +322,11 @@ def _waiting_for_fleet_situation(fleet: FleetJson | None, new: str) -> Situation
 def _stalled_rollout_advice(fleet: FleetJson) -> str:
     """Return advice if waiting alone does not help; otherwise empty."""
     for entry in fleet["entries"]:
-        if entry.get("silent"):  # not in older states
+        if entry["silent"]:
             return f"look at {entry['node']}: it has not reported since its soak began"
-        if entry.get("soaking") and entry["why"]:
+        if entry["soaking"] and entry["why"]:
             return f"see what the soak of {entry['node']} waits for"
-    if fleet.get("has_given_up", fleet["why"] == IN_VAIN):  # older states have only the text
+    if fleet["has_given_up"]:
         return "remove the cause, then «trialboot go-alone REASON» and reboot"
     return ""
 

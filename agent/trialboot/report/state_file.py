@@ -25,7 +25,7 @@ from trialboot.report.daemon_down import (
     is_shutting_down,
 )
 from trialboot.report.notice import build_login_notice_lines
-from trialboot.report.older_facts import with_facts_from_older_sentences
+from trialboot.report.older_states import complete_state
 from trialboot.report.state_types import State, present
 from trialboot.report.summary import format_duration
 
@@ -122,6 +122,4 @@ def read_state(host: Host) -> State:
         raise HostError(
             f"{STATE_FILE} is of another version: «systemctl restart trialbootd» renews it"
         )
-    return with_facts_from_older_sentences(
-        mask_json(state)
-    )  # an older release may have written it
+    return complete_state(mask_json(state))  # an older release may have written it

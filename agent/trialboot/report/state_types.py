@@ -1,7 +1,7 @@
 """Declares the keys of the state that screens and metrics read, so that mypy checks them.
 
-This is the state that today's daemon writes; trialboot(1) says what the keys mean. Just after an
-upgrade the file may still be an older release's, so read a key that one of them lacks with `get`.
+This is the state that today's daemon writes; trialboot(1) says what the keys mean. An older state
+gets its missing keys in `report.older_states`, so each new key needs a line there.
 """
 
 from typing import TypedDict, TypeVar
@@ -390,14 +390,7 @@ class FleetJson(TypedDict):
     spacing: float
 
 
-class _NewerParts(TypedDict, total=False):
-    """The objects that are never null, but missing from older states."""
-
-    crashes: CrashesJson
-    observed: ObservedJson
-
-
-class State(BlameJson, _NewerParts):
+class State(BlameJson):
     """The whole state."""
 
     format: int
@@ -416,6 +409,7 @@ class State(BlameJson, _NewerParts):
     kept_entry: KeptEntryJson | None
     previous: BootSetJson | None
     probation: ProbationJson | None
+    crashes: CrashesJson
     wants_reboot: str
     returns_after_reset: bool
     """It wants the reboot only because it was reset in its soak, which a power cut does too."""
@@ -432,6 +426,7 @@ class State(BlameJson, _NewerParts):
     """The update that failed last waits for a trial without its failed firmware."""
     second_trial: SecondTrialJson | None
     behind: BehindJson | None
+    observed: ObservedJson
     losses: LossesJson | None
     other_packages: OtherPackagesJson | None
     refused: RefusedJson | None

@@ -112,9 +112,9 @@ def _boot_set_rows(state: State, *, verbose: bool) -> Iterator[Row]:
     else:
         yield "known-good", _describe_missing_known_good(state)
     yield from probation_rows(state)
-    before = state.get("previous")  # not in older states
+    before = state["previous"]
     has_failed = any(is_same_boot_set(before, each) for each in state["condemned"])
-    if before and not has_failed and (verbose or state.get("probation")):
+    if before and not has_failed and (verbose or state["probation"]):
         yield "previous", f"{format_name(before)}, kept for a rollback"
 
 
@@ -124,7 +124,7 @@ def _format_pin_status_suffix(state: State, *, verbose: bool) -> str:
     # If the menu is not understood, it is not known whether the loader sees the known-good.
     if not verbose or (state["next"] and state["next"]["loads"] is None):
         return ""
-    if (probation := state.get("probation")) and probation["guarded"]:
+    if (probation := state["probation"]) and probation["guarded"]:
         return ", kept; the loader's default is the previous one"
     return ", kept, and the loader's default"
 
@@ -150,7 +150,7 @@ def _verdict_rows(
         )
         yield "verdict", f"none yet; waiting for {awaited}" if awaited else "none yet"
         return
-    again = "; checking again" if state.get("verifying") else ""  # not in older states
+    again = "; checking again" if state["verifying"] else ""
     if verdict["outcome"] == Outcome.SOUND:
         yield "verdict", success_text("sound", f": {format_passed_check_count(verdict)}{again}")
         reasons = undecided_check_reasons(verdict)
@@ -171,8 +171,8 @@ def format_passed_check_count(verdict: VerdictJson) -> str:
 
 
 def undecided_check_reasons(verdict: VerdictJson) -> list[str]:
-    """Return what a sound verdict could not try; older states do not say."""
-    return [reason for reasons in verdict.get("undecided", {}).values() for reason in reasons]
+    """Return what a sound verdict could not try."""
+    return [reason for reasons in verdict["undecided"].values() for reason in reasons]
 
 
 def _check_result_rows(
@@ -182,7 +182,7 @@ def _check_result_rows(
     verdict = state["verdict"]
     checks: Mapping[str, tuple[str, str]] = progress.checks if progress else {}
     if verdict and verbose:
-        idle = verdict.get("idle", ())
+        idle = verdict["idle"]
         checks = {name: (said, "") for name, said in verdict["checks"].items() if name not in idle}
     passing = [name for name, (said, _) in checks.items() if said == "pass"]
     room = _CHECK_LINES - 2 * (len(checks) - len(passing))
@@ -213,11 +213,11 @@ def _failed_boot_set_rows(state: State, *, verbose: bool) -> Iterator[Row]:
     for failed in state["condemned"] if verbose else filter(None, [last]):
         label = "failed" if is_change_to_blame(failed) else "not passed"
         yield (
-            "recalled" if failed.get("recalled") else label,
+            "recalled" if failed["recalled"] else label,
             f"{failed['release']}, {format_month_day_time(failed['at'])} UTC",
         )
         cause = failure_reasons(failed)[0]
-        if cause not in reasons and failed["why"] != state.get("wants_reboot"):
+        if cause not in reasons and failed["why"] != state["wants_reboot"]:
             yield "", cell_with_max_lines(cause, 0 if verbose else 2)
     yield from second_trial_rows(state, verbose=verbose)
     yield from observed_rows(state)
@@ -225,7 +225,7 @@ def _failed_boot_set_rows(state: State, *, verbose: bool) -> Iterator[Row]:
 
 def _behind_rows(state: State, *, verbose: bool) -> Iterator[Row]:
     """Yield for how long this node has had an update that it does not run, and why."""
-    if not (behind := state.get("behind")):  # not in older states
+    if not (behind := state["behind"]):
         return
     seconds = seconds_between(behind["since"], state["at"])
     if verbose or seconds >= _NOTABLY_BEHIND:
@@ -238,26 +238,26 @@ def _next_boot_and_obstacle_rows(state: State, *, verbose: bool) -> Iterator[Row
     """Yield the next boot, and what keeps a change from being tried."""
     following = summarize_next_boot(state)
     # These reasons are in the headline, or have a row of their own.
-    is_told = boot_set_if_last_trial_failed(state) or state["refused"] or state.get("hold")
+    is_told = boot_set_if_last_trial_failed(state) or state["refused"] or state["hold"]
     is_plain = state["phase"] == Phase.TRIAL or (is_told and following.is_held_back)
     yield "next boot", following.boots
     if following.why and not is_plain:
         yield "", cell_with_max_lines(following.why, 3 * (not verbose))
-    if outdated := state["next"] and state["next"].get("outdated"):  # not in older states
+    if outdated := state["next"] and state["next"]["outdated"]:
         yield "", warning_text("not up to date", f": {outdated}")
     yield from rows_on_why_change_is_not_tried(state, verbose=verbose)
-    if hold := state.get("hold"):  # not in older states
+    if hold := state["hold"]:
         until = f"until {format_month_day_time(hold['until'])} UTC: " if hold["until"] else ""
         yield "hold", f"{until}{hold['why']}"
-    if drill := state.get("drill"):  # not in older states
+    if drill := state["drill"]:
         yield "drill", drill["text"]
-    elif drilled := state.get("drilled"):
+    elif drilled := state["drilled"]:
         word = success_text if drilled["survived"] else error_text
         yield "last drill", word(drilled["at"][:10], f": {drilled['text']}")
 
 
 def _accepted_loss_rows(state: State, *, verbose: bool) -> Iterator[Row]:
-    losses = state.get("losses")  # not in older states
+    losses = state["losses"]
     accepted = losses["accepted"] if losses else []
     return labeled_rows("accepted", truncate_value_list(accepted, _MAX_REASONS, verbose=verbose))
 
@@ -272,7 +272,7 @@ def _cluster_rows(state: State, *, verbose: bool) -> Iterator[Row]:
         yield "cluster", warning_text("waiting", f" for the API server to confirm {wish}")
     elif cluster["cordoned"] is not None:
         yield "cluster", describe_cordon(state)
-        seen_at = cluster.get("seen_at")  # not in older states, nor before the first check
+        seen_at = cluster["seen_at"]  # empty before the first check
         if seen_at and (verbose or cluster["foreign_cordon"]):
             yield "", f"seen {format_month_day_time(seen_at)} UTC"
 
@@ -289,7 +289,7 @@ def _mode_and_protection_rows(state: State, *, verbose: bool) -> Iterator[Row]:
         word = error_text if level == Level.NONE else warning_text
         yield "protection", word(level, " (see «trialboot doctor»)")
     yield from labeled_rows("", reasons if verbose else ())
-    kept = state.get("kept_entry")  # not in older states
+    kept = state["kept_entry"]
     if kept and not kept["ever_booted"]:
         yield "rollback", "never tested; «trialboot drill» tests it, with two reboots"
     elif kept and not kept["booted"]:
@@ -303,7 +303,7 @@ def trouble_rows(state: State, *, verbose: bool) -> Iterator[Row]:
     rows = {
         "record": [state["report_only"]] if state["report_only"] else [],
         "damage": damage,
-        "packages": [row["what"] for row in state.get("half_installed", ())],
+        "packages": [row["what"] for row in state["half_installed"]],
         "trouble": others if damage else state["trouble"],
     }
     for label, texts in rows.items():

@@ -20,13 +20,13 @@ def is_verdict_worse(state: State) -> bool:
 
 def has_excess_crashes_on_probation(state: State) -> bool:
     """Return whether the known-good crashes more than usual on probation."""
-    probation = state.get("probation")  # not in older states
-    return bool(probation and probation.get("holds_fleet"))
+    probation = state["probation"]
+    return bool(probation and probation["holds_fleet"])
 
 
 def is_rolled_back(state: State) -> bool:
     """Return whether the node is back from a failed trial, and no fix has arrived since."""
-    if state.get("rest_waits"):  # not in older states
+    if state["rest_waits"]:
         last = state["condemned"][-1]
         return not (last["recalled"] or last["in_soak"])
     return state["phase"] == Phase.RECOVERED
@@ -35,14 +35,14 @@ def is_rolled_back(state: State) -> bool:
 def monitoring_exit_code(state: State) -> int:
     """Return `BAD` if the node or the rollback is broken, `LOOK` for lesser problems."""
     damage = state["next"] and state["next"]["damage"]
-    if state["phase"] in _BAD_PHASES or is_verdict_worse(state) or damage or state.get("broken"):
+    if state["phase"] in _BAD_PHASES or is_verdict_worse(state) or damage or state["broken"]:
         return BAD
     waits = (is_rolled_back(state), state["refused"], state["report_only"])
-    needs_look = any((*waits, state["trouble"], state.get("half_installed")))
+    needs_look = any((*waits, state["trouble"], state["half_installed"]))
     needs_look = (
-        needs_look or has_excess_crashes_on_probation(state) or bool(state.get("wants_reboot"))
+        needs_look or has_excess_crashes_on_probation(state) or bool(state["wants_reboot"])
     )
-    needs_look = needs_look or bool(state["cluster"].get("blocked_drain"))
+    needs_look = needs_look or bool(state["cluster"]["blocked_drain"])
     is_unsure = state["verdict"] is not None and state["verdict"]["outcome"] == Outcome.UNSURE
     return LOOK if needs_look or is_unsure else FINE
 
@@ -73,9 +73,9 @@ def _short_status_remarks(state: State) -> Iterator[str]:
         )
     if state["refused"]:
         yield f"{state['refused']['release']} is refused"
-    if state.get("hold"):  # an older version's state file has none
+    if state["hold"]:
         yield "changes are held"
-    if state.get("half_installed"):
+    if state["half_installed"]:
         yield "packages are half installed"
     if state["trouble"]:
         yield "trouble"

@@ -117,7 +117,7 @@ def _stranded_situation(state: State) -> Situation:
     stays = if_in_cluster(state, "; the node stays cordoned")
     ends = if_in_cluster(state, ". Passing checks uncordon the node")
     is_shared = shared_fault_status_of_last_failure(state) == Control.NODE
-    if (others := state.get("other_packages")) and others.get("undo"):
+    if (others := state["other_packages"]) and others["undo"]:
         fails = "has the same fault" if is_shared else "fails too"
         return advise_repair(state, f"the known-good {fails}{stays}")
     if is_shared:
@@ -144,5 +144,5 @@ def _stranded_situation(state: State) -> Situation:
 
 def other_packages_hint(state: State) -> str:
     """Return a clause that points to other changed packages; empty if there are none."""
-    others = state.get("other_packages")  # not in older states
+    others = state["other_packages"]
     return ", or in the other packages" if others and others["count"] != 0 else ""

@@ -31,7 +31,6 @@ from trialboot.report.blame import (
     is_change_to_blame,
     verdict_reasons_and_evidence,
 )
-from trialboot.report.failure_advice import is_undo_a_kernel_removal
 from trialboot.report.layout import (
     Block,
     Cell,
@@ -132,7 +131,7 @@ def build_why_screen(
     )
     rows: list[Row] = []
     observed = last_observed_boot(state)
-    if state.get("broken") and state["phase"] in AT_REST and not bad_change_that_runs(state):
+    if state["broken"] and state["phase"] in AT_REST and not bad_change_that_runs(state):
         failed = observed = None  # an earlier trial does not explain this boot's fault
     if observed and (not turn or turn["at"] <= observed["at"]):
         return _build_observed_boot_screen(state, observed, situation, verbose=verbose)
@@ -165,7 +164,7 @@ def build_why_screen(
                 f"{_describe_how_trial_ended(earlier['release'], earlier)} («trialboot history»)",
             )
         )
-        if earlier.get("applies") and (ends := describe_what_ends_failure(earlier)):
+        if earlier["applies"] and (ends := describe_what_ends_failure(earlier)):
             rows.append(("", f"it is tried again {ends}"))
     rows += [
         *rows_on_why_change_is_not_tried(state, verbose=verbose),
@@ -225,7 +224,7 @@ def _with_failure_as_headline(
 
 def _describe_how_trial_ended(name: str, failed: FailureJson) -> str:
     at = f"{format_month_day_time(failed['at'])} UTC"
-    if failed.get("recalled"):  # not in older states
+    if failed["recalled"]:
         return f"{name} was recalled at {at}"
     return (
         f"{name} failed at {at}" if is_change_to_blame(failed) else f"{name} did not pass at {at}"
@@ -236,8 +235,8 @@ def _failure_and_origin_rows(
     state: State, failed: FailureJson, situation: Situation, *, verbose: bool
 ) -> Iterator[Row]:
     """Yield a failure with either what earns it a new trial or how to remove its kernel."""
-    brought = state.get("brought")  # not in older states
-    removal = brought["undo"] if brought and is_undo_a_kernel_removal(brought) else None
+    brought = state["brought"]
+    removal = brought["undo"] if brought and brought["removes_kernel"] else None
     is_removed = situation.command == removal
     yield from _failed_trial_rows(state, failed, is_removed=is_removed, verbose=verbose)
     may_undo = not _is_new_trial_promised(state, failed, removal)
@@ -246,12 +245,12 @@ def _failure_and_origin_rows(
 
 def _is_new_trial_promised(state: State, failed: FailureJson, removal: str | None) -> bool:
     """Return whether the screen announces a trial that advice on undoing would contradict."""
-    if state.get("rest_waits") or is_refused_by_verifier(failure_reasons(failed)):
+    if state["rest_waits"] or is_refused_by_verifier(failure_reasons(failed)):
         return True
-    differences = state.get("differences")  # not in older states
+    differences = state["differences"]
     promises = (
-        failed.get("in_doubt"),
-        describe_retry_after_cni_upgrade(failed.get("depends_on", ())),
+        failed["in_doubt"],
+        describe_retry_after_cni_upgrade(failed["depends_on"]),
         differences and differences["undo"],  # the kernel is tried without an argument
     )
     return bool(removal) and any(promises)
@@ -263,11 +262,11 @@ def _failed_trial_rows(
     reasons = failure_reasons(failed)
     yield from _main_cause_and_other_reason_rows(reasons, verbose=verbose)
     yield "result", _describe_rollback_result(state)
-    if state.get("rest_waits"):  # not in older states
+    if state["rest_waits"]:
         yield "next", REST_IS_TRIED
     elif not is_removed and (ends := describe_what_ends_failure(failed)):
         yield "retried", ends
-    if compared := _COMPARED.get(failed.get("control")):
+    if compared := _COMPARED.get(failed["control"]):
         yield "compared", compared
     if _is_known_good_running(state):
         own = [why for why in verdict_reasons_and_evidence(state["verdict"]) if why not in reasons]
@@ -312,28 +311,28 @@ def _package_change_rows(
 ) -> Iterator[Row]:
     """Yield what differed, what brought it and what undoes it."""
     todo = f"{situation.todo} {situation.command}"
-    differences = blame.get("differences") or {"names": [], "undo": ""}  # not in older states
+    differences = blame["differences"] or {"names": [], "undo": ""}
     names = differences["names"]
     if verbose or not all(name.startswith("kernel ") for name in names):  # the headline has that
         yield from labeled_rows("changed", truncate_value_list(names, 3, verbose=verbose))
     undo = [differences["undo"]] if differences["undo"] not in todo else []
-    if brought := blame.get("brought"):  # not in older states
+    if brought := blame["brought"]:
         command = brought["command"] or brought["manager"]
         run = describe_package_run(command, brought["user"], brought["time"])
         yield "came with", cell_with_max_lines(run, 2 * (not verbose))
-        if earlier := brought.get("earlier_runs"):
+        if earlier := brought["earlier_runs"]:
             yield "", f"and {earlier} earlier package run{'s' * (earlier > 1)}"
-    # The commands of a state without advice would stop kernel updates.
-    if brought and "advice" in brought:
+    # Commands without their advice would stop kernel updates.
+    if brought and brought["advice"]:
         is_due = brought["undo"] in brought["advice"] and brought["undo"] not in todo
         undo += [f"«{brought['undo']}»"] if brought["undo"] and (verbose or is_due) else []
     yield from labeled_rows("undo", undo if may_undo else ())
-    if verbose and brought and brought.get("advice") and brought["hold"]:
+    if verbose and brought and brought["advice"] and brought["hold"]:
         yield "hold", f"«{brought['hold']}»"
 
 
 def _other_package_rows(state: State, *, verbose: bool, is_beside_update: bool) -> Iterator[Row]:
-    others = state.get("other_packages")  # not in older states
+    others = state["other_packages"]
     if not others or not (is_beside_update or is_verdict_worse(state)):
         return
     other = " other" * is_beside_update
@@ -366,7 +365,7 @@ def _passed_trial_rows(
 
 def _crash_rows(state: State, *, verbose: bool) -> Iterator[Row]:
     """Yield the last crash with its first lines, if it happened since the story began."""
-    last = state["crashes"]["last"] if state.get("crashes") else None  # not in older states
+    last = state["crashes"]["last"]
     if not last or (state["story"] and last["at"] < state["story"][0]["at"]):
         return
     how = "a panic" if last["how"] == "panic" else "a reset by the watchdog"
@@ -381,7 +380,7 @@ def _crash_rows(state: State, *, verbose: bool) -> Iterator[Row]:
 
 
 def _downtime_and_cordon_rows(state: State) -> Iterator[Row]:
-    seconds = state.get("out_of_service_seconds")  # not in older states
+    seconds = state["out_of_service_seconds"]
     if seconds is not None:
         yield (
             "downtime",
@@ -389,7 +388,7 @@ def _downtime_and_cordon_rows(state: State) -> Iterator[Row]:
         )
     cluster = state["cluster"]
     if cluster["foreign_cordon"] or (
-        cluster["cordoned"] and (state["phase"] == Phase.STRANDED or state.get("broken"))
+        cluster["cordoned"] and (state["phase"] == Phase.STRANDED or state["broken"])
     ):
         yield "cluster", describe_cordon(state)
 

@@ -22,11 +22,12 @@ def state(phase: str, outcome: str = "", *against: str, cordon: bool = False) ->
         "phase": phase,
         "mode": "armed",
         "pinned": True,
-        "verdict": {"outcome": outcome} if outcome else None,
+        "verdict": {"outcome": outcome, "checks": {}} if outcome else None,
         "may_reboot": {"answer": not against, "reasons": list(against)},
         "cluster": {"cordon_wished": cordon},
         "boot": "this",
         "running": {"release": "2"},
+        "next": None,
     }
 
 

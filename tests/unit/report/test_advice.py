@@ -22,6 +22,7 @@ from trialboot.core.words import Phase
 from trialboot.records.node_records import Delivered
 from trialboot.report.advice import NothingToDo
 from trialboot.report.layout import Style, render_blocks
+from trialboot.report.older_states import complete_state
 from trialboot.report.rows import describe_cordon
 from trialboot.report.situation import most_urgent_situation
 
@@ -70,7 +71,7 @@ def test_doubt_of_another_node_needs_nobody() -> None:
     waiting = state(trial(Phase.ARMED, candidate=NEW), is_member=True, no_permission="n1 retries")
     doubts = [{"node": name, "says": "worse", "shared": True, "in_doubt": True} for name in "ab"]
     waiting["fleet"] |= {"answer": "wait", "entries": doubts}
-    assert most_urgent_situation(waiting)[:4] == (
+    assert most_urgent_situation(complete_state(waiting))[:4] == (
         "WAITING",
         "6.1-new waits for a second trial on another node",
         NothingToDo("a later reboot tries it if that passes"),
@@ -81,7 +82,9 @@ def test_doubt_of_another_node_needs_nobody() -> None:
 def test_wait_for_a_baseline_is_recognised_in_an_older_state():
     older = awaiting_baseline()
     del older["next"]["baseline_wait"]
-    assert most_urgent_situation(older) == most_urgent_situation(awaiting_baseline())
+    assert most_urgent_situation(complete_state(older)) == most_urgent_situation(
+        awaiting_baseline()
+    )
 
 
 NEWER = "install a newer version of what failed"

@@ -25,6 +25,7 @@ from trialboot.core.verify.verdict import Check, CheckAnswer, Verdict
 from trialboot.core.words import Outcome, Phase, Said
 from trialboot.records.node_records import Delivered
 from trialboot.report.metrics import MAX_CONDEMNED, render_metrics_page
+from trialboot.report.older_states import complete_state
 
 Samples = dict[tuple[str, tuple[str, ...]], float]
 
@@ -110,7 +111,7 @@ def test_duration_metric_is_omitted_if_unknown_or_missing_from_state(what: str) 
     assert of(samples({**state(), key: 512.5}), name) == {"": 512.5}
     older = state()
     older.pop(key, None)
-    assert of(samples(state()), name) == of(samples(older), name) == {}
+    assert of(samples(state()), name) == of(samples(complete_state(older)), name) == {}
 
 
 def condemned(*releases: str) -> tuple[Condemned, ...]:
@@ -174,7 +175,10 @@ def test_undecided_metric_is_one_only_for_undecided_checks() -> None:
     assert of(samples(FULL), "trialboot_check_undecided") == undecided
     older = {**FULL, "verdict": {**FULL["verdict"]}}
     del older["verdict"]["undecided"], older["verdict"]["idle"]
-    assert of(samples(older), "trialboot_check_undecided") == {}
+    assert (
+        of(samples(complete_state(older)), "trialboot_check_undecided").items()
+        >= undecided.items()
+    )
 
 
 def test_counters_are_exported_as_zero_initially() -> None:
@@ -202,7 +206,7 @@ def test_crash_metric_is_exported_per_kernel_if_state_file_has_crashes() -> None
     crashed = state(ends=Ends(boot=BootId("b"), crashes=(Crashes(release="7.0", count=2),)))
     assert of(samples(crashed), "trialboot_crashes_total") == {"7.0": 2}
     older = {key: value for key, value in crashed.items() if key not in {"crashes", "probation"}}
-    assert of(samples(older), "trialboot_crashes_total") == {}
+    assert of(samples(complete_state(older)), "trialboot_crashes_total") == {}
 
 
 def test_empty_state_omits_only_metrics_that_need_data() -> None:
@@ -253,9 +257,6 @@ def test_fleet_metric_is_one_for_current_answer_and_zero_for_others() -> None:
 
 def test_fleet_metric_is_all_zero_before_first_poll() -> None:
     assert set(of(samples(state(is_member=True)), "trialboot_fleet").values()) == {0}
-    older = state()
-    del older["fleet"]
-    assert set(of(samples(older), "trialboot_fleet").values()) == {0}
 
 
 def test_time_spent_waiting_for_other_nodes_is_measured_up_to_last_poll() -> None:

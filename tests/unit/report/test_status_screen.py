@@ -26,6 +26,7 @@ from trialboot.core.verify.verdict import Verdict
 from trialboot.core.words import Answer, Outcome, Phase
 from trialboot.records.node_records import Delivered
 from trialboot.report.layout import Style, render_blocks
+from trialboot.report.older_states import complete_state
 from trialboot.report.progress import VerifyProgress
 from trialboot.report.status_screen import build_status_screen
 
@@ -179,7 +180,7 @@ def test_status_after_rollback_shows_advice_on_package_run_or_generic_advice(
 ) -> None:
     found = state(trial(Phase.RECOVERED, condemned=condemned("r")))
     found["brought"] = {"undo": undo, **({"advice": advice} if advice else {})}
-    assert status(found)[-2:] == end
+    assert status(complete_state(found))[-2:] == end
 
 
 @pytest.mark.parametrize(

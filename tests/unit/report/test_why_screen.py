@@ -16,6 +16,7 @@ from trialboot.core.trial.outlook import Outlook
 from trialboot.core.trial.state import Trial
 from trialboot.core.words import Phase
 from trialboot.records.node_records import Delivered
+from trialboot.report.older_states import complete_state
 
 
 def test_why_screen_reports_that_no_trial_has_run_yet() -> None:
@@ -46,6 +47,7 @@ def test_undo_command_is_hidden_if_state_was_written_by_older_trialboot() -> Non
     found = state(trial(Phase.RECOVERED, condemned=condemned("r"), story=told("failed: worse")))
     run = {"time": "2026-01-01T10:00:00Z", "manager": "apt", "command": "", "user": ""}
     found["brought"] = {**run, "undo": "apt-get remove a", "hold": ""}
+    complete_state(found)
     assert "came with apt, 01-01 10:00 UTC" in why(found)
     assert not any("apt-get" in line for line in why(found, verbose=True))
     found["brought"]["advice"] = "nothing: wait"

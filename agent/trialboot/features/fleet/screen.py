@@ -13,7 +13,7 @@ from trialboot.report.state_types import FleetJson, State, present
 
 def render_fleet_screen(state: State, age: str, lock: str = "") -> list[Block]:
     """Return the screen. `age` is that of the answer in words, and `lock` a FleetLock server."""
-    fleet = state.get("fleet")  # an older version's state file has none
+    fleet = state["fleet"]
     if not fleet:
         return [_render_no_board_headline(state, lock)]
     if not _is_answer_current(state, fleet):
@@ -29,7 +29,7 @@ def render_fleet_screen(state: State, age: str, lock: str = "") -> list[Block]:
         ("next boot", _describe_next_boot(state) if is_armed else ""),
         (
             "budget",
-            "none: nothing limits how many nodes are at risk" * fleet.get("lacks_budget", 0),
+            "none: nothing limits how many nodes are at risk" * fleet["lacks_budget"],
         ),
         ("FleetLock", lock),
         ("asked", f"{age} ago"),
@@ -41,7 +41,7 @@ def render_fleet_screen(state: State, age: str, lock: str = "") -> list[Block]:
         "",
         *(render_reports_table(fleet) if change and fleet["answer"] != Answer.AWAY else ()),
         "",
-        Table(render_board_error_rows(fleet.get("mistakes", ()))),
+        Table(render_board_error_rows(fleet["mistakes"])),
         "",
         _render_suggested_command(state, fleet) if is_armed else "",
     ]
@@ -77,9 +77,9 @@ def _render_fleet_headline(state: State, fleet: FleetJson) -> Headline:
             why = why_known_good_boots_next(state)
         has_failed = answer == Answer.FAILED
         return Headline(*((Tone.BAD, "BLOCKED") if has_failed else (Tone.WARNING, "WAITING")), why)
-    if turn := fleet.get("return_waits"):
+    if turn := fleet["return_waits"]:
         return Headline(Tone.WARNING, "WAITING", f"this node needs a reboot, but {turn}")
-    if trouble := fleet.get("soak_trouble"):
+    if trouble := fleet["soak_trouble"]:
         return Headline(Tone.BAD, "UNHEALTHY", trouble)
     return Headline(Tone.STRONG, "IDLE", "no change waits for its turn here")
 
@@ -94,6 +94,6 @@ def _describe_next_boot(state: State) -> str:
 def _render_suggested_command(state: State, fleet: FleetJson) -> Block:
     if is_waiting_for_fleet(state):
         return Command("trialboot go-alone REASON", "To try it here anyway:")
-    if fleet.get("must_reserve") and not fleet["reserved_at"]:
+    if fleet["must_reserve"] and not fleet["reserved_at"]:
         return Command("trialboot may-reboot", "Reserve the turn before the reboot:")
     return ""

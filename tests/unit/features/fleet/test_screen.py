@@ -14,6 +14,7 @@ from trialboot.core.words import Answer, Phase, Said
 from trialboot.features.fleet.board_reports import format_change_part
 from trialboot.features.fleet.screen import render_fleet_screen
 from trialboot.report.layout import Style, render_blocks
+from trialboot.report.older_states import complete_state
 
 FIRST = "worker-1 tries it first"
 BOTH = Candidate(parts=(KERNEL, FIRMWARE), like="ice")
@@ -77,7 +78,7 @@ def test_headline_explains_a_missing_or_stale_fleet_answer(view: Any, said: str)
 def test_headline_says_there_is_no_board_if_state_file_lacks_fleet_key() -> None:
     made = state(trial(Phase.STEADY))
     del made["fleet"]
-    assert render_fleet_screen(made, "")[0].state == "NO BOARD"
+    assert render_fleet_screen(complete_state(made), "")[0].state == "NO BOARD"
 
 
 def test_idle_screen_shows_last_tried_candidate() -> None:
