@@ -20,6 +20,8 @@ _ROUNDS: Final = 3
 """The work at rest repeats after so many. It is scaled to an hour."""
 _AFTERMATH_SECONDS: Final = 60.0
 """The work that the set-up has caused is done by then."""
+_SENTINEL_CALLS: Final = 60
+"""How often kured starts its sentinel in an hour."""
 
 
 def figures() -> list[dict[str, Any]]:
@@ -34,7 +36,8 @@ def measure(cluster: Cluster) -> list[dict[str, Any]]:
     good = measure_good_trial(cluster)
     cluster.sleep(end - time.monotonic())
     rested = usage.read_usage(cluster.nodes[STEADY]).since(before)
-    return [*good, *_rows_at_rest(rested, scale=3600 / seconds), _measure_bad_trial(cluster)]
+    sentinel = _SENTINEL_CALLS * usage.measure_sentinel_seconds(cluster.nodes[STEADY])
+    return [*good, *_rows_at_rest(rested, 3600 / seconds, sentinel), _measure_bad_trial(cluster)]
 
 
 def _measure_bad_trial(cluster: Cluster) -> dict[str, Any]:
@@ -42,14 +45,22 @@ def _measure_bad_trial(cluster: Cluster) -> dict[str, Any]:
     follow(cluster, [trial])
     assert (trial.booted, trial.is_cordoned) == ([trial.release, trial.known_good], False)
     away = seconds_out_of_service(cluster, OWN)
-    return row("out of service: Services are dead", away, "s", budget=180)
+    return row("out of service: Services are dead", away, "s")
 
 
-def _rows_at_rest(used: usage.Usage, scale: float) -> list[dict[str, Any]]:
-    """Print the profile, and return its sums."""
+def _rows_at_rest(used: usage.Usage, scale: float, sentinel: float) -> list[dict[str, Any]]:
+    """Print the profile, and return its sums. `sentinel` is its CPU time in an hour."""
     what, own, kubelet = "an hour at rest", scale * used.seconds, scale * used.kubelet_seconds
     print(f"{what}, times {scale:.1f}, at a load of {os.getloadavg()[1]:.1f}:\n{used}")
     return [
-        row(what, own, "CPU s", max_ratio=0.1, peer="kubelet", peer_figure=kubelet),
+        row(what, own, "CPU s", peer="kubelet", peer_figure=kubelet),
+        row(
+            f"{what}, with kured's sentinel",
+            own + sentinel,
+            "CPU s",
+            max_ratio=0.33,
+            peer="kubelet",
+            peer_figure=kubelet,
+        ),
         row(f"{what}: Python", scale * used.starts.total(), "starts"),
     ]

@@ -7,6 +7,7 @@ from dataclasses import dataclass
 from pathlib import Path
 from typing import Any, Final
 
+from tests.fakes import kured
 from tests.fakes.folder import write
 from tests.system.cluster_node import Node
 
@@ -21,6 +22,13 @@ _STARTS_PYTHON: Final = frozenset(
     for unit in (Path(__file__).parents[3] / "systemd").glob("*.service")
     if re.search(r"^ExecStart=.*(python3|trialbootd)", unit.read_text(), re.MULTILINE)
 )
+_MEAN_CPU_SECONDS: Final = """
+import resource, subprocess, sys
+runs = [subprocess.run(sys.argv[1:], capture_output=True) for _ in range(10)]
+assert all(run.returncode == 1 and run.stdout for run in runs), runs
+used = resource.getrusage(resource.RUSAGE_CHILDREN)
+print((used.ru_utime + used.ru_stime) / len(runs))
+"""
 
 
 @dataclass(frozen=True)
@@ -69,6 +77,12 @@ def read_usage(node: Node) -> Usage:
         _count_units(node, _STARTING) - _count_units(node, _SKIPPED),
         _microseconds(top / "system.slice/kubelet.service") / 1e6,
     )
+
+
+def measure_sentinel_seconds(node: Node) -> float:
+    """Return the mean CPU time of kured's sentinel, on a node where it answers no."""
+    argv = ("python3", "-c", _MEAN_CPU_SECONDS, *kured.sentinel())
+    return float(node.machine.run(argv, timeout=300))
 
 
 def _count_units(node: Node, message: str) -> Counter[str]:
