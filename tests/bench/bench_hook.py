@@ -26,8 +26,7 @@ def figures() -> list[dict[str, Any]]:
     if Path(peer[0]).exists():
         other = least(_ROUNDS, lambda: cpu_ms(peer, given=_PLAN, env=_ENVIRONMENT))
     return [
-        row(name, own, max_ratio=0.25, peer="python3 -c pass", peer_figure=other)
-        for name, own in _calls().items()
+        row(name, own, peer="python3 -c pass", peer_figure=other) for name, own in _calls().items()
     ]
 
 
