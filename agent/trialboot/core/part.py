@@ -83,3 +83,8 @@ def parse_part(text: str) -> Part:
     has_long_subject = kind in {PartKind.FIRMWARE, PartKind.MICROCODE} and " " in rest
     subject, _, version = rest.rpartition(" ") if has_long_subject else rest.partition(" ")
     return Part(kind, subject, version)
+
+
+def name_kernel_part(release: str) -> str:
+    """Return the text of a kernel's part without its build, as a recall may name it."""
+    return str(Part(PartKind.KERNEL, release))

@@ -2,7 +2,7 @@
 
 import pytest
 
-from trialboot.core.part import Part, PartKind, parse_part, select_parts
+from trialboot.core.part import Part, PartKind, name_kernel_part, parse_part, select_parts
 
 PARTS = {
     "kernel 6.12.9-amd64 #1 SMP Debian": Part(PartKind.KERNEL, "6.12.9-amd64", "#1 SMP Debian"),
@@ -39,3 +39,7 @@ def test_parts_are_selected_by_their_whole_kind():
         "module zfs ",
         "no argument quiet",
     )
+
+
+def test_a_kernel_is_named_without_its_build():
+    assert name_kernel_part("6.12.9-amd64") == "kernel 6.12.9-amd64"

@@ -6,7 +6,7 @@ from typing import TypeAlias
 
 from trialboot.core.errors import TrialbootError
 from trialboot.core.gate.board import Board, Gate
-from trialboot.core.part import PartKind, parse_part
+from trialboot.core.part import PartKind, name_kernel_part, parse_part
 from trialboot.core.words import Said
 from trialboot.features.fleet.board_reports import render_board_error_rows
 from trialboot.features.fleet.kubectl.cluster import (
@@ -204,7 +204,7 @@ def _preview_recall(part: str, found: Sequence[NodeRolloutStatus], board: Board)
         node, summary = each.node, each.node.summary
         proven = (e for e in board.reports_by(node.name) if e.said is Said.SOUND)
         last = max(proven, key=lambda e: e.at, default=None)
-        kernel = f"kernel {summary.known_good if summary else node.kernel}"
+        kernel = name_kernel_part(summary.known_good if summary else node.kernel)
         others = (
             p
             for p in (last.candidate.parts if last else ())

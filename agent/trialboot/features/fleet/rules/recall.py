@@ -18,6 +18,7 @@ from trialboot.core.gate.board import (
     Rules,
 )
 from trialboot.core.gate.entries import RETURN, Entry, Failed, Returned, Returning
+from trialboot.core.part import name_kernel_part
 from trialboot.core.recalls import matches_recall
 from trialboot.core.timestamp import Timestamp, seconds_between
 from trialboot.core.trial.events import Recalled
@@ -44,7 +45,7 @@ def find_recall_of_known_good(rules: Rules, trial: Trial, claim: Claim | None) -
     if good is None:
         return None
     tried = claim.candidate.all_parts if claim and claim.fingerprint == good.fingerprint else ()
-    part = find_recalled_change_part(rules, (f"kernel {good.release}", *tried))
+    part = find_recalled_change_part(rules, (name_kernel_part(good.release), *tried))
     return Recall(fingerprint=good.fingerprint, part=part) if part else None
 
 
@@ -65,11 +66,11 @@ def why_recall_impossible(trial: Trial, recall: Recall) -> str:
     if (
         recall.part
         and trial.previous
-        and matches_recall(recall.part, f"kernel {trial.previous.release}")
+        and matches_recall(recall.part, name_kernel_part(trial.previous.release))
     ):
         return (
             "the known-good before it has the same kernel"
-            if recall.part == f"kernel {trial.previous.release}"
+            if recall.part == name_kernel_part(trial.previous.release)
             else "the known-good before it is recalled too"
         )
     return why_cannot_recall_now(trial, recall.fingerprint)
