@@ -11,8 +11,8 @@ A class can have these class variables:
   as fields or as properties, unless it has `to_stored_form` and `from_stored_form`.
 - `STORED_KEYS`: the key on disk of each field that was renamed.
 - `SKIPS_UNKNOWN`: unknown keys are ignored, such as those of a newer release after a downgrade.
-- `LEFT_OUT`: keys that are not written while they are empty, so that a release which does not
-  know them can read the record.
+- `LEFT_OUT`: keys that are not written while they are empty. A new field needs no entry, as
+  downgrades are not promised.
 - `complete_older_record`: a static method that adds to a stored object the keys which an older
   release did not write, where a default would be wrong. Its object has not been checked yet.
 """

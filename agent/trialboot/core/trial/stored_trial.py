@@ -84,9 +84,6 @@ class StoredTrial(TrialFields):
     """A `Trial` with the fields of its stage, pin and lost one-shots among its own."""
 
     STORED_AS: ClassVar[str] = "Trial"
-    LEFT_OUT: ClassVar[frozenset[str]] = frozenset(
-        {"passed", "broken", "probation", "wants_reboot"}
-    )
 
     phase: Phase = Phase.STEADY
     known_good: BootSet | None = None

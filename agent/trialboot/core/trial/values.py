@@ -25,8 +25,6 @@ AT_REST: Final = frozenset({Phase.STEADY, Phase.ARMED, Phase.RECOVERED})
 class Choice:
     """A boot set and the menu entry that loads it."""
 
-    LEFT_OUT: ClassVar[frozenset[str]] = frozenset({"update"})
-
     entry: EntryId
     boot_set: BootSet
     summary: str = ""
@@ -70,10 +68,6 @@ class Blame:
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Condemned:
     """The record of a failure, for this node, the board and the firmware that is held back."""
-
-    LEFT_OUT: ClassVar[frozenset[str]] = frozenset(
-        {"comparison", "recalled", "in_doubt", "blame", "kernel_errors", "rests_on_log"}
-    )
 
     fingerprint: Fingerprint
     release: str

@@ -158,12 +158,12 @@ def test_change_with_shared_fault_is_held_back_as_unproven_instead_of_failed() -
 
 
 def test_comparison_with_known_good_is_not_stored_once_change_is_blamed() -> None:
-    assert "comparison" not in to_json_value(play(*BLAMED).trial.condemned[-1])
+    assert to_json_value(play(*BLAMED).trial.condemned[-1])["comparison"] is None
 
 
 @pytest.mark.parametrize("story", [CUT_OFF_ON_BOTH, BROKEN_ON_BOTH, (*ON_TRIAL, CUT_OFF)])
 def test_retry_removes_known_good_comparison_from_record(story: tuple[Step, ...]) -> None:
-    assert "comparison" not in str(to_json_value(play(*story, Retried(at="")).trial))
+    assert "Comparison" not in str(to_json_value(play(*story, Retried(at="")).trial))
 
 
 def test_retry_after_shared_fault_does_not_record_change_as_previously_failed() -> None:
