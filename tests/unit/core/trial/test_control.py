@@ -19,7 +19,6 @@ from tests.unit.core.trial.faults import (
     play,
     worse_by,
 )
-from tests.unit.core.trial.flat import flat_replace
 from tests.unit.core.trial.incident import OUTLOOK
 from trialboot.core.record import to_json_value
 from trialboot.core.trial.actions import BootOnce, Reboot
@@ -152,8 +151,9 @@ def test_change_is_blamed_when_comparison_with_known_good_is_abandoned(
 def test_change_with_shared_fault_is_held_back_as_unproven_instead_of_failed() -> None:
     outlook = replace(OUTLOOK, wanted=NEW)
     for story in ((*ON_TRIAL, CUT_OFF), CUT_OFF_ON_BOTH):
-        recovered = flat_replace(play(*story).trial, phase=Phase.RECOVERED)
-        assert why_change_held_back(recovered, outlook).startswith("6.1-new did not pass here")
+        assert why_change_held_back(play(*story).trial, outlook).startswith(
+            "6.1-new did not pass here"
+        )
     assert why_change_held_back(play(*BLAMED).trial, outlook).startswith("6.1-new has failed here")
 
 

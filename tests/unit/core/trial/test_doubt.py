@@ -1,6 +1,5 @@
 """Proof is final, a doubt gets one more trial, and two doubts are a failure."""
 
-import json
 from dataclasses import replace
 from typing import Any
 
@@ -42,7 +41,6 @@ from tests.unit.core.trial.samples import (
 )
 from trialboot.config import parse_config
 from trialboot.core.protection import Protection
-from trialboot.core.record import to_json_value
 from trialboot.core.timestamp import add_seconds
 from trialboot.core.trial.boot_end import BootEnd, Ending
 from trialboot.core.trial.events import (
@@ -120,7 +118,7 @@ def test_final_failure_is_not_repeated(trial: Trial, events: list[Event]) -> Non
     trial = after(trial, *events, back(), judged(SOUND, LATER))
     assert outcome(trial, seen_after(DAY), DEFAULTS) == "recovered"
     assert second_trial_at(trial, trial.condemned[0], DEFAULTS) == ""
-    assert "in_doubt" not in json.dumps(to_json_value(trial))
+    assert not any(each.in_doubt for each in (*trial.condemned, *trial.forgiven))
 
 
 @pytest.mark.parametrize(

@@ -49,7 +49,7 @@ CALM = replace(OUTLOOK, wanted=GOOD, changes=())
         (flat_replace(FAILED, pinned=False), "", True),
         (replace(FAILED, running=None), "6.1-new has failed here and is not booted again", None),
         (RECOVERED, "6.1-new has failed here and is not booted again", False),
-        (BACK, "the known-good has to be checked first", False),
+        (BACK, "6.1-new has failed here and is not booted again", False),
         (replace(STEADY, refused=REFUSED), "a pre-check refuses 6.1-new", False),
         (HINDERED, "this host cannot try 6.1-new", False),
         (TRYING, "this boot is on trial, and has not passed", True),
@@ -136,7 +136,7 @@ def test_new_change_is_held_back_until_known_good_is_sound_after_rollback() -> N
     newer = replace(OUTLOOK, wanted=OTHER)
     assert why_change_held_back(BACK, newer) == "the known-good has to be checked first"
     assert will_next_boot_set_differ(BACK, newer) is False
-    assert why_change_held_back(BACK, OUTLOOK) == "the known-good has to be checked first"
+    assert why_change_held_back(BACK, OUTLOOK) == "6.1-new has failed here and is not booted again"
     assert why_change_held_back(BACK, CALM) == ""
     assert why_change_held_back(STEADY, newer) == ""
     assert why_change_held_back(BACK, None) == ""

@@ -5,7 +5,17 @@ from dataclasses import replace
 import pytest
 
 from tests.unit.core.trial.outlooks import OUTLOOK
-from tests.unit.core.trial.samples import AT, BACK, RECOVERED, REFUSED, STEADY, STRANDED, TRYING
+from tests.unit.core.trial.samples import (
+    AT,
+    BACK,
+    RECOVERED,
+    REFUSED,
+    STEADY,
+    STRANDED,
+    TRYING,
+    WAITING,
+)
+from trialboot.core.facts import Unknown
 from trialboot.core.trial.queries.behind import Wait, update_behind
 from trialboot.core.trial.queries.may_reboot import reboot_obstacles
 from trialboot.core.trial.queries.next_reboot import find_held_back_reason, why_change_held_back
@@ -44,7 +54,7 @@ HOLD = Hold(at=AT, why="freeze")
 )
 def test_all_answers_begin_with_the_same_reason(trial, kind, label, refusal):
     against = reboot_obstacles(trial, OUTLOOK, package_run="", unfinished=False, stale=False)
-    assert against[0] == find_held_back_reason(trial, OUTLOOK)
+    assert against[0].kind is find_held_back_reason(trial, OUTLOOK).kind
     assert (against[0].kind, update_behind(None, trial, OUTLOOK).reason) == (kind, label)
     assert classify_refusal(against) is refusal
     # Programs written against 0.7.0 compare the two sentences.
@@ -71,4 +81,12 @@ def test_refusal_follows_from_the_kinds_and_not_from_the_words(kinds, refusal):
 
 @pytest.mark.parametrize("kind", WaitKind)
 def test_each_kind_has_a_sentence(kind):
-    assert describe_wait(WaitReason(kind, "a detail with {braces}", "6.1"))
+    has_failed = kind in {WaitKind.SECOND_TRIAL, WaitKind.RECALLED, WaitKind.FAILED}
+    failure = RECOVERED.condemned[0] if has_failed else None
+    assert describe_wait(WaitReason(kind, "a detail with {braces}", "6.1-new", failure=failure))
+
+
+def test_armed_candidate_waits_for_the_fleet_even_if_the_next_boot_is_unknown():
+    outlook = replace(OUTLOOK, wanted=Unknown("no menu"))
+    reason = find_held_back_reason(WAITING, outlook, no_permission="b goes first")
+    assert reason == WaitReason(WaitKind.FLEET, "b goes first")

@@ -7,6 +7,7 @@ from trialboot.core.nextboot.sentence import format_truncated_name_list
 from trialboot.core.trial.blame import list_suspects
 from trialboot.core.trial.machine.drill import CUT_OFF
 from trialboot.core.trial.queries.waits import WaitKind, WaitReason
+from trialboot.core.trial.values import Condemned
 from trialboot.core.words import NOT_LOOKED_AT, Control
 
 _SENTENCES: Final[Mapping[WaitKind, str]] = {
@@ -28,9 +29,6 @@ _SENTENCES: Final[Mapping[WaitKind, str]] = {
     WaitKind.NO_FALLBACK: "a reboot would be no trial, and has no fallback: {detail}",
     WaitKind.UPDATE_UNKNOWN: "what this host itself would boot is not known",
     WaitKind.HOLD: "the operator holds it{until} ({detail})",
-    WaitKind.SECOND_TRIAL: "{release} gets a second trial after a pause",
-    WaitKind.RECALLED: "{release} is recalled and is not booted again",
-    WaitKind.FAILED: "{release} has failed here and is not booted again",
     WaitKind.OBSTACLE: "this host cannot try {release}",
     WaitKind.REFUSED: "a pre-check refuses {release}",
     WaitKind.NOT_ARMED: "it is not armed yet",
@@ -64,22 +62,35 @@ _AS_BEHIND: Final[Mapping[WaitKind, str]] = {
 
 def describe_wait(reason: WaitReason) -> str:
     """Return a reason as one against a reboot."""
-    failed, release = reason.failure, reason.release
-    if failed and failed.release != release:
-        suspects = format_truncated_name_list(sorted(list_suspects(failed)))
-        return f"{release} would boot with what has failed here: {suspects}"
-    is_unproven = failed and (failed.is_shared or failed.control is Control.DOUBTED)
-    if is_unproven and reason.kind is WaitKind.FAILED:
-        return f"{release} did not pass here, and is not booted again by itself"
+    if reason.failure and reason.kind is not WaitKind.ROLLBACK:
+        return _describe_failure(reason.failure, reason.release)
     until = f" until {reason.hold.until}" if reason.hold and reason.hold.until else ""
-    return _SENTENCES[reason.kind].format(detail=reason.detail, release=release, until=until)
+    return _SENTENCES[reason.kind].format(
+        detail=reason.detail, release=reason.release, until=until
+    )
 
 
 def describe_as_held_back(reason: WaitReason) -> str:
     """Return a reason as why the next boot is the known-good."""
+    if reason.failure:
+        return _describe_failure(reason.failure, reason.release)
     return _AS_HELD_BACK.get(reason.kind) or describe_wait(reason)
 
 
 def describe_as_behind(reason: WaitReason) -> str:
     """Return a reason as the explanation of its label in `Behind`."""
     return _AS_BEHIND.get(reason.kind, "{detail}").format(detail=reason.detail)
+
+
+def _describe_failure(failed: Condemned, release: str) -> str:
+    """Return what a failure means for the update with this kernel release."""
+    if failed.release != release:
+        suspects = format_truncated_name_list(sorted(list_suspects(failed)))
+        return f"{release} would boot with what has failed here: {suspects}"
+    if failed.recalled and not failed.in_soak:
+        return f"{release} is recalled and is not booted again"
+    if failed.in_doubt:
+        return f"{release} gets a second trial after a pause"
+    if failed.is_shared or failed.control is Control.DOUBTED:
+        return f"{release} did not pass here, and is not booted again by itself"
+    return f"{release} has failed here and is not booted again"

@@ -5,7 +5,7 @@ the same reason first. `wait_sentences` has the words.
 """
 
 from collections.abc import Collection, Iterable, Iterator
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from enum import IntEnum, auto
 
 from trialboot.core.facts import Unknown
@@ -67,6 +67,7 @@ class WaitReason:
     """The kernel release that it is about, if any."""
     hold: Hold | None = None
     failure: Condemned | None = None
+    """The failure that stops the update, also while its rollback is under way."""
 
 
 class RebootRefusal(Word):
@@ -128,16 +129,19 @@ def find_stranded_wait(trial: Trial) -> WaitReason:
 
 
 def _list_own_waits(trial: Trial, wanted: Choice | Unknown) -> Iterator[WaitReason]:
+    failed = find_failure(trial.condemned, wanted) if isinstance(wanted, Choice) else None
+    release = wanted.boot_set.release if isinstance(wanted, Choice) else ""
     if phase := find_phase_wait(trial):
-        yield phase
+        is_rollback = phase.kind is WaitKind.ROLLBACK
+        yield replace(phase, release=release, failure=failed) if is_rollback else phase
     if trial.hold:
         yield WaitReason(WaitKind.HOLD, trial.hold.why, hold=trial.hold)
     if isinstance(wanted, Unknown):
         yield WaitReason(WaitKind.UPDATE_UNKNOWN, wanted.why)
-    elif failed := find_failure(trial.condemned, wanted):
+    if failed:
         final = WaitKind.RECALLED if failed.recalled and not failed.in_soak else WaitKind.FAILED
         kind = WaitKind.SECOND_TRIAL if failed.in_doubt else final
-        yield WaitReason(kind, failed.why, wanted.boot_set.release, failure=failed)
+        yield WaitReason(kind, failed.why, release, failure=failed)
     if refused := trial.refused:
         yield from (WaitReason(WaitKind.OBSTACLE, x, refused.release) for x in refused.obstacles)
         yield from (WaitReason(WaitKind.REFUSED, x, refused.release) for x in refused.objections)
