@@ -28,6 +28,7 @@ from trialboot.core.gate.entries import (
     Undecided,
 )
 from trialboot.core.language import Word
+from trialboot.core.part import name_kernel_part
 from trialboot.core.timestamp import NEVER, Timestamp, add_seconds, seconds_between
 from trialboot.core.trial.execution.reboot_cordon import AHEAD, OBSERVING
 from trialboot.core.trial.node import TRIAL_BEGINS
@@ -211,7 +212,7 @@ def find_unmatched_settings(found: Sequence[NodeRolloutStatus], board: Board) ->
     }
     parts |= {part for each in found for part in each.parts}
     parts |= {part for node in nodes if node.summary for part in node.summary.parts}
-    parts |= {f"kernel {node.kernel}" for node in nodes}
+    parts |= {name_kernel_part(node.kernel) for node in nodes}
     for recall in board.rules.recall:
         if not find_recalled_change_part(Rules(recall=(recall,)), parts):
             yield f"recall: «{recall}» matches no update that a node runs or waits for"
@@ -261,7 +262,7 @@ def _status_of_returning_node(
     node: ClusterNode, summary: NodeSummary, board: Board | None
 ) -> NodeRolloutStatus:
     """Return the standing of a node that asks for a reboot into its previous known-good."""
-    running = (f"kernel {node.kernel}",)
+    running = (name_kernel_part(node.kernel),)
     parts = running if summary.waits else summary.parts or running  # a fix may wait already
     is_recalled = board and find_recalled_change_part(board.rules, (*parts, *running))
     what = "its drain or reboot has not finished" if node.is_cordoned else "it needs a reboot"
@@ -345,10 +346,12 @@ def _status_from_summary(
     node: ClusterNode, summary: NodeSummary, board: Board | None
 ) -> NodeRolloutStatus:
     """Return the standing of a node at rest."""
-    release = (f"kernel {summary.release}",) if summary.release else ()
+    release = (name_kernel_part(summary.release),) if summary.release else ()
     found = NodeRolloutStatus(node=node, stage=RolloutStage.STEADY, parts=summary.parts or release)
     recalled = (
-        find_recalled_change_part(board.rules, (f"kernel {summary.known_good}",)) if board else ""
+        find_recalled_change_part(board.rules, (name_kernel_part(summary.known_good),))
+        if board
+        else ""
     )
     if summary.failure and not summary.waits:
         is_recalled = board is not None and find_recalled_change_part(board.rules, found.parts)
