@@ -17,8 +17,7 @@ from trialboot.core.errors import HostError, StoreError
 from trialboot.core.gate.freshness import FRESH
 from trialboot.core.gate.questions import Questions, is_polled, note_question
 from trialboot.core.timestamp import Timestamp, seconds_between
-from trialboot.core.trial.queries.waits import RebootRefusal
-from trialboot.core.words import Phase
+from trialboot.core.words import Phase, RebootRefusal
 from trialboot.host.door import Host
 from trialboot.records.kured_note import note_caller
 from trialboot.records.question_records import QUESTIONS

@@ -104,6 +104,17 @@ class Risk(Word):
     """This host is not known to use it."""
 
 
+class RebootRefusal(Word):
+    """What all reasons against a reboot amount to. JSON uses these names: keep them."""
+
+    NONE = ""
+    HELD_BACK = "held_back"
+    """A reboot is safe, but would not try the update."""
+    TURN = "turn"
+    """A reboot is safe, but other nodes go first."""
+    OTHER = "other"
+
+
 class Answer(Word):
     """The fleet's answer to a node that would like to try its candidate."""
 

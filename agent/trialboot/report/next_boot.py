@@ -4,7 +4,6 @@ from collections.abc import Mapping
 from typing import Final
 
 from trialboot.core.nextboot.change import Kind
-from trialboot.core.trial.queries.waits import RebootRefusal
 from trialboot.core.words import (
     KNOWN_GOOD,
     WAITS_FOR_CONTRACT,
@@ -12,6 +11,7 @@ from trialboot.core.words import (
     Area,
     Outcome,
     Phase,
+    RebootRefusal,
     Risk,
     short_fingerprint,
 )

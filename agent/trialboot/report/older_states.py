@@ -9,8 +9,7 @@ from typing import Any, Final
 
 from trialboot.core.timeline_tags import read_tag_of_older_text
 from trialboot.core.timestamp import NEVER
-from trialboot.core.trial.queries.waits import RebootRefusal
-from trialboot.core.words import IN_VAIN, NOT_LOOKED_AT, WAITS_FOR_CONTRACT, Phase
+from trialboot.core.words import IN_VAIN, NOT_LOOKED_AT, WAITS_FOR_CONTRACT, Phase, RebootRefusal
 from trialboot.report.state_types import State
 
 _NEWER_KEYS: Final[Mapping[str, Mapping[str, Any]]] = {

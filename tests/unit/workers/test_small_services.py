@@ -11,6 +11,7 @@ import pytest
 
 from tests.fakes.folder import write
 from trialboot.cli import kured
+from trialboot.core.trial import state
 from trialboot.features.load_test.object_store import FOLDER
 from trialboot.records import node_records, package_records
 from trialboot.workers import prove, reach, view_cluster
@@ -26,8 +27,8 @@ def test_service_of_a_sample_does_not_load_the_trial(worker: ModuleType) -> None
     assert "trialboot.core.trial.state" not in loaded
 
 
-@pytest.mark.parametrize("module", [package_records, node_records])
-def test_sentinel_does_not_load_records_that_it_seldom_reads(module: ModuleType) -> None:
+@pytest.mark.parametrize("module", [package_records, node_records, state])
+def test_sentinel_does_not_load_what_it_seldom_or_never_reads(module: ModuleType) -> None:
     code = f"import sys, {kured.__name__}; print(*sys.modules)"
     loaded = subprocess.check_output([sys.executable, "-c", code], cwd=AGENT, text=True).split()
     assert module.__name__ not in loaded

@@ -21,12 +21,12 @@ from trialboot.core.trial.queries.may_reboot import reboot_obstacles
 from trialboot.core.trial.queries.next_reboot import find_held_back_reason, why_change_held_back
 from trialboot.core.trial.queries.wait_sentences import describe_wait
 from trialboot.core.trial.queries.waits import (
-    RebootRefusal,
     WaitKind,
     WaitReason,
     classify_refusal,
 )
 from trialboot.core.trial.values import Hold
+from trialboot.core.words import RebootRefusal
 
 HOLD = Hold(at=AT, why="freeze")
 

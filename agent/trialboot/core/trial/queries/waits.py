@@ -9,11 +9,10 @@ from dataclasses import dataclass, replace
 from enum import IntEnum, auto
 
 from trialboot.core.facts import Unknown
-from trialboot.core.language import Word
 from trialboot.core.trial.blame import find_failure
 from trialboot.core.trial.state import Trial, is_known_good
 from trialboot.core.trial.values import Choice, Condemned, Hold
-from trialboot.core.words import Phase
+from trialboot.core.words import Phase, RebootRefusal
 
 
 class WaitKind(IntEnum):
@@ -68,17 +67,6 @@ class WaitReason:
     hold: Hold | None = None
     failure: Condemned | None = None
     """The failure that stops the update, also while its rollback is under way."""
-
-
-class RebootRefusal(Word):
-    """What all reasons against a reboot amount to. JSON uses these names: keep them."""
-
-    NONE = ""
-    HELD_BACK = "held_back"
-    """A reboot is safe, but would not try the update."""
-    TURN = "turn"
-    """A reboot is safe, but other nodes go first."""
-    OTHER = "other"
 
 
 def classify_refusal(reasons: Collection[WaitReason]) -> RebootRefusal:
