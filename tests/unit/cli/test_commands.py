@@ -107,26 +107,7 @@ def test_status_short_and_exit_code_options_reflect_state(shell: Shell) -> None:
     [
         ("status", set(state(trial(Phase.STEADY)))),
         ("next", {"format", "phase", "refused", "next"}),
-        (
-            "why",
-            {
-                "format",
-                "phase",
-                "broken",
-                "other_packages",
-                "story",
-                "condemned",
-                "verdict",
-                "brought",
-                "crashes",
-                "probation",
-                "second_trial",
-                "observed",
-                "differences",
-                "losses",
-                "failure",
-            },
-        ),
+        ("why", {*state(trial(Phase.STEADY)), "failure"}),
     ],
 )
 def test_json_output_is_single_object_with_format_version(
