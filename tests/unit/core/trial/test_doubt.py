@@ -56,8 +56,8 @@ from trialboot.core.trial.machine.step import step
 from trialboot.core.trial.outlook import make_booted_event
 from trialboot.core.trial.queries.next_reboot import why_change_held_back
 from trialboot.core.trial.state import Decision, Trial
-from trialboot.core.trial.values import Hold
-from trialboot.core.words import Level, Phase
+from trialboot.core.trial.values import Comparison, Hold
+from trialboot.core.words import Control, Level, Phase
 
 HOUR, DAY = 3600, 86400
 SECOND = replace(TRYING, forgiven=(DOUBT,))
@@ -150,6 +150,18 @@ def test_pause_is_longer_while_the_node_is_not_sound(verdict: Any, pause: float)
     assert second_trial_at(trial, DOUBT, DEFAULTS) == add_seconds(AT, pause)
     assert step(trial, seen_after(pause - 1), DEFAULTS) == Decision(trial=trial)
     assert outcome(trial, seen_after(pause), DEFAULTS) == f"armed: {PIN_AND_TRY}"
+
+
+@pytest.mark.parametrize(
+    ("verdict", "passed", "phase"),
+    [(CUT_OFF, (), Phase.RECOVERED), (CUT_OFF, ("*",), Phase.ARMED), (UNSURE, (), Phase.ARMED)],
+)
+def test_second_trial_waits_while_the_known_good_has_the_same_fault(
+    verdict: Any, passed: tuple[str, ...], phase: Phase
+) -> None:
+    shared = replace(DOUBT, comparison=Comparison(result=Control.ELSEWHERE))
+    trial = replace(PAUSED, condemned=(shared,), judged=verdict, passed=passed)
+    assert step(trial, seen_after(9 * DAY), DEFAULTS).trial.phase is phase
 
 
 def test_second_trial_keeps_other_failures_and_doubts() -> None:

@@ -15,6 +15,7 @@ from trialboot.core.trial.boot_end import BootEnd
 from trialboot.core.trial.events import Booted, SnapshotTaken
 from trialboot.core.trial.policy import Policy
 from trialboot.core.trial.state import Trial, without_candidate
+from trialboot.core.trial.this_boot import EVERY_CHECK
 from trialboot.core.trial.values import AT_REST, Choice, Condemned
 from trialboot.core.verify.verdict import Verdict
 from trialboot.core.words import Outcome, Phase
@@ -105,7 +106,7 @@ def end_pause_if_due(trial: Trial, event: SnapshotTaken, policy: Policy) -> Tria
     if not (policy.second_trial and is_at_rest and isinstance(wanted, Choice)):
         return trial
     failed = find_failure(trial.condemned, wanted)
-    if failed is None or not failed.in_doubt:
+    if failed is None or not failed.in_doubt or still_has_shared_fault(trial, failed):
         return trial
     # A clock that was years ahead in the trial must not make the pause last for years.
     if abs(seconds_between(failed.at, event.at)) < _pause(trial, policy):
@@ -115,6 +116,15 @@ def end_pause_if_due(trial: Trial, event: SnapshotTaken, policy: Policy) -> Tria
         condemned=tuple(each for each in trial.condemned if each != failed),
         forgiven=(*trial.forgiven, failed),
     )
+
+
+def still_has_shared_fault(trial: Trial, failed: Condemned) -> bool:
+    """Return whether the known-good has not been sound since it shared a trial's fault.
+
+    A second trial would fail by the same loss, and stop an update that is not to blame.
+    """
+    is_worse = trial.judged is not None and trial.judged.outcome is Outcome.WORSE
+    return is_worse and failed.is_shared and EVERY_CHECK not in trial.passed
 
 
 def _pause(trial: Trial, policy: Policy) -> float:

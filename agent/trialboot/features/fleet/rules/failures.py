@@ -63,7 +63,7 @@ def find_failures(
     sources = {
         each.candidate.like if each in foreign else each.node: each
         for each in doubts
-        if each not in failures
+        if each not in failures and not _is_repeated_after_shared_fault(each)
     }
     single = [*sources.values()]
     final = [each for each in single if not (evidence.works_somewhere and will_retry(each, now))]
@@ -79,6 +79,14 @@ def find_failures(
     clean = count_distinct_nodes(each for each in evidence.successes if not each.doubted)
     is_series = _count_incidents([*single, *passed]) > max(2, min(clean, budget_size(board)))
     return [*failures, *passed, *single] if is_series else failures
+
+
+def _is_repeated_after_shared_fault(doubt: Entry) -> bool:
+    """Return whether a trial met a fault that the known-good had too, and will be repeated.
+
+    A bad package strands one node after the other. That says nothing about the kernel beside it.
+    """
+    return isinstance(doubt, Failed) and doubt.shared and doubt.retries
 
 
 def _count_incidents(doubts: Iterable[Entry]) -> int:

@@ -19,7 +19,7 @@ from trialboot.core.gate.entries import (
 )
 from trialboot.core.nextboot.firmware_parts import is_merged_part, select_firmware_parts
 from trialboot.core.timestamp import NEVER, Timestamp, seconds_between
-from trialboot.core.trial.machine.doubt import first_doubt
+from trialboot.core.trial.machine.doubt import first_doubt, still_has_shared_fault
 from trialboot.core.trial.machine.probation import why_crashes_block_fleet
 from trialboot.core.trial.state import Trial, is_permission_spent, summarize_verdict_reasons
 from trialboot.core.trial.values import Condemned
@@ -43,8 +43,12 @@ LEAVE_LASTS: Final = 600.0
 
 
 def build_trial_started_report(trial: Trial, claim: Claim) -> Trying:
-    """Return the report with which a node takes its turn, without the node's name."""
-    doubt = first_doubt(trial, claim.fingerprint)
+    """Return the report with which a node takes its turn, without the node's name.
+
+    A first trial whose fault the known-good shared is not held against the update any longer.
+    """
+    first = first_doubt(trial, claim.fingerprint)
+    doubt = None if first and first.is_shared else first
     return Trying(
         node="",
         at=claim.at,
@@ -87,7 +91,7 @@ def build_trial_result_report(
 def _time_of_earlier_doubt(before: Entry | None, trial: Trial) -> Timestamp:
     """Return when a blessed change had a doubt. The trial forgets that, and the board does not."""
     at = before.doubted if isinstance(before, Trying | Passed) else NEVER
-    if before and count_doubts(before):
+    if before and count_doubts(before) and not (isinstance(before, Failed) and before.shared):
         at = at or before.at
     return at if at > trial.forgiven_at else NEVER
 
@@ -130,6 +134,8 @@ def _can_retry(trial: Trial, doubt: Condemned) -> bool:
     """Return whether a node is on its way to the second trial of a boot set."""
     has_moved_on = trial.phase is Phase.STEADY and not (doubt.in_soak and doubt in trial.condemned)
     if trial.hold or trial.refused or has_moved_on or trial.phase is Phase.STRANDED:
+        return False
+    if still_has_shared_fault(trial, doubt):
         return False
     return trial.candidate is None or trial.candidate.boot_set.fingerprint == doubt.fingerprint
 

@@ -205,3 +205,16 @@ def test_cordoned_node_is_ready_but_not_in_service():
     }
     assert parse_node_table(table) == {"a": True, "b": True}
     assert parse_node_table(table, in_service=True) == {"a": True, "b": False}
+
+
+@pytest.mark.parametrize(
+    ("more", "answer"),
+    [
+        ({"serves": True, "retries": True}, Answer.GO),
+        ({"serves": True}, Answer.FAILED),
+        ({"shared": False, "retries": True}, Answer.FAILED),
+    ],
+)
+def test_kernel_gets_its_second_trial_on_nodes_that_a_package_had_stranded(more, answer):
+    first, second = replace(stranded("x"), **more), replace(stranded("a"), at=at(70), **more)
+    assert decide_permission(cluster(first, second), "x", NEW, now=at(600)).answer is answer

@@ -25,6 +25,7 @@ from trialboot.features.fleet.rules.own_entry import (
 )
 from trialboot.features.fleet.rules.poll_times import why_keep_fleetlock_slot
 from trialboot.features.fleet.rules.reservation import is_second_trial_armed
+from trialboot.features.fleet.rules.trial_report import build_trial_result_report
 
 GO, WAIT, FAILED = Answer.GO, Answer.WAIT, Answer.FAILED
 NOW, NEXT_YEAR = at(600), "2027-01-01T00:00:00Z"
@@ -139,6 +140,28 @@ def test_node_reports_whether_it_will_try_again(trial: Trial, *, retries: bool) 
         assert build_own_entry(board(before), this_node(trial), now=at(17)) == replace(
             DOUBT, retries=retries
         )
+
+
+def test_node_that_still_has_the_shared_fault_leaves_the_second_trial_to_others() -> None:
+    shared = replace(FIRST, comparison=Comparison(result=Control.ELSEWHERE))
+    trial = replace(PAUSED, condemned=(shared,), judged=trials.WORSE)
+    assert build_own_entry(board(DOUBT), this_node(trial), now=at(17)) == replace(
+        DOUBT, retries=False, shared=True, serves=True
+    )
+
+
+def test_second_trial_does_not_carry_a_fault_that_the_known_good_shared() -> None:
+    shared = replace(FIRST, comparison=Comparison(result=Control.NODE))
+    again, claim = replace(AGAIN, forgiven=(shared,)), replace(CLAIM, at=at(90))
+    told = board(replace(DOUBT, shared=True, serves=True))
+    trying = build_entry_for_permitted_trial(told, this_node(again), claim)
+    assert trying == replace(TRYING, at=at(90))
+    blessed = flat_replace(trials.STEADY, known_good=trials.NEW.boot_set, running=trials.NEW)
+    blessed = replace(blessed, judged=trials.SOUND)
+    result = build_trial_result_report(
+        told, told.entries, blessed, claim, at(99), seen=None, second_trial=True
+    )
+    assert not result.doubted
 
 
 def test_second_trial_carries_the_first_doubt_and_its_failure_lasts() -> None:
