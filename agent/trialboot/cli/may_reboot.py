@@ -17,7 +17,7 @@ from trialboot.core.errors import HostError, StoreError
 from trialboot.core.gate.freshness import FRESH
 from trialboot.core.gate.questions import Questions, is_polled, note_question
 from trialboot.core.timestamp import Timestamp, seconds_between
-from trialboot.core.words import Phase, RebootRefusal
+from trialboot.core.words import Answer, Phase, RebootRefusal
 from trialboot.host.door import Host
 from trialboot.records.kured_note import note_caller
 from trialboot.records.question_records import QUESTIONS
@@ -96,10 +96,18 @@ def settle_turn(host: Host, state: State, read: Callable[[], State], *, reserve:
     if reserve and host.exists(REBOOT_INTENT):  # a later poll must not reserve for nobody
         with suppress(StoreError):
             REBOOT_INTENT.remove(host)
-    why = (fleet := state["fleet"]) and fleet["quorum_waits"]
+    why = (fleet := state["fleet"]) and (fleet["quorum_waits"] or _why_blind(state, fleet))
     if why and state["may_reboot"]["answer"]:
         return with_reasons(state, why, refusal=RebootRefusal.TURN)
     return state
+
+
+def _why_blind(state: State, fleet: FleetJson) -> str:
+    """Return why a node without an update waits for the API server: it may be broken itself."""
+    is_voluntary = state["phase"] != Phase.ARMED and not (state["broken"] or state["wants_reboot"])
+    if state["mode"] == "armed" and is_voluntary and fleet["answer"] == Answer.AWAY:
+        return f"whether other nodes are broken is not known: {fleet['why']}"
+    return ""
 
 
 def _needs_poll(state: State, now: Timestamp, *, reserve: bool) -> bool:

@@ -271,3 +271,14 @@ def test_worker_without_update_polls_and_waits_for_broken_nodes(
     daemon.write("/run/reboot-required", "")
     assert daemon.run(*command.split()) == code
     assert "worker-1 (broken)" in daemon.out
+
+
+@pytest.mark.parametrize(
+    ("mode", "broken", "code"), [("armed", "", 3), ("armed", "no runc", 0), ("observe", "", 0)]
+)
+def test_healthy_worker_waits_for_the_api_server(
+    shell: Shell, mode: str, broken: str, code: int
+) -> None:
+    away = Asked(at=shell.host.timestamp(), permission=Permission(answer=Answer.AWAY, why="down"))
+    shell.daemon = state(trial(Phase.STEADY, broken=broken), asked=away, is_member=True, mode=mode)
+    assert shell.run("may-reboot") == code
