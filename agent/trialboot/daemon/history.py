@@ -1,14 +1,23 @@
 """Keeps the history of past boots up to date. A failure here never stops a trial."""
 
+from dataclasses import replace
 from datetime import timedelta
 
 from trialboot import __version__
 from trialboot.core.facts import BootId, Unknown
+from trialboot.core.packages.likely_causes import list_changed_packages
+from trialboot.core.packages.transaction import Journal
 from trialboot.core.timestamp import to_timestamp
+from trialboot.core.trial.events import Judgement
 from trialboot.core.trial.outlook import Outlook
 from trialboot.core.trial.state import Trial
+from trialboot.core.words import Outcome
 from trialboot.daemon import journal
-from trialboot.features.history.history_file import HISTORY, read_history
+from trialboot.features.history.history_file import (
+    HISTORY,
+    read_history,
+    read_last_sound_boot_time,
+)
 from trialboot.features.history.rules.boots import (
     History,
     PastBoot,
@@ -89,3 +98,12 @@ class HistoryRecorder:
                 HISTORY.save(self._host, history)
                 file.unlink()
         return history
+
+
+def add_changed_packages(host: Host, runs: Journal, judgement: Judgement) -> Judgement:
+    """Add to a worse verdict what has changed since the last good boot, if that is known."""
+    is_worse = judgement.verdict.outcome is Outcome.WORSE
+    if not (is_worse and (since := read_last_sound_boot_time(host, judgement.at))):
+        return judgement
+    rows = list_changed_packages(runs, since, judgement.at, judgement.verdict)
+    return replace(judgement, packages=rows if isinstance(rows, tuple) else ())

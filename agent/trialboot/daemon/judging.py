@@ -1,10 +1,9 @@
 """Runs the verification of this boot's network, and passes each verdict on to the trial."""
 
-from dataclasses import replace
+from collections.abc import Callable
 from typing import Final
 
 from trialboot.core.errors import TrialbootError
-from trialboot.core.packages.likely_causes import list_changed_packages
 from trialboot.core.trial.events import Judgement
 from trialboot.core.trial.execution.judging import (
     SHORTEST_PAUSE,
@@ -25,7 +24,6 @@ from trialboot.daemon.settings import CurrentConfig
 from trialboot.daemon.snapshots import SnapshotScheduler
 from trialboot.daemon.trial import TrialRunner
 from trialboot.daemon.verifications import VerificationTimes
-from trialboot.features.history.history_file import read_last_sound_boot_time
 from trialboot.records import status_records, verdict_records
 
 BOOT_CHECK: Final = "trialboot-boot-check.service"
@@ -65,6 +63,8 @@ class VerdictHandler:
         scheduler.add_worker(Worker(KEEP_OBJECTS, self._keep_objects, may_be_masked=True))
         scheduler.reconcilers.append(self._verify_again_once_boot_is_known)
         runner.node.listeners.append(self._verify_again_if_api_server_is_back)
+        self.add_suspects: Callable[[Judgement], Judgement] = lambda judgement: judgement
+        """Adds the packages that may have caused a verdict. Only the history knows them."""
         self._began_unknown = False
         """The verification may have begun before the running boot set was known."""
         self._cancellations = 0
@@ -91,10 +91,12 @@ class VerdictHandler:
         journal.log_verdict(judgement.verdict)
         if not self._host.exists(status_records.BOOT_DURATION):
             self._store_boot_duration()
-        self._runner.process_event(self._with_changed_packages(judgement))
+        self._runner.process_event(self.add_suspects(judgement))
         repeat = self._settings.config.verify.repeat_seconds
+        unlearned = verdict_records.UNLEARNED.load(self._host)
+        is_broken = bool(self._runner.decision.trial.broken)
         self.verifications.record_end(
-            seconds_to_next_verification(repeat, verdict_records.UNLEARNED.load(self._host))
+            seconds_to_next_verification(repeat, unlearned, is_broken=is_broken)
         )
         is_quiet = (
             self.verifications.is_routine
@@ -104,15 +106,6 @@ class VerdictHandler:
         self._quiet_rounds = self._quiet_rounds + 1 if is_quiet else 0
         if self._quiet_rounds % QUIET_ROUNDS == 0:
             self._start_workers_after(judgement)
-
-    def _with_changed_packages(self, judgement: Judgement) -> Judgement:
-        """Add to a worse verdict what has changed since the last good boot, if that is known."""
-        is_worse = judgement.verdict.outcome is Outcome.WORSE
-        if not (is_worse and (since := read_last_sound_boot_time(self._host, judgement.at))):
-            return judgement
-        runs = self._snapshots.runs.journal
-        rows = list_changed_packages(runs, since, judgement.at, judgement.verdict)
-        return replace(judgement, packages=rows if isinstance(rows, tuple) else ())
 
     def _start_workers_after(self, judgement: Judgement) -> None:
         """Keep the CNI's programs, and look for changes that no hook or watch has reported."""

@@ -19,17 +19,18 @@ from trialboot.daemon import journal
 from trialboot.daemon.behind import BehindClock
 from trialboot.daemon.bus import Bus, Manager, Triggers
 from trialboot.daemon.fleet import FleetPollScheduler
-from trialboot.daemon.history import HistoryRecorder
+from trialboot.daemon.history import HistoryRecorder, add_changed_packages
 from trialboot.daemon.judging import VerdictHandler
 from trialboot.daemon.loop import DueTime, Loop
 from trialboot.daemon.notifications import NotificationScheduler
 from trialboot.daemon.rehearsals import RehearsalScheduler
 from trialboot.daemon.requests import RequestHandler
+from trialboot.daemon.retries import TRY_AGAIN
 from trialboot.daemon.scheduler import DaemonContext, Scheduler, Worker
 from trialboot.daemon.settings import CurrentConfig
 from trialboot.daemon.snapshots import SnapshotScheduler
 from trialboot.daemon.state import StatePublisher
-from trialboot.daemon.trial import TRY_AGAIN, TrialRunner
+from trialboot.daemon.trial import TrialRunner
 from trialboot.features.history.history_file import (
     read_failed_differences,
     read_last_sound_boot_time_if_needed,
@@ -109,6 +110,9 @@ class Daemon:
             snapshots.due,
         )
         self._judging = VerdictHandler(tools, snapshots, runner, settings)
+        self._judging.add_suspects = lambda judgement: add_changed_packages(
+            self._host, snapshots.runs.journal, judgement
+        )
         self._verifications = self._judging.verifications
         scheduler.reconcilers.append(self._follow_trial)
 

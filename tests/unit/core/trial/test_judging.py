@@ -139,6 +139,11 @@ def test_next_verification_is_sooner_if_contract_learning_is_due(unlearned, seco
     assert seconds_to_next_verification(600, unlearned) == seconds
 
 
+@pytest.mark.parametrize(("repeat", "seconds"), [(600, 120), (30, 30)])
+def test_broken_node_is_verified_more_often(repeat, seconds) -> None:
+    assert seconds_to_next_verification(repeat, None, is_broken=True) == seconds
+
+
 def test_nothing_is_new_only_between_sound_verdicts_without_an_update() -> None:
     sound, same = replace(STEADY, judged=SOUND), replace(OUTLOOK, changes=())
     armed = replace(WAITING, judged=SOUND)

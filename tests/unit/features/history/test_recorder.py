@@ -8,17 +8,21 @@ import pytest
 
 from tests.fakes.folder import folder_host, write
 from tests.unit.core.trial.incident import BACK_BOOT, GOOD_BOOT, OUTLOOK, TRIAL, incident
-from tests.unit.core.trial.samples import ARMED, BLESSING, ON_TRIAL, UNKEPT
+from tests.unit.core.trial.samples import ARMED, BLESSING, ON_TRIAL, SOUND, UNKEPT, WORSE, judged
 from trialboot.core import places
+from trialboot.core.packages.change import PackageChange
+from trialboot.core.packages.transaction import Transaction
 from trialboot.core.trial.machine.step import step
 from trialboot.core.trial.queries.downtime import Absence
 from trialboot.core.trial.state import Decision
-from trialboot.daemon.history import HistoryRecorder
+from trialboot.daemon.history import HistoryRecorder, add_changed_packages
 from trialboot.features.history.history_file import HISTORY, read_history
 from trialboot.features.history.rules.boots import End
 from trialboot.host import records
 from trialboot.host.door import Host
 from trialboot.records import status_records
+
+LATE = "2030-01-01T00:00:00Z"
 
 
 @pytest.fixture
@@ -130,3 +134,16 @@ def test_missing_proc_uptime_is_logged_and_not_raised(
     caplog.set_level(logging.INFO, "trialboot")
     HistoryRecorder(folder_host(tmp_path), BACK_BOOT).record(TRIAL, None)
     assert "/proc/uptime" in caplog.text
+
+
+def test_worse_verdict_gets_the_packages_since_the_last_sound_boot(host: Host) -> None:
+    runc = PackageChange(name="runc", architecture="amd64", before="1", after="2")
+    old, new = (
+        Transaction(key=at, manager="apt", boot="b", opened_at=1, time=at, changes=(row,))
+        for at, row in (("2020-01-01T00:00:00Z", replace(runc, name="curl")), (LATE, runc))
+    )
+    worse, sound = (replace(judged(verdict), at=LATE) for verdict in (WORSE, SOUND))
+    assert add_changed_packages(host, (old, new), worse) == worse, "no boot is known"
+    records.save(host, HISTORY, incident().history)
+    assert add_changed_packages(host, (old, new), worse).packages == (runc,)
+    assert add_changed_packages(host, (old, new), sound) == sound

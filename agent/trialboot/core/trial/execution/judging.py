@@ -15,6 +15,8 @@ from trialboot.core.words import Outcome, Phase
 
 SHORTEST_PAUSE: Final = 60.0
 """Seconds between verifications that fail, or that a crash-looping service triggers."""
+WHILE_BROKEN: Final = 120.0
+"""Seconds between the verifications of a broken node. Its pods start minutes after a repair."""
 
 
 def is_running_boot_set_known(trial: Trial, boot: BootId) -> bool:
@@ -67,8 +69,12 @@ def needs_recheck_when_api_returns(trial: Trial) -> bool:
     return trial.judged is not None and trial.judged.outcome is not Outcome.SOUND
 
 
-def seconds_to_next_verification(repeat: float, unlearned: Unlearned | Unknown | None) -> float:
+def seconds_to_next_verification(
+    repeat: float, unlearned: Unlearned | Unknown | None, *, is_broken: bool = False
+) -> float:
     """Return the seconds until the next verification: `repeat`, or fewer if a contract is due."""
+    if is_broken:
+        return min(repeat, WHILE_BROKEN)
     due = unlearned.seconds if isinstance(unlearned, Unlearned) else 0.0
     return min(repeat, max(due, SHORTEST_PAUSE)) if due else repeat
 

@@ -57,7 +57,7 @@ def test_misspelt_limit_counts_as_an_invalid_one(data: dict[str, str], rules: Ru
 
 @pytest.mark.parametrize(
     "key",
-    ["recalls", "recalled", "recakl", "recallKernel", "gates", "gaet", "firsr", "first_nodes"],
+    ["recalls", "recalled", "recakl", "recallKernel", "gates", "gaet", "firzt", "first_nodes"],
 )
 def test_misspelt_stop_stops_all_trials(key: str) -> None:
     permission = decide_permission(parse_board({key: "x"}, "1"), "me", NEW, now=at(0))
