@@ -13,6 +13,7 @@ from dataclasses import replace
 from functools import partial
 from typing import Final
 
+from tests.fleet import package_worlds as packages
 from tests.fleet import table
 from tests.fleet.agenda import DAY, HOUR, MINUTE
 from tests.fleet.cluster import Story, play
@@ -105,6 +106,23 @@ def _print_worlds(pool: Executor, first: int, count: int, late: int) -> bool:
     return has_failed
 
 
+def _print_package_worlds(pool: Executor, first: int, count: int) -> bool:
+    """Print each broken law; return whether there is one. A quarter more worlds are healthy."""
+    has_failed = False
+    for is_healthy, number in ((False, count), (True, count // 4)):
+        results, seeds = [], range(first, first + number)
+        played = pool.map(partial(packages.play_package_world, is_healthy=is_healthy), seeds)
+        for seed, result in zip(seeds, played, strict=True):
+            results.append(result)
+            for law in result.laws:
+                has_failed = True
+                print(f"package-world {seed}{' --healthy' * is_healthy}: {law}", flush=True)
+        what = "a blackout and no fault" if is_healthy else "a package fault"
+        print(f"{number} simulated worlds with {what}, from seed {first}")
+        print(*packages.summarize_package_results(results), "", sep="\n", flush=True)
+    return has_failed
+
+
 def _print_trace(nodes: int, rebooter: Rebooter, seed: int, kernel: int) -> None:
     year = Year(nodes, rebooter, seed)
     year.run(list(draw_plans(seed, nodes))[: kernel + 1], STRAY)
@@ -116,10 +134,11 @@ def _parse_arguments() -> argparse.Namespace:
     parser.add_argument("--seeds", type=int, default=4, help="years of each small cluster")
     parser.add_argument("--worlds", type=int, default=2000, help="drawn worlds")
     parser.add_argument("--late-worlds", type=int, help="with a late fault; by default a tenth")
+    parser.add_argument("--package-worlds", type=int, default=1000, help="with a package fault")
     parser.add_argument("--first-seed", type=int, default=0, help="of the drawn worlds")
     parser.add_argument("--jobs", type=int, help="processes; by default one for each processor")
     parts = parser.add_subparsers(dest="part")
-    for name in ("worlds", "years", "rollouts", "late"):
+    for name in ("worlds", "packages", "years", "rollouts", "late"):
         parts.add_parser(name)
     trace = parts.add_parser("trace")
     for name in ("nodes", "rebooter", "seed", "kernel"):
@@ -127,6 +146,9 @@ def _parse_arguments() -> argparse.Namespace:
     world = parts.add_parser("world")
     world.add_argument("seed", type=int)
     world.add_argument("--late", action="store_true")
+    world = parts.add_parser("package-world")
+    world.add_argument("seed", type=int)
+    world.add_argument("--healthy", action="store_true")
     parts.add_parser("traffic").add_argument("nodes", type=int)
     asked = parser.parse_args()
     if asked.late_worlds is None:
@@ -145,6 +167,11 @@ def main() -> int:
         laws = played.play().laws
         print(played.trace(), played.layout, *laws, sep="\n")
         return int(bool(laws))
+    if asked.part == "package-world":
+        layout = packages.draw_package_layout(asked.seed, is_healthy=asked.healthy)
+        result, trace = packages.play_package_layout(layout)
+        print(trace, layout, *result.laws, sep="\n")
+        return int(bool(result.laws))
     if asked.part == "trace":
         _print_trace(asked.nodes, asked.rebooter, asked.seed, asked.kernel)
         return 0
@@ -155,6 +182,9 @@ def main() -> int:
         has_failed = asked.part in {None, "years"} and _print_years(pool, asked.seeds)
         has_failed |= asked.part in {None, "worlds"} and _print_worlds(
             pool, asked.first_seed, asked.worlds, asked.late_worlds
+        )
+        has_failed |= asked.part in {None, "packages"} and _print_package_worlds(
+            pool, asked.first_seed, asked.package_worlds
         )
     return int(has_failed)
 

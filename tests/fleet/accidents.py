@@ -6,7 +6,8 @@ from typing import Final, TypeAlias
 
 from tests.fleet.agenda import DAY, HOUR, MINUTE
 from tests.fleet.faults import Fault
-from tests.fleet.site import Host, Site
+from tests.fleet.hosts import Host
+from tests.fleet.site import Site
 from tests.fleet.troubles import release_badly
 
 Accident: TypeAlias = Callable[[Site, Host], None]

@@ -13,10 +13,11 @@ from tests.fakes.pki import PKI
 from tests.fleet import rebooters
 from tests.fleet.agenda import DAY, HOUR
 from tests.fleet.faults import LONG_AGO, Fault
+from tests.fleet.hosts import Host, Update
 from tests.fleet.machine import Machine
 from tests.fleet.node import Node
 from tests.fleet.rebooters import Rebooter as Rebooter  # noqa: PLC0414  a story names one
-from tests.fleet.site import Host, Site, Update
+from tests.fleet.site import Site
 from trialboot.core.gate.board import Candidate
 from trialboot.core.gate.entries import Proven
 from trialboot.core.places import STATE

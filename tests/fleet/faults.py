@@ -6,7 +6,7 @@ from functools import cache
 from hashlib import sha256
 from typing import Final
 
-from tests.unit.core.verify.cluster_views import DNS, down, pod, unready, view
+from tests.unit.core.verify.cluster_views import DNS, down, pod, refused, unready, view
 from tests.unit.core.verify.host_states import SERVER, card, gpu, kernel, mirror
 from tests.unit.core.verify.nodes import FLANNEL
 from trialboot.core.timestamp import Timestamp
@@ -34,6 +34,11 @@ class Fault(str, Enum):
     ONE_APP = "one application crashes"
     NOW_AND_THEN = "one application is killed every 17 minutes"
     VOLUMES = "no volume attaches"
+    NO_POD_NETWORK = "the pod network does not come up"
+    RUNTIME = "the runtime starts no container"
+    KUBELET = "the kubelet does not start"
+    MOUNT = "a local file system is not mounted"
+    GPU = "the GPU has no driver"
     PANIC = "the kernel panics while it starts"
     KILLS = "the node never comes back"
 
@@ -42,6 +47,8 @@ UNDER_CORDON: Final = frozenset({Fault.NEEDS_DRAINED, Fault.EXITS_DRAINED, Fault
 OF_DAEMONSET: Final = UNDER_CORDON | {Fault.BUILD, Fault.PULL, Fault.BACKEND_DOWN}
 OF_SOME_PODS: Final = frozenset({Fault.ONE_APP, Fault.NOW_AND_THEN, Fault.VOLUMES})
 OF_APPLICATIONS: Final = OF_SOME_PODS | {Fault.APPS_CRASH}
+STARTS_NO_POD: Final = frozenset({Fault.RUNTIME, Fault.KUBELET})
+_WITHOUT_NETWORK: Final = STARTS_NO_POD | {Fault.NO_POD_NETWORK}
 LONG_AGO: Final = Timestamp("2025-12-01T00:00:00Z")
 _SOFT_LOCKUP: Final = 14
 """The bit of the kernel's taint."""
@@ -66,18 +73,25 @@ def observe(scene: Scene) -> Observation:
         host = replace(host, raids=(mirror("sda1"),))
     if Fault.LOST_DRIVER in scene.faults:
         host = replace(host, devices=(card(""), card("", port=1), gpu()))
-    return Observation(
-        network=FLANNEL.network, cni=FLANNEL.cni, modules=FLANNEL.modules, host=host
-    )
+    if Fault.GPU in scene.faults:
+        host = replace(host, devices=(*host.devices[:2], gpu("")))
+    if Fault.MOUNT in scene.faults:
+        host = replace(host, mounts=host.mounts[:2])
+    node = FLANNEL
+    if scene.faults & _WITHOUT_NETWORK:
+        node = replace(node.without_link("flannel.1"), tunnels=())
+    cni = replace(node.cni, agents=()) if scene.faults & STARTS_NO_POD else node.cni
+    return Observation(network=node.network, cni=cni, modules=node.modules, host=host)
 
 
 def ping(scene: Scene) -> tuple[Ping, ...]:
     """Return the answers of two other nodes, and of the cluster's DNS."""
-    answer = Fault.PEERS_SILENT not in scene.faults
+    has_network = not scene.faults & _WITHOUT_NETWORK
+    answer = has_network and Fault.PEERS_SILENT not in scene.faults
     peers = {"10.244.2.0": answer, "10.244.3.0": answer and Fault.PEER_GONE not in scene.faults}
     asked = [(Group.NODES, *peer) for peer in peers.items() if scene.has_peers]
     if Fault.DNS_DRAINED not in scene.faults:
-        asked.append((Group.DNS, DNS.address, True))
+        asked.append((Group.DNS, DNS.address, has_network))
     return tuple(
         Ping(group=group, family="IPv4", names=(name,), answered=answered)
         for group, name, answered in asked
@@ -87,11 +101,15 @@ def ping(scene: Scene) -> tuple[Ping, ...]:
 @cache
 def view_of(scene: Scene) -> ClusterView:
     """Return what a verification sees: two DaemonSets, and one pod that stands for all load."""
+    if Fault.KUBELET in scene.faults:
+        return ClusterView(is_of_this_boot=False, unready="Kubelet stopped posting node status.")
     pods = [_pod("proxy", in_host_network=True), _agent(scene.faults)]
     if scene.has_load:
         app = _pod("app", "")
         crashing = down(app, "CrashLoopBackOff", last_end="Error")
         pods.append(crashing if Fault.APPS_CRASH in scene.faults else app)
+    if Fault.RUNTIME in scene.faults:
+        pods = [refused(one) for one in pods]
     dns = DNS
     if Fault.DNS_DRAINED in scene.faults:
         dns = replace(DNS, backends=())

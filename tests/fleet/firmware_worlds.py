@@ -11,7 +11,7 @@ from functools import partial
 
 from tests.fleet.agenda import DAY, HOUR
 from tests.fleet.faults import Fault
-from tests.fleet.site import Host, Update
+from tests.fleet.hosts import Host, Update
 from tests.fleet.worlds import Bug, Layout, World, draw_layout
 from tests.histories.files import Files
 from tests.histories.snapshots import FilesMember

@@ -4,12 +4,13 @@ It skips the polls of a node that has nothing under way, until something happens
 asks it. `test_cluster.py` compares it with `Machine`, which runs the workers and skips nothing.
 """
 
-from collections.abc import Callable, Hashable, Iterable
-from dataclasses import dataclass, field, replace
+from collections.abc import Callable, Hashable
+from dataclasses import replace
 from functools import partial
 from typing import Final
 
 from tests.fleet.agenda import DAY, HOUR, MINUTE, Agenda
+from tests.fleet.api import Api, list_digests
 from tests.fleet.node import Node
 from trialboot.core.facts import Unknown
 from trialboot.core.gate.armed import (
@@ -19,16 +20,14 @@ from trialboot.core.gate.armed import (
 )
 from trialboot.core.gate.board import (
     Asked,
-    Board,
     Candidate,
     Claim,
     Membership,
-    NodeFacts,
     Permission,
 )
 from trialboot.core.gate.entries import ControlReport, Entry, Failed, Proven, Soaking
 from trialboot.core.known_work import KnownWork, list_results
-from trialboot.core.timestamp import NEVER, Timestamp, add_seconds, seconds_between
+from trialboot.core.timestamp import NEVER, add_seconds, seconds_between
 from trialboot.core.trial.node import DesiredState
 from trialboot.core.trial.values import AT_REST, Choice
 from trialboot.core.verify.cluster.usual_work import update_known_work
@@ -37,17 +36,16 @@ from trialboot.core.words import Answer, Said
 from trialboot.daemon.fleet import FIRST_PAUSE
 from trialboot.features.fleet.rules import poll_times
 from trialboot.features.fleet.rules import reservation as reserving
+from trialboot.features.fleet.rules.broken_nodes import is_boot_report
 from trialboot.features.fleet.rules.evidence import (
     RECENT_DAYS,
     find_following_trial,
     is_waiting_for_work,
 )
-from trialboot.features.fleet.rules.messages import entry_key, parse_board, serialize_entry
 from trialboot.features.fleet.rules.own_entry import ThisNode
 from trialboot.features.fleet.rules.poll import (
     Looked,
-    derive_node_facts,
-    must_list_nodes,
+    build_entry_for_plain_reboot,
 )
 from trialboot.features.fleet.rules.poll_times import (
     RARELY,
@@ -56,12 +54,10 @@ from trialboot.features.fleet.rules.poll_times import (
     LocalFleetState,
     do_others_wait,
 )
-from trialboot.features.fleet.rules.pruning import find_obsolete_entries
 from trialboot.features.fleet.rules.recall import (
     make_recall_event,
     why_recall_impossible,
 )
-from trialboot.features.fleet.rules.settings import SHIPPED
 from trialboot.features.fleet.rules.soak import SoakObservation
 from trialboot.features.fleet.rules.soak_checks import SoakBaseline, add_passed_applications
 from trialboot.features.fleet.rules.steps import (
@@ -78,78 +74,8 @@ from trialboot.features.fleet.rules.without_budget import MAX_DAYS
 _AWAY: Final = Permission(answer=Answer.AWAY, why="the API server does not answer")
 
 
-@dataclass
-class Api:
-    """What the API server holds. Each entry passes through its text."""
-
-    on_write: Callable[[str, str], None]
-    is_away: Callable[[], bool]
-    board: Board = field(default_factory=lambda: parse_board(SHIPPED, ""))
-    ready: dict[str, bool] = field(default_factory=dict)
-    """Whether each Node is Ready."""
-    servers: frozenset[str] = frozenset()
-    idle: dict["Member", None] = field(default_factory=dict)
-    """The nodes whose next report depends on those of others."""
-    counting: dict["Member", float] = field(default_factory=dict)
-    """When each node would add a day to its success. It does so once somebody asks."""
-    sizes: dict[str, int] = field(default_factory=dict)
-    refused: dict[Hashable, float] = field(default_factory=dict)
-    """Until when a «no» to one node is given to all like it, unless the board changes."""
-    unmoved: set[Hashable] = field(default_factory=set)
-    """The kinds of waiting nodes that have nothing to write on the board as it is."""
-    members: dict["Member", None] = field(default_factory=dict)
-    """The nodes that are up."""
-
-    def write(self, node: str, entry: Entry | None) -> bool:
-        """Store a node's entry; return whether it has changed."""
-        if entry == self.board.entry_for_node(node):
-            return False
-        text = serialize_entry(entry) if entry else ""
-        self.sizes[node] = len(text)
-        before = _list_digests(self.board.reports_by(node))
-        own = parse_board({entry_key(node): text}, "").entries if entry else ()
-        others = (one for one in self.board.entries if one.node != node)
-        entries = tuple(sorted((*others, *own), key=lambda one: one.node))
-        self.board = replace(self.board, entries=entries, size=sum(self.sizes.values()))
-        self.refused.clear()
-        self.unmoved.clear()
-        self.on_write(node, text)
-        for member in self.idle:
-            member.resume_polls()
-        if news := before ^ _list_digests(self.board.reports_by(node)):
-            for member in self.members:
-                member.hear_of(news)
-        return True
-
-    def read(self, this: ThisNode, now: Timestamp) -> Board:
-        """Return the board, with what a node would look up of the other Nodes."""
-        nodes = NodeFacts()
-        if must_list_nodes(self.board, this, now):
-            nodes = derive_node_facts(self.board, this, self.ready, now)
-        if this.is_control_plane:
-            unready = tuple(sorted(name for name in self.servers if not self.ready.get(name)))
-            nodes = replace(nodes, servers=self.servers, unready=unready)
-        for name in find_obsolete_entries(replace(self.board, nodes=nodes), now):
-            self.write(name, None)
-        return replace(self.board, nodes=nodes)
-
-    def count_days(self, seconds: float) -> None:
-        for member in [one for one, due in self.counting.items() if due <= seconds]:
-            member.poll()
-
-
 def _is_pending(report: Entry) -> bool:
     return report.said in {Said.TRYING, Said.NEXT} and not isinstance(report, ControlReport)
-
-
-def _list_digests(reports: Iterable[Entry]) -> set[tuple[str, str]]:
-    """Return what reports say about applications: each key with each application's digest."""
-    return {
-        ("failed" if isinstance(report, Failed) else key, value[:8])
-        for report in reports
-        for key in ("failing", "blamed", "worked", "broken")
-        for value in getattr(report, key, ())
-    }
 
 
 class Member(Node):
@@ -181,6 +107,7 @@ class Member(Node):
         """It has a report on the board that time or other nodes may change."""
         self._has_news = False
         """Its next poll must be played, because of what is known about some application."""
+        self._has_cordon = False
         self._timer = 0
         self._skips_every = 0.0
         """Seconds between the polls that are being skipped."""
@@ -194,7 +121,10 @@ class Member(Node):
         super().installs(wanted, parts)
 
     def set_desired_state(self, desired: DesiredState) -> None:
-        """Do nothing: the cluster reads the cordon from the trial."""
+        """Apply the limit on a broken node's cordon. The cluster reads the rest from the trial."""
+        has_room = not desired.needs_room or self._api.has_room(self.name)
+        self.lacks_room = not has_room and (self.lacks_room or not self._has_cordon)
+        self._has_cordon = desired.cordoned and not self.lacks_room
 
     def _start_daemon(self) -> None:
         self.asked: Asked | None = None
@@ -226,8 +156,9 @@ class Member(Node):
         return self._is_reboot_useful_and_safe(why_not)
 
     def is_reboot_required(self) -> bool:
-        if self._has_flag or not self.may_reboot():
-            return self._has_flag
+        has_flag = self._has_flag or self.is_reboot_requested
+        if has_flag or not self.may_reboot():
+            return has_flag
         return bool(self.trial.wants_reboot or (self._last and self._last.calls))
 
     def _kind(self) -> Hashable:
@@ -255,7 +186,7 @@ class Member(Node):
         now = self._agenda.timestamp()
         self.work = update_known_work(before, view, running, given_up, now, booted=self.booted)
         new = list_results(before.usual).items() ^ list_results(self.work.usual).items()
-        asked = {digest for _, digest in _list_digests(self._api.board.reports)} if new else ()
+        asked = {digest for _, digest in list_digests(self._api.board.reports)} if new else ()
         has_crashed = self.work.has_failing_application > before.has_failing_application
         if has_crashed or any(digest in asked or not works for digest, works in new):
             self._has_news = True
@@ -264,7 +195,7 @@ class Member(Node):
     def hear_of(self, news: set[tuple[str, str]]) -> None:
         """Play the next poll, if a soak has failed or the news is about a known application."""
         known = {*list_results(self.work.usual), *list_results(self.work.earlier)}
-        known |= {digest for _, digest in _list_digests(self._api.board.reports_by(self.name))}
+        known |= {digest for _, digest in list_digests(self._api.board.reports_by(self.name))}
         if any(key == "failed" or digest in known for key, digest in news):
             self._has_news = True
             self.wake()
@@ -351,8 +282,11 @@ class Member(Node):
 
     # --- the workers ----------------------------------------------------------------------------
 
-    def poll(self, *, reserve: bool = False) -> Asked:
-        """Poll the board as trialboot-fleet.service does; return the answer."""
+    def poll(self, *, reserve: bool = False, was_yes: bool = False) -> Asked:
+        """Poll the board as trialboot-fleet.service does; return the answer.
+
+        `reserve` takes the turn after a yes: this poll's, or with `was_yes` that of a command.
+        """
         now, candidate = self._agenda.timestamp(), candidate_if_armed(self.trial)
         fingerprint = candidate.boot_set.fingerprint if candidate else None
         asked = Asked(at=now, permission=_AWAY, fingerprint=fingerprint)
@@ -361,7 +295,7 @@ class Member(Node):
             self._timer += 1
             self._agenda.after(5 * MINUTE, partial(self._on_timer, self._timer))
             return asked
-        asked = self.asked = self._update_entry(reserve=reserve)
+        asked = self.asked = self._update_entry(reserve=reserve, was_yes=was_yes)
         self._membership = replace(self._membership, seen=True, looked_at=now)
         if asked.recall and not why_recall_impossible(self.trial, asked.recall):
             self._recall(make_recall_event(asked.recall, now))
@@ -378,7 +312,7 @@ class Member(Node):
             self.name, known, now, wanted=wanted, is_control_plane=self._is_server
         )
 
-    def _update_entry(self, *, reserve: bool) -> Asked:
+    def _update_entry(self, *, reserve: bool, was_yes: bool) -> Asked:
         now, known, seen = self._agenda.timestamp(), self._known(), self._observe()
         this, held = self._this_node(known), known.reservation
         uptime = self._agenda.seconds - self.started
@@ -393,11 +327,8 @@ class Member(Node):
         )
         found = decide(renews=False)
         is_yes = (found.asked.return_turn or found.asked.permission).is_granted
-        if (
-            reserve
-            and is_yes
-            and must_reserve_turn(this, held, was_missed=was_missed, is_armed=True)
-        ):
+        needs_turn = must_reserve_turn(this, held, was_missed=was_missed, is_armed=True)
+        if reserve and needs_turn and (is_yes or was_yes):
             found = decide(renews=True)
         self._reservation, self._last = found.reservation, found.looked
         self._polled = (self.trial, seen, self._api.board.rules)
@@ -407,14 +338,17 @@ class Member(Node):
             self._api.unmoved.add(kind)
         self._has_news = False
         self._note_open_reports()
-        return found.asked
+        return replace(found.asked, must_reserve=needs_turn, was_missed=was_missed)
 
     def _note_open_reports(self) -> None:
         api, claim = self._api, self._membership.claim
         reports = api.board.reports_by(self.name)
         last = next((one for one in reports if claim and one.candidate == claim.candidate), None)
         self._is_open = isinstance(last, Failed) or any(
-            isinstance(one, Soaking) or is_waiting_for_work(one) or _is_pending(one)
+            isinstance(one, Soaking)
+            or is_waiting_for_work(one)
+            or _is_pending(one)
+            or is_boot_report(one)
             for one in reports
         )
         api.idle.pop(self, None)
@@ -429,6 +363,16 @@ class Member(Node):
 
     def _ask_at_shutdown(self) -> Asked | None:
         """Ask as trialboot-ask.service does. A server has stopped its own API server by then."""
+        asked, trial = self._ask_for_trial(), self.trial
+        is_plain = not asked or asked.permission.answer in {Answer.WAIT, Answer.FAILED}
+        is_heard = self._membership.seen and not (self._is_server or self._api.is_away())
+        if is_plain and is_heard and trial.phase in AT_REST:
+            board, now = self._api.board, self._agenda.timestamp()
+            self._api.write(self.name, build_entry_for_plain_reboot(board, self.name, trial, now))
+            self._is_open = True
+        return asked
+
+    def _ask_for_trial(self) -> Asked | None:
         known, armed, now = self._known(), candidate_if_armed(self.trial), self._agenda.timestamp()
         if not (armed and known.wanted and self._is_waiting()):
             return None

@@ -10,6 +10,7 @@ from typing import Final
 
 from tests.fleet.agenda import Agenda
 from tests.unit.core.trial.outlooks import OUTLOOK
+from trialboot.cli.kured_wait import why_kured_must_not_start
 from trialboot.config import Config, Mode
 from trialboot.core.boot_set import Fingerprint
 from trialboot.core.errors import TrialbootError
@@ -31,6 +32,7 @@ from trialboot.core.trial.values import Choice
 from trialboot.core.verify.verdict import Verdict
 from trialboot.core.words import Phase
 from trialboot.daemon import performing
+from trialboot.report.state import StateSources, build_state_json
 
 POLICY: Final = Config(mode=Mode.ARMED).policy
 _ENDS_KEPT: Final = 16
@@ -57,6 +59,10 @@ class Node(ABC):
         self.behind: Behind | None = None
         self._boots = 0
         self._ends: tuple[BootEnd, ...] = ()
+        self.is_reboot_requested = False
+        """A package such as libc has asked for a reboot."""
+        self.lacks_room = False
+        """Its cordon is not set, because too few nodes would stay in service."""
 
     @property
     def trial(self) -> Trial:
@@ -83,7 +89,7 @@ class Node(ABC):
         self.boot = BootId(f"{self.name}-{self._boots}")
         self.running = running
         self.started = self._agenda.seconds
-        self.is_going_back = False
+        self.is_going_back = self.is_reboot_requested = False
         now = self._agenda.timestamp()
         self._ends = tuple(
             end if end.found_in else replace(end, found_in=self.boot, at=now) for end in self._ends
@@ -163,6 +169,17 @@ class Node(ABC):
     @abstractmethod
     def may_reboot(self, *, reserve: bool = False) -> bool:
         """Answer «next --exit-code» and «may-reboot»: a reboot is of use, and is allowed."""
+
+    def answers_kured(self, command: str) -> bool:
+        """Answer kured's sentinel or reboot command, on a node that reboots only for updates."""
+        return self.may_reboot(reserve="--no-reserve" not in command)
+
+    def holds_kured(self) -> bool:
+        """Return whether «kured wait» goes on waiting."""
+        sources = StateSources(
+            at=self._agenda.timestamp(), mode="armed", trial=self.trial, outlook=None
+        )
+        return bool(why_kured_must_not_start(build_state_json(sources), self.boot))
 
     @abstractmethod
     def is_reboot_required(self) -> bool:

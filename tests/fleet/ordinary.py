@@ -14,10 +14,10 @@ from typing import Final
 
 from tests.fleet.agenda import DAY, HOUR, MINUTE, WEEK
 from tests.fleet.faults import OF_APPLICATIONS, Fault
+from tests.fleet.hosts import Host, Update
 from tests.fleet.pods import CRASHES, App, Pod
 from tests.fleet.rebooters import WITH_WINDOW
 from tests.fleet.shapes import draw_shapes
-from tests.fleet.site import Host, Update
 from tests.fleet.troubles import TROUBLES
 from tests.fleet.worlds import Bug, Layout, World, draw_layout
 from trialboot.core.gate.entries import Failed

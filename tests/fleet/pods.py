@@ -12,7 +12,8 @@ from tests.fleet.agenda import HOUR, MINUTE
 from tests.fleet.faults import Fault
 
 if TYPE_CHECKING:
-    from tests.fleet.site import Host, Site
+    from tests.fleet.hosts import Host
+    from tests.fleet.site import Site
 
 CRASHES, UNMOUNTED = "CrashLoopBackOff", "ContainerCreating"
 NO_IMAGE, NO_SECRET = "ImagePullBackOff", "CreateContainerConfigError"

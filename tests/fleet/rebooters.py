@@ -10,15 +10,15 @@ from typing import Any, Final
 import yaml
 
 from tests.fleet.agenda import DAY, HOUR, MINUTE, WEEK
-from tests.fleet.faults import OF_DAEMONSET
+from tests.fleet.faults import OF_DAEMONSET, Fault
+from tests.fleet.hosts import Host
 from tests.fleet.member import Member
-from tests.fleet.site import Host, Site
+from tests.fleet.site import Site
 from trialboot.core.drain import DRAIN_PAUSE, must_leave_lock_to_others
 from trialboot.core.duration import parse_duration
 from trialboot.core.language import Word
 from trialboot.core.timestamp import Timestamp
 from trialboot.core.trial.state import is_last_failure_a_shared_fault
-from trialboot.core.trial.values import AT_REST
 from trialboot.core.words import Outcome, Phase
 
 PACKAGING: Final = Path(__file__).parents[2] / "packaging"
@@ -70,7 +70,8 @@ def start(rebooter: Rebooter, site: Site) -> None:
 def _outdated(site: Site) -> Iterator[Host]:
     for host in site.hosts:
         node = host.node
-        if host.is_up and (node.running is not node.wanted or node.trial.wants_reboot):
+        is_asked_for = node.trial.wants_reboot or node.is_reboot_requested
+        if host.is_up and (node.running is not node.wanted or is_asked_for):
             yield host
 
 
@@ -122,8 +123,9 @@ class Kured:
     The minute after each change is played, and ever fewer of those in which nothing is new.
     """
 
-    def __init__(self, site: Site, *, has_window: bool) -> None:
+    def __init__(self, site: Site, *, has_window: bool, has_prometheus: bool = True) -> None:
         self._site = site
+        self._has_prometheus = has_prometheus
         self._has_window = has_window
         self._values = kured_values()
         self._period = parse_duration(self._values["period"]) or HOUR
@@ -136,6 +138,7 @@ class Kured:
         self._freed: set[Host] = set()
         """The hosts whose blockers a person removes."""
         self._rebooted: set[Host] = set()
+        self._was_broken: set[Host] = set()
         self._alerting: set[Host] = set()
         self._broken_since: dict[Host, float] = {}
         self._returning_since: dict[Host, float] = {}
@@ -152,8 +155,9 @@ class Kured:
         if host:
             self._alerting.add(host)
             self._scrape(host)
-        if host and host in self._rebooted:
-            self._resume(host)
+        for one in [host] if host else sorted(self._rebooted, key=lambda each: each.name):
+            if one in self._rebooted:
+                self._resume(one)
         self._pause = 10 * MINUTE
         self._ask_in(MINUTE)
 
@@ -191,15 +195,18 @@ class Kured:
         return not any(one.is_at_rest and one.node.may_reboot(reserve=False) for one in healthy)
 
     def _resume(self, host: Host) -> None:
-        """End the wait of the init container if the trial is over, and give the lock back."""
+        """End the wait of the init container if «kured wait» does, and give the lock back."""
         site = self._site
-        if host.is_up and host.node.trial.phase in AT_REST:
-            self._rebooted.discard(host)
-            if host is not self._lock:  # it has expired, so kured does not know the cordon
-                site.excuses.add("kured's lock expired, and a person lifted its cordon")
-                site.uncordon(host)
-                return
-            site.uncordon(host)
+        if host.node.trial.broken:
+            self._was_broken.add(host)
+        if not host.runs_pods or site.api.is_away() or host.node.holds_kured():
+            return
+        if host is not self._lock and host not in self._was_broken:
+            site.excuses.add("kured's lock expired, and a person lifted its cordon")
+        self._rebooted.discard(host)
+        self._was_broken.discard(host)
+        site.uncordon(host)
+        if host is self._lock:
             site.soon(30, 90, partial(self._unlock, self._locked_at))
 
     def _unlock(self, locked_at: float) -> None:
@@ -232,12 +239,11 @@ class Kured:
             self._pause = min(3 * self._pause, HOUR if self._is_open and is_recent else 12 * HOUR)
 
     def _ask_sentinel(self, host: Host) -> bool:
-        if not host.is_at_rest or host.is_drained:
+        if not host.is_at_rest or host.is_drained or self._site.api.is_away():
             return False
         if must_leave_lock_to_others(self._given_up.get(host), self._site.agenda.timestamp()):
             return False
-        reserve = "--no-reserve" not in self._values["rebootSentinelCommand"]
-        return host.node.may_reboot(reserve=reserve)
+        return host.node.answers_kured(self._values["rebootSentinelCommand"])
 
     @property
     def _is_open(self) -> bool:
@@ -246,7 +252,7 @@ class Kured:
     def _lock_and_drain(self, host: Host) -> bool:
         """Begin a drain, unless the window or an alert forbids it; return whether it has begun."""
         agenda = self._site.agenda
-        if not self._is_open or self._is_paused():
+        if not self._is_open or (self._has_prometheus and self._is_paused()):
             return False
         self._lock, self._locked_at = host, agenda.seconds
         lasts = parse_duration(self._values.get("lockTtl", "")) or inf
@@ -311,8 +317,9 @@ class Kured:
 
     def _reboot(self, host: Host) -> None:
         """Run the reboot command. If it fails, kured starts anew, and undoes its cordon."""
-        asks = "kured reserve" in self._values.get("rebootCommand", "")
-        if host.is_at_rest and (not asks or host.node.may_reboot(reserve=True)):
+        command = self._values.get("rebootCommand", "")
+        asks = "kured reserve" in command
+        if host.is_at_rest and (not asks or host.node.answers_kured(command)):
             self._site.reboot_at_rest(host)
         self._rebooted.add(host)
         self._resume(host)
@@ -332,9 +339,9 @@ class Kured:
         """Yield the alerts that a host's state fires."""
         trial = host.node.trial
         yield "Watchdog"
-        if not host.is_up:
+        if not host.is_up or Fault.KUBELET in host.faults:
             yield "RebootGateNodeNotReady"
-        if self._site.scene(host).faults & OF_DAEMONSET:
+        if self._site.scene(host).faults & (OF_DAEMONSET | {Fault.RUNTIME}):
             yield "RebootGateDaemonSetIncomplete"
         if trial.phase is Phase.STRANDED:
             yield "TrialbootStranded"

@@ -6,8 +6,9 @@ from functools import partial
 from typing import Final
 
 from tests.fleet.agenda import DAY, HOUR, MINUTE
+from tests.fleet.hosts import Host
 from tests.fleet.pods import App
-from tests.fleet.site import Host, Site
+from tests.fleet.site import Site
 
 _EXITS: Final = ((50 * MINUTE, 137), (5 * HOUR, 137), (30 * HOUR, 1), (8 * MINUTE, 0))
 """The period and the exit code of applications that end now and then, on any kernel."""

@@ -2,20 +2,23 @@
 
 import random
 from collections.abc import Callable
-from dataclasses import dataclass, field, replace
+from dataclasses import replace
 from functools import partial
 from math import ceil, inf
 from typing import Final
 
 from tests.fleet import verdicts
 from tests.fleet.agenda import DAY, HOUR, MINUTE, Agenda
+from tests.fleet.api import Api
 from tests.fleet.faults import OF_SOME_PODS, UNDER_CORDON, Fault, Scene
-from tests.fleet.member import Api, Member
+from tests.fleet.hosts import Host, Update
+from tests.fleet.member import Member
 from tests.fleet.node import Node
 from tests.fleet.pod_objects import show_pod, view_of_pods
 from tests.fleet.pods import TOLERATION, App, Pod, Scheduler
 from tests.unit.core.trial.samples import choice
 from trialboot.core.trial.boot_end import Ending
+from trialboot.core.trial.node import leaves_room_for_pods
 from trialboot.core.trial.values import AT_REST, Choice
 from trialboot.core.verify.cluster.usual_work import START_SECONDS
 from trialboot.core.words import Outcome, Phase
@@ -31,68 +34,6 @@ _STEP, _LONGEST = 3 * MINUTE, 30 * MINUTE
 """A fault ends at a multiple of the first within a verification, which is below the second."""
 
 
-@dataclass(eq=False)
-class Update:
-    """A kernel, and what has become of it."""
-
-    number: int
-    fault: Fault | None = None
-    firmware: int = 0
-    """The version of a firmware file that it is installed with."""
-    ends_after: float = 0.0
-    """The uptime at which it hangs or panics; 0: never."""
-    kills_every: float = 17 * MINUTE
-    """For `Fault.NOW_AND_THEN`."""
-    at: float = 0.0
-    trials: list["Host"] = field(default_factory=list)
-    most_at_once: int = 0
-    accidents: list[str] = field(default_factory=list)
-
-    @property
-    def parts(self) -> tuple[str, ...]:
-        return f"firmware ice.pkg {self.firmware:012}", f"kernel 6.12.{self.number} #1 SMP"
-
-
-@dataclass(eq=False, kw_only=True)
-class Host:
-    """What is true of a node, whatever trialboot believes."""
-
-    name: str
-    is_server: bool
-    runs: Update
-    proven: Update
-    """The update that it ran when it was last at rest."""
-    node: Node = field(init=False)
-    menu: dict[str, Update] = field(default_factory=dict)
-    faults: dict[Fault, float] = field(default_factory=dict)
-    """When each fault ends."""
-    learned: verdicts.Learned = ()
-    judged_on: tuple[Update | None, Update | None] = (None, None)
-    """The last two kernels that came up."""
-    is_up: bool = False
-    is_drained: bool = False
-    pool: str = ""
-    pods: list[Pod] = field(default_factory=list)
-    has_load: bool = True
-    """As its last verification was told."""
-    observed: tuple[object, SoakObservation] | None = None
-    """The last observation of its soak, after what it was made from."""
-    looks: int = 0
-    """Grows when its pods change, which cancels the verifications planned for the old ones."""
-    epoch: int = 0
-    """Grows when it goes down, which cancels what it was about to do."""
-    is_verifying: bool = False
-
-    @property
-    def is_at_rest(self) -> bool:
-        trial = self.node.trial
-        return self.is_up and trial.phase in AT_REST and trial.judged is not None
-
-    @property
-    def is_in_service(self) -> bool:
-        return self.is_up and not self.is_drained and not self.node.trial.cordon
-
-
 class Site:
     """The hosts of one cluster, and all that is random."""
 
@@ -103,7 +44,7 @@ class Site:
         self.hosts: list[Host] = []
         self.servers: list[Host] = []
         self.updates = [Update(0)]
-        self.api = Api(self._on_write, self._is_api_away)
+        self.api = Api(self._on_write, self._is_api_away, self._has_room)
         self.away_until = 0.0
         """The API server does not answer before this time."""
         self.on_change: list[Callable[[Host | None], None]] = []
@@ -150,15 +91,23 @@ class Site:
         self.changed(None)
 
     def _publish_nodes(self, host: Host) -> None:
-        self.api.ready[host.name] = host.is_up
+        self.api.ready[host.name] = host.is_up and Fault.KUBELET not in host.faults
         if host not in self.hosts:
             del self.api.ready[host.name]
         self.api.servers = frozenset(server.name for server in self.servers)
         self.api.refused.clear()
 
     def _is_api_away(self) -> bool:
-        up = sum(server.is_up for server in self.servers)
+        up = sum(server.runs_pods for server in self.servers)
         return self.agenda.seconds < self.away_until or 0 < len(self.servers) >= 2 * up
+
+    def _has_room(self, name: str) -> bool:
+        serves = {
+            one.name: one.is_in_service and self.api.ready.get(one.name, False)
+            for one in self.hosts
+        }
+        is_drained = any(one.is_drained for one in self.hosts if one.name == name)
+        return is_drained or leaves_room_for_pods(serves, name)
 
     # --- hosts and updates ----------------------------------------------------------------------
 

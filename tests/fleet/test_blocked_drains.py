@@ -6,9 +6,9 @@ import pytest
 
 from tests.fleet.agenda import DAY, HOUR
 from tests.fleet.faults import Fault
+from tests.fleet.hosts import Update
 from tests.fleet.pods import App, Pod
 from tests.fleet.rebooters import Rebooter
-from tests.fleet.site import Update
 from tests.fleet.worlds import Bug, Layout, World
 
 

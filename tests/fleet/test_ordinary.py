@@ -6,10 +6,10 @@ import pytest
 
 from tests.fleet.agenda import DAY, HOUR, MINUTE, WEEK
 from tests.fleet.faults import Fault
+from tests.fleet.hosts import Update
 from tests.fleet.ordinary import play_world
 from tests.fleet.pods import CRASHES, App
 from tests.fleet.rebooters import Rebooter
-from tests.fleet.site import Update
 from tests.fleet.worlds import Bug, Layout, World
 
 KURED, WINDOW = Rebooter.KURED, Rebooter.KURED_WINDOW

@@ -6,10 +6,10 @@ import pytest
 
 from tests.fleet.agenda import DAY, HOUR, MINUTE
 from tests.fleet.faults import Fault
+from tests.fleet.hosts import Update
 from tests.fleet.ordinary import OrdinaryWorld, draw_ordinary_layout
 from tests.fleet.pods import App
 from tests.fleet.rebooters import Rebooter
-from tests.fleet.site import Update
 from tests.fleet.worlds import Bug, Layout, World
 from trialboot.core.gate.board import Rules
 from trialboot.core.gate.entries import Proven

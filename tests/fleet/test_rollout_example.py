@@ -7,8 +7,8 @@ import pytest
 
 from tests.fleet.agenda import DAY, HOUR, MINUTE
 from tests.fleet.faults import Fault
+from tests.fleet.hosts import Host, Update
 from tests.fleet.rebooters import Rebooter
-from tests.fleet.site import Host, Update
 from tests.fleet.year import Year
 from tests.unit.recorded import compare_block
 from trialboot.core.gate.entries import Failed, Proven, Soaking, Stalled

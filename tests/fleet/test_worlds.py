@@ -6,8 +6,8 @@ import pytest
 
 from tests.fleet.agenda import DAY, HOUR
 from tests.fleet.faults import Fault
+from tests.fleet.hosts import Update
 from tests.fleet.rebooters import Rebooter
-from tests.fleet.site import Update
 from tests.fleet.worlds import Bug, Layout, World
 from trialboot.core.gate.board import Rules
 

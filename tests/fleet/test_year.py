@@ -5,8 +5,8 @@ import pytest
 from tests.fleet.accidents import ACCIDENTS, FIREWALL
 from tests.fleet.agenda import DAY, HOUR, MINUTE
 from tests.fleet.faults import Fault
+from tests.fleet.hosts import Update
 from tests.fleet.rebooters import SUNDAY, Rebooter, kured_values
-from tests.fleet.site import Update
 from tests.fleet.table import broken_laws
 from tests.fleet.year import STRAY, Plan, Year, draw_plans
 

@@ -13,10 +13,10 @@ from typing import Final
 
 from tests.fakes.apiserver import GZIP_ABOVE
 from tests.fleet.cluster import Rollout, Story
+from tests.fleet.hosts import Host
 from tests.fleet.member import Member
 from tests.fleet.node import Node
 from tests.fleet.rebooters import Rebooter
-from tests.fleet.site import Host
 from trialboot.core.gate.armed import candidate_if_armed
 from trialboot.core.gate.freshness import has_offer_expired, sentinel_poll_interval
 from trialboot.features.fleet.board_client import LARGE

@@ -71,13 +71,13 @@ class Verified:
 def verify(learned: Learned, trial: Trial, course: Course) -> Verified:
     """Return what a verification finds, how long it takes, and what the node knows afterwards."""
     if trial.phase in AT_REST:
-        return _verify(learned, Phase.STEADY, trial.judged, (), course)
+        return _verify(learned, Phase.STEADY, (trial.judged, trial.passed), (), course)
     failed = tuple(
         replace(one, fingerprint=GOOD.boot_set.fingerprint, release="", why="", at=LONG_AGO)
         for one in trial.condemned[-1:]
         if trial.phase is not Phase.TRIAL
     )
-    return _verify(learned, trial.phase, trial.judged, failed, course)
+    return _verify(learned, trial.phase, (trial.judged, trial.passed), failed, course)
 
 
 @cache
@@ -97,7 +97,7 @@ def after_reboot(learned: Learned, *, is_same: bool, is_previous: bool) -> Learn
 def _verify(
     learned: Learned,
     phase: Phase,
-    judged: Verdict | None,
+    this_boot: tuple[Verdict | None, tuple[str, ...]],
     failed: tuple[Condemned, ...],
     course: Course,
 ) -> Verified:
@@ -115,7 +115,8 @@ def _verify(
         boot=_BOOT,
         candidate={Phase.STEADY: None, Phase.TRIAL: NEW}.get(phase, GOOD),
         running=NEW,
-        judged=judged,
+        judged=this_boot[0],
+        passed=this_boot[1],
         condemned=(*recalled, *failed),
     )
     with TemporaryDirectory(dir=MEMORY) as folder:

@@ -15,9 +15,10 @@ from typing import Final
 from tests.fleet import accidents, rebooters
 from tests.fleet.agenda import DAY, HOUR, MINUTE, WEEK
 from tests.fleet.faults import OF_APPLICATIONS, Fault
+from tests.fleet.hosts import Host, Update
 from tests.fleet.pods import Pod
 from tests.fleet.rebooters import Rebooter
-from tests.fleet.site import Host, Site, Update
+from tests.fleet.site import Site
 from trialboot.core.gate.board import Rules
 from trialboot.core.trial.boot_end import Ending
 from trialboot.features.fleet.rules.soak_trouble import describe_soak_trouble

@@ -11,8 +11,9 @@ from typing import Final
 from tests.fleet import accidents, rebooters
 from tests.fleet.agenda import DAY, HOUR, WEEK
 from tests.fleet.faults import Fault
+from tests.fleet.hosts import Host, Update
 from tests.fleet.rebooters import Rebooter
-from tests.fleet.site import Host, Site, Update
+from tests.fleet.site import Site
 from trialboot.core.timestamp import seconds_between
 from trialboot.core.words import Phase
 

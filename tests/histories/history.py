@@ -6,7 +6,7 @@ from enum import Enum
 from typing import Final
 
 from tests.fleet.agenda import DAY, HOUR, MINUTE, Agenda
-from tests.fleet.member import Api
+from tests.fleet.api import Api
 from tests.histories import verdicts
 from tests.histories.files import (
     Files,

@@ -162,7 +162,9 @@ REST_WAITS: Final = {
 }
 JUST_RECOVERED: Final = {
     **REST_WAITS,
-    "story": [{"at": FAILED.at, "boot": "b", "text": "recovered: it has passed", "tag": "recovered"}],
+    "story": [
+        {"at": FAILED.at, "boot": "b", "text": "recovered: it has passed", "tag": "recovered"}
+    ],
 }
 
 

@@ -1,0 +1,95 @@
+"""The API server of a cluster in memory: its Nodes and its rollout board."""
+
+from collections.abc import Callable, Hashable, Iterable
+from dataclasses import dataclass, field, replace
+from typing import TYPE_CHECKING
+
+from trialboot.core.gate.board import (
+    Board,
+    NodeFacts,
+)
+from trialboot.core.gate.entries import Entry, Failed
+from trialboot.core.timestamp import Timestamp
+from trialboot.features.fleet.rules.messages import entry_key, parse_board, serialize_entry
+from trialboot.features.fleet.rules.own_entry import ThisNode
+from trialboot.features.fleet.rules.poll import (
+    derive_node_facts,
+    must_list_nodes,
+)
+from trialboot.features.fleet.rules.pruning import find_obsolete_entries
+from trialboot.features.fleet.rules.settings import SHIPPED
+
+if TYPE_CHECKING:
+    from tests.fleet.member import Member
+
+
+@dataclass
+class Api:
+    """What the API server holds. Each entry passes through its text."""
+
+    on_write: Callable[[str, str], None]
+    is_away: Callable[[], bool]
+    has_room: Callable[[str], bool]
+    """Whether a broken node may cordon itself, or is cordoned by kured."""
+    board: Board = field(default_factory=lambda: parse_board(SHIPPED, ""))
+    ready: dict[str, bool] = field(default_factory=dict)
+    """Whether each Node is Ready."""
+    servers: frozenset[str] = frozenset()
+    idle: dict["Member", None] = field(default_factory=dict)
+    """The nodes whose next report depends on those of others."""
+    counting: dict["Member", float] = field(default_factory=dict)
+    """When each node would add a day to its success. It does so once somebody asks."""
+    sizes: dict[str, int] = field(default_factory=dict)
+    refused: dict[Hashable, float] = field(default_factory=dict)
+    """Until when a «no» to one node is given to all like it, unless the board changes."""
+    unmoved: set[Hashable] = field(default_factory=set)
+    """The kinds of waiting nodes that have nothing to write on the board as it is."""
+    members: dict["Member", None] = field(default_factory=dict)
+    """The nodes that are up."""
+
+    def write(self, node: str, entry: Entry | None) -> bool:
+        """Store a node's entry; return whether it has changed."""
+        if entry == self.board.entry_for_node(node):
+            return False
+        text = serialize_entry(entry) if entry else ""
+        self.sizes[node] = len(text)
+        before = list_digests(self.board.reports_by(node))
+        own = parse_board({entry_key(node): text}, "").entries if entry else ()
+        others = (one for one in self.board.entries if one.node != node)
+        entries = tuple(sorted((*others, *own), key=lambda one: one.node))
+        self.board = replace(self.board, entries=entries, size=sum(self.sizes.values()))
+        self.refused.clear()
+        self.unmoved.clear()
+        self.on_write(node, text)
+        for member in self.idle:
+            member.resume_polls()
+        if news := before ^ list_digests(self.board.reports_by(node)):
+            for member in self.members:
+                member.hear_of(news)
+        return True
+
+    def read(self, this: ThisNode, now: Timestamp) -> Board:
+        """Return the board, with what a node would look up of the other Nodes."""
+        nodes = NodeFacts()
+        if must_list_nodes(self.board, this, now):
+            nodes = derive_node_facts(self.board, this, self.ready, now)
+        if this.is_control_plane:
+            unready = tuple(sorted(name for name in self.servers if not self.ready.get(name)))
+            nodes = replace(nodes, servers=self.servers, unready=unready)
+        for name in find_obsolete_entries(replace(self.board, nodes=nodes), now):
+            self.write(name, None)
+        return replace(self.board, nodes=nodes)
+
+    def count_days(self, seconds: float) -> None:
+        for member in [one for one, due in self.counting.items() if due <= seconds]:
+            member.poll()
+
+
+def list_digests(reports: Iterable[Entry]) -> set[tuple[str, str]]:
+    """Return what reports say about applications: each key with each application's digest."""
+    return {
+        ("failed" if isinstance(report, Failed) else key, value[:8])
+        for report in reports
+        for key in ("failing", "blamed", "worked", "broken")
+        for value in getattr(report, key, ())
+    }

@@ -1,0 +1,91 @@
+"""A node in memory on which kured and scripts run the product's own commands."""
+
+import io
+import json
+from collections.abc import Callable
+from contextlib import redirect_stderr, redirect_stdout
+from functools import partial
+from pathlib import Path
+from typing import Any
+
+from tests.fakes.folder import Clock, folder_host, write
+from tests.fleet.member import Member
+from trialboot.cli.kured import kured_command
+from trialboot.cli.may_reboot import may_reboot_command
+from trialboot.core.gate.armed import why_no_permission
+from trialboot.core.trial.queries.may_reboot import reboot_obstacles
+from trialboot.host.door import Host
+from trialboot.records.request_records import REBOOT_INTENT
+from trialboot.report.state import StateSources, build_state_json
+from trialboot.writers import reboot_flag
+
+
+class CommandMember(Member):
+    """A node that answers the commands' calls as its daemon would."""
+
+    root: Path
+    """Its files: only those that the commands read."""
+
+    def answers_kured(self, command: str) -> bool:
+        words = command.split("trialboot kured ")[1].split()
+        run = partial(
+            kured_command,
+            step=words[0],
+            uncordon=False,
+            no_reserve="--no-reserve" in words,
+            reboot_required="--reboot-required" in words,
+        )
+        return self._run(run) == 0
+
+    def run_may_reboot(self) -> int:
+        return self._run(partial(may_reboot_command, as_json=True, wait=0))
+
+    def _run(self, command: Callable[[Host], int]) -> int:
+        """Run a command. Its pauses take none of the cluster's time."""
+        clock = Clock()
+        self._host = host = folder_host(
+            self.root,
+            call=self._answer,
+            now=self._agenda.now,
+            monotonic=clock.monotonic,
+            sleep=clock.sleep,
+        )
+        if self.is_reboot_requested:
+            write(self.root, reboot_flag.FLAG)
+            write(self.root, reboot_flag.PACKAGES, "libc6\n")
+        else:
+            host.path(reboot_flag.FLAG).unlink(missing_ok=True)
+        self._api.count_days(self._agenda.seconds)
+        if self._polled[:1] != (self.trial,):  # the daemon would not have skipped this poll
+            self.poll()
+        with redirect_stdout(io.StringIO()), redirect_stderr(io.StringIO()):
+            return command(host)
+
+    def _answer(self, *words: Any, **_: Any) -> str:
+        if words[3] == "LookAtBoard":
+            self.poll(reserve=self._host.exists(REBOOT_INTENT), was_yes=True)
+        return json.dumps(build_state_json(self._list_sources())) if words[3] == "Status" else ""
+
+    def _list_sources(self) -> StateSources:
+        trial, asked, is_member = self.trial, self.asked, self.membership.seen
+        no_permission = why_no_permission(trial, asked, seen=is_member)
+        return StateSources(
+            at=self._agenda.timestamp(),
+            mode="armed",
+            trial=trial,
+            outlook=self.outlook,
+            behind=self.behind,
+            asked=asked,
+            is_member=is_member,
+            no_permission=no_permission,
+            against_reboot=reboot_obstacles(
+                trial,
+                self.outlook,
+                package_run="",
+                unfinished=bool(self.decision.todo),
+                stale=False,
+                no_permission=no_permission,
+                armed=True,
+                reboot_waits=asked.reboot_waits if asked else "",
+            ),
+        )
