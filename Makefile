@@ -61,7 +61,7 @@ test-coverage: set-up  ## full branch coverage of the rules and the trusted code
 	@mkdir -p build
 	$(PYTHON) -m pytest -q -m "core and not hypothesis and not deep" $(addprefix --cov=,agent/trialboot/core $(wildcard agent/trialboot/features/*/rules)) --cov-report= --numprocesses=2 --dist=worksteal tests/unit/core tests/unit/features/*/rules
 	$(PYTHON) -m coverage report --skip-covered --show-missing --fail-under=100
-	$(PYTHON) -m pytest -q -m "trusted and not hypothesis and not deep" $(addprefix --cov=agent/trialboot/,daemon loaders nextboot records workers writers) --cov-report= --numprocesses=2 --dist=worksteal $$($(PYTHON) -m tests.mutation.trusted tests)
+	$(PYTHON) -m pytest -q -m "trusted and not hypothesis and not deep" $(addprefix --cov=agent/trialboot/,daemon loaders snapshot records workers writers) --cov-report= --numprocesses=2 --dist=worksteal $$($(PYTHON) -m tests.mutation.trusted tests)
 	$(PYTHON) -m coverage report --skip-covered --show-missing --fail-under=100 $$($(PYTHON) -m tests.mutation.trusted modules)
 
 test-deep: set-up  ## property tests, power cuts, the model of accidents

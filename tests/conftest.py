@@ -13,8 +13,8 @@ from hypothesis import strategies as st
 
 from tests.mutation.trusted import TESTS
 from tests.system.kubeserver import kube_server
-from trialboot.core.loaders.menu import GRUBS, SYSTEMD_BOOT, Menu
-from trialboot.core.record import convert
+from trialboot.core.menus.menu import GRUBS, SYSTEMD_BOOT, Menu
+from trialboot.core.record_codec import convert
 from trialboot.core.timestamp import NEVER, Timestamp, to_timestamp
 from trialboot.core.trial.state import Trial
 from trialboot.core.trial.stored_trial import StoredTrial

@@ -19,11 +19,11 @@ from trialboot.core.formats.toml_file import (
     parse_document,
     raise_first_config_error,
 )
-from trialboot.core.language import Word
+from trialboot.core.python_compat import TextEnum
+from trialboot.core.shared_terms import Level
 from trialboot.core.trial.policy import Policy
-from trialboot.core.words import Level
-from trialboot.host.door import Host
 from trialboot.host.files import reraise_oserror_as
+from trialboot.host.host import Host
 
 PATH: Final = "/etc/trialboot/trialboot.toml"
 DROP_INS: Final = "/etc/trialboot/trialboot.d"
@@ -59,23 +59,23 @@ _UNIT_SUFFIXES: Final = tuple(
 )
 
 
-class Mode(Word):
+class Mode(TextEnum):
     """Whether trialboot may act."""
 
     OBSERVE = "observe"
     ARMED = "armed"
 
 
-class UnsureAction(Word):
+class UnsureAction(TextEnum):
     """What happens to a trial whose verdict at the deadline is unsure."""
 
     AUTO = "auto"
-    """Roll back if a doubt gets a second trial; otherwise stay."""
+    """Roll back if an inconclusive failure gets a second trial; otherwise stay."""
     STAY = "stay"
     ROLL_BACK = "roll-back"
 
 
-class MinimumProtection(Word):
+class MinimumProtection(TextEnum):
     """The minimum protection that an armed host must have: each `Level` except `none`."""
 
     FULL = "full"
@@ -133,7 +133,7 @@ class ProveConfig:
     enabled: bool = False
     """The targets are tried from inside pods."""
     targets: tuple[str, ...] = ("gateway", "service")
-    """In the syntax of `core.verify.network.active_proof.parse_target`."""
+    """In the syntax of `core.checks.network.active_proof.parse_target`."""
     seconds: float = 5.0
     """How long to wait for an answer."""
 

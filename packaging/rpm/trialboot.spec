@@ -263,7 +263,7 @@ if [ -d /run/systemd/system ]; then
 else
     systemctl --no-reload disable %{services} >/dev/null 2>&1 || :
 fi
-# Without GRUB, a vault or a record there is nothing to give back. If there is a record,
+# Without GRUB, a boot store or a record there is nothing to give back. If there is a record,
 # systemd-boot's partition may just be unmounted, while the default in its variables is still ours.
 if [ ! -e /boot/grub/grub.cfg ] && [ ! -e /boot/trialboot ] && [ ! -e /efi/trialboot ] &&
     [ ! -e /boot/efi/trialboot ] && [ ! -e /var/lib/trialboot/decision.json ]; then

@@ -21,8 +21,8 @@ from tests.host.conftest import own_sysfs, run_inside, sh
 
 _ROUNDS: Final = 5
 _IMPORT: Final = """\
-from trialboot.host.door import Host
-from trialboot.verify.sample import take_network_sample
+from trialboot.host.host import Host
+from trialboot.verification.sample import take_network_sample
 """
 # VmHWM: ru_maxrss is handed down by whoever started the process.
 _SAMPLE: Final = f"""{_IMPORT}
@@ -31,7 +31,7 @@ held = next(line for line in open("/proc/self/status") if line.startswith("VmHWM
 print(len(network.attachments), len(network.routes), held.split()[1])
 """
 _OBJECTS: Final = """
-from trialboot.host.door import Host
+from trialboot.host.host import Host
 from trialboot.readers.ebpf_objects import read_bpf_objects
 print(read_bpf_objects(Host()).programs)
 """

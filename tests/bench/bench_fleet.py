@@ -15,13 +15,14 @@ from tests.bench.cost import cpu_ms, least, python_ms, row
 from tests.fakes import kubelet
 from tests.fakes.apiserver import ApiServer
 from tests.fakes.folder import folder_host, write
-from tests.fakes.kube_answers import Asked, Refused, Success
+from tests.fakes.kube_answers import Asked as LastAnswer
+from tests.fakes.kube_answers import Refused, Success
 from tests.fakes.pki import PKI
 from tests.fleet.cluster import Cluster, Rebooter, Story, make_keys
 from tests.system import kubeserver
 from tests.unit.cluster.desired_states import NOTICE, TRIAL
 from trialboot.host import records
-from trialboot.host.door import Host
+from trialboot.host.host import Host
 from trialboot.records import node_records
 
 _NODE: Final = "worker-1"
@@ -29,7 +30,7 @@ _ROUNDS: Final = 5
 _WORKER: Final = """\
 import sys
 from pathlib import Path
-from trialboot.host.door import Host, utc_now
+from trialboot.host.host import Host, utc_now
 from trialboot.workers import node
 node.work(Host(root=Path(sys.argv[1]), now=utc_now))
 """
@@ -51,7 +52,9 @@ _RESOURCES: Final = {
 class _Discovered(ApiServer):
     """A fake API server that also says which resources it has."""
 
-    def serve(self, asked: Asked, peer: dict[str, Any], authorization: str) -> Success | Refused:
+    def serve(
+        self, asked: LastAnswer, peer: dict[str, Any], authorization: str
+    ) -> Success | Refused:
         if found := _RESOURCES.get(asked.path):
             return Success(200, found)
         return super().serve(asked, peer, authorization)
@@ -66,9 +69,9 @@ def figures() -> list[dict[str, Any]]:
 
 
 def _fleet(keys: PKI, folder: Path) -> list[dict[str, Any]]:
-    """Give 12 nodes of two cohorts an update that breaks each of them, after a day at rest."""
+    """Give 12 nodes of two node groups an update that breaks each of them, after a day at rest."""
     story = Story(
-        rebooter=Rebooter.NIGHTLY, is_bad=True, days=3, nodes=12, cohorts=2, rest_hours=24.0
+        rebooter=Rebooter.NIGHTLY, is_bad=True, days=3, nodes=12, node_groups=2, rest_hours=24.0
     )
     with ApiServer(keys) as server:
         server.add_board()

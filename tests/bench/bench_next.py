@@ -24,21 +24,21 @@ from tests.fakes.module_files import program
 from tests.host.conftest import run_inside, sh
 from tests.unit.workers.debian_host import NEW, OLD
 from trialboot.cli import commands as cli
-from trialboot.core import places
-from trialboot.core.loaders.grub_script import parse_script
-from trialboot.host.door import Host, utc_now
+from trialboot.core import daemon_paths
+from trialboot.core.menus.grub_script import parse_script
+from trialboot.host.host import Host, utc_now
 from trialboot.workers import snapshot
 
 _ROUNDS: Final = 9
 _COLD_ROUNDS: Final = 3
 _NAMES: Final = {".ko": "next", ".ko.xz": "next_xz"}
-_REMEMBERED: Final = (f"{places.STATE}/content-cache.json", f"{places.STATE}/ran.json")
+_REMEMBERED: Final = (f"{daemon_paths.STATE}/content-cache.json", f"{daemon_paths.STATE}/ran.json")
 _COMMAND: Final = """
 import sys
 from pathlib import Path
 from trialboot.cli.commands import main
 from trialboot.core.errors import HostError
-from trialboot.host.door import Host, utc_now
+from trialboot.host.host import Host, utc_now
 def refuse(*_, **__): raise HostError("not on this host")
 host = Host(root=Path(sys.argv[1]), run=refuse, call=refuse, now=utc_now)
 sys.exit(main(["next", "--now"], host))

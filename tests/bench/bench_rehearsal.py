@@ -19,7 +19,7 @@ from tests.vm.rehearsing import RehearsingNode, kernel_of, make_node
 from tests.vm.stories import BAD, GOOD
 from trialboot.features.rehearsal.guest.image import GuestContents, write_initramfs
 from trialboot.features.rehearsal.rules.guest import Plan
-from trialboot.host.door import Host
+from trialboot.host.host import Host
 
 
 def figures() -> list[dict[str, Any]]:

@@ -1,11 +1,11 @@
 """How soon a worse verdict becomes logind's Reboot: by the daemon and by the pin worker.
 
 The daemon runs on a private bus. Its clock starts when the verify worker's file with the verdict
-is there, and stops when the script that plays logind is called; the pin worker that secures the
-way back takes no time there. Its own time is that of the real worker as a process, on a host in
-a folder with the files of a distribution, in the page cache: it hashes all of them. Both
-together are the figure.
-There is no node: its last word may take up to 20 s more where the API server is away.
+is there, and stops when the script that plays logind is called; the pin worker that secures
+the rollback takes no time there. Its own time is that of the real worker as a process, on a host
+in a folder with the files of a distribution, in the page cache: it hashes all of them. Both
+together are the figure. There is no node: its last word may take up to 20 s more where the API
+server is away.
 """
 
 import subprocess
@@ -16,28 +16,28 @@ from collections.abc import Sequence
 from pathlib import Path
 from typing import Any, Final
 
-from tests.bench.bench_vault import make_host_to_pin, pin_all
+from tests.bench.bench_boot_store import make_host_to_pin, pin_all
 from tests.bench.cost import least, row
 from tests.bus.conftest import (
     GOOD,
     NEW,
     judgement,
     new_machine,
-    outlook,
+    next_boot,
     private_bus,
     short_folder,
     wait_for,
 )
 from tests.unit.core.trial.flat import flat_trial
+from trialboot.core.shared_terms import Outcome, Phase
 from trialboot.core.trial.actions import SecureRollback
 from trialboot.core.trial.state import Decision
-from trialboot.core.words import Outcome, Phase
 from trialboot.records import trial_records, verdict_records
 
 _ROUNDS: Final = 3
 _WORKER: Final = """\
 import pathlib, sys
-from trialboot.host.door import Host, utc_now
+from trialboot.host.host import Host, utc_now
 from trialboot.workers import pin
 pin.work(Host(root=pathlib.Path(sys.argv[1]), now=utc_now))
 """
@@ -71,7 +71,7 @@ def _seconds(argv: Sequence[str]) -> float:
 def _rolled_back() -> float:
     with short_folder() as folder, private_bus(folder) as bus, new_machine(folder, bus) as machine:
         machine.remembers(Decision(trial=_ARMED))
-        machine.script(snapshot=[outlook(NEW, NEW)], verify=[judgement(Outcome.WORSE)])
+        machine.script(snapshot=[next_boot(NEW, NEW)], verify=[judgement(Outcome.WORSE)])
         machine.start()
         (called,) = wait_for("the reboot", machine.reboots)
         judged = (machine.root / verdict_records.JUDGEMENT.lstrip("/")).stat().st_mtime

@@ -16,7 +16,7 @@ _COMMAND: Final = """
 import io, sys, time
 from pathlib import Path
 from trialboot.cli.commands import main
-from trialboot.host.door import Host, call_dbus_method, utc_now
+from trialboot.host.host import Host, call_dbus_method, utc_now
 sys.stdout = io.StringIO()
 host = Host(root=Path(sys.argv[1]), now=utc_now, call=call_dbus_method, monotonic=time.monotonic)
 code = main(sys.argv[2:], host)

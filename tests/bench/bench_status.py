@@ -15,7 +15,7 @@ _COMMAND: Final = """
 import sys
 from pathlib import Path
 from trialboot.cli.commands import main
-from trialboot.host.door import Host, utc_now
+from trialboot.host.host import Host, utc_now
 sys.exit(main(["status"], Host(root=Path(sys.argv[1]), now=utc_now)))
 """
 
@@ -24,7 +24,7 @@ def figures() -> list[dict[str, Any]]:
     """Return the CPU time beside that of a Python that does nothing."""
     with tempfile.TemporaryDirectory(prefix="trialboot-bench-") as name:
         host = folder_host(Path(name))
-        view = StateSources(at=host.timestamp(), mode="observe", trial=Trial(), outlook=None)
+        view = StateSources(at=host.timestamp(), mode="observe", trial=Trial(), next_boot=None)
         state_file.write_state_and_login_message(host, build_state_json(view))
         own = least(_ROUNDS, lambda: python_ms(_COMMAND, name))
     bare = least(_ROUNDS, lambda: python_ms("pass"))

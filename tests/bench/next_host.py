@@ -16,17 +16,17 @@ from tests.fakes.module_files import PACK, SIGNATURE, depmod, install, load, mod
 from tests.unit.core.trial.flat import flat_trial
 from tests.unit.loaders.host_folder import INITRAMFS, Mkconfig
 from tests.unit.workers.debian_host import ARGUMENTS, BOOT, NEW, OLD
+from trialboot.core.shared_terms import KNOWN_GOOD
 from trialboot.core.trial.state import Decision, Trial
-from trialboot.core.trial.values import Choice
-from trialboot.core.words import KNOWN_GOOD
-from trialboot.features.rehearsal.outlook import read_outlook
+from trialboot.core.trial.values import BootTarget
+from trialboot.features.rehearsal.next_boot import read_next_boot
 from trialboot.loaders.grub import Grub
-from trialboot.nextboot import snapshot
 from trialboot.records import trial_records
+from trialboot.snapshot import snapshot
 from trialboot.workers import snapshot as snapshot_worker
 from trialboot.writers import hash_cache
-from trialboot.writers.vault import boot_sets, parts
-from trialboot.writers.vault.boot_sets import BootSetSources
+from trialboot.writers.boot_store import boot_sets, parts
+from trialboot.writers.boot_store.boot_sets import BootSetSources
 
 LOADED: Final = 150
 _MODULES: Final = 4000
@@ -171,21 +171,21 @@ def _make_known_good(root: Path) -> None:
     update_grub(["grub-mkconfig", "-o", "/boot/grub/grub.cfg"])
     host = folder_host(root, run=update_grub, call=bus)
     cache = hash_cache.load(host)
-    outlook = read_outlook(host, Trial(), snapshot.take_snapshot(host, cache), cache)
-    assert isinstance(outlook.running, Choice), outlook.running
-    good = outlook.running.boot_set
+    next_boot = read_next_boot(host, Trial(), snapshot.take_snapshot(host, cache), cache)
+    assert isinstance(next_boot.running, BootTarget), next_boot.running
+    good = next_boot.running.boot_set
     sources = BootSetSources(
         kernel=f"/boot/vmlinuz-{good.release}",
         initrds=(f"/boot/initrd.img-{good.release}",),
         firmware="/lib/firmware",
         modules=f"/lib/modules/{good.release}",
     )
-    boot_sets.store_boot_set_in_vault(host, good, sources, cache)
+    boot_sets.keep_boot_set(host, good, sources, cache)
     Grub(host).install(parts.boot_files(host, good.fingerprint))
     Grub(host).make_default(KNOWN_GOOD)
     hash_cache.save(host, cache)
-    trial = flat_trial(known_good=good, pinned=True, running=outlook.running)
-    trial_records.save_decision(host, Decision(trial=replace(trial, boot=outlook.boot)))
+    trial = flat_trial(known_good=good, pinned=True, running=next_boot.running)
+    trial_records.save_decision(host, Decision(trial=replace(trial, boot=next_boot.boot)))
 
 
 def _before_upgrade(root: Path) -> Callable[..., str]:

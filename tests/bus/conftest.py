@@ -16,19 +16,19 @@ from typing import Any, Final, TypeVar
 
 import pytest
 
-from tests.unit.core.verify.samples import boot_set
+from tests.unit.core.checks.samples import boot_set
 from trialboot.core.errors import HostError
 from trialboot.core.facts import BootId, EntryId, Unknown
 from trialboot.core.protection import Protection
-from trialboot.core.record import to_json_value
+from trialboot.core.record_codec import to_json_value
+from trialboot.core.shared_terms import Level, Outcome
 from trialboot.core.trial.events import Judgement
-from trialboot.core.trial.outlook import Outlook
+from trialboot.core.trial.next_boot import NextBoot
 from trialboot.core.trial.state import Decision
-from trialboot.core.trial.values import Choice
-from trialboot.core.verify.verdict import Verdict
-from trialboot.core.words import Level, Outcome
+from trialboot.core.trial.values import BootTarget
+from trialboot.core.verdict import Verdict
 from trialboot.host import records
-from trialboot.host.door import Host
+from trialboot.host.host import Host
 from trialboot.records import boot_records, trial_records, verdict_records
 from trialboot.records.worker_trouble import Trouble, worker_trouble_record
 
@@ -40,7 +40,7 @@ SNAPSHOT, VERIFY, PIN, NODE, RENDER, KEEP_OBJECTS = (
     for name in ("snapshot", "verify", "pin", "node", "render", "keep-objects")
 )
 GOOD, NEW, OLDER = (
-    Choice(entry=EntryId(f"entry-{name}"), boot_set=boot_set(name))
+    BootTarget(entry=EntryId(f"entry-{name}"), boot_set=boot_set(name))
     for name in ("good", "new", "older")
 )
 APT: Final = 777
@@ -79,15 +79,15 @@ def record(value: object) -> str:
     return json.dumps({"format": records.FORMAT, "value": to_json_value(value)})
 
 
-def outlook(
-    running: Choice | Unknown = GOOD,
-    wanted: Choice | Unknown = GOOD,
+def next_boot(
+    running: BootTarget | Unknown = GOOD,
+    wanted: BootTarget | Unknown = GOOD,
     *,
     once: bool = False,
     **more: Any,
 ) -> dict[str, Any]:
     """Script a snapshot worker that sees this."""
-    seen = Outlook(
+    seen = NextBoot(
         taken_at=AT,
         boot=BOOT,
         running=running,
@@ -97,7 +97,7 @@ def outlook(
         protection=Protection(level=Level.FULL),
         **{"changes": (), "sentence": "The next boot changes nothing.", **more},
     )
-    return {"files": {boot_records.OUTLOOK: record(seen)}}
+    return {"files": {boot_records.NEXT_BOOT: record(seen)}}
 
 
 def judgement(outcome: Outcome, *reasons: str) -> dict[str, Any]:
@@ -330,7 +330,7 @@ def new_machine(folder: Path, bus_daemon: subprocess.Popen[bytes]) -> Iterator[M
         for place in ("run/trialboot", "var/lib/trialboot/spool"):
             (folder / place).mkdir(parents=True)
         made.configure(ARMED)
-        made.script(snapshot=[outlook()], verify=[judgement(Outcome.SOUND)])
+        made.script(snapshot=[next_boot()], verify=[judgement(Outcome.SOUND)])
         systemd = subprocess.Popen(
             [sys.executable, HERE / "supervisor.py", made.address, folder], env=made._environment()
         )

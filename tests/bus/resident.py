@@ -15,7 +15,7 @@ from pathlib import Path
 from trialboot.core.errors import TrialbootError
 from trialboot.daemon.bus import Bus
 from trialboot.daemon.process import Daemon
-from trialboot.host.door import Host, call_dbus_method, utc_now
+from trialboot.host.host import Host, call_dbus_method, utc_now
 
 _PR_SET_PDEATHSIG = 1
 

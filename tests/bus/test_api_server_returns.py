@@ -2,10 +2,10 @@
 
 import pytest
 
-from tests.bus.conftest import GOOD, NEW, Machine, failing, judgement, outlook, wait_for
+from tests.bus.conftest import GOOD, NEW, Machine, failing, judgement, next_boot, wait_for
 from tests.unit.core.trial.flat import flat_replace, flat_trial
+from trialboot.core.shared_terms import Outcome, Phase
 from trialboot.core.trial.state import Decision
-from trialboot.core.words import Outcome, Phase
 
 pytestmark = pytest.mark.bus
 
@@ -20,7 +20,7 @@ def test_unsure_boot_is_verified_again_when_api_server_returns(
     machine.configure('mode = "armed"\nverify.unsure = "stay"\n')
     machine.remembers(Decision(trial=flat_replace(PINNED, phase=Phase.ARMED, candidate=NEW)))
     machine.script(
-        snapshot=[outlook(NEW, NEW)],
+        snapshot=[next_boot(NEW, NEW)],
         verify=[judgement(outcome), judgement(Outcome.SOUND)],
         node=[failing("node", "no answer", "ClusterAwayError")],
     )

@@ -30,16 +30,17 @@ from tests.bus.conftest import (
     Machine,
     failing,
     judgement,
-    outlook,
+    next_boot,
     record,
     wait_for,
 )
 from tests.bus.trial_steps import EARNED, note, on_trial, todo
 from tests.unit.core.trial.flat import flat_replace
 from tests.unit.core.trial.samples import todo_of
+from trialboot.core.checks.no_baseline_reason import NoBaselineReason
 from trialboot.core.errors import HostError
 from trialboot.core.facts import BootId, Unknown
-from trialboot.core.nextboot.change import Change
+from trialboot.core.shared_terms import NOT_LOOKED_AT, Area, Outcome, Phase
 from trialboot.core.trial.actions import (
     BootOnce,
     ForgetOnce,
@@ -49,12 +50,11 @@ from trialboot.core.trial.actions import (
     SecureRollback,
 )
 from trialboot.core.trial.events import BootPartitionFull, Judgement
-from trialboot.core.trial.execution.judging import SHORTEST_PAUSE
-from trialboot.core.trial.node import DesiredState
+from trialboot.core.trial.execution.verdict_timing import SHORTEST_PAUSE
+from trialboot.core.trial.node_state import DesiredState
 from trialboot.core.trial.state import Decision, Trial
-from trialboot.core.trial.values import Condemned
-from trialboot.core.verify.unlearned import Unlearned
-from trialboot.core.words import NOT_LOOKED_AT, Area, Outcome, Phase
+from trialboot.core.trial.values import Failure
+from trialboot.core.update.change import Change
 from trialboot.features.notify import queue
 from trialboot.host import records
 from trialboot.records import boot_records, node_records, request_records, verdict_records
@@ -62,7 +62,7 @@ from trialboot.records.worker_trouble import Trouble, worker_trouble_record
 
 pytestmark = pytest.mark.bus
 
-MARK = Condemned(
+MARK = Failure(
     fingerprint=NEW.boot_set.fingerprint, release=NEW.boot_set.release, why="worse", at=AT
 )
 RECOVERED = flat_replace(EARNED, phase=Phase.RECOVERED, candidate=NEW, condemned=(MARK,))
@@ -126,7 +126,7 @@ def test_failed_start_of_snapshot_unit_is_reported_and_retried(machine: Machine)
     wait_for("the trouble", lambda: machine.state()["trouble"])
     (told,) = machine.state()["trouble"]
     assert told.startswith("trialboot-snapshot.service: org.freedesktop.systemd1 StartUnit: Unit ")
-    machine.script(snapshot=[outlook()])
+    machine.script(snapshot=[next_boot()])
     machine.rests()  # the trouble is told before the next try has its time
     machine.later(301)
     wait_for("the snapshot", lambda: machine.state()["verdict"])
@@ -152,7 +152,7 @@ def test_sound_first_boot_is_kept_and_pinned_as_known_good(machine: Machine) -> 
 def test_may_reboot_says_no_until_first_verdict_if_next_boot_differs(machine: Machine) -> None:
     rows = (Change(area=Area.KERNEL, subject="release", before="6.1", after="6.2"),)
     machine.script(
-        snapshot=[outlook(GOOD, NEW, changes=rows)],
+        snapshot=[next_boot(GOOD, NEW, changes=rows)],
         verify=[{**judgement(Outcome.SOUND), "delay": 1.5}],
     )
     machine.runs_until(VERIFY)
@@ -163,11 +163,11 @@ def test_may_reboot_says_no_until_first_verdict_if_next_boot_differs(machine: Ma
 
 
 def test_boot_duration_is_time_from_power_on_to_first_verdict(machine: Machine) -> None:
-    machine.script(snapshot=[outlook(Unknown("no /boot yet"), GOOD)])
+    machine.script(snapshot=[next_boot(Unknown("no /boot yet"), GOOD)])
     machine.runs()
     duration = 7.5 + 500  # as the firmware and /proc/uptime say
     assert machine.state()["boot_duration_seconds"] == duration
-    machine.script(snapshot=[outlook(GOOD, GOOD)])  # only now it is known what runs
+    machine.script(snapshot=[next_boot(GOOD, GOOD)])  # only now it is known what runs
     machine.write("/proc/uptime", "900.00 9.00\n")
     machine.ask("Verify")
     wait_for("another verdict", lambda: len(machine.starts(VERIFY)) == 2)
@@ -183,7 +183,7 @@ def apt_runs(machine: Machine, *plan: str) -> None:
 
 def test_boot_set_changed_by_package_run_is_armed(machine: Machine) -> None:
     machine.runs()
-    machine.script(snapshot=[outlook(GOOD, NEW)])
+    machine.script(snapshot=[next_boot(GOOD, NEW)])
     note(machine, 300, "end")
     machine.later(6)
     wait_for("the arming", lambda: machine.state()["phase"] == "armed")
@@ -236,7 +236,7 @@ def test_notice_about_new_kernel_is_written_before_change_is_armed(
 ) -> None:
     machine.runs()
     rows = (Change(area=Area.KERNEL, subject="release", before="6.1", after="6.2"),)
-    machine.script(snapshot=[outlook(GOOD, NEW, changes=rows, sentence="It is another kernel.")])
+    machine.script(snapshot=[next_boot(GOOD, NEW, changes=rows, sentence="It is another kernel.")])
     before = len(machine.starts(SNAPSHOT))
     apt_runs(machine, "linux-image-6.2 - - none < 6.2 amd64 none /a.deb")
     wait_for("the notice", lambda: machine.host.exists("/run/trialboot/notice"))
@@ -253,7 +253,7 @@ def test_notice_about_new_kernel_is_written_before_change_is_armed(
 def test_snapshot_requested_during_running_snapshot_runs_afterwards(machine: Machine) -> None:
     machine.runs()
     before = len(machine.starts(SNAPSHOT))
-    machine.script(snapshot=[{**outlook(GOOD, NEW), "delay": 2.0}])
+    machine.script(snapshot=[{**next_boot(GOOD, NEW), "delay": 2.0}])
     apt_runs(machine, "linux-image-6.2 - - none < 6.2 amd64 none /a.deb")
     wait_for("the look to tell", lambda: len(machine.starts(SNAPSHOT)) > before)
     machine.later(6)  # quiet has come, and the look to tell is still under way
@@ -267,7 +267,7 @@ def test_snapshot_requested_during_running_snapshot_runs_afterwards(machine: Mac
 
 def test_snapshot_taken_during_package_run_is_ignored(machine: Machine) -> None:
     machine.runs()
-    machine.script(snapshot=[{**outlook(GOOD, NEW, damage=("half-way",)), "delay": 1.0}])
+    machine.script(snapshot=[{**next_boot(GOOD, NEW, damage=("half-way",)), "delay": 1.0}])
     before = len(machine.starts(SNAPSHOT))
     machine.ask("Verify")
     wait_for("the snapshot", lambda: len(machine.starts(SNAPSHOT)) > before)
@@ -290,7 +290,7 @@ def test_change_is_armed_even_if_snapshot_unit_first_fails_to_start(machine: Mac
     machine.script(snapshot=[{"refuse": "no"}])
     apt_runs(machine, "linux-image-6.2 - - none < 6.2 amd64 none /a.deb")
     wait_for("the refusal", lambda: machine.state()["trouble"])
-    machine.script(snapshot=[outlook(GOOD, NEW)])
+    machine.script(snapshot=[next_boot(GOOD, NEW)])
     machine.later(301)
     wait_for("the arming", lambda: machine.state()["phase"] == "armed")
 
@@ -307,7 +307,7 @@ def test_boot_files_written_by_pin_worker_do_not_trigger_snapshot(machine: Machi
 def test_uncontrollable_boot_loader_forces_observe_mode(
     machine: Machine,
 ) -> None:
-    machine.script(snapshot=[outlook(GOOD, NEW, controlled=False)])
+    machine.script(snapshot=[next_boot(GOOD, NEW, controlled=False)])
     machine.runs()
     assert (machine.starts(PIN), machine.state()["pinned"]) == ([], False)
     assert machine.state()["mode"] == "observe"
@@ -353,12 +353,12 @@ def settled(machine: Machine) -> None:
 
 
 @pytest.mark.parametrize(("young", "pause"), [(200.0, 200), (1.0, 60), (900.0, 600), (0.0, 600)])
-def test_verification_is_repeated_once_contract_can_be_learned(
+def test_verification_is_repeated_once_baseline_can_be_learned(
     machine: Machine, young: float, pause: int
 ) -> None:
     judged = judgement(Outcome.SOUND)
     judged["files"][verdict_records.UNLEARNED] = record(
-        Unlearned(why="its agents are young", seconds=young)
+        NoBaselineReason(why="its agents are young", seconds=young)
     )
     machine.script(verify=[judged])
     machine.runs()
@@ -414,7 +414,7 @@ def test_verification_is_deferred_until_package_run_ends(machine: Machine) -> No
 
 def test_trial_is_verified_even_during_package_run(machine: Machine) -> None:
     on_trial(machine, Outcome.UNSURE)
-    machine.script(snapshot=[{**outlook(NEW, NEW), "delay": 0.5}])
+    machine.script(snapshot=[{**next_boot(NEW, NEW), "delay": 0.5}])
     machine.runs_until(SNAPSHOT)
     note(machine, 300, "begin")
     wait_for("the first verdict", lambda: machine.state()["verdict"])
@@ -453,7 +453,7 @@ LACKING = replace(NEW, objections=("ice is missing from the next kernel",))
 def test_change_with_objection_is_armed_only_after_allow_command(
     machine: Machine,
 ) -> None:
-    machine.script(snapshot=[outlook(), outlook(), outlook(GOOD, LACKING)])
+    machine.script(snapshot=[next_boot(), next_boot(), next_boot(GOOD, LACKING)])
     machine.runs()
     note(machine, 300, "end")
     machine.later(6)
@@ -473,8 +473,8 @@ def test_change_with_objection_is_armed_only_after_allow_command(
 
 def test_damaged_known_good_is_repaired(machine: Machine) -> None:
     machine.remembers(Decision(trial=EARNED))
-    damaged = outlook(damage=("/lib/modules/6.1-good lacks modules.dep",))
-    machine.script(snapshot=[damaged, outlook()])
+    damaged = next_boot(damage=("/lib/modules/6.1-good lacks modules.dep",))
+    machine.script(snapshot=[damaged, next_boot()])
     machine.runs_until(PIN)
     assert todo(machine.starts(PIN)[0]) == ["Repair good"]
     told = wait_for("the whole known-good", lambda: not machine.state()["trouble"])
@@ -482,9 +482,9 @@ def test_damaged_known_good_is_repaired(machine: Machine) -> None:
 
 
 def test_snapshot_that_overlaps_the_first_pin_reports_no_damage(machine: Machine) -> None:
-    half_written = {**outlook(damage=("the boot set is not kept",)), "delay": 2.0}
+    half_written = {**next_boot(damage=("the boot set is not kept",)), "delay": 2.0}
     machine.script(
-        snapshot=[outlook(), half_written, outlook()],
+        snapshot=[next_boot(), half_written, next_boot()],
         verify=[{**judgement(Outcome.SOUND), "delay": 1.0}],
     )
     daemon = machine.runs_until(VERIFY)
@@ -498,7 +498,7 @@ def test_snapshot_that_overlaps_the_first_pin_reports_no_damage(machine: Machine
 def test_failure_to_repair_known_good_does_not_block_verdict(machine: Machine) -> None:
     machine.remembers(Decision(trial=EARNED))
     why = "/lib/modules/6.1-good lacks modules.dep"
-    machine.script(snapshot=[outlook(damage=(why,))], pin=[failing("pin", "no room")])
+    machine.script(snapshot=[next_boot(damage=(why,))], pin=[failing("pin", "no room")])
     machine.runs()
     assert machine.state()["verdict"]["outcome"] == "sound"
     assert machine.state()["trouble"][0].startswith("known-good: ")
@@ -511,7 +511,7 @@ CROWDED = BootPartitionFull(at=AT, fingerprint=OLDER.boot_set.fingerprint, why="
 
 def test_previous_known_good_is_dropped_when_boot_partition_is_full(machine: Machine) -> None:
     machine.remembers(Decision(trial=flat_replace(EARNED, previous=OLDER.boot_set)))
-    machine.script(snapshot=[outlook(crowded=CROWDED)], pin=[failing("pin", "no menu")])
+    machine.script(snapshot=[next_boot(crowded=CROWDED)], pin=[failing("pin", "no menu")])
     machine.runs()
     assert todo(machine.starts(PIN)[0]) == ["Discard older"]
     assert machine.decision() == Decision(trial=machine.decision().trial), "it holds nothing up"
@@ -521,7 +521,7 @@ def test_previous_known_good_is_dropped_when_boot_partition_is_full(machine: Mac
 
 def test_previous_known_good_is_kept_while_current_is_damaged(machine: Machine) -> None:
     machine.remembers(Decision(trial=flat_replace(EARNED, previous=OLDER.boot_set)))
-    machine.script(snapshot=[outlook(crowded=CROWDED, damage=("its kernel is gone",))])
+    machine.script(snapshot=[next_boot(crowded=CROWDED, damage=("its kernel is gone",))])
     machine.runs()
     assert [todo(start) for start in machine.starts(PIN)[:1]] == [["Repair good"]]
     assert machine.decision().trial.previous == OLDER.boot_set
@@ -637,7 +637,7 @@ OFTEN_ENOUGH = "verify.repeat_seconds = 86400\n"
 
 @pytest.mark.parametrize(
     "first",
-    [failing("snapshot", "timed out"), outlook(Unknown("no /boot yet"), NEW)],
+    [failing("snapshot", "timed out"), next_boot(Unknown("no /boot yet"), NEW)],
     ids=["failed", "unknown"],
 )
 def test_worse_trial_is_rolled_back_even_if_first_snapshot_is_unusable(
@@ -645,7 +645,7 @@ def test_worse_trial_is_rolled_back_even_if_first_snapshot_is_unusable(
 ) -> None:
     machine.configure(f"{ARMED}{OFTEN_ENOUGH}")
     on_trial(machine, Outcome.WORSE)
-    machine.script(snapshot=[first, outlook(NEW, NEW)])
+    machine.script(snapshot=[first, next_boot(NEW, NEW)])
     machine.runs_until(VERIFY)
     machine.rests()
     machine.later(301)
@@ -655,10 +655,10 @@ def test_worse_trial_is_rolled_back_even_if_first_snapshot_is_unusable(
 
 
 def test_verification_is_redone_if_it_began_before_trial_was_detected(machine: Machine) -> None:
-    """It began with the terms of a host at rest, and may have taken no contract for none."""
+    """It began with the terms of a host at rest, and may have taken no baseline for none."""
     on_trial(machine, Outcome.SOUND)
     machine.script(
-        snapshot=[failing("snapshot", "timed out"), outlook(NEW, NEW)],
+        snapshot=[failing("snapshot", "timed out"), next_boot(NEW, NEW)],
         verify=[{**judgement(Outcome.SOUND), "delay": 2.0}],
     )
     machine.runs_until(VERIFY)
@@ -681,7 +681,7 @@ def test_verification_is_redone_if_it_began_before_daemon_restart(machine: Machi
 def test_hanging_package_run_delays_rollback_but_not_trial_verdict(machine: Machine) -> None:
     on_trial(machine, Outcome.WORSE)
     machine.script(
-        snapshot=[failing("snapshot", "timed out"), outlook(NEW, NEW)],
+        snapshot=[failing("snapshot", "timed out"), next_boot(NEW, NEW)],
         verify=[{**judgement(Outcome.WORSE), "delay": 1.0}],
     )
     machine.write("/var/lib/dpkg/lock-frontend", "")
@@ -702,7 +702,7 @@ def test_restart_in_observe_mode_unpins_even_if_old_pin_job_still_runs(
     armed = flat_replace(EARNED, phase=Phase.ARMED, candidate=NEW, boot=BOOT, running=GOOD)
     pins = (PinKnownGood(GOOD.boot_set), Keep(NEW.boot_set, NEW.entry), BootOnce(NEW.entry))
     machine.remembers(Decision(trial=armed, todo=pins))
-    machine.script(snapshot=[outlook(GOOD, NEW)], pin=[{"delay": 3.0}])
+    machine.script(snapshot=[next_boot(GOOD, NEW)], pin=[{"delay": 3.0}])
     daemon = machine.runs_until(PIN)
     machine.kill(daemon)
     machine.configure(OBSERVE)
@@ -802,7 +802,7 @@ def test_failed_snapshot_is_reported_and_boot_is_still_verified(
     machine.script(snapshot=[failing("snapshot", "no /boot")])
     machine.runs_until(VERIFY)
     wait_for("the trouble", lambda: "snapshot: no /boot" in machine.state()["trouble"])
-    machine.script(snapshot=[outlook()])
+    machine.script(snapshot=[next_boot()])
 
     def looked_again() -> bool:
         # A second snapshot follows the verification and may still fail: the clock runs on.
@@ -821,7 +821,7 @@ def test_observe_mode_gives_verdict_without_pin_reboot_or_cordon(
     machine: Machine, outcome: Outcome
 ) -> None:
     machine.configure(OBSERVE)
-    machine.script(snapshot=[outlook(GOOD, NEW)], verify=[judgement(outcome)])
+    machine.script(snapshot=[next_boot(GOOD, NEW)], verify=[judgement(outcome)])
     machine.runs()
     machine.ask("Verify")
     machine.rests()
@@ -847,7 +847,7 @@ def test_failing_trial_is_not_rolled_back_in_observe_mode(machine: Machine) -> N
 def test_host_stays_armed_if_config_lacks_mode_setting(machine: Machine, text: str) -> None:
     machine.remembers(Decision(trial=EARNED))
     machine.configure(text)
-    machine.script(snapshot=[outlook(GOOD, GOOD)])
+    machine.script(snapshot=[next_boot(GOOD, GOOD)])
     daemon = machine.runs()
     assert (machine.state()["mode"], machine.state()["pinned"]) == ("armed", True)
     assert "mode armed\n" in machine.said[daemon.pid].read_text()
@@ -857,7 +857,7 @@ def test_host_stays_armed_if_config_lacks_mode_setting(machine: Machine, text: s
 
 def test_known_good_is_unpinned_if_next_boot_stays_unknown_for_a_day(machine: Machine) -> None:
     machine.remembers(Decision(trial=EARNED))
-    machine.script(snapshot=[outlook(GOOD, Unknown("GRUB_DEFAULT is odd"))])
+    machine.script(snapshot=[next_boot(GOOD, Unknown("GRUB_DEFAULT is odd"))])
     machine.runs()
     machine.passes(86000)
     assert machine.state()["pinned"] is True
@@ -884,7 +884,7 @@ def test_failed_unpin_is_reported_and_retried_without_blocking_verdict(
     machine.configure(config)
     machine.remembers(Decision(trial=EARNED))
     records.save(machine.host, boot_records.UNKNOWN_SINCE, AT)
-    machine.script(snapshot=[outlook(GOOD, Unknown("GRUB_DEFAULT is odd"))], pin=[refused])
+    machine.script(snapshot=[next_boot(GOOD, Unknown("GRUB_DEFAULT is odd"))], pin=[refused])
     machine.runs()
     state = machine.state()
     assert (state["pinned"], state["verdict"]["outcome"]) == (True, "sound")
@@ -903,7 +903,7 @@ def test_failed_unpin_is_reported_and_retried_without_blocking_verdict(
 
 def test_daemon_takes_no_action_if_decision_is_corrupt_and_has_no_backup(machine: Machine) -> None:
     machine.write("/var/lib/trialboot/decision.json", "{")
-    machine.script(snapshot=[outlook(GOOD, NEW)], verify=[judgement(Outcome.WORSE)])
+    machine.script(snapshot=[next_boot(GOOD, NEW)], verify=[judgement(Outcome.WORSE)])
     machine.runs()
     assert (
         "it was set aside as /var/lib/trialboot/decision.json.unreadable-"
@@ -915,7 +915,7 @@ def test_daemon_takes_no_action_if_decision_is_corrupt_and_has_no_backup(machine
 def test_corrupt_decision_record_is_restored_from_backup(machine: Machine) -> None:
     machine.remembers(Decision(trial=EARNED))
     machine.write("/var/lib/trialboot/decision.json", "")
-    machine.script(snapshot=[outlook(GOOD, NEW)])
+    machine.script(snapshot=[next_boot(GOOD, NEW)])
     machine.runs()
     assert (machine.state()["phase"], machine.state()["report_only"]) == ("armed", "")
     (told,) = machine.state()["trouble"]
@@ -949,7 +949,7 @@ def test_candidate_stays_armed_if_host_rebooted_before_one_shot_was_set(
     armed = flat_replace(EARNED, phase=Phase.ARMED, candidate=NEW, boot=BootId("boot-before"))
     machine.remembers(Decision(trial=armed, todo=(BootOnce(NEW.entry),)))
     machine.script(
-        snapshot=[outlook(GOOD, NEW), outlook(GOOD, NEW, once=True)],
+        snapshot=[next_boot(GOOD, NEW), next_boot(GOOD, NEW, once=True)],
         pin=[failing("pin", "busy"), {}],
     )
     machine.runs()
@@ -1041,7 +1041,9 @@ def test_pending_rollback_of_earlier_boot_is_dropped(machine: Machine) -> None:
     )
     rest = (SecureRollback(GOOD.boot_set), Reboot("worse", gone))
     machine.remembers(Decision(trial=condemned, todo=rest))
-    machine.script(snapshot=[outlook(GOOD, NEW)], pin=[failing("pin", "a restart would end on X")])
+    machine.script(
+        snapshot=[next_boot(GOOD, NEW)], pin=[failing("pin", "a restart would end on X")]
+    )
     machine.runs()
     wait_for("the recovery", lambda: machine.state()["phase"] == "recovered")
     assert (machine.reboots(), machine.starts(PIN)) == ([], [])
@@ -1095,7 +1097,7 @@ def test_rollback_uses_previous_known_good_if_current_is_damaged(machine: Machin
     machine.remembers(Decision(trial=trial))
     damaged = failing("pin", "vmlinuz has changed since it was kept", "VaultError")
     machine.script(
-        snapshot=[outlook(NEW, NEW)], verify=[judgement(Outcome.WORSE)], pin=[damaged, {}]
+        snapshot=[next_boot(NEW, NEW)], verify=[judgement(Outcome.WORSE)], pin=[damaged, {}]
     )
     machine.start()
     (reboot,) = wait_for("the reboot", machine.reboots)
@@ -1133,7 +1135,7 @@ def test_full_disk_does_not_prevent_rollback(machine: Machine) -> None:
     machine.kill(daemon)
     (machine.root / "run/trialboot/decision.json").unlink()
     (machine.root / "run/trialboot/state.json").unlink()
-    machine.script(snapshot=[outlook(GOOD, NEW)], verify=[judgement(Outcome.SOUND)])
+    machine.script(snapshot=[next_boot(GOOD, NEW)], verify=[judgement(Outcome.SOUND)])
     pinned = len(machine.starts(PIN))
     machine.start()
     wait_for("a verdict", lambda: machine.starts(VERIFY)[1:])
@@ -1188,7 +1190,7 @@ def test_status_method_returns_same_json_as_state_file(machine: Machine) -> None
 
 def test_retry_command_is_stored_beside_pending_actions(machine: Machine) -> None:
     machine.remembers(Decision(trial=RECOVERED, todo=(ForgetOnce(),)))
-    machine.script(snapshot=[outlook(GOOD, NEW)], pin=[failing("pin", "read-only /boot")])
+    machine.script(snapshot=[next_boot(GOOD, NEW)], pin=[failing("pin", "read-only /boot")])
     machine.start()
     wait_for("the trouble", lambda: machine.state()["trouble"])
     machine.rests()
@@ -1211,7 +1213,7 @@ def test_retry_of_one_boot_set_leaves_other_failures(machine: Machine) -> None:
 
 def test_dbus_status_is_public_but_control_methods_require_root(machine: Machine) -> None:
     machine.remembers(Decision(trial=RECOVERED))
-    machine.script(snapshot=[outlook(GOOD, NEW)])
+    machine.script(snapshot=[next_boot(GOOD, NEW)])
     machine.runs()
     assert send(machine, "Status").returncode == 0
     for member in ("Retry", "Verify", "Reload"):
@@ -1354,7 +1356,7 @@ def test_desired_node_state_of_earlier_boot_is_replaced(machine: Machine) -> Non
     machine.start()
     wait_for("the delivery", lambda: machine.state()["cluster"]["seen_at"])
     found = node_records.load_delivered_state(machine.host)
-    assert isinstance(found, node_records.Delivered)
+    assert isinstance(found, node_records.DeliveredNodeState)
     assert (found.desired.boot, found.cordoned) == (BOOT, False)
 
 
@@ -1404,12 +1406,12 @@ def test_unreachable_api_server_delays_rollback_only_briefly(machine: Machine) -
     assert len(machine.reboots()) == 1
 
 
-def test_full_vault_cancels_arming_and_records_required_space(
+def test_full_boot_store_cancels_arming_and_records_required_space(
     machine: Machine,
 ) -> None:
     machine.remembers(Decision(trial=EARNED))
     full = failing("pin", "no room", "VaultRoomError", place="/boot/trialboot", lacks=1 << 60)
-    machine.script(snapshot=[outlook(GOOD, NEW)], pin=[full, {}])
+    machine.script(snapshot=[next_boot(GOOD, NEW)], pin=[full, {}])
     machine.start()
     wait_for("the refusal", lambda: machine.decision().trial.lack)
     lack = machine.decision().trial.lack
@@ -1423,7 +1425,7 @@ def test_full_vault_cancels_arming_and_records_required_space(
     ]
 
 
-def test_vault_space_error_is_cleared_in_observe_mode(machine: Machine) -> None:
+def test_boot_store_space_error_is_cleared_in_observe_mode(machine: Machine) -> None:
     machine.script(pin=[failing("pin", "no room", "VaultRoomError")])
     machine.runs()
     assert machine.state()["trouble"] == ["vault: no room"]
@@ -1434,7 +1436,7 @@ def test_vault_space_error_is_cleared_in_observe_mode(machine: Machine) -> None:
     assert machine.state()["trouble"] == []
 
 
-def test_sound_candidate_is_not_blessed_when_vault_is_full(
+def test_sound_candidate_is_not_blessed_when_boot_store_is_full(
     machine: Machine,
 ) -> None:
     on_trial(machine, Outcome.SOUND)

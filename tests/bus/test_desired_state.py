@@ -5,13 +5,13 @@ from dataclasses import replace
 
 import pytest
 
-from tests.bus.conftest import AT, GOOD, NEW, OLDER, PIN, Machine, judgement, outlook, wait_for
+from tests.bus.conftest import AT, GOOD, NEW, OLDER, PIN, Machine, judgement, next_boot, wait_for
 from tests.bus.trial_steps import EARNED, on_trial, todo
 from tests.unit.core.trial.flat import flat_replace
 from trialboot.core.errors import HostError
+from trialboot.core.shared_terms import NOT_LOOKED_AT, Outcome
 from trialboot.core.trial.state import Decision
-from trialboot.core.trial.values import Condemned, Hold
-from trialboot.core.words import NOT_LOOKED_AT, Outcome
+from trialboot.core.trial.values import Failure, Hold
 from trialboot.records.request_records import RETRY_REQUEST
 
 pytestmark = pytest.mark.bus
@@ -19,7 +19,7 @@ pytestmark = pytest.mark.bus
 
 def test_held_change_is_armed_after_release_command(machine: Machine) -> None:
     machine.remembers(Decision(trial=EARNED))
-    machine.script(snapshot=[outlook(), outlook(GOOD, NEW)])
+    machine.script(snapshot=[next_boot(), next_boot(GOOD, NEW)])
     machine.runs()
     machine.ask("Hold", "freeze until Monday", "")
     wait_for("the hold", lambda: machine.state()["hold"])
@@ -32,7 +32,7 @@ def test_held_change_is_armed_after_release_command(machine: Machine) -> None:
 
 def test_releasing_a_hold_marks_next_boot_outdated_before_dbus_reply(machine: Machine) -> None:
     machine.remembers(Decision(trial=replace(EARNED, hold=Hold(at=AT, why="freeze"))))
-    machine.script(snapshot=[outlook(GOOD, NEW), {**outlook(GOOD, NEW), "delay": 2.0}])
+    machine.script(snapshot=[next_boot(GOOD, NEW), {**next_boot(GOOD, NEW), "delay": 2.0}])
     machine.runs()
     assert machine.state()["may_reboot"]["answer"]
     machine.ask("Release")
@@ -44,7 +44,7 @@ def test_releasing_a_hold_marks_next_boot_outdated_before_dbus_reply(machine: Ma
 
 def test_hold_expires_at_its_end_time(machine: Machine) -> None:
     machine.remembers(Decision(trial=EARNED))
-    machine.script(snapshot=[outlook(), outlook(GOOD, NEW)])
+    machine.script(snapshot=[next_boot(), next_boot(GOOD, NEW)])
     machine.runs()
     with pytest.raises(HostError, match="«tomorrow» is not a time"):
         machine.ask("Hold", "freeze", "tomorrow")
@@ -57,7 +57,7 @@ def test_hold_does_not_expire_while_clock_is_unsynchronized(machine: Machine) ->
     hold = Hold(at="2025-12-01T00:00:00Z", why="freeze", until="2025-12-02T00:00:00Z")
     machine.remembers(Decision(trial=replace(EARNED, hold=hold)))
     machine.write("/clock-is-free", "")
-    machine.script(snapshot=[outlook(GOOD, NEW)])
+    machine.script(snapshot=[next_boot(GOOD, NEW)])
     machine.runs()
     assert (machine.state()["phase"], machine.state()["hold"]["why"]) == ("steady", "freeze")
     (told,) = machine.state()["trouble"]
@@ -81,7 +81,7 @@ def test_roll_back_command_marks_candidate_as_failed_and_reboots(machine: Machin
 
 def test_roll_back_command_after_blessing_restores_previous_known_good(machine: Machine) -> None:
     machine.remembers(Decision(trial=flat_replace(EARNED, previous=OLDER.boot_set)))
-    machine.script(snapshot=[outlook()])
+    machine.script(snapshot=[next_boot()])
     machine.runs()
     assert machine.state()["previous"]["release"] == OLDER.boot_set.release
     machine.ask("RollBack", "it drops packets")
@@ -101,7 +101,7 @@ def test_bless_command_makes_unsure_trial_the_known_good(machine: Machine) -> No
 
 def test_inapplicable_commands_are_rejected_with_reason(machine: Machine) -> None:
     machine.remembers(Decision(trial=EARNED))
-    machine.script(snapshot=[outlook()], verify=[judgement(Outcome.SOUND)])
+    machine.script(snapshot=[next_boot()], verify=[judgement(Outcome.SOUND)])
     machine.runs()
     assert "there is nothing to roll back to" in machine.ask("WhyNot", ["roll-back", "no"])
     assert "«soon» is not a time" in machine.ask("WhyNot", ["hold", "freeze", "soon"])
@@ -148,10 +148,10 @@ def test_phase_changed_signal_is_emitted_for_each_phase(machine: Machine) -> Non
 
 def test_retry_requested_via_kubectl_rearms_failed_change(machine: Machine) -> None:
     new = NEW.boot_set
-    failed = Condemned(fingerprint=new.fingerprint, release=new.release, why="worse", at=AT)
+    failed = Failure(fingerprint=new.fingerprint, release=new.release, why="worse", at=AT)
     machine.remembers(Decision(trial=replace(EARNED, condemned=(failed,))))
     machine.configure('mode = "armed"\n')
-    machine.script(snapshot=[outlook(GOOD, NEW)], node=[{"deliver": True}])
+    machine.script(snapshot=[next_boot(GOOD, NEW)], node=[{"deliver": True}])
     machine.runs()
     assert machine.state()["phase"] == "steady"
     machine.write(RETRY_REQUEST, "as the node worker leaves it")

@@ -4,12 +4,22 @@ from typing import Final
 
 import pytest
 
-from tests.bus.conftest import BOOT, GOOD, NEW, OBSERVE, PIN, Machine, judgement, outlook, wait_for
+from tests.bus.conftest import (
+    BOOT,
+    GOOD,
+    NEW,
+    OBSERVE,
+    PIN,
+    Machine,
+    judgement,
+    next_boot,
+    wait_for,
+)
 from tests.unit.core.trial.flat import flat_replace, flat_trial
 from trialboot.config import PATH
+from trialboot.core.shared_terms import Outcome, Phase
 from trialboot.core.trial.actions import Action, BootOnce, Keep, PinKnownGood
 from trialboot.core.trial.state import Decision
-from trialboot.core.words import Outcome, Phase
 
 pytestmark = pytest.mark.bus
 
@@ -29,7 +39,7 @@ def test_disarming_during_pre_reboot_notifications_cancels_reboot(machine: Machi
     (machine.root / "etc/trialboot/notify.d/10-test").chmod(0o755)
     machine.remembers(Decision(trial=flat_replace(ARMED, phase=Phase.TRIAL, running=NEW)))
     machine.script(
-        snapshot=[outlook(NEW, NEW)],
+        snapshot=[next_boot(NEW, NEW)],
         verify=[judgement(Outcome.WORSE)],
         notify=[{"files": {PATH: OBSERVE}}],
     )
@@ -52,7 +62,7 @@ def test_pending_boot_loader_action_is_not_performed_in_observe_mode(
     """The host was disarmed while no daemon ran, and the last one had left this action undone."""
     machine.remembers(Decision(trial=ARMED, todo=(action,)))
     machine.configure(OBSERVE)
-    machine.script(snapshot=[outlook(GOOD, NEW)])
+    machine.script(snapshot=[next_boot(GOOD, NEW)])
     machine.runs()
     wait_for("the loader to be given back", lambda: not machine.state()["pinned"])
     stored = [start["decision"]["todo"] for start in machine.starts(PIN)]

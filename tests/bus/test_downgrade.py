@@ -14,15 +14,15 @@ from typing import Any, Final
 
 import pytest
 
-from tests.bus.conftest import AT, GOOD, NEW, Machine, judgement, outlook, wait_for
+from tests.bus.conftest import AT, GOOD, NEW, Machine, judgement, next_boot, wait_for
 from tests.fakes.folder import folder_host
 from tests.unit.core.trial.flat import flat_trial
 from tests.vm.released import RELEASES, Release
 from trialboot.cli import commands as cli
 from trialboot.core.facts import BootId
+from trialboot.core.shared_terms import Outcome, Phase
 from trialboot.core.trial.state import Decision
-from trialboot.core.trial.values import Condemned, Hold
-from trialboot.core.words import Outcome, Phase
+from trialboot.core.trial.values import Failure, Hold
 from trialboot.features.history.history_file import HISTORY, read_history
 from trialboot.features.history.rules.boots import End, PastBoot
 from trialboot.features.notify import queue
@@ -30,7 +30,7 @@ from trialboot.host import records
 
 pytestmark = pytest.mark.bus
 
-MARK: Final = Condemned(
+MARK: Final = Failure(
     fingerprint=NEW.boot_set.fingerprint, release=NEW.boot_set.release, why="worse", at=AT
 )
 FAILED: Final = flat_trial(
@@ -95,7 +95,7 @@ def _lives(machine: Machine, older: Older | None = None, *, ask: str = "") -> di
         machine.script(**older.scripts())
         daemon = _start(machine, older)
     else:
-        machine.script(snapshot=[outlook()], verify=[judgement(Outcome.SOUND)])
+        machine.script(snapshot=[next_boot()], verify=[judgement(Outcome.SOUND)])
         daemon = machine.runs()
     if ask:
         machine.ask(ask)

@@ -2,15 +2,15 @@
 
 import pytest
 
-from tests.bus.conftest import AT, NEW, SNAPSHOT, Machine, outlook, record, wait_for
+from tests.bus.conftest import AT, NEW, SNAPSHOT, Machine, next_boot, record, wait_for
 from tests.bus.trial_steps import EARNED
 from tests.unit.core.trial.flat import flat_replace
-from trialboot.core import places
-from trialboot.core.gate.board import Asked, Membership, Permission
-from trialboot.core.trial.held_firmware import FirmwareFailure
+from trialboot.core import daemon_paths
+from trialboot.core.rollout.board import BoardMembership, LastAnswer, Permission
+from trialboot.core.shared_terms import Answer, Phase
+from trialboot.core.trial.held_back_firmware import FirmwareFailure
 from trialboot.core.trial.state import Decision
-from trialboot.core.words import Answer, Phase
-from trialboot.features.fleet.rules.poll import Looked
+from trialboot.features.fleet.rules.poll import PollState
 from trialboot.features.fleet.stored_state import LOOKED
 from trialboot.records import fleet_records
 
@@ -21,10 +21,10 @@ LATER = "2099-01-01T00:00:00Z"
 
 def answers(permission, **more):
     """Script a look that finds this answer for the new boot set."""
-    asked = Asked(at=AT, permission=permission, fingerprint=NEW.boot_set.fingerprint)
+    asked = LastAnswer(at=AT, permission=permission, fingerprint=NEW.boot_set.fingerprint)
     files = {
-        fleet_records.ASKED: asked,
-        fleet_records.MEMBERSHIP: Membership(seen=True, looked_at=LATER),
+        fleet_records.LAST_ANSWER: asked,
+        fleet_records.MEMBERSHIP: BoardMembership(seen=True, looked_at=LATER),
     }
     return {"files": {path: record(value) for path, value in {**files, **more}.items()}}
 
@@ -34,7 +34,7 @@ def member(machine: Machine) -> Machine:
     """Give a node whose candidate still waits after a reboot."""
     machine.configure('mode = "armed"\n')
     machine.remembers(Decision(trial=flat_replace(EARNED, phase=Phase.ARMED, candidate=NEW)))
-    machine.script(snapshot=[outlook(wanted=NEW, once=True)])
+    machine.script(snapshot=[next_boot(wanted=NEW, once=True)])
     return machine
 
 
@@ -64,7 +64,7 @@ def test_go_alone_command_permits_reboot_without_fleet_approval(member: Machine)
 
 def test_fleet_permission_creates_reboot_required_file(member: Machine) -> None:
     go = Permission(answer=Answer.GO, why="this node tries it first")
-    calls = Looked(boot="boot-now", calls=True)
+    calls = PollState(boot="boot-now", calls=True)
     member.script(fleet=[answers(go, **{LOOKED: calls})])
     member.runs()
     wait_for("the flag", (member.root / "run/reboot-required").exists)
@@ -86,7 +86,7 @@ def test_firmware_that_failed_on_another_node_starts_a_snapshot(member: Machine)
     def count_snapshots_after_poll(*failures: FirmwareFailure) -> int:
         polls = len(member.starts(FLEET))
         member.script(
-            fleet=[answers(stopped, **{f"{places.STATE}/fleet-firmware.json": failures})]
+            fleet=[answers(stopped, **{f"{daemon_paths.STATE}/fleet-firmware.json": failures})]
         )
         member.ask("LookAtBoard")
         wait_for("the poll", lambda: len(member.starts(FLEET)) > polls)

@@ -4,7 +4,7 @@ import pytest
 
 from tests.bus.conftest import Machine
 from tests.bus.trial_steps import on_trial
-from trialboot.core.words import Outcome
+from trialboot.core.shared_terms import Outcome
 from trialboot.features.history.history_file import read_history
 from trialboot.features.history.rules.boots import End
 

@@ -2,11 +2,11 @@
 
 import pytest
 
-from tests.bus.conftest import Machine, outlook, wait_for
+from tests.bus.conftest import Machine, next_boot, wait_for
 from tests.bus.trial_steps import EARNED, on_trial
 from tests.unit.features.notify.queued import waiting
+from trialboot.core.shared_terms import Outcome
 from trialboot.core.trial.state import Decision
-from trialboot.core.words import Outcome
 from trialboot.daemon.notifications import NOTIFY
 from trialboot.daemon.reboots import NOTIFY_LIMIT
 
@@ -41,7 +41,7 @@ def test_hanging_notifier_delays_rollback_only_briefly(node: Machine) -> None:
 
 def test_damaged_known_good_triggers_one_notification(node: Machine) -> None:
     node.remembers(Decision(trial=EARNED))
-    node.script(snapshot=[outlook(damage=("vmlinuz differs",)), outlook(damage=("vmlinuz",))])
+    node.script(snapshot=[next_boot(damage=("vmlinuz differs",)), next_boot(damage=("vmlinuz",))])
     node.runs()
     assert waiting(node.host) == ["known-good-damaged"]
     assert len(node.starts(NOTIFY)) == 1

@@ -8,21 +8,21 @@ from typing import Final
 
 import pytest
 
-from tests.bus.conftest import AT, GOOD, NEW, Machine, outlook
+from tests.bus.conftest import AT, GOOD, NEW, Machine, next_boot
 from tests.fakes.recipes import recipes_of
 from tests.unit.core.trial.flat import flat_replace, flat_trial
 from tests.vm.released import RELEASES
-from trialboot.core.nextboot.change import Kind, make_change
+from trialboot.core.shared_terms import Phase
 from trialboot.core.trial.state import Decision
-from trialboot.core.trial.values import Condemned, Hold
-from trialboot.core.words import Phase
+from trialboot.core.trial.values import Failure, Hold
+from trialboot.core.update.change import Kind, make_change
 
 pytestmark = pytest.mark.bus
 
 ROOT: Final = Path(__file__).parents[2]
 SETTING: Final = "/etc/trialboot/trialboot.d/10-upgrade.toml"
 STEADY: Final = flat_trial(known_good=GOOD.boot_set, pinned=True)
-FAILURE: Final = Condemned(
+FAILURE: Final = Failure(
     fingerprint=NEW.boot_set.fingerprint, release=NEW.boot_set.release, why="worse", at=AT
 )
 NODES: Final = {
@@ -45,7 +45,7 @@ TRIALBOOT: Final = """\
 import sys
 from pathlib import Path
 from trialboot.cli import commands
-from trialboot.host.door import Host, call_dbus_method, utc_now
+from trialboot.host.host import Host, call_dbus_method, utc_now
 slept = []
 clock = dict(now=utc_now, sleep=lambda _: slept.append(3600), monotonic=lambda: sum(slept))
 sys.exit(commands.main(sys.argv[1:], Host(root=Path("{root}"), call=call_dbus_method, **clock)))
@@ -81,7 +81,7 @@ def test_documented_reboot_scripts_of_older_releases_still_work(
         (machine.root / "bin" / name).chmod(0o755)
     rows = (make_change(Kind.KERNEL_SWITCHED, "kernel", "6.1-good", "6.1-new"),)
     machine.remembers(Decision(trial=NODES[node]))
-    machine.script(snapshot=[outlook(wanted=NEW, changes=rows)])
+    machine.script(snapshot=[next_boot(wanted=NEW, changes=rows)])
     machine.runs()
 
     endings = {

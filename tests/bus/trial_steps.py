@@ -2,12 +2,12 @@
 
 from typing import Any
 
-from tests.bus.conftest import APT, BOOT, GOOD, NEW, Machine, judgement, outlook, wait_for
+from tests.bus.conftest import APT, BOOT, GOOD, NEW, Machine, judgement, next_boot, wait_for
 from tests.unit.core.trial.flat import flat_replace, flat_trial
 from tests.unit.core.trial.samples import words
-from trialboot.core.record import parse_record
+from trialboot.core.record_codec import parse_record
+from trialboot.core.shared_terms import Outcome, Phase
 from trialboot.core.trial.state import Decision
-from trialboot.core.words import Outcome, Phase
 
 EARNED = flat_trial(known_good=GOOD.boot_set, pinned=True)
 
@@ -22,7 +22,7 @@ def on_trial(machine: Machine, outcome: Outcome) -> None:
     if outcome is Outcome.UNSURE:
         machine.write("/etc/trialboot/trialboot.d/stay.toml", 'verify.unsure = "stay"\n')
     machine.remembers(Decision(trial=flat_replace(EARNED, phase=Phase.ARMED, candidate=NEW)))
-    machine.script(snapshot=[outlook(NEW, NEW)], verify=[judgement(outcome, "eBPF is missing")])
+    machine.script(snapshot=[next_boot(NEW, NEW)], verify=[judgement(outcome, "eBPF is missing")])
 
 
 def note(machine: Machine, at: int, event: str, *plan: str) -> None:

@@ -6,7 +6,7 @@ from pathlib import Path
 from typing import Any
 
 from trialboot.core.errors import HostError
-from trialboot.host.door import Host
+from trialboot.host.host import Host
 
 NOON = datetime(2026, 1, 1, 12, tzinfo=timezone.utc)
 
@@ -41,8 +41,8 @@ def _without(what: str) -> Callable[..., Any]:
     return refuse
 
 
-def folder_host(root: Path, **doors: Any) -> Host:
-    """Return a host with these files, whose programs and bus do not answer but for `doors`."""
+def folder_host(root: Path, **doubles: Any) -> Host:
+    """Return a host with these files, whose programs and bus do not answer but for `doubles`."""
     clock = Clock()
     without = {
         "run": _without("programs"),
@@ -52,4 +52,4 @@ def folder_host(root: Path, **doors: Any) -> Host:
         "sleep": clock.sleep,
         "monotonic": clock.monotonic,
     }
-    return Host(root=root, **{**without, **doors})
+    return Host(root=root, **{**without, **doubles})

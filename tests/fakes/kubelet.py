@@ -7,7 +7,7 @@ from typing import Any
 
 from tests.fakes import folder
 from tests.fakes.pki import PKI
-from trialboot.host.door import Host
+from trialboot.host.host import Host
 
 KUBECONFIG = "/etc/kubernetes/kubelet.conf"
 _FOLDER = "/var/lib/kubelet/pki"

@@ -1,8 +1,8 @@
 """What the hooks left in a spool, taken as the daemon takes it: read, then removed."""
 
-from trialboot.core.packages.note import HookNote
-from trialboot.host.door import Host
-from trialboot.readers.spool import read_package_hook_notes, remove_package_hook_notes
+from trialboot.core.packages.hook_note import HookNote
+from trialboot.host.host import Host
+from trialboot.readers.hook_notes import read_package_hook_notes, remove_package_hook_notes
 
 
 def take_notes(host: Host) -> tuple[HookNote, ...]:

@@ -41,7 +41,7 @@ def rollouts() -> Iterator[tuple[str, Story]]:
     bad = Story(rebooter=Rebooter.HAND, is_bad=True, days=4)
     yield "bad, by hand, who ran it is silent", replace(bad, is_silent=True)
     yield "bad, by hand, one node lies", replace(bad, liars=1)
-    yield "bad, by hand, 5 kinds of nodes", replace(bad, cohorts=5)
+    yield "bad, by hand, 5 kinds of nodes", replace(bad, node_groups=5)
 
 
 def late_faults() -> Iterator[tuple[str, Story]]:

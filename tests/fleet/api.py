@@ -4,14 +4,11 @@ from collections.abc import Callable, Hashable, Iterable
 from dataclasses import dataclass, field, replace
 from typing import TYPE_CHECKING
 
-from trialboot.core.gate.board import (
-    Board,
-    NodeFacts,
-)
-from trialboot.core.gate.entries import Entry, Failed
+from trialboot.core.rollout.board import Board, NodeFacts
+from trialboot.core.rollout.entries import Entry, Failed
 from trialboot.core.timestamp import Timestamp
-from trialboot.features.fleet.rules.messages import entry_key, parse_board, serialize_entry
-from trialboot.features.fleet.rules.own_entry import ThisNode
+from trialboot.features.fleet.rules.board_entry import ThisNode
+from trialboot.features.fleet.rules.board_format import entry_key, parse_board, serialize_entry
 from trialboot.features.fleet.rules.poll import (
     derive_node_facts,
     must_list_nodes,
@@ -80,7 +77,7 @@ class Api:
             self.write(name, None)
         return replace(self.board, nodes=nodes)
 
-    def count_days(self, seconds: float) -> None:
+    def count_days_with_update(self, seconds: float) -> None:
         for member in [one for one, due in self.counting.items() if due <= seconds]:
             member.poll()
 

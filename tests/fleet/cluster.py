@@ -18,11 +18,11 @@ from tests.fleet.machine import Machine
 from tests.fleet.node import Node
 from tests.fleet.rebooters import Rebooter as Rebooter  # noqa: PLC0414  a story names one
 from tests.fleet.site import Site
-from trialboot.core.gate.board import Candidate
-from trialboot.core.gate.entries import Proven
-from trialboot.core.places import STATE
+from trialboot.core.daemon_paths import STATE
+from trialboot.core.rollout.board import BoardUpdate
+from trialboot.core.rollout.entries import Proven
 from trialboot.core.trial.boot_end import Ending
-from trialboot.features.fleet.rules.messages import parse_board
+from trialboot.features.fleet.rules.board_format import parse_board
 from trialboot.features.fleet.rules.settings import SHIPPED
 
 
@@ -46,7 +46,7 @@ class Story:
     servers: int = 0
     """How many of them belong to the control plane."""
     has_load: bool = True
-    cohorts: int = 1
+    node_groups: int = 1
     is_silent: bool = False
     """Who boots the bad update is never heard of again."""
     liars: int = 0
@@ -70,7 +70,7 @@ class Result:
     tried: int
     """Nodes that have booted the update."""
     most_tried: int
-    """The same, in the cohort with the most of them."""
+    """The same, in the node group with the most of them."""
     proven: int
     """Nodes on which it has become the known-good."""
     running: int
@@ -111,7 +111,7 @@ class Rollout(Site):
         self._proven: dict[Host, float] = {}
         self._set_rules()
         for number in range(story.nodes):
-            like = f"cohort {number % story.cohorts}"
+            like = f"cohort {number % story.node_groups}"
             self.add_host(
                 self.updates[0], like, is_server=number < story.servers, has_load=story.has_load
             )
@@ -178,7 +178,7 @@ class Rollout(Site):
 
     def _lie(self, name: str) -> None:
         """Report that the update was proven long ago."""
-        candidate = Candidate(parts=self._update.parts[1:], like="cohort 0")
+        candidate = BoardUpdate(parts=self._update.parts[1:], like="cohort 0")
         self.api.ready[name] = True
         self.api.write(name, Proven(node=name, at=LONG_AGO, candidate=candidate))
 

@@ -12,9 +12,9 @@ from tests.fakes.folder import Clock, folder_host, write
 from tests.fleet.member import Member
 from trialboot.cli.kured import kured_command
 from trialboot.cli.may_reboot import may_reboot_command
-from trialboot.core.gate.armed import why_no_permission
+from trialboot.core.rollout.armed_update import why_no_permission
 from trialboot.core.trial.queries.may_reboot import reboot_obstacles
-from trialboot.host.door import Host
+from trialboot.host.host import Host
 from trialboot.records.request_records import REBOOT_INTENT
 from trialboot.report.state import StateSources, build_state_json
 from trialboot.writers import reboot_flag
@@ -55,7 +55,7 @@ class CommandMember(Member):
             write(self.root, reboot_flag.PACKAGES, "libc6\n")
         else:
             host.path(reboot_flag.FLAG).unlink(missing_ok=True)
-        self._api.count_days(self._agenda.seconds)
+        self._api.count_days_with_update(self._agenda.seconds)
         if self._polled[:1] != (self.trial,):  # the daemon would not have skipped this poll
             self.poll()
         with redirect_stdout(io.StringIO()), redirect_stderr(io.StringIO()):
@@ -73,14 +73,14 @@ class CommandMember(Member):
             at=self._agenda.timestamp(),
             mode="armed",
             trial=trial,
-            outlook=self.outlook,
+            next_boot=self.next_boot,
             behind=self.behind,
             asked=asked,
             is_member=is_member,
             no_permission=no_permission,
             against_reboot=reboot_obstacles(
                 trial,
-                self.outlook,
+                self.next_boot,
                 package_run="",
                 unfinished=bool(self.decision.todo),
                 stale=False,

@@ -6,13 +6,13 @@ from functools import cache
 from hashlib import sha256
 from typing import Final
 
-from tests.unit.core.verify.cluster_views import DNS, down, pod, refused, unready, view
-from tests.unit.core.verify.host_states import SERVER, card, gpu, kernel, mirror
-from tests.unit.core.verify.nodes import FLANNEL
+from tests.unit.core.checks.cluster_views import DNS, down, pod, refused, unready, view
+from tests.unit.core.checks.host_states import SERVER, card, gpu, kernel, mirror
+from tests.unit.core.checks.nodes import FLANNEL
+from trialboot.core.checks.network.pings import Group, Ping
+from trialboot.core.sample.cluster_view import ClusterView, NodePod
+from trialboot.core.sample.facts import Observation
 from trialboot.core.timestamp import Timestamp
-from trialboot.core.verify.network.pings import Group, Ping
-from trialboot.core.verify.sample.cluster_view import ClusterView, NodePod
-from trialboot.core.verify.sample.facts import Observation
 
 
 class Fault(str, Enum):

@@ -16,7 +16,7 @@ from tests.fleet.worlds import Bug, Layout, World, draw_layout
 from tests.histories.files import Files
 from tests.histories.snapshots import FilesMember
 from trialboot.core import facts
-from trialboot.core.trial.values import Choice
+from trialboot.core.trial.values import BootTarget
 
 FILE, MICROCODE = "firmware ice.pkg", "microcode 06-55-07"
 
@@ -35,7 +35,7 @@ class FirmwareMember(FilesMember):
 
     host: Host
 
-    def add_entry(self, files: Files) -> Choice:
+    def add_entry(self, files: Files) -> BootTarget:
         entry = super().add_entry(files)
         self.host.menu.setdefault(entry.entry, Update(files.kernel, firmware=_version(files)))
         return entry
@@ -65,7 +65,7 @@ class FirmwareWorld(World):
         node.host = host
         return node
 
-    def _unpack(self, host: Host, update: Update) -> Choice:
+    def _unpack(self, host: Host, update: Update) -> BootTarget:
         is_file = self.package.subject == FILE
         files = Files(
             kernel=update.number,

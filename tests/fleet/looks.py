@@ -9,15 +9,16 @@ from tests.fleet.agenda import Agenda
 from trialboot.config import Config
 from trialboot.core.errors import TrialbootError
 from trialboot.core.facts import BootId
+from trialboot.core.record_codec import stored_class_name
 from trialboot.core.trial.events import Recalled
-from trialboot.core.trial.outlook import Outlook
+from trialboot.core.trial.next_boot import NextBoot
 from trialboot.core.trial.state import Decision
 from trialboot.daemon.fleet import FleetPollScheduler
 from trialboot.daemon.loop import DueTime
 from trialboot.daemon.scheduler import DaemonContext, Scheduler
 from trialboot.daemon.state import StatePublisher
 from trialboot.host import records
-from trialboot.host.door import Host
+from trialboot.host.host import Host
 from trialboot.records.worker_trouble import Trouble, clear_worker_trouble, worker_trouble_record
 from trialboot.report.state import StateSources
 from trialboot.workers import fleet as poll_worker
@@ -34,7 +35,7 @@ class Looks:
         agenda: Agenda,
         *,
         boot: BootId,
-        present: Callable[[], tuple[Decision, Outlook | None, Config]],
+        present: Callable[[], tuple[Decision, NextBoot | None, Config]],
         on_poll: Callable[[], object],
         recall: Callable[[Recalled], None],
     ) -> None:
@@ -82,9 +83,9 @@ class Looks:
         self._host.path("/proc/uptime").write_text(f"{uptime:.2f} 0.00\n")
 
     def _view(self) -> StateSources:
-        decision, outlook, _ = self._present()
+        decision, next_boot, _ = self._present()
         return StateSources(
-            at=self._host.timestamp(), mode="armed", trial=decision.trial, outlook=outlook
+            at=self._host.timestamp(), mode="armed", trial=decision.trial, next_boot=next_boot
         )
 
     def poll(self) -> None:
@@ -105,7 +106,7 @@ class Looks:
         try:
             poll_worker.work(self._host)
         except TrialbootError as error:
-            trouble = Trouble(kind=type(error).__name__, why=str(error))
+            trouble = Trouble(kind=stored_class_name(type(error)), why=str(error))
             records.save(self._host, worker_trouble_record("fleet"), trouble)
             self._result = "failed"
         else:

@@ -13,19 +13,19 @@ from tests.fakes.pki import PKI
 from tests.fleet.agenda import Agenda
 from tests.fleet.looks import Looks
 from tests.fleet.node import Node
-from tests.unit.core.trial.samples import choice
+from tests.unit.core.trial.samples import target
 from trialboot.cluster.api import STRATEGIC, Api
 from trialboot.config import read_config
 from trialboot.core.errors import ClusterError, HostError
-from trialboot.core.gate.board import Asked, Candidate, Membership, Waiting
-from trialboot.core.nextboot.parts import short_digest
+from trialboot.core.rollout.board import BoardMembership, BoardUpdate, LastAnswer, WaitingOneShot
 from trialboot.core.trial.events import Event, SnapshotTaken
-from trialboot.core.trial.node import DesiredState
-from trialboot.core.trial.outlook import Outlook
+from trialboot.core.trial.next_boot import NextBoot
+from trialboot.core.trial.node_state import DesiredState
 from trialboot.core.trial.state import Decision
-from trialboot.core.trial.values import Choice
-from trialboot.core.update import Update
-from trialboot.core.verify.verdict import Verdict
+from trialboot.core.trial.values import BootTarget
+from trialboot.core.update.parts import short_digest
+from trialboot.core.update.update import Update
+from trialboot.core.verdict import Verdict
 from trialboot.records import (
     boot_records,
     fleet_records,
@@ -68,13 +68,13 @@ class Machine(Node):
         write(self.host.root, "/etc/trialboot/trialboot.toml", _CONFIG)
         write(self.host.root, "/etc/machine-id", f"{name}\n")
         self._config = read_config(self.host)
-        self.old, self.new = (choice(f"{number}-{name}") for number in range(2))
-        self._candidate = Candidate(parts=UPDATE, like=like)
+        self.old, self.new = (target(f"{number}-{name}") for number in range(2))
+        self._candidate = BoardUpdate(parts=UPDATE, like=like)
         self.installs(self.old, ())
         self.starts(self.old)
 
     @property
-    def membership(self) -> Membership:
+    def membership(self) -> BoardMembership:
         return fleet_records.load_fleet_membership(self.host)
 
     @property
@@ -86,7 +86,7 @@ class Machine(Node):
         """Install `new`."""
         self.installs(self.new, self._candidate.parts)
 
-    def installs(self, wanted: Choice, parts: tuple[str, ...]) -> None:
+    def installs(self, wanted: BootTarget, parts: tuple[str, ...]) -> None:
         write(self.host.root, reboot_flag.FLAG, "*** System restart required ***\n")
         super().installs(wanted, parts)
 
@@ -134,7 +134,7 @@ class Machine(Node):
             self.host,
             self._agenda,
             boot=self.boot,
-            present=lambda: (self.decision, self.outlook, self._config),
+            present=lambda: (self.decision, self.next_boot, self._config),
             on_poll=self._read_board,
             recall=self._recall,
         )
@@ -147,19 +147,19 @@ class Machine(Node):
         with suppress(ClusterError), Api(self.host) as api:
             api.patch(f"/api/v1/nodes/{self.name}/status", patch, STRATEGIC)
 
-    def _ask_at_shutdown(self) -> Asked | None:
+    def _ask_at_shutdown(self) -> LastAnswer | None:
         self._looks.pass_time()
         ask_worker.work(self.host)
         self._read_board()
         answer = fleet_records.PERMISSION.load(self.host)
-        return answer if isinstance(answer, Asked) else None
+        return answer if isinstance(answer, LastAnswer) else None
 
-    def _read_outlook(self) -> Outlook:
-        outlook = super()._read_outlook()
-        boot_records.OUTLOOK.save(self.host, outlook)
-        return outlook
+    def _read_next_boot(self) -> NextBoot:
+        next_boot = super()._read_next_boot()
+        boot_records.NEXT_BOOT.save(self.host, next_boot)
+        return next_boot
 
-    def _set_waiting(self, waiting: Waiting | None) -> None:
+    def _set_waiting(self, waiting: WaitingOneShot | None) -> None:
         super()._set_waiting(waiting)
         if waiting:
             fleet_records.WAITING.save(self.host, waiting)

@@ -12,41 +12,33 @@ from typing import Final
 from tests.fleet.agenda import DAY, HOUR, MINUTE, Agenda
 from tests.fleet.api import Api, list_digests
 from tests.fleet.node import Node
+from trialboot.core.checks.application_health import update_known_workloads
 from trialboot.core.facts import Unknown
-from trialboot.core.gate.armed import (
+from trialboot.core.known_workloads import KnownWorkloads, list_application_results
+from trialboot.core.rollout.armed_update import (
     candidate_if_armed,
     wanted_boot_set_as_fleet_candidate,
     why_no_permission,
 )
-from trialboot.core.gate.board import (
-    Asked,
-    Candidate,
-    Claim,
-    Membership,
+from trialboot.core.rollout.board import (
+    BoardMembership,
+    BoardUpdate,
+    ClaimedTurn,
+    LastAnswer,
     Permission,
 )
-from trialboot.core.gate.entries import ControlReport, Entry, Failed, Proven, Soaking
-from trialboot.core.known_work import KnownWork, list_results
+from trialboot.core.rollout.entries import ComparisonReport, Entry, Failed, Proven, Soaking
+from trialboot.core.sample.cluster_view import ClusterView
+from trialboot.core.shared_terms import Answer, ReportKind
 from trialboot.core.timestamp import NEVER, add_seconds, seconds_between
-from trialboot.core.trial.node import DesiredState
-from trialboot.core.trial.values import AT_REST, Choice
-from trialboot.core.verify.cluster.usual_work import update_known_work
-from trialboot.core.verify.sample.cluster_view import ClusterView
-from trialboot.core.words import Answer, Said
+from trialboot.core.trial.node_state import DesiredState
+from trialboot.core.trial.values import AT_REST, BootTarget
 from trialboot.daemon.fleet import FIRST_PAUSE
 from trialboot.features.fleet.rules import poll_times
-from trialboot.features.fleet.rules import reservation as reserving
+from trialboot.features.fleet.rules import turn_reservation as reserving
+from trialboot.features.fleet.rules.board_entry import ThisNode
 from trialboot.features.fleet.rules.broken_nodes import is_boot_report
-from trialboot.features.fleet.rules.evidence import (
-    RECENT_DAYS,
-    find_following_trial,
-    is_waiting_for_work,
-)
-from trialboot.features.fleet.rules.own_entry import ThisNode
-from trialboot.features.fleet.rules.poll import (
-    Looked,
-    build_entry_for_plain_reboot,
-)
+from trialboot.features.fleet.rules.poll import PollState, build_entry_for_plain_reboot
 from trialboot.features.fleet.rules.poll_times import (
     RARELY,
     SHORTEST,
@@ -58,9 +50,15 @@ from trialboot.features.fleet.rules.recall import (
     make_recall_event,
     why_recall_impossible,
 )
+from trialboot.features.fleet.rules.report_evidence import (
+    RECENT_DAYS,
+    find_following_trial,
+    is_soak_waiting_for_load,
+)
 from trialboot.features.fleet.rules.soak import SoakObservation
 from trialboot.features.fleet.rules.soak_checks import SoakBaseline, add_passed_applications
-from trialboot.features.fleet.rules.steps import (
+from trialboot.features.fleet.rules.without_budget import MAX_DAYS
+from trialboot.features.fleet.rules.worker_steps import (
     decide_poll,
     decide_shutdown,
     decide_unanswered_shutdown,
@@ -69,13 +67,14 @@ from trialboot.features.fleet.rules.steps import (
     must_request_reboot,
     must_reserve_turn,
 )
-from trialboot.features.fleet.rules.without_budget import MAX_DAYS
 
 _AWAY: Final = Permission(answer=Answer.AWAY, why="the API server does not answer")
 
 
 def _is_pending(report: Entry) -> bool:
-    return report.said in {Said.TRYING, Said.NEXT} and not isinstance(report, ControlReport)
+    return report.said in {ReportKind.TRYING, ReportKind.NEXT} and not isinstance(
+        report, ComparisonReport
+    )
 
 
 class Member(Node):
@@ -96,10 +95,10 @@ class Member(Node):
         self._api = api
         self._is_server = is_server
         self._observe = observe
-        self.work = KnownWork()
+        self.work = KnownWorkloads()
         self.baseline: SoakBaseline | None = None
-        self._membership = Membership()
-        self._last: Looked | None = None
+        self._membership = BoardMembership()
+        self._last: PollState | None = None
         self._reservation: reserving.Reservation | None = None
         self._polled: tuple[object, ...] = ()
         """The trial and the work that the last poll has seen."""
@@ -113,10 +112,10 @@ class Member(Node):
         """Seconds between the polls that are being skipped."""
 
     @property
-    def membership(self) -> Membership:
+    def membership(self) -> BoardMembership:
         return self._membership
 
-    def installs(self, wanted: Choice, parts: tuple[str, ...]) -> None:
+    def installs(self, wanted: BootTarget, parts: tuple[str, ...]) -> None:
         self._has_flag = True
         super().installs(wanted, parts)
 
@@ -127,7 +126,7 @@ class Member(Node):
         self._has_cordon = desired.cordoned and not self.lacks_room
 
     def _start_daemon(self) -> None:
-        self.asked: Asked | None = None
+        self.asked: LastAnswer | None = None
         self._has_flag = self.is_undrainable = False
         self.booted = self._agenda.timestamp() if self._boots > 1 else NEVER
         """The first boot has begun long before the simulation."""
@@ -148,7 +147,7 @@ class Member(Node):
         kind, now = self._kind(), self._agenda.seconds
         if self._api.refused.get(kind, 0.0) > now:
             return False
-        self._api.count_days(now)
+        self._api.count_days_with_update(now)
         asked = self.poll(reserve=reserve)
         if why_not := why_no_permission(self.trial, asked, seen=True) or asked.quorum_waits:
             has_failed = asked.permission.answer is Answer.FAILED
@@ -166,8 +165,8 @@ class Member(Node):
         is_special = self._reservation or self.trial.wants_reboot or self._is_open
         return self.name if is_special or self._is_server else (self._candidate(),)
 
-    def _candidate(self) -> Candidate | None:
-        return wanted_boot_set_as_fleet_candidate(self.outlook) if self.outlook else None
+    def _candidate(self) -> BoardUpdate | None:
+        return wanted_boot_set_as_fleet_candidate(self.next_boot) if self.next_boot else None
 
     # --- when it polls --------------------------------------------------------------------------
 
@@ -184,8 +183,13 @@ class Member(Node):
         given_up = {one.fingerprint for one in self.trial.condemned if one.recalled}
         before, running = self.work, self.running.boot_set.fingerprint
         now = self._agenda.timestamp()
-        self.work = update_known_work(before, view, running, given_up, now, booted=self.booted)
-        new = list_results(before.usual).items() ^ list_results(self.work.usual).items()
+        self.work = update_known_workloads(
+            before, view, running, given_up, now, booted=self.booted
+        )
+        new = (
+            list_application_results(before.usual).items()
+            ^ list_application_results(self.work.usual).items()
+        )
         asked = {digest for _, digest in list_digests(self._api.board.reports)} if new else ()
         has_crashed = self.work.has_failing_application > before.has_failing_application
         if has_crashed or any(digest in asked or not works for digest, works in new):
@@ -194,7 +198,10 @@ class Member(Node):
 
     def hear_of(self, news: set[tuple[str, str]]) -> None:
         """Play the next poll, if a soak has failed or the news is about a known application."""
-        known = {*list_results(self.work.usual), *list_results(self.work.earlier)}
+        known = {
+            *list_application_results(self.work.usual),
+            *list_application_results(self.work.earlier),
+        }
         known |= {digest for _, digest in list_digests(self._api.board.reports_by(self.name))}
         if any(key == "failed" or digest in known for key, digest in news):
             self._has_news = True
@@ -270,7 +277,7 @@ class Member(Node):
         board = self._api.board
         return self in self._api.idle and all(
             not _is_pending(one)
-            and not (is_waiting_for_work(one) and find_following_trial(board, one))
+            and not (is_soak_waiting_for_load(one) and find_following_trial(board, one))
             for one in board.reports_by(self.name)
         )
 
@@ -282,14 +289,14 @@ class Member(Node):
 
     # --- the workers ----------------------------------------------------------------------------
 
-    def poll(self, *, reserve: bool = False, was_yes: bool = False) -> Asked:
+    def poll(self, *, reserve: bool = False, was_yes: bool = False) -> LastAnswer:
         """Poll the board as trialboot-fleet.service does; return the answer.
 
         `reserve` takes the turn after a yes: this poll's, or with `was_yes` that of a command.
         """
         now, candidate = self._agenda.timestamp(), candidate_if_armed(self.trial)
         fingerprint = candidate.boot_set.fingerprint if candidate else None
-        asked = Asked(at=now, permission=_AWAY, fingerprint=fingerprint)
+        asked = LastAnswer(at=now, permission=_AWAY, fingerprint=fingerprint)
         if self._api.is_away():
             self.asked, self._polled = asked, ()
             self._timer += 1
@@ -312,7 +319,7 @@ class Member(Node):
             self.name, known, now, wanted=wanted, is_control_plane=self._is_server
         )
 
-    def _update_entry(self, *, reserve: bool, was_yes: bool) -> Asked:
+    def _update_entry(self, *, reserve: bool, was_yes: bool) -> LastAnswer:
         now, known, seen = self._agenda.timestamp(), self._known(), self._observe()
         this, held = self._this_node(known), known.reservation
         uptime = self._agenda.seconds - self.started
@@ -346,14 +353,14 @@ class Member(Node):
         last = next((one for one in reports if claim and one.candidate == claim.candidate), None)
         self._is_open = isinstance(last, Failed) or any(
             isinstance(one, Soaking)
-            or is_waiting_for_work(one)
+            or is_soak_waiting_for_load(one)
             or _is_pending(one)
             or is_boot_report(one)
             for one in reports
         )
         api.idle.pop(self, None)
         api.counting.pop(self, None)
-        if last and is_waiting_for_work(last):
+        if last and is_soak_waiting_for_load(last):
             api.idle[self] = None
         if isinstance(last, Proven) and last.days < (
             RECENT_DAYS if api.board.rules.budget else MAX_DAYS
@@ -361,7 +368,7 @@ class Member(Node):
             age = seconds_between(max(last.at, last.since), self._agenda.timestamp())
             api.counting[self] = self._agenda.seconds + DAY - age % DAY + RARELY
 
-    def _ask_at_shutdown(self) -> Asked | None:
+    def _ask_at_shutdown(self) -> LastAnswer | None:
         """Ask as trialboot-ask.service does. A server has stopped its own API server by then."""
         asked, trial = self._ask_for_trial(), self.trial
         is_plain = not asked or asked.permission.answer in {Answer.WAIT, Answer.FAILED}
@@ -372,12 +379,12 @@ class Member(Node):
             self._is_open = True
         return asked
 
-    def _ask_for_trial(self) -> Asked | None:
+    def _ask_for_trial(self) -> LastAnswer | None:
         known, armed, now = self._known(), candidate_if_armed(self.trial), self._agenda.timestamp()
         if not (armed and known.wanted and self._is_waiting()):
             return None
-        self._api.count_days(self._agenda.seconds)
-        claim = Claim(fingerprint=armed.boot_set.fingerprint, candidate=known.wanted, at=now)
+        self._api.count_days_with_update(self._agenda.seconds)
+        claim = ClaimedTurn(fingerprint=armed.boot_set.fingerprint, candidate=known.wanted, at=now)
         if self._is_server or self._api.is_away():
             permission, self._reservation = decide_unanswered_shutdown(
                 known, armed, _AWAY.why, now, is_unreached=True
@@ -390,4 +397,4 @@ class Member(Node):
                 self._reservation = reserving.release_reservation(known.reservation)
         if permission.is_granted:
             self._membership = replace(self._membership, claim=claim)
-        return Asked(at=now, permission=permission, fingerprint=claim.fingerprint)
+        return LastAnswer(at=now, permission=permission, fingerprint=claim.fingerprint)

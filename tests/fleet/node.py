@@ -9,29 +9,29 @@ from dataclasses import replace
 from typing import Final
 
 from tests.fleet.agenda import Agenda
-from tests.unit.core.trial.outlooks import OUTLOOK
+from tests.unit.core.trial.next_boots import NEXT_BOOT
 from trialboot.cli.kured_wait import why_kured_must_not_start
 from trialboot.config import Config, Mode
 from trialboot.core.boot_set import Fingerprint
 from trialboot.core.errors import TrialbootError
 from trialboot.core.facts import BootId, EntryId
-from trialboot.core.gate.armed import armed_candidate_if_pinned, is_awaiting_permission
-from trialboot.core.gate.board import Asked, Membership, Waiting
-from trialboot.core.gate.turn import OneShotAction, ShutdownFacts, decide_candidate_at_shutdown
+from trialboot.core.rollout.armed_update import armed_candidate_if_pinned, is_awaiting_permission
+from trialboot.core.rollout.board import BoardMembership, LastAnswer, WaitingOneShot
+from trialboot.core.rollout.turn import OneShotAction, ShutdownFacts, decide_candidate_at_shutdown
+from trialboot.core.shared_terms import Phase
 from trialboot.core.trial.actions import Action, BootOnce, ForgetOnce
 from trialboot.core.trial.boot_end import BootEnd, Ending
 from trialboot.core.trial.events import Event, Judgement, Recalled, SnapshotTaken
-from trialboot.core.trial.machine.guard import updated_snapshot_if_guard_ended
-from trialboot.core.trial.node import DesiredState
-from trialboot.core.trial.outlook import Outlook, make_booted_event
-from trialboot.core.trial.queries.behind import Behind, update_behind
+from trialboot.core.trial.machine.probation_guard import updated_snapshot_if_guard_ended
+from trialboot.core.trial.next_boot import NextBoot, make_booted_event
+from trialboot.core.trial.node_state import DesiredState
 from trialboot.core.trial.queries.may_reboot import reboot_obstacles
 from trialboot.core.trial.queries.next_reboot import will_next_boot_set_differ
+from trialboot.core.trial.queries.pending_update import PendingUpdate, track_pending_update
 from trialboot.core.trial.state import Decision, Trial, desired_loader
-from trialboot.core.trial.values import Choice
-from trialboot.core.verify.verdict import Verdict
-from trialboot.core.words import Phase
-from trialboot.daemon import performing
+from trialboot.core.trial.values import BootTarget
+from trialboot.core.verdict import Verdict
+from trialboot.daemon import perform_actions
 from trialboot.report.state import StateSources, build_state_json
 
 POLICY: Final = Config(mode=Mode.ARMED).policy
@@ -52,11 +52,11 @@ class Node(ABC):
         self._agenda = agenda
         self._wants_reboot = reboot
         self.decision = Decision(trial=Trial())
-        self._menu: dict[EntryId, Choice] = {}
+        self._menu: dict[EntryId, BootTarget] = {}
         self._parts: dict[Fingerprint, tuple[str, ...]] = {}
         self._once: EntryId | None = None
-        self._waiting: Waiting | None = None
-        self.behind: Behind | None = None
+        self._waiting: WaitingOneShot | None = None
+        self.behind: PendingUpdate | None = None
         self._boots = 0
         self._ends: tuple[BootEnd, ...] = ()
         self.is_reboot_requested = False
@@ -75,7 +75,7 @@ class Node(ABC):
 
     # --- what happens to it ---------------------------------------------------------------------
 
-    def installs(self, wanted: Choice, parts: tuple[str, ...]) -> None:
+    def installs(self, wanted: BootTarget, parts: tuple[str, ...]) -> None:
         """Add a boot set to the menu; `parts` are all that other nodes would know it by."""
         self.wanted = self._menu[wanted.entry] = wanted
         self._parts[wanted.boot_set.fingerprint] = parts
@@ -83,7 +83,7 @@ class Node(ABC):
             self._snapshot()
             self.wake()
 
-    def starts(self, running: Choice) -> None:
+    def starts(self, running: BootTarget) -> None:
         """Boot: what is in /run is gone, and a new daemon learns what runs."""
         self._boots += 1
         self.boot = BootId(f"{self.name}-{self._boots}")
@@ -94,9 +94,9 @@ class Node(ABC):
         self._ends = tuple(
             end if end.found_in else replace(end, found_in=self.boot, at=now) for end in self._ends
         )
-        self.outlook: Outlook | None = None
+        self.next_boot: NextBoot | None = None
         self._start_daemon()
-        self.decision = performing.perform_remaining_actions(self.decision, self)
+        self.decision = perform_actions.perform_remaining_actions(self.decision, self)
         self._snapshot()
         self.wake()
 
@@ -106,7 +106,7 @@ class Node(ABC):
             self._snapshot()
         self.wake()
 
-    def goes_down(self) -> Choice:
+    def goes_down(self) -> BootTarget:
         """Reboot in order: ask, then point the boot loader; return what boots then."""
         self.hangs()
         answer, candidate = self._ask_at_shutdown(), armed_candidate_if_pinned(self.decision)
@@ -128,16 +128,16 @@ class Node(ABC):
             self._set_waiting(None)
         return self._load(self.boot, self.running, Ending.ORDERLY)
 
-    def panics(self, how: Ending = Ending.PANIC) -> Choice:
+    def panics(self, how: Ending = Ending.PANIC) -> BootTarget:
         """End without a shutdown, by default with a log in pstore; return what boots then."""
         self.hangs()
         return self._load(self.boot, self.running, how)
 
-    def fails_to_start(self, boots: Choice, how: Ending) -> Choice:
+    def fails_to_start(self, boots: BootTarget, how: Ending) -> BootTarget:
         """End a boot before any of our programs has run; return what boots then."""
         return self._load(BootId(""), boots, how)
 
-    def _load(self, boot: BootId, ran: Choice, how: Ending) -> Choice:
+    def _load(self, boot: BootId, ran: BootTarget, how: Ending) -> BootTarget:
         """Choose as the boot loader does: the one-shot, which is then gone, or the default."""
         lines = ("Kernel panic - not syncing: Fatal exception",) if how is Ending.PANIC else ()
         at, release = self._agenda.timestamp(), ran.boot_set.release
@@ -156,7 +156,7 @@ class Node(ABC):
 
     @property
     @abstractmethod
-    def membership(self) -> Membership: ...
+    def membership(self) -> BoardMembership: ...
 
     @abstractmethod
     def wake(self) -> None:
@@ -177,7 +177,7 @@ class Node(ABC):
     def holds_kured(self) -> bool:
         """Return whether «kured wait» goes on waiting."""
         sources = StateSources(
-            at=self._agenda.timestamp(), mode="armed", trial=self.trial, outlook=None
+            at=self._agenda.timestamp(), mode="armed", trial=self.trial, next_boot=None
         )
         return bool(why_kured_must_not_start(build_state_json(sources), self.boot))
 
@@ -192,16 +192,16 @@ class Node(ABC):
     def _start_daemon(self) -> None: ...
 
     @abstractmethod
-    def _ask_at_shutdown(self) -> Asked | None: ...
+    def _ask_at_shutdown(self) -> LastAnswer | None: ...
 
     def _is_reboot_useful_and_safe(self, why_not: str) -> bool:
-        trial, outlook = self.trial, self.outlook
-        if will_next_boot_set_differ(trial, outlook, no_permission=why_not) is not True:
+        trial, next_boot = self.trial, self.next_boot
+        if will_next_boot_set_differ(trial, next_boot, no_permission=why_not) is not True:
             return False
         unfinished = bool(self.decision.todo)
         return not reboot_obstacles(
             trial,
-            outlook,
+            next_boot,
             package_run="",
             unfinished=unfinished,
             stale=False,
@@ -212,32 +212,32 @@ class Node(ABC):
         membership = self.membership
         return is_awaiting_permission(self.trial, self._waiting, membership, asks=membership.seen)
 
-    def _set_waiting(self, waiting: Waiting | None) -> None:
+    def _set_waiting(self, waiting: WaitingOneShot | None) -> None:
         self._waiting = waiting
 
     # --- the daemon -----------------------------------------------------------------------------
 
     def _snapshot(self) -> None:
         """Look at the next boot, and tell the trial first what runs, and then what is wanted."""
-        outlook = self.outlook = self._read_outlook()
+        next_boot = self.next_boot = self._read_next_boot()
         if self.trial.boot != self.boot:
-            self._advance(replace(make_booted_event(outlook), ends=self._ends))
+            self._advance(replace(make_booted_event(next_boot), ends=self._ends))
         seen: SnapshotTaken | None = SnapshotTaken(
-            at=outlook.taken_at, wanted=self.wanted, once=outlook.once
+            at=next_boot.taken_at, wanted=self.wanted, once=next_boot.once
         )
         while seen and not self.is_going_back:
             before = self.trial
             self._advance(seen)
             seen = updated_snapshot_if_guard_ended(before, self.trial, seen)
-        self.behind = update_behind(self.behind, self.trial, outlook)
+        self.behind = track_pending_update(self.behind, self.trial, next_boot)
 
-    def _read_outlook(self) -> Outlook:
+    def _read_next_boot(self) -> NextBoot:
         trial, wanted = self.trial, self.wanted
         once = self._menu[self._once] if self._once else None
         once = trial.candidate if self._is_waiting() else once
         had = self._parts[(trial.known_good or wanted.boot_set).fingerprint]
         parts = tuple(one for one in self._parts[wanted.boot_set.fingerprint] if one not in had)
-        return Outlook(
+        return NextBoot(
             taken_at=self._agenda.timestamp(),
             boot=self.boot,
             running=self.running,
@@ -245,9 +245,9 @@ class Node(ABC):
             next_entry=wanted.entry,
             once_pending=once is not None,
             once=once,
-            changes=OUTLOOK.changes if parts else (),
-            sentence=OUTLOOK.sentence,
-            protection=OUTLOOK.protection,
+            changes=NEXT_BOOT.changes if parts else (),
+            sentence=NEXT_BOOT.sentence,
+            protection=NEXT_BOOT.protection,
             parts=parts,
             like=self.like if parts else "",
         )
@@ -258,7 +258,7 @@ class Node(ABC):
 
     def _advance(self, event: Event) -> None:
         try:
-            self.decision = performing.decide_and_perform(self.trial, event, POLICY, self)
+            self.decision = perform_actions.decide_and_perform(self.trial, event, POLICY, self)
         except RebootingError:
             self.is_going_back = True
             self._wants_reboot()
@@ -280,7 +280,7 @@ class Node(ABC):
             match action:
                 case BootOnce(entry) if candidate and self.membership.seen:
                     fingerprint = candidate.boot_set.fingerprint
-                    self._set_waiting(Waiting(entry=entry, fingerprint=fingerprint))
+                    self._set_waiting(WaitingOneShot(entry=entry, fingerprint=fingerprint))
                 case BootOnce(entry):
                     self._once = entry
                 case ForgetOnce(spent=False):

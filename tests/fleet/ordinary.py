@@ -20,8 +20,8 @@ from tests.fleet.rebooters import WITH_WINDOW
 from tests.fleet.shapes import draw_shapes
 from tests.fleet.troubles import TROUBLES
 from tests.fleet.worlds import Bug, Layout, World, draw_layout
-from trialboot.core.gate.entries import Failed
-from trialboot.core.words import Answer
+from trialboot.core.rollout.entries import Failed
+from trialboot.core.shared_terms import Answer
 
 LAWS: Final = ("bound", "losses", "repair", "progress", "person", "resets", "quorum")
 _SIZES: Final = (*3 * (1, 2, 3, 3, 3, 4, 5, 6, 6, 8), 9, 9, 12, 12, 21)

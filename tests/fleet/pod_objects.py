@@ -10,10 +10,10 @@ from tests.fakes.folder import Clock
 from tests.fleet.agenda import MINUTE
 from tests.fleet.faults import LONG_AGO
 from tests.fleet.pods import CRASHES, NO_SECRET, SEALED, Pod
-from tests.unit.core.verify.cluster_views import view
+from tests.unit.core.checks.cluster_views import view
 from trialboot.cluster.view import parse_pods_that_should_run, parse_tasks
+from trialboot.core.sample.cluster_view import ClusterView, NodePod
 from trialboot.core.timestamp import to_timestamp
-from trialboot.core.verify.sample.cluster_view import ClusterView, NodePod
 
 Body = dict[str, Any]
 _BEGIN: Final = Clock().now()

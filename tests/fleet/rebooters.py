@@ -16,10 +16,10 @@ from tests.fleet.member import Member
 from tests.fleet.site import Site
 from trialboot.core.drain import DRAIN_PAUSE, must_leave_lock_to_others
 from trialboot.core.duration import parse_duration
-from trialboot.core.language import Word
+from trialboot.core.python_compat import TextEnum
+from trialboot.core.shared_terms import Outcome, Phase
 from trialboot.core.timestamp import Timestamp
 from trialboot.core.trial.state import is_last_failure_a_shared_fault
-from trialboot.core.words import Outcome, Phase
 
 PACKAGING: Final = Path(__file__).parents[2] / "packaging"
 NIGHT: Final = 14 * HOUR
@@ -31,7 +31,7 @@ _GAP: Final = 3.0
 """Seconds for which kured's lock is free between a failed drain and the same node's next."""
 
 
-class Rebooter(Word):
+class Rebooter(TextEnum):
     """Who reboots nodes."""
 
     KURED = "kured"

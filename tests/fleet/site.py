@@ -16,12 +16,12 @@ from tests.fleet.member import Member
 from tests.fleet.node import Node
 from tests.fleet.pod_objects import show_pod, view_of_pods
 from tests.fleet.pods import TOLERATION, App, Pod, Scheduler
-from tests.unit.core.trial.samples import choice
+from tests.unit.core.trial.samples import target
+from trialboot.core.checks.application_health import START_SECONDS
+from trialboot.core.shared_terms import Outcome, Phase
 from trialboot.core.trial.boot_end import Ending
-from trialboot.core.trial.node import leaves_room_for_pods
-from trialboot.core.trial.values import AT_REST, Choice
-from trialboot.core.verify.cluster.usual_work import START_SECONDS
-from trialboot.core.words import Outcome, Phase
+from trialboot.core.trial.node_state import leaves_room_for_pods
+from trialboot.core.trial.values import AT_REST, BootTarget
 from trialboot.features.fleet.rules.soak import SoakObservation
 from trialboot.features.fleet.rules.soak_checks import SoakBaseline, check_workloads_during_soak
 
@@ -167,8 +167,8 @@ class Site:
         elif host in self.hosts:
             self.agenda.after(HOUR, partial(self.install, host))
 
-    def _unpack(self, host: Host, update: Update) -> Choice:
-        wanted = choice(f"{update.number}-{host.name}")  # each host builds its own initrd
+    def _unpack(self, host: Host, update: Update) -> BootTarget:
+        wanted = target(f"{update.number}-{host.name}")  # each host builds its own initrd
         wanted = replace(
             wanted, boot_set=replace(wanted.boot_set, release=f"6.12.{update.number}")
         )
@@ -184,7 +184,7 @@ class Site:
             self.overlaps += host.is_server and not all(one.is_at_rest for one in self.servers)
             self.idle_reboots += self.reboot(host) != host.node.wanted
 
-    def reboot(self, host: Host) -> Choice:
+    def reboot(self, host: Host) -> BootTarget:
         boots = host.node.goes_down()
         self._restart(host, boots)
         return boots
@@ -203,7 +203,7 @@ class Site:
         self.agenda.after(_NOT_READY_AFTER, partial(self._publish_nodes, host))
         self.changed(host)
 
-    def _restart(self, host: Host, boots: Choice) -> None:
+    def _restart(self, host: Host, boots: BootTarget) -> None:
         self.hang(host)
         update = host.menu[boots.entry]
         self.note(host.name, f"reboots into kernel {update.number}")
@@ -216,7 +216,7 @@ class Site:
         seconds = self.random.uniform(2 * MINUTE, 6 * MINUTE)
         self.in_this_boot(host, seconds, partial(self._come_up, host, boots))
 
-    def _come_up(self, host: Host, boots: Choice) -> None:
+    def _come_up(self, host: Host, boots: BootTarget) -> None:
         host.runs = host.menu[boots.entry]
         if host.runs.fault is Fault.PANIC:
             self._restart(host, host.node.fails_to_start(boots, Ending.PANIC))

@@ -61,7 +61,7 @@ def _most_trials(fault: Fault, pools: int) -> int:
     if fault in WITH_PROOF:
         return 1
     if fault is Fault.APPS_CRASH:
-        return 4  # two nodes go back in doubt, and each may try again
+        return 4  # two nodes go back after inconclusive failures, and each may try again
     return 3 if fault is Fault.BACKEND_DOWN and pools > 1 else 2
 
 

@@ -11,8 +11,8 @@ from tests.fleet.ordinary import OrdinaryWorld, draw_ordinary_layout
 from tests.fleet.pods import App
 from tests.fleet.rebooters import Rebooter
 from tests.fleet.worlds import Bug, Layout, World
-from trialboot.core.gate.board import Rules
-from trialboot.core.gate.entries import Proven
+from trialboot.core.rollout.board import Rules
+from trialboot.core.rollout.entries import Proven
 
 
 def make_world(nodes, fault, app, hosts, *, is_alone=False, is_local=True):

@@ -9,13 +9,13 @@ from tests.fleet.node import POLICY
 from tests.fleet.rebooters import PACKAGING, kured_values
 from tests.fleet.year import behind_alert_after
 from trialboot.core.duration import parse_duration
-from trialboot.core.gate.board import Rules
-from trialboot.core.trial.machine.doubt import UNWELL_PAUSE
-from trialboot.core.trial.queries.behind import Wait
-from trialboot.core.words import IN_VAIN
+from trialboot.core.rollout.board import Rules
+from trialboot.core.shared_terms import IN_VAIN
+from trialboot.core.trial.machine.second_trial import UNWELL_PAUSE
+from trialboot.core.trial.queries.pending_update import Wait
 from trialboot.features.fleet.rules.decision import NEXT_LASTS
 from trialboot.features.fleet.rules.failures import PAUSE, RETRY_LASTS
-from trialboot.features.fleet.rules.majority import YIELD_LASTS
+from trialboot.features.fleet.rules.server_majority import YIELD_LASTS
 from trialboot.features.fleet.rules.waits import FleetWait
 
 PAGE = (PACKAGING.parent / "docs/operations/waits.md").read_text()

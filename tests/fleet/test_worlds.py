@@ -9,7 +9,7 @@ from tests.fleet.faults import Fault
 from tests.fleet.hosts import Update
 from tests.fleet.rebooters import Rebooter
 from tests.fleet.worlds import Bug, Layout, World
-from trialboot.core.gate.board import Rules
+from trialboot.core.rollout.board import Rules
 
 KURED, TIMER = Rebooter.KURED, Rebooter.TIMER
 HANGS, BREAKS = (Bug(each, only_in_zone=True) for each in (Fault.KILLS, Fault.APPS_CRASH))

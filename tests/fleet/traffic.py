@@ -17,11 +17,11 @@ from tests.fleet.hosts import Host
 from tests.fleet.member import Member
 from tests.fleet.node import Node
 from tests.fleet.rebooters import Rebooter
-from trialboot.core.gate.armed import candidate_if_armed
-from trialboot.core.gate.freshness import has_offer_expired, sentinel_poll_interval
+from trialboot.core.rollout.answer_age import has_permission_expired, sentinel_poll_interval
+from trialboot.core.rollout.armed_update import candidate_if_armed
 from trialboot.features.fleet.board_client import LARGE
+from trialboot.features.fleet.rules.poll_spacing import decide_poll_spacing
 from trialboot.features.fleet.rules.poll_times import RECALL_WATCH
-from trialboot.features.fleet.rules.spacing import decide_spacing
 
 VERSION_BYTES: Final = 1500
 ENTRY_TEXT: Final = 225
@@ -52,7 +52,7 @@ class _Meter:
         age = self._site.agenda.seconds - self._polled
         if reserve:
             self.poll("commands")
-        elif has_offer_expired(spacing=self._spacing, age=age):
+        elif has_permission_expired(spacing=self._spacing, age=age):
             return False
         return self._may_reboot(reserve=reserve)
 
@@ -72,7 +72,7 @@ class _Meter:
     def _plan(self, timer: int, received: int) -> None:
         site, node = self._site, self._node
         this, now = node._this_node(node._known()), site.agenda.timestamp()
-        self._spacing = decide_spacing(
+        self._spacing = decide_poll_spacing(
             site.api.board, this, now, nodes=len(site.hosts), received=received
         )
         asked = node.asked
@@ -134,7 +134,7 @@ def _describe(nodes: int, rebooter: Rebooter) -> str:
     site = Traffic(nodes, rebooter)
     result = site.run()
     during = site.bytes.total()
-    site.agenda.every(3600, 0, lambda: site.api.count_days(site.agenda.seconds))
+    site.agenda.every(3600, 0, lambda: site.api.count_days_with_update(site.agenda.seconds))
     site.agenda.run_for(RECALL_WATCH)
     parts = ", ".join(f"{why} {size / 1e9:.1f}" for why, size in site.bytes.most_common())
     return (

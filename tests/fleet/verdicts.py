@@ -18,25 +18,25 @@ from tests.fleet.faults import LONG_AGO, Fault, Scene, observe, ping, view_of
 from tests.unit.core.trial.flat import flat_trial
 from tests.unit.core.trial.samples import GOOD, NEW, OTHER
 from trialboot.config import Config, VerifyConfig
-from trialboot.core import places
+from trialboot.core import daemon_paths
+from trialboot.core.checks.network.active_proof import Proof
 from trialboot.core.facts import ApiServer, BootId, Unknown
+from trialboot.core.sample.cluster_view import NodePod
+from trialboot.core.sample.facts import Observation
+from trialboot.core.shared_terms import Phase
 from trialboot.core.trial.execution.reboot_cordon import desired_state_before_trial
 from trialboot.core.trial.state import Decision, Trial
-from trialboot.core.trial.values import AT_REST, Condemned
-from trialboot.core.verify.network.active_proof import Proof
-from trialboot.core.verify.sample.cluster_view import NodePod
-from trialboot.core.verify.sample.facts import Observation
-from trialboot.core.verify.verdict import Verdict
-from trialboot.core.words import Phase
+from trialboot.core.trial.values import AT_REST, Failure
+from trialboot.core.verdict import Verdict
 from trialboot.features.fleet.rules.soak import SoakObservation
 from trialboot.features.fleet.soak import judge_soak
 from trialboot.host import records
-from trialboot.host.door import Host
+from trialboot.host.host import Host
 from trialboot.records import node_records, trial_records
-from trialboot.records.contracts import CONTRACTS
+from trialboot.records.baseline_records import BASELINES
 from trialboot.records.proof_records import PROOF
 from trialboot.records.shared_records import VIEW
-from trialboot.verify import contract_store, verification
+from trialboot.verification import baseline_store, verification
 
 Learned: TypeAlias = tuple[tuple[str, str], ...]
 """The name and the text of each record that verifications have left on a node."""
@@ -98,11 +98,11 @@ def _verify(
     learned: Learned,
     phase: Phase,
     this_boot: tuple[Verdict | None, tuple[str, ...]],
-    failed: tuple[Condemned, ...],
+    failed: tuple[Failure, ...],
     course: Course,
 ) -> Verified:
     recalled = (
-        Condemned(
+        Failure(
             fingerprint=one.boot_set.fingerprint, release="", why="", at=LONG_AGO, recalled=True
         )
         for one, is_given_up in zip((GOOD, NEW), course.given_up, strict=True)
@@ -148,18 +148,18 @@ class _Verification:
     def run(self, learned: Learned, trial: Trial) -> Verified:
         host = self._host
         for name, text in learned:
-            write(host.root, f"{places.STATE}/{name}", text)
+            write(host.root, f"{daemon_paths.STATE}/{name}", text)
         trial_records.save_decision(host, Decision(trial=trial))
         ahead = desired_state_before_trial(trial, NEW, LONG_AGO)
         node_records.DELIVERED.save(
-            host, node_records.Delivered(desired=ahead, cordoned=True, foreign=False)
+            host, node_records.DeliveredNodeState(desired=ahead, cordoned=True, foreign=False)
         )
         judgement, seen = verification.verify_this_boot(host, _CONFIG, lambda _: None, self._look)
-        contract = contract_store.learn_and_store_contract(host, judgement, seen)
-        contract_store.store_reached_targets_if_sound(host, judgement)
-        if not isinstance(contract, Unknown):
-            CONTRACTS.save(host, (contract,))  # older ones only serve to repair it
-        files = sorted(host.path(places.STATE).glob("*.json"))
+        baseline = baseline_store.learn_and_store_baseline(host, judgement, seen)
+        baseline_store.store_reached_targets_if_sound(host, judgement)
+        if not isinstance(baseline, Unknown):
+            BASELINES.save(host, (baseline,))  # older ones only serve to repair it
+        files = sorted(host.path(daemon_paths.STATE).glob("*.json"))
         return Verified(
             verdict=judgement.verdict,
             seconds=self._clock.seconds,
@@ -218,7 +218,7 @@ def observe_soak(learned: Learned, scene: Scene, soak: float) -> SoakObservation
     with TemporaryDirectory(dir=MEMORY) as folder:
         host = folder_host(Path(folder))
         for name, text in learned:
-            write(host.root, f"{places.STATE}/{name}", text)
+            write(host.root, f"{daemon_paths.STATE}/{name}", text)
         now = host.timestamp()
         view = view_of(scene)
         return judge_soak(host, view, NEW.boot_set.fingerprint, soak=soak, now=now)

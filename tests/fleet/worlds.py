@@ -19,7 +19,7 @@ from tests.fleet.hosts import Host, Update
 from tests.fleet.pods import Pod
 from tests.fleet.rebooters import Rebooter
 from tests.fleet.site import Site
-from trialboot.core.gate.board import Rules
+from trialboot.core.rollout.board import Rules
 from trialboot.core.trial.boot_end import Ending
 from trialboot.features.fleet.rules.soak_trouble import describe_soak_trouble
 

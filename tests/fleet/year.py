@@ -14,8 +14,8 @@ from tests.fleet.faults import Fault
 from tests.fleet.hosts import Host, Update
 from tests.fleet.rebooters import Rebooter
 from tests.fleet.site import Site
+from trialboot.core.shared_terms import Phase
 from trialboot.core.timestamp import seconds_between
-from trialboot.core.words import Phase
 
 PERIOD: Final = 2 * WEEK
 BAD, FIRMWARE, AIMED, STRAY = 1 / 10, 1 / 6, 1 / 2, 1 / 200

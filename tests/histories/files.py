@@ -8,9 +8,9 @@ from typing import Final, TypeAlias
 
 from trialboot.core.boot_set import BootSet
 from trialboot.core.file_tree import Tree, hash_file_tree
-from trialboot.core.nextboot.facts import Module, ModuleFile, ModuleTree
-from trialboot.core.nextboot.snapshot import BootDetail
-from trialboot.core.nextboot.substitution import Substitution
+from trialboot.core.update.facts import Module, ModuleFile, ModuleTree
+from trialboot.core.update.firmware_substitution import Substitution
+from trialboot.core.update.snapshot import BootDetail
 
 Folder: TypeAlias = Mapping[str, str]
 """Path -> content. That of a link is `LINK` and its target."""

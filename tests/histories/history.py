@@ -17,11 +17,11 @@ from tests.histories.files import (
 from tests.histories.snapshots import FilesMember
 from tests.histories.updates import Bug, Symptom, Updates
 from trialboot.core.facts import Package
+from trialboot.core.shared_terms import Answer, Phase
 from trialboot.core.trial.boot_end import Ending
 from trialboot.core.trial.events import Retried
-from trialboot.core.trial.machine.doubt import open_doubts
-from trialboot.core.trial.values import Choice
-from trialboot.core.words import Answer, Phase
+from trialboot.core.trial.machine.second_trial import open_inconclusive_failures
+from trialboot.core.trial.values import BootTarget
 from trialboot.features.fleet.rules.soak import SoakObservation
 
 PACKAGE_RUNS: Final = 6
@@ -69,7 +69,7 @@ class Host(FilesMember):
 
     def looks(self) -> None:
         """Take a snapshot, unless neither the trial nor the passing of time can change it."""
-        if self.trial is not self._looked or open_doubts(self.trial):
+        if self.trial is not self._looked or open_inconclusive_failures(self.trial):
             self._snapshot()
             self._looked = self.trial
         if self.asked and self.asked.permission.answer is Answer.WAIT:
@@ -175,7 +175,7 @@ class History:
         self._poll(host)
         return True
 
-    def _try(self, host: Host, boots: Choice) -> None:
+    def _try(self, host: Host, boots: BootTarget) -> None:
         files, dice = host.files[boots.boot_set.fingerprint], self._dice
         bugs = self._updates.find_bugs(files)
         part = next((part for part, bug in bugs.items() if dice.random() < bug.chance), "")

@@ -5,20 +5,20 @@ from functools import lru_cache
 
 from tests.fleet.member import Member
 from tests.histories.files import Files, make_tree
+from trialboot.core.board_update import BoardUpdate
 from trialboot.core.boot_set import Fingerprint
-from trialboot.core.candidate import Candidate
 from trialboot.core.facts import EntryId, Package
-from trialboot.core.gate.board import Asked
-from trialboot.core.nextboot.firmware_changes import firmware_changes
-from trialboot.core.nextboot.initrd_copies import BootFirmware
-from trialboot.core.nextboot.parts import describe_update, name_dependencies
-from trialboot.core.trial.held_firmware import FirmwareFailure
-from trialboot.core.trial.outlook import Outlook
+from trialboot.core.rollout.board import LastAnswer
+from trialboot.core.trial.held_back_firmware import FirmwareFailure
+from trialboot.core.trial.next_boot import NextBoot
 from trialboot.core.trial.state import usable_previous_known_good
-from trialboot.core.trial.values import Choice
+from trialboot.core.trial.values import BootTarget
 from trialboot.core.trial.wanted import FirmwareFacts, derive_wanted_boot
+from trialboot.core.update.firmware_changes import firmware_changes
+from trialboot.core.update.initrd_copies import BootFirmware
+from trialboot.core.update.parts import describe_update, name_dependencies
 from trialboot.features.fleet.rules.failed_firmware import list_firmware_failures
-from trialboot.features.fleet.rules.identity import identify_changed_parts
+from trialboot.features.fleet.rules.update_identity import identify_changed_parts
 
 
 class FilesMember(Member):
@@ -36,19 +36,21 @@ class FilesMember(Member):
         super().__init__(*given, **named)
         self.files: dict[Fingerprint, Files] = {}
 
-    def unpacks(self, own: Files) -> Choice:
+    def unpacks(self, own: Files) -> BootTarget:
         """Install files, and return the host's own entry."""
         self.own, entry = own, self.add_entry(own)
         self.installs(entry, self._parts[entry.boot_set.fingerprint])
         return entry
 
-    def add_entry(self, files: Files) -> Choice:
+    def add_entry(self, files: Files) -> BootTarget:
         boot_set = files.detail.boot_set
         name = boot_set.fingerprint
         self.files[name], self._parts[name] = files, (name,)
-        return self._menu.setdefault(EntryId(name), Choice(entry=EntryId(name), boot_set=boot_set))
+        return self._menu.setdefault(
+            EntryId(name), BootTarget(entry=EntryId(name), boot_set=boot_set)
+        )
 
-    def poll(self, *, reserve: bool = False) -> Asked:
+    def poll(self, *, reserve: bool = False) -> LastAnswer:
         asked = super().poll(reserve=reserve)
         if not self._api.is_away():
             now = self._agenda.timestamp()
@@ -77,18 +79,18 @@ class FilesMember(Member):
             self._menu[self.wanted.entry] = self.wanted
         super()._snapshot()
 
-    def _read_outlook(self) -> Outlook:
-        return replace(super()._read_outlook(), parts=self._changed)
+    def _read_next_boot(self) -> NextBoot:
+        return replace(super()._read_next_boot(), parts=self._changed)
 
-    def _identify(self, *boots_and_rows) -> Candidate:
-        return Candidate(
+    def _identify(self, *boots_and_rows) -> BoardUpdate:
+        return BoardUpdate(
             parts=identify_changed_parts(*boots_and_rows, self.packages), like=self.like
         )
 
     def _apply(self, plan) -> Files:
         return self.own.with_plan(plan, self.files[plan.source.fingerprint]) if plan else self.own
 
-    def _derive(self, good: Files) -> tuple[Choice, tuple[str, ...]]:
+    def _derive(self, good: Files) -> tuple[BootTarget, tuple[str, ...]]:
         """Return the wanted boot set, and its parts on the board."""
         previous, loaded = usable_previous_known_good(self.trial), good.loaded
         unpacked = (*good.unpacked, *self.own.unpacked)
@@ -104,7 +106,7 @@ class FilesMember(Member):
         )
         wanted = derive_wanted_boot(self.trial, facts)
         entry, boots = self.add_entry(self._apply(wanted.plan)), (wanted.base, wanted.detail)
-        assert entry.boot_set == wanted.detail.boot_set, "the vault would refuse it"
+        assert entry.boot_set == wanted.detail.boot_set, "the boot store would refuse it"
         rows = tuple(firmware_changes(*boots, loaded))
         present = name_dependencies(facts.own.detail, loaded, [("cilium-agent", self.image)])
         update = describe_update(*boots, rows, loaded, present)

@@ -4,10 +4,10 @@ from dataclasses import replace
 from typing import Final
 
 from tests.histories.updates import Bug, Symptom
-from trialboot.core.cause import KERNEL_REPORTS
-from trialboot.core.verify.check_name import CheckName
-from trialboot.core.verify.verdict import Finding, Verdict, make_check
-from trialboot.core.words import Outcome
+from trialboot.core.check_name import CheckName
+from trialboot.core.failure_cause import KERNEL_REPORTS
+from trialboot.core.shared_terms import Outcome
+from trialboot.core.verdict import Finding, Verdict, make_check
 
 _NOISE: Final = "ice 0000:3b:00.0: ice.pkg has no section for this port"
 _LINES: Final = {

@@ -8,9 +8,9 @@ import subprocess
 import sys
 from pathlib import Path
 
-from trialboot.host.door import Host
+from trialboot.host.file_system_journals import checkpoint_file_system_journal
 from trialboot.host.files import write_durably
-from trialboot.host.journals import checkpoint_file_system_journal
+from trialboot.host.host import Host
 
 
 def seen(image: str, path: str = "/file") -> str:

@@ -16,8 +16,8 @@ from typing import Literal
 
 from tests.host.conftest import sh
 from tests.host.net_processes import machine, within
-from trialboot.core.verify.sample.cluster_view import Backend, ClusterView, Service
-from trialboot.host.door import Host
+from trialboot.core.sample.cluster_view import Backend, ClusterView, Service
+from trialboot.host.host import Host
 from trialboot.host.netns import enter_namespace, read_process_network_namespace
 
 Routing = Literal["flannel", "routes", "cilium"]

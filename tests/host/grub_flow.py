@@ -13,8 +13,8 @@ from typing import ClassVar
 from trialboot.core.boot_set import BootSet
 from trialboot.core.facts import EntryId
 from trialboot.core.file_tree import hash_file_tree
-from trialboot.core.loaders.grub import parse_menu
-from trialboot.core.loaders.menu import (
+from trialboot.core.menus.grub import parse_menu
+from trialboot.core.menus.menu import (
     BOOT_NEXT,
     KNOWN_GOOD,
     OWN_BLOCK,
@@ -23,10 +23,10 @@ from trialboot.core.loaders.menu import (
     resolve_next_boot_entry,
     resolve_wanted_entry,
 )
-from trialboot.host.door import Host
 from trialboot.host.hashes import file_sha256, hash_tree
+from trialboot.host.host import Host
 from trialboot.loaders.grub import Grub
-from trialboot.writers.vault import boot_sets, parts
+from trialboot.writers.boot_store import boot_sets, parts
 
 PACKAGING = Path(__file__).parents[2] / "packaging"
 RELEASES = ("6.1.0-56-amd64", "6.12.117-amd64")
@@ -126,7 +126,7 @@ def arm(grub: Grub, work: Path) -> dict[str, object]:
         command_line='root=UUID=x ro "dyndbg=file x.c +p" quiet a;b panic=10',
     )
     sources = boot_sets.BootSetSources(kernel=kernel, initrds=(initrd,), firmware=str(firmware))
-    boot_sets.store_boot_set_in_vault(grub.host, boot_set, sources)
+    boot_sets.keep_boot_set(grub.host, boot_set, sources)
     grub.install(parts.boot_files(grub.host, boot_set.fingerprint))
     candidate = EntryId(told(grub.state())[1])
     grub.make_default(KNOWN_GOOD)

@@ -6,7 +6,7 @@ from collections.abc import Callable, Iterator
 from contextlib import contextmanager
 
 from tests.host.conftest import sh
-from trialboot.host.door import Host
+from trialboot.host.host import Host
 from trialboot.host.netns import own_network_namespace_inode, read_process_network_namespace
 
 

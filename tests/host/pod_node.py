@@ -20,9 +20,9 @@ from typing import Any
 import pytest
 
 from tests.host.conftest import own_sysfs, sh
-from trialboot.core.verify.sample.facts import Network
-from trialboot.host.door import Host
-from trialboot.verify.sample import take_network_sample
+from trialboot.core.sample.facts import Network
+from trialboot.host.host import Host
+from trialboot.verification.sample import take_network_sample
 
 PLUGINS = Path("/usr/lib/cni")
 OTHER_NODES = (2, 3)

@@ -39,9 +39,9 @@ from tests.unit.packaging.fleet import (
 )
 from tests.vm.released import RELEASES
 from trialboot.core.packages.transaction import RunState
-from trialboot.core.trial.queries.behind import Wait
-from trialboot.core.verify.verdict import Verdict
-from trialboot.core.words import Answer, Control, Level, Phase
+from trialboot.core.shared_terms import Answer, ComparisonResult, Level, Phase
+from trialboot.core.trial.queries.pending_update import Wait
+from trialboot.core.verdict import Verdict
 
 RUNBOOK: Final = ROOT / "docs/operations/alerts.md"
 INSTALLED: Final = "file:///usr/share/doc/trialboot/alerts.md"
@@ -211,9 +211,9 @@ def test_alert_for_bad_kernel_release_fires_only_after_two_nodes_have_failed(
 def test_alert_for_bad_kernel_release_does_not_fire_for_shared_faults(
     tmp_path: Path,
 ) -> None:
-    doubts = compared(Phase.CONDEMNED, Control.DOUBTED)
+    doubts = compared(Phase.CONDEMNED, ComparisonResult.DOUBTED)
     stories = {
-        "worker-7": [(9, doubts), (9, compared(Phase.STRANDED, Control.NODE))],
+        "worker-7": [(9, doubts), (9, compared(Phase.STRANDED, ComparisonResult.NODE))],
         "worker-8": [(9, doubts), (9, STATES["unproven"])],
     }
     fired = ["TrialbootStranded worker-7", "TrialbootUnproven worker-8"]
@@ -290,7 +290,7 @@ HEALTHY_STORIES: Final[Mapping[str, Story]] = {
         (5, ON_TRIAL),
         (5, in_doubt(Phase.CONDEMNED)),
         (30, in_doubt(Phase.RECOVERED)),
-        (30, in_doubt(Phase.RECOVERED, Control.OVER)),
+        (30, in_doubt(Phase.RECOVERED, ComparisonResult.OVER)),
         (30, ARMED),
     ],
     "restart of the daemon": [(2, DEAD), (1, JUST_STARTED), (90, HEALTHY)],

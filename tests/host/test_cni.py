@@ -7,8 +7,8 @@ import pytest
 
 from tests.host.conftest import Inside, sh
 from trialboot.core.facts import Unknown
-from trialboot.core.verify.sample.facts import Cni
-from trialboot.host.door import Host
+from trialboot.core.sample.facts import Cni
+from trialboot.host.host import Host
 from trialboot.host.processes import find_live_processes_by_name
 from trialboot.readers.cni.inventory import read_cni_inventory
 from trialboot.readers.network_sysctls_and_modules import read_sysctls

@@ -13,8 +13,8 @@ from tests.host import bpf_loader
 from tests.host.bpf_loader import XDP_SKB_MODE, Attach, ProgType, TcParent
 from tests.host.conftest import Inside, own_sysfs, sh
 from trialboot.core.facts import Unknown
-from trialboot.core.verify.sample.facts import Attachment, BpfObjects
-from trialboot.host.door import Host
+from trialboot.core.sample.facts import Attachment, BpfObjects
+from trialboot.host.host import Host
 from trialboot.readers.ebpf import parse_cgroup_root, read_bpf_attachments
 from trialboot.readers.ebpf_objects import read_bpf_objects
 

@@ -6,10 +6,10 @@ import pytest
 
 from tests.host.conftest import Inside, sh
 from trialboot.core.kernel import Kernel
-from trialboot.core.nextboot.facts import Interface
-from trialboot.host.door import Host
-from trialboot.readers.equipment.devlink import read_devlink_firmware_versions
-from trialboot.readers.equipment.interfaces import read_interfaces
+from trialboot.core.update.facts import Interface
+from trialboot.host.host import Host
+from trialboot.readers.hardware.devlink import read_devlink_firmware_versions
+from trialboot.readers.hardware.interfaces import read_interfaces
 from trialboot.readers.kernel import read_running_kernel_info
 
 pytestmark = pytest.mark.host

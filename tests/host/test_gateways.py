@@ -6,9 +6,9 @@ import pytest
 
 from tests.host.conftest import Inside, sh
 from trialboot.core.facts import Unknown
-from trialboot.core.verify.sample.facts import Gateway
-from trialboot.host.door import Host
-from trialboot.readers.network import read_network, trigger_gateway_mac_resolution
+from trialboot.core.sample.facts import Gateway
+from trialboot.host.host import Host
+from trialboot.readers.links_and_routes import read_network, trigger_gateway_mac_resolution
 
 pytestmark = pytest.mark.host
 

@@ -12,7 +12,7 @@ import pytest
 from tests.host.grub_emulator import printed_by_grub
 from tests.unit.boot_hosts import FEDORA_CFG, FEDORA_NEW, BootHost, controlled_fedora
 from tests.unit.loaders.bls_host import NEW, install
-from trialboot.core.loaders.menu import KNOWN_GOOD, Menu
+from trialboot.core.menus.menu import KNOWN_GOOD, Menu
 
 # A kernel that is there is started. Where it is not, the entry ends, as after the real command.
 # The emulator writes no files of its host, and has no disk to search.

@@ -16,9 +16,9 @@ from tests.fakes.module_files import program
 from tests.host.grub_emulator import PRINT, printed_by_grub
 from trialboot.core.errors import LoaderError
 from trialboot.core.facts import Unknown
-from trialboot.core.loaders.grub import format_environment, parse_menu
-from trialboot.core.loaders.grub_script import parse_script
-from trialboot.core.loaders.menu import Menu, ResolvedEntry, resolve_next_boot_entry
+from trialboot.core.menus.grub import format_environment, parse_menu
+from trialboot.core.menus.grub_script import parse_script
+from trialboot.core.menus.menu import Menu, ResolvedEntry, resolve_next_boot_entry
 
 DEBIAN = """\
 if [ -s $prefix/grubenv ]; then

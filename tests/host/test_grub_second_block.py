@@ -8,8 +8,8 @@ import pytest
 from tests.fakes.folder import folder_host
 from tests.host.grub_emulator import PRINT, printed_by_grub
 from tests.unit.boot_hosts import FEDORA_CFG
-from trialboot.core.loaders.grub import format_environment
-from trialboot.core.loaders.menu import Menu, ResolvedEntry, resolve_next_boot_entry
+from trialboot.core.menus.grub import format_environment
+from trialboot.core.menus.menu import Menu, ResolvedEntry, resolve_next_boot_entry
 from trialboot.loaders.menu_files import read_menu
 
 _BEGIN, _END = (FEDORA_CFG.index(text) for text in ('if [ "${env_block}" ]', "if [ x"))

@@ -10,7 +10,7 @@ from typing import Any
 
 import pytest
 
-from trialboot.core.loaders.grub import format_environment, parse_environment
+from trialboot.core.menus.grub import format_environment, parse_environment
 
 pytestmark = pytest.mark.host
 

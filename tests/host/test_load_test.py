@@ -18,16 +18,16 @@ from tests.bpf.objects import TOO_LARGE, build
 from tests.fakes.folder import folder_host
 from tests.unit.readers.cni.nodes import Node
 from trialboot.core.facts import BootId, Unknown
+from trialboot.core.shared_terms import Outcome
 from trialboot.core.trial.events import Judgement
-from trialboot.core.verify.verdict import Verdict
-from trialboot.core.words import Outcome
+from trialboot.core.verdict import Verdict
 from trialboot.features.load_test import libbpf, load_test, object_store
 from trialboot.features.load_test.load_test import load_object_in_child_process
 from trialboot.features.load_test.loaded_programs import read_loaded_programs
 from trialboot.features.load_test.probes import run_feature_probes
 from trialboot.features.load_test.rules.result import Accepted, Manifest, RefusedProgram
-from trialboot.host import confined, records
-from trialboot.host.door import Host
+from trialboot.host import child_process, records
+from trialboot.host.host import Host
 from trialboot.host.programs import ProgramResult, run_program_with_limits
 from trialboot.records import verdict_records
 from trialboot.workers import keep_objects
@@ -317,4 +317,4 @@ def test_load_without_capabilities_gives_unknown_result() -> None:
         os.setresuid(65534, 65534, 65534)
         return type(libbpf.try_load_object(content, "a.o", library)).__name__.encode()
 
-    assert confined.call_in_child_process(powerless, seconds=20, memory=2 << 30) == b"Unknown"
+    assert child_process.call_in_child_process(powerless, seconds=20, memory=2 << 30) == b"Unknown"

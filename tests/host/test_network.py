@@ -9,9 +9,9 @@ import pytest
 
 from tests.host.conftest import Inside, own_sysfs, sh
 from trialboot.core.facts import Unknown
-from trialboot.core.verify.sample.facts import Address, Neighbour, Network, Route, Rule
-from trialboot.host.door import Host
-from trialboot.readers.network import read_network
+from trialboot.core.sample.facts import Address, Neighbour, Network, Route, Rule
+from trialboot.host.host import Host
+from trialboot.readers.links_and_routes import read_network
 
 pytestmark = pytest.mark.host
 

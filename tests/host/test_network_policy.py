@@ -10,7 +10,7 @@ import pytest
 from tests.host.conftest import Inside, sh
 from trialboot.core.facts import Unknown
 from trialboot.host import netlink
-from trialboot.host.door import Host
+from trialboot.host.host import Host
 from trialboot.readers.network_policy import read_policy_enforcers
 
 pytestmark = pytest.mark.host

@@ -11,20 +11,20 @@ from tests.host.cluster_network import API, DNS, MASQUERADE, OTHERS, Cluster, Ro
 from tests.host.conftest import Inside, sh
 from tests.host.net_processes import within
 from trialboot.config import Config, ProveConfig
-from trialboot.core.verify.network.active_proof import (
+from trialboot.core.checks.network.active_proof import (
     Proof,
     check_active_proof,
     judge_each_traffic_kind,
     update_reachability_baseline,
 )
-from trialboot.core.verify.network.ping_plan import build_ping_request
-from trialboot.core.verify.network.pings import contract_lines_for_ping_baseline
-from trialboot.core.verify.verdict import CheckAnswer
+from trialboot.core.checks.network.ping_plan import build_ping_request
+from trialboot.core.checks.network.pings import baseline_lines_for_pings
+from trialboot.core.verdict import CheckAnswer
 from trialboot.host import records
-from trialboot.host.door import Host
+from trialboot.host.host import Host
 from trialboot.records.proof_records import PING_ORDER
 from trialboot.records.shared_records import REACHED
-from trialboot.verify import proof as proving
+from trialboot.verification import proof as proving
 
 pytestmark = pytest.mark.host
 
@@ -85,7 +85,7 @@ def test_healthy_node_learns_all_ping_targets(
     before, now, _ = compare(inside, routing, nothing)
     large = ", ".join(f"{name} at {sizes}" for name in f"{nodes}n2, n3".split(", "))
     egress = ", ".join(f"from {link} to the gateway" for link in senders)
-    assert [line for _, line in contract_lines_for_ping_baseline(before)] == [
+    assert [line for _, line in baseline_lines_for_pings(before)] == [
         "reach: own pods over IPv4: sleep",
         f"reach: other nodes over IPv4: {nodes}DNS pods, n2, n3",
         f"reach: full MTU over IPv4: {large}",

@@ -32,7 +32,7 @@ from tests.unit.packaging.fleet import (
     program_of,
     returning,
 )
-from trialboot.core.trial.queries.behind import Wait
+from trialboot.core.trial.queries.pending_update import Wait
 
 ROOT: Final = Path(__file__).parents[2]
 RULES: Final = sorted((ROOT / "packaging/prometheus").glob("*.rules.yml"))

@@ -13,14 +13,14 @@ import pytest
 from tests.host.conftest import Inside, sh
 from tests.host.net_processes import machine, within
 from trialboot.config import Config, ProveConfig
-from trialboot.core.errors import HostError
-from trialboot.core.verify.network.active_proof import (
+from trialboot.core.checks.network.active_proof import (
     Proof,
     check_active_proof,
     update_reachability_baseline,
 )
-from trialboot.core.verify.verdict import CheckAnswer
-from trialboot.host.door import Host
+from trialboot.core.errors import HostError
+from trialboot.core.verdict import CheckAnswer
+from trialboot.host.host import Host
 from trialboot.host.netns import (
     Namespace,
     own_network_namespace_inode,
@@ -28,7 +28,7 @@ from trialboot.host.netns import (
 )
 from trialboot.host.netns import enter_namespace as inside_namespace
 from trialboot.readers.pod_networks import read_pod_network_endpoints
-from trialboot.verify.proof import run_active_proof
+from trialboot.verification.proof import run_active_proof
 
 pytestmark = pytest.mark.host
 

@@ -13,9 +13,9 @@ from tests.host.bpf_loader import ProgType, TcParent
 from tests.host.conftest import Inside, sh
 from trialboot.core.facts import Unknown
 from trialboot.host import bpf, netlink
-from trialboot.host.door import Host
+from trialboot.host.host import Host
 from trialboot.readers import ebpf
-from trialboot.readers.network import read_network
+from trialboot.readers.links_and_routes import read_network
 
 with warnings.catch_warnings():
     # The pyroute2 of Ubuntu 22.04 uses deprecated Python features.

@@ -15,7 +15,7 @@ from trialboot.core.formats.small_fat import (
     build_small_fat_image,
     parse_small_fat_image,
 )
-from trialboot.core.loaders.grub import format_environment, parse_environment
+from trialboot.core.menus.grub import format_environment, parse_environment
 
 MENU = """\
 unset cmdpath

@@ -10,32 +10,32 @@ import pytest
 
 from tests.host.conftest import run_inside
 from tests.host.pod_node import Boot, Pod, boot
+from trialboot.core.baseline.baseline import Baseline, BaselineCni, learn_baseline
+from trialboot.core.checks.compare import build_network_checks
+from trialboot.core.checks.network.comparison import build_comparison_context
 from trialboot.core.facts import Unknown
-from trialboot.core.verify.checks import build_network_checks
-from trialboot.core.verify.learned.contract import CniPromise, Contract, learn_contract
-from trialboot.core.verify.network.comparison import build_comparison_context
-from trialboot.core.verify.verdict import CheckAnswer
+from trialboot.core.verdict import CheckAnswer
 
 pytestmark = [
     pytest.mark.host,
     pytest.mark.skipif(os.getuid() != 0, reason="needs root"),
 ]
 
-CNI = CniPromise(plugins=("flannel", "portmap", "bandwidth"), digest="d1")
+CNI = BaselineCni(plugins=("flannel", "portmap", "bandwidth"), digest="d1")
 WEB, QUEUE, CACHE = Pod(name="web"), Pod(name="queue"), Pod(name="cache")
 SHOP = Pod(name="shop", node_port=8080, limited=True)
 
 
-def promise(healthy: Boot) -> Contract:
+def learned_from(healthy: Boot) -> Baseline:
     assert healthy.unreached == frozenset()
-    learned = learn_contract(healthy.network, at="", boot="b0", kernel="6.1", cni=CNI)
+    learned = learn_baseline(healthy.network, at="", boot="b0", kernel="6.1", cni=CNI)
     assert not isinstance(learned, Unknown), learned
     return learned
 
 
-def objections(contract: Contract, now: Boot) -> dict[str, tuple[str, ...]]:
+def objections(baseline: Baseline, now: Boot) -> dict[str, tuple[str, ...]]:
     """Return the reasons of each check that does not pass."""
-    checks = build_network_checks(build_comparison_context(contract, now.network, cni=CNI))
+    checks = build_network_checks(build_comparison_context(baseline, now.network, cni=CNI))
     return {check.name: check.reasons for check in checks if check.answer is not CheckAnswer.PASS}
 
 
@@ -55,11 +55,11 @@ def objections(contract: Contract, now: Boot) -> dict[str, tuple[str, ...]]:
 def test_network_checks_pass_after_healthy_reboot_with_different_pods(
     before: tuple[Pod, ...], after: tuple[Pod, ...], block: int
 ) -> None:
-    contract = promise(run_inside(lambda: boot(before)))
+    baseline = learned_from(run_inside(lambda: boot(before)))
     now = run_inside(lambda: boot(after, block))
 
     assert now.unreached == frozenset()
-    assert objections(contract, now) == {}
+    assert objections(baseline, now) == {}
 
 
 # --- faults --------------------------------------------------------------------------------------
@@ -146,14 +146,14 @@ FAULTS = {
 
 
 @pytest.fixture(scope="module")
-def contract() -> Contract:
-    return promise(run_inside(lambda: boot((WEB, QUEUE, CACHE))))
+def baseline() -> Baseline:
+    return learned_from(run_inside(lambda: boot((WEB, QUEUE, CACHE))))
 
 
 @pytest.mark.parametrize("name", FAULTS)
-def test_network_fault_fails_matching_check_with_reason(contract: Contract, name: str) -> None:
+def test_network_fault_fails_matching_check_with_reason(baseline: Baseline, name: str) -> None:
     fault = FAULTS[name]
     now = run_inside(lambda: boot((CACHE, WEB), fault=fault.commands))
 
     assert now.unreached == fault.unreached
-    assert fault.sentence in objections(contract, now).get(fault.check, ())
+    assert fault.sentence in objections(baseline, now).get(fault.check, ())

@@ -207,7 +207,7 @@ OTHER = "lib/modules/5.0.0-other/extra/card.ko"
 def test_kept_modules_are_mounted_if_module_symlink_target_changed(
     inside: Inside, tmp_path: Path, shell: list[str], target: str
 ) -> None:
-    """The vault has the module itself: nothing is bound until another one is behind the link."""
+    """The module itself is kept: nothing is bound until another one is behind the link."""
     root = Root(tmp_path)
     root.write(OTHER, "good")
     link = tmp_path / TREE / "weak-updates/card.ko"

@@ -36,7 +36,7 @@ BASE = """\
 
 
 def relabel(folder: Path, ours: str) -> dict[str, dict[str, str]]:
-    """Relabel a host, then its vault; return the types of a shared and of a kept-only tree."""
+    """Relabel a host, then its boot store; return the types of a shared and a kept-only tree."""
     rules = [
         *(f"(type {kind}) (roletype object_r {kind})" for kind in {"lib_t", *LABELS.values()}),
         *(

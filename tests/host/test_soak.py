@@ -14,15 +14,15 @@ import pytest
 from tests.host import bpf_loader
 from tests.host.bpf_loader import Attach, ProgType, TcParent
 from tests.host.conftest import Inside, sh
+from trialboot.core.baseline.baseline import Baseline, learn_baseline
+from trialboot.core.checks.compare import build_network_checks
+from trialboot.core.checks.network.comparison import build_comparison_context
 from trialboot.core.facts import Unknown
-from trialboot.core.verify.checks import build_network_checks
-from trialboot.core.verify.learned.contract import Contract, learn_contract
-from trialboot.core.verify.network.comparison import build_comparison_context
-from trialboot.core.verify.sample.cni import classify_pod_link
-from trialboot.core.verify.sample.facts import Network
-from trialboot.core.verify.verdict import CheckAnswer
-from trialboot.host.door import Host
-from trialboot.verify.sample import take_network_sample
+from trialboot.core.sample.cni import classify_pod_link
+from trialboot.core.sample.facts import Network
+from trialboot.core.verdict import CheckAnswer
+from trialboot.host.host import Host
+from trialboot.verification.sample import take_network_sample
 
 pytestmark = pytest.mark.host
 
@@ -139,11 +139,11 @@ def _failures(seed: int) -> list[str]:
             first = take_network_sample(_HOST)
             cni.finish_step()
             second = take_network_sample(_HOST)
-            promised = learn_contract(first, at="", boot="", kernel="")
-            assert isinstance(promised, Contract), promised
+            expected = learn_baseline(first, at="", boot="", kernel="")
+            assert isinstance(expected, Baseline), expected
             # One sample cannot tell a pod that is being made from one that the CNI failed at.
             young = _pods(second) - _pods(first)
-            checks = build_network_checks(build_comparison_context(promised, second, young=young))
+            checks = build_network_checks(build_comparison_context(expected, second, young=young))
             told += [f"{c.name}: {c.reasons}" for c in checks if c.answer is not CheckAnswer.PASS]
         assert cni.steps >= _PAIRS
     return told

@@ -11,7 +11,7 @@ import pytest
 
 from tests.unit.boot_hosts import MACHINE, NEW, OLD, controlled_systemd_boot, image_parts
 from tests.unit.loaders.machines import of_systemd_boot
-from trialboot.core.loaders.systemd_boot import OURS
+from trialboot.core.menus.systemd_boot import OURS
 
 pytestmark = pytest.mark.host
 

@@ -15,37 +15,37 @@ import pytest
 from tests.host.conftest import run_inside, sh
 from tests.unit.core.trial.flat import flat_trial
 from trialboot.config import PATH, Config, NodeConfig
+from trialboot.core.baseline.baseline import Baseline
 from trialboot.core.errors import ConfigError
 from trialboot.core.facts import ApiServer, BootId, Unknown
+from trialboot.core.sample.facts import Observation
+from trialboot.core.shared_terms import Outcome, Phase
 from trialboot.core.trial.events import Judgement
-from trialboot.core.trial.node import DesiredState
+from trialboot.core.trial.node_state import DesiredState
 from trialboot.core.trial.state import Decision, Trial
-from trialboot.core.verify.learned.contract import Contract
-from trialboot.core.verify.sample.facts import Observation
-from trialboot.core.verify.verdict import Verdict
-from trialboot.core.words import Outcome, Phase
+from trialboot.core.verdict import Verdict
 from trialboot.features.load_test import load_test
 from trialboot.features.load_test.rules.result import (
     Accepted,
     KeptObject,
     LoadTest,
     Manifest,
+    ObjectLoadResult,
     RefusedProgram,
-    Tried,
 )
 from trialboot.features.load_test.verdict import verify_with_load_test
 from trialboot.host import record_repair, records
-from trialboot.host.door import Host
+from trialboot.host.host import Host
 from trialboot.host.programs import ProgramResult
 from trialboot.records import node_records, trial_records, verdict_records
-from trialboot.verify import contract_store as learning
-from trialboot.verify.readings import PendingVerdict
+from trialboot.verification import baseline_store as learning
+from trialboot.verification.judge_readings import PendingVerdict
 from trialboot.workers import verify
 
 pytestmark = pytest.mark.host
 
 T = TypeVar("T")
-CONTRACTS: Final = "var/lib/trialboot/contracts.json"
+BASELINES: Final = "var/lib/trialboot/contracts.json"
 WISH: Final = DesiredState(
     cordoned=False, reason="", message="", condition="", boot="", at="", notices=()
 )
@@ -94,8 +94,8 @@ class Watched:
         return self.verify(config)[0]
 
     def learn(self) -> None:
-        """Learn the contract of a network that is sound."""
-        assert isinstance(learning.learn_and_store_contract(self.host, *self.verify()), Contract)
+        """Learn the baseline of a network that is sound."""
+        assert isinstance(learning.learn_and_store_baseline(self.host, *self.verify()), Baseline)
 
 
 def worked(host: Host) -> Verdict:
@@ -241,8 +241,8 @@ def test_route_lost_by_cni_change_is_tolerated_unless_pinned_or_during_a_trial(
             (tmp_path / "etc/trialboot").mkdir()
             (tmp_path / "etc/trialboot/contract.toml").write_text(f'pin = ["{pinned}"]')
         trial_records.save_decision(host, Decision(trial=flat_trial(phase=phase)))
-        verdict, learned = worked(host), learning.load_newest_contract(host)
-        assert isinstance(learned, Contract)
+        verdict, learned = worked(host), learning.load_newest_baseline(host)
+        assert isinstance(learned, Baseline)
         return verdict.outcome, learned.cni.plugins
 
     found, plugins = watching(tmp_path, flow, WITH_ROUTE)
@@ -264,13 +264,13 @@ def test_verdict_can_be_worse_but_never_sound_with_invalid_config(tmp_path: Path
     assert watching(tmp_path, flow, WITH_ROUTE).outcome is Outcome.WORSE
 
 
-def test_broken_network_is_never_sound_even_if_contract_is_lost(tmp_path: Path) -> None:
-    files = tmp_path / CONTRACTS, tmp_path / "var/lib/trialboot/copies/contracts.json"
+def test_broken_network_is_never_sound_even_if_baseline_is_lost(tmp_path: Path) -> None:
+    files = tmp_path / BASELINES, tmp_path / "var/lib/trialboot/copies/contracts.json"
 
     def flow(watched: Watched) -> list[tuple[Verdict, tuple[str, ...], bool]]:
         host = watched.host
         worked(host)
-        learned = learning.load_contracts(host)
+        learned = learning.load_baselines(host)
         sh("ip route del 10.9.0.0/16")
         found = []
         for damaged in ((), files[:1], files):
@@ -281,7 +281,7 @@ def test_broken_network_is_never_sound_even_if_contract_is_lost(tmp_path: Path) 
                 (
                     verdict,
                     record_repair.read_notes_about_lost_records(host),
-                    learning.load_contracts(host) == learned,
+                    learning.load_baselines(host) == learned,
                 )
             )
         return found
@@ -355,7 +355,7 @@ def test_candidate_is_sound_only_after_api_server_has_answered(
         host = watched.host
         trial_records.save_decision(host, Decision(trial=flat_trial(phase=phase)))
         node_records.save_delivered_state(
-            host, node_records.Delivered(desired=WISH, cordoned=False, foreign=False)
+            host, node_records.DeliveredNodeState(desired=WISH, cordoned=False, foreign=False)
         )
         silent = ApiServer(address="https://10.1.0.9:6443", answered=False)
         records.save(host, node_records.API_SERVER, silent)
@@ -392,7 +392,7 @@ def test_worse_verdict_identifies_bpf_programs_refused_by_kernel(
             boot=BootId("before"), release=compiled_on, version="", seen="these programs",
             objects=(kept,),
         )  # fmt: skip
-        tried = Tried(name="bpf.o", digest="d", result=no)
+        tried = ObjectLoadResult(name="bpf.o", digest="d", result=no)
         found = LoadTest(boot=host.boot_id(), release="6.12", objects=(tried,))
         records.save(host, load_test.MANIFEST, manifest)
         records.save(host, load_test.RESULT, found)
@@ -403,13 +403,13 @@ def test_worse_verdict_identifies_bpf_programs_refused_by_kernel(
 
 
 @pytest.mark.parametrize("phase", [Phase.TRIAL, Phase.CONDEMNED, Phase.STEADY])
-def test_unreadable_contract_gives_unsure_verdict_in_any_phase(
+def test_unreadable_baseline_gives_unsure_verdict_in_any_phase(
     tmp_path: Path, phase: Phase
 ) -> None:
     def flow(watched: Watched) -> Judgement:
         trial_records.save_decision(watched.host, Decision(trial=flat_trial(phase=phase)))
         newer = {"format": 1, "value": [{"format": 9, "new": 1}]}
-        (tmp_path / CONTRACTS).write_text(json.dumps(newer))
+        (tmp_path / BASELINES).write_text(json.dumps(newer))
         return watched.judge()
 
     verdict = watching(tmp_path, flow).verdict
@@ -417,12 +417,12 @@ def test_unreadable_contract_gives_unsure_verdict_in_any_phase(
     assert verdict.reasons[0].startswith("this node's baseline cannot be read: ")
 
 
-def test_corrupt_decision_and_contract_files_give_unsure_verdict(
+def test_corrupt_decision_and_baseline_files_give_unsure_verdict(
     tmp_path: Path,
 ) -> None:
     decision = tmp_path / "var/lib/trialboot/decision.json"
     decision.parent.mkdir(parents=True)
     decision.write_text("{")
-    (tmp_path / CONTRACTS).write_text("{")
+    (tmp_path / BASELINES).write_text("{")
     assert watching(tmp_path, Watched.judge).verdict.outcome is Outcome.UNSURE
     assert decision.read_text() == "{"

@@ -15,8 +15,8 @@ from tests.host.conftest import Inside, sh
 from tests.unit.boot_hosts import FEDORA_OLD, MACHINE, controlled_fedora
 from tests.unit.loaders.machines import Machine, of_fedora
 from trialboot.core.facts import EntryId
-from trialboot.core.loaders.menu import KNOWN_GOOD
-from trialboot.host import journals
+from trialboot.core.menus.menu import KNOWN_GOOD
+from trialboot.host import file_system_journals
 
 pytestmark = [
     pytest.mark.host,
@@ -91,7 +91,7 @@ def test_grub_sees_boot_files_on_xfs_right_after_they_are_written(
         return (
             stale + disk.stale(BLOCK),
             disk.thaw(),
-            journals.why_grub_may_read_stale_data(machine.host, "/boot"),
+            file_system_journals.why_grub_may_read_stale_data(machine.host, "/boot"),
         )
 
     assert disk.run(inside, arm) == ([], False, "")
@@ -103,7 +103,7 @@ def test_xfs_root_is_not_frozen_but_grub_still_sees_grubenv_writes(
     def arm(machine: Machine) -> tuple[list[str], str]:
         machine.pin().boot_once(EntryId(machine.new))
         stale = disk.stale(BLOCK, f"/loader/entries/{KNOWN_GOOD}.conf")
-        return stale, journals.why_grub_may_read_stale_data(machine.host, "/boot")
+        return stale, file_system_journals.why_grub_may_read_stale_data(machine.host, "/boot")
 
     stale, note = disk.run(inside, arm, root="/boot")
     assert stale == [f"/loader/entries/{KNOWN_GOOD}.conf"]
@@ -113,7 +113,9 @@ def test_xfs_root_is_not_frozen_but_grub_still_sees_grubenv_writes(
 def test_file_system_frozen_by_another_process_is_not_thawed(inside: Inside, disk: Disk) -> None:
     def checkpoint(machine: Machine) -> tuple[str, bool]:
         sh(f"fsfreeze --freeze {disk.boot}")
-        return journals.checkpoint_file_system_journal(machine.host, disk.boot), disk.thaw()
+        return file_system_journals.checkpoint_file_system_journal(
+            machine.host, disk.boot
+        ), disk.thaw()
 
     assert disk.run(inside, checkpoint) == ("", True)
 
@@ -145,7 +147,7 @@ def test_signal_during_freeze_does_not_leave_file_system_frozen(
         ended, running = os.pipe()
         if os.fork() == 0:
             try:
-                journals.checkpoint_file_system_journal(machine.host, disk.boot)
+                file_system_journals.checkpoint_file_system_journal(machine.host, disk.boot)
             finally:
                 os._exit(0)
         os.close(running)

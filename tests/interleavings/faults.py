@@ -52,7 +52,7 @@ FAULTS: Final = {
     "a package run is settled with the snapshot from before pin": Fault(
         "daemon/trial.py",
         "self._schedule_next_snapshot(event.at)",
-        "self._snapshots.reconcile_package_journal(self.outlook, self._host.timestamp())",
+        "self._snapshots.reconcile_package_journal(self.next_boot, self._host.timestamp())",
         "change-by-hand/pin-1-after/package-run",
         "the package is not recorded with its run",
     ),

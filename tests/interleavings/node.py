@@ -20,12 +20,12 @@ import dbus
 from tests.tour.node import SimulatedNode
 from trialboot.core.errors import TrialbootError
 from trialboot.core.facts import ApiServer
-from trialboot.core.gate.board import Asked, Membership, Permission
+from trialboot.core.rollout.board import BoardMembership, LastAnswer, Permission
+from trialboot.core.shared_terms import Answer
 from trialboot.core.trial.state import Trial
-from trialboot.core.words import Answer
 from trialboot.daemon.process import Daemon
 from trialboot.features.notify.queue import FOLDER
-from trialboot.host.door import Host, utc_now
+from trialboot.host.host import Host, utc_now
 from trialboot.records import fleet_records, node_records, trial_records
 from trialboot.workers import pin, service, snapshot, verify
 
@@ -233,19 +233,21 @@ def _worker_of(unit: str) -> str:
 
 def _deliver_desired_state(host: Host) -> None:
     desired = node_records.load_desired_state(host)
-    delivered = node_records.Delivered(desired=desired, cordoned=desired.cordoned, foreign=False)
+    delivered = node_records.DeliveredNodeState(
+        desired=desired, cordoned=desired.cordoned, foreign=False
+    )
     node_records.save_delivered_state(host, delivered)
 
 
 def _find_no_board(host: Host) -> None:
     candidate = trial_records.read_trial(host).candidate
-    answer = Asked(
+    answer = LastAnswer(
         at=host.timestamp(),
         permission=Permission(answer=Answer.OFF, why="no board"),
         fingerprint=candidate and candidate.boot_set.fingerprint,
     )
-    fleet_records.ASKED.save(host, answer)
-    fleet_records.MEMBERSHIP.save(host, Membership(looked_at=host.timestamp()))
+    fleet_records.LAST_ANSWER.save(host, answer)
+    fleet_records.MEMBERSHIP.save(host, BoardMembership(looked_at=host.timestamp()))
 
 
 def _deliver_notices(host: Host) -> None:

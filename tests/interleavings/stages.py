@@ -103,7 +103,7 @@ class Checkpoints:
         ended = self.undisturbed(stage.after) if stage.after else None
         rmtree(self._root, ignore_errors=True)
         if ended:
-            # Unlike copytree, cp keeps the vault's hard links.
+            # Unlike copytree, cp keeps the boot store's hard links.
             subprocess.run(["/bin/cp", "-a", self._folder / stage.after, self._root], check=True)
             node = deepcopy(replace(ended, jobs={}, started=[], worked=[], points=[], called=[]))
             node.grub.top = ended.grub.top

@@ -172,7 +172,10 @@ UPGRADES: Final = (
         ("an upgrade from trialboot's previous release, after a rollback",),
         (
             story(
-                *("upgrade_story", "upgrade_from_older_release_keeps_state_vault_and_contract"),
+                *(
+                    "upgrade_story",
+                    "upgrade_from_older_release_keeps_state_boot_store_and_baseline",
+                ),
                 f"bookworm-{[*RELEASES][-1]}",
             ),
         ),

@@ -32,13 +32,13 @@ ALWAYS: Final = (
 _LAYOUTS: Final = " ".join(row.name for row in HOSTS)
 SUBJECTS: Final = (
     _subject(
-        "loaders core/loaders writers/vault workers/pin.py workers/take_turn.py",
+        "loaders core/menus writers/boot_store workers/pin.py workers/take_turn.py",
         "packaging/grub packaging/kernel-install",
         f"{_LAYOUTS} signed-grub signature lost-one-shot kernel initrd",
     ),
     _subject("workers/stage_kexec.py host/kexec_load.py", "packaging/kexec", "kexec"),
     _subject(
-        "nextboot/substitution.py readers/initrd_firmware.py",
+        "snapshot/firmware_substitution.py readers/initrd_firmware.py",
         "packaging/boot packaging/initramfs",
         "e100 modules",
     ),
@@ -48,20 +48,21 @@ SUBJECTS: Final = (
         "watchdog emergency dead-volume",
     ),
     _subject(
-        "core/trial/machine nextboot/boot_ends.py",
+        "core/trial/machine snapshot/boot_ends.py",
         "",
         "rules probation cut-candidate-starts cut-on-trial cut-known-good-starts"
         " cut-known-good-is-verified",
     ),
     _subject("daemon core/trial/execution", "", "interleavings"),
     _subject(
-        "verify core/verify records/observation_records.py records/packet_records.py"
+        "verification core/checks core/baseline core/sample"
+        " records/observation_records.py records/packet_records.py"
         " records/proof_records.py records/shared_records.py",
         "",
         "rules cluster churn silent-network lost-disks",
     ),
     _subject("features/load_test host/bpf.py", "", "ebpf"),
-    _subject("features/fleet core/gate cluster", "", "cluster-rollouts volume"),
+    _subject("features/fleet core/rollout cluster", "", "cluster-rollouts volume"),
     _subject("host", "packaging/test-oldest", "oldest-python"),
     _subject(
         "",

@@ -9,12 +9,12 @@ from tests.release_suite.digest import package_digest
 from tests.vm import command
 from tests.vm.image import cache
 from tests.vm.node import REPOSITORY
-from trialboot.core.language import Word
+from trialboot.core.python_compat import TextEnum
 
 TABLE: Final = Path(__file__).with_name("results.tsv")
 
 
-class Outcome(Word):
+class Outcome(TextEnum):
     """What became of a job."""
 
     PASSED = "passed"

@@ -7,7 +7,7 @@ from pathlib import Path
 from tests.host import grub_flow
 from tests.system.packages import Installed
 from trialboot.core.facts import Unknown
-from trialboot.core.loaders.grub import format_environment, parse_environment
+from trialboot.core.menus.grub import format_environment, parse_environment
 
 CFG = "/boot/grub/grub.cfg"
 ENVIRONMENT = "/boot/grub/grubenv"

@@ -233,7 +233,7 @@ def running(place: Path, folder: Path, name: str, switch: Switch, number: int) -
 
 @contextmanager
 def proven(joining: Path, folder: Path) -> Iterator[Path]:
-    """Lend an armed node that has learned its contract and has a known-good, switched off."""
+    """Lend an armed node that has learned its baseline and has a known-good, switched off."""
     with copied(joining, folder) as place, Switch() as switch:
         Installed(place).hasten("contract", 5.0)
         write(place, "etc/trialboot/trialboot.d/alone.toml", "node.enabled = false\n")

@@ -4,18 +4,18 @@ from typing import TypeVar
 
 from tests.fakes.folder import folder_host
 from tests.system.nspawn import Machine
+from trialboot.core.shared_terms import Outcome
 from trialboot.core.trial.events import Judgement
-from trialboot.core.verify.verdict import Verdict
-from trialboot.core.words import Outcome
+from trialboot.core.verdict import Verdict
 from trialboot.host import records
-from trialboot.host.door import Host
+from trialboot.host.host import Host
 from trialboot.records import verdict_records
 
 Record = TypeVar("Record")
 
 
 def host_of(machine: Machine) -> Host:
-    """Give the door to its files, those in /run too."""
+    """Return a `Host` for its files, those in /run too."""
     return folder_host(machine.inside())
 
 

@@ -8,7 +8,7 @@ from tests.fakes.folder import folder_host, write
 from tests.fakes.spooled import take_notes
 from tests.system import roots
 from tests.system.terminal import Terminal
-from trialboot.core.packages.note import HookNote
+from trialboot.core.packages.hook_note import HookNote
 
 SPOOL = "var/lib/trialboot/spool"
 _VERDICT_RULES = "usr/lib/python3/dist-packages/trialboot/core/verify"
@@ -79,7 +79,7 @@ class Installed:
         self.write(f"/etc/trialboot/checks.d/{name}", f"#!/bin/sh\n{script}\n", 0o755)
 
     def hasten(self, rule: str, seconds: float) -> None:
-        """Have a rule of `core/verify` wait so long for agents: it is minutes or half of one."""
+        """Have a rule of `core/checks` wait so long for agents: it is minutes or half of one."""
         (file,) = (self.place / _VERDICT_RULES).rglob(f"{rule}.py")
         path = f"/{file.relative_to(self.place)}"
         less = rf"s/^\(ST[A-Z]*_SECONDS: Final =\) .*/\1 {seconds}/w /dev/stdout"

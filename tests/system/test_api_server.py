@@ -15,14 +15,14 @@ from tests.unit.cluster.desired_states import NOTICE, PROVEN, TRIAL
 from tests.unit.features.fleet.board_requests import entry
 from trialboot.cluster.api import Api, ConflictError
 from trialboot.core.errors import ClusterAwayError, RefusedError
-from trialboot.core.words import Said
+from trialboot.core.shared_terms import ReportKind
 from trialboot.features.fleet.board_client import (
     read_board,
     supports_admission_policies,
     write_entry,
 )
-from trialboot.features.fleet.rules.messages import MAX_BYTES, serialize_entry
-from trialboot.host.door import utc_now
+from trialboot.features.fleet.rules.board_format import MAX_BYTES, serialize_entry
+from trialboot.host.host import utc_now
 from trialboot.records import node_records
 from trialboot.workers import node
 
@@ -122,11 +122,13 @@ def test_reapplying_manifest_keeps_board_entries(host, kube):
 
 OWN, OTHER = "node.node-a", "node.node-b"
 DATA = {OWN: "mine", OTHER: "theirs", "gate": "asks"}
-DATA |= {f"node.{said}": serialize_entry(entry(said)) for said in Said}
+DATA |= {f"node.{said}": serialize_entry(entry(said)) for said in ReportKind}
 DATA |= {
     "note.sound": DATA["node.sound"],
-    "node.unwell": serialize_entry(replace(entry(Said.SOUND), unwell=True)),
-    "node.earlier": serialize_entry(replace(entry(Said.SOUND), earlier=(entry(Said.WORSE),))),
+    "node.unwell": serialize_entry(replace(entry(ReportKind.SOUND), unwell=True)),
+    "node.earlier": serialize_entry(
+        replace(entry(ReportKind.SOUND), earlier=(entry(ReportKind.WORSE),))
+    ),
 }
 PROTECTED = ("trying", "worse", "refused", "unwell", "earlier")
 WRITES = "a node writes only its own entry"

@@ -8,9 +8,9 @@ from tests.system.nspawn import Machine
 from tests.system.one_pod import start_pod
 from tests.system.ours import start
 from tests.system.packages import Installed
-from trialboot.core.record import to_json_value
-from trialboot.core.verify.network.ping_plan import PingOrder
-from trialboot.core.verify.sample.cluster_view import Backend, Service
+from trialboot.core.checks.network.ping_plan import PingOrder
+from trialboot.core.record_codec import to_json_value
+from trialboot.core.sample.cluster_view import Backend, Service
 from trialboot.readers.cilium_nodes import PATH as CILIUM_NODES
 from trialboot.records.proof_records import PING_ORDER
 

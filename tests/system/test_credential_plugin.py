@@ -9,7 +9,7 @@ from tests.fakes import kubelet, pki
 from tests.system.nspawn import Machine
 from tests.system.packages import Installed
 from tests.unit.cluster.desired_states import TRIAL
-from trialboot.host.door import Host
+from trialboot.host.host import Host
 from trialboot.records import node_records
 
 PORT = 6443

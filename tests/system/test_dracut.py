@@ -14,7 +14,7 @@ from tests.system import roots, toys
 from tests.system.packages import Installed, apt
 from tests.unit.loaders.host_folder import make_node
 from trialboot.core.formats.newc import HEADER, CpioMember, decode_member_name, parse_member_header
-from trialboot.writers.vault import boot_sets
+from trialboot.writers.boot_store import boot_sets
 
 PACKAGES = ("dracut-core", "cpio", "kmod", "mount", "udev")
 HOOK = "99-trialboot.sh"
@@ -37,10 +37,10 @@ source_hook pre-pivot
 
 
 def second_initrd(folder: Path) -> bytes:
-    """Return what the vault writes beside a kept initrd."""
+    """Return what the boot store writes beside a kept initrd."""
     node = make_node(folder)
     boot_set = node.boot_set()
-    boot_sets.store_boot_set_in_vault(node.host, boot_set, node.sources())
+    boot_sets.keep_boot_set(node.host, boot_set, node.sources())
     second = folder / "boot/trialboot" / boot_set.fingerprint / "firmware.cpio"
     return gzip.decompress(second.read_bytes())
 

@@ -12,7 +12,7 @@ from tests.system.conftest import on_each_suite
 from tests.system.packages import Installed, apt
 from trialboot.core.facts import BootId, Package
 from trialboot.core.packages.change import diff_packages
-from trialboot.core.packages.note import HookNote
+from trialboot.core.packages.hook_note import HookNote
 from trialboot.core.packages.transaction import (
     NO_REPORT,
     ClockReading,
@@ -25,7 +25,7 @@ from trialboot.core.packages.transactions import (
     apply_notes_to_package_journal,
     merge_database_diff_into_journal,
 )
-from trialboot.host.door import Host
+from trialboot.host.host import Host
 from trialboot.readers.packages import read_dpkg_database
 
 FOREIGN = "/etc/apt/apt.conf.d/90toy"

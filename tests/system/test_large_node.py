@@ -73,7 +73,7 @@ def enlarge(place: Path) -> None:
 
 
 def wait_until(node: Node, is_reached: Callable[[dict[str, Any]], object]) -> None:
-    """Wait for a state with an outlook that satisfies a condition."""
+    """Wait for a state with a next-boot summary that satisfies a condition."""
     end = time.monotonic() + 300
     while not ((state := node.state()).get("next") and is_reached(state)):
         assert time.monotonic() < end, node.ask("status")[1]
@@ -123,9 +123,9 @@ def test_systemd_units_stay_below_memory_limits_on_large_node(
         enlarge(place)
         with running(place, tmp_path, "n1", switch, 11) as node:
             machine = node.machine
-            contracts = place / "var/lib/trialboot/contracts.json"
-            wait_until(node, lambda state: state["pinned"] and contracts.exists())
-            assert contracts.stat().st_size > 100 * ROUTES
+            baselines = place / "var/lib/trialboot/contracts.json"
+            wait_until(node, lambda state: state["pinned"] and baselines.exists())
+            assert baselines.stat().st_size > 100 * ROUTES
 
             # A large change is armed, and all promised routes are lost.
             for number in range(FIRMWARE_FILES):

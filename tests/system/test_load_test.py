@@ -14,11 +14,11 @@ from tests.system.conftest import on_each_suite
 from tests.system.nspawn import Machine
 from tests.system.ours import host_of, judge, load, start
 from tests.system.packages import Installed
-from tests.unit.report.states import AT, outlook
+from tests.unit.report.states import AT, next_boot
 from trialboot.core.facts import BootId, Unknown
+from trialboot.core.shared_terms import Outcome
 from trialboot.core.trial.state import Trial
-from trialboot.core.verify.verdict import CheckAnswer
-from trialboot.core.words import Outcome
+from trialboot.core.verdict import CheckAnswer
 from trialboot.features.load_test import object_store
 from trialboot.features.load_test.load_test import MANIFEST, RESULT
 from trialboot.features.load_test.rules.result import (
@@ -131,8 +131,8 @@ def test_shutdown_saves_bpf_objects_only_if_next_boot_may_differ(
 ) -> None:
     compile_objects(machine)
     judge(machine, Outcome.SOUND)
-    for next_boot, is_kept in ((outlook(changes=()), False), (outlook(), True)):
-        view = report.StateSources(at=AT, mode="observe", trial=Trial(), outlook=next_boot)
+    for upcoming, is_kept in ((next_boot(changes=()), False), (next_boot(), True)):
+        view = report.StateSources(at=AT, mode="observe", trial=Trial(), next_boot=upcoming)
         write_state_and_login_message(host_of(machine), report.build_state_json(view))
         machine.run(("systemctl", "restart", "trialboot-before-reboot.service"))
         assert host_of(machine).exists(MANIFEST) is is_kept

@@ -13,7 +13,7 @@ OLD, NEW = KERNELS
 MAY_REBOOT = ("sh", "-c", "trialboot may-reboot; echo code=$?")
 
 
-def test_new_node_starts_no_trial_until_contract_is_learned(
+def test_new_node_starts_no_trial_until_baseline_is_learned(
     installed: Lend, tmp_path: Path
 ) -> None:
     with furnished(installed("bookworm"), tmp_path) as place, Switch() as switch:

@@ -7,7 +7,7 @@ import pytest
 
 from tests.fakes.folder import folder_host, write
 from tests.system import roots
-from tests.unit.nextboot.ended_boots import boot
+from tests.unit.snapshot.ended_boots import boot
 from trialboot.readers.crashes import read_crash_capture_support
 
 pytestmark = pytest.mark.system
@@ -72,5 +72,5 @@ def test_doctor_promises_what_arrives(node: Path, settings: str, arrives: bool) 
         boot(node, str(number))
         panic(node, "ramoops", number)
         archive(node)
-    is_promised = bool(read_crash_capture_support(folder_host(node)).pstore)
-    assert (is_promised, boot(node, "3").ends[-1].is_crash) == (arrives, arrives)
+    is_expected = bool(read_crash_capture_support(folder_host(node)).pstore)
+    assert (is_expected, boot(node, "3").ends[-1].is_crash) == (arrives, arrives)

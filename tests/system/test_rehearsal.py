@@ -13,10 +13,10 @@ from tests.system.conftest import PACKAGE
 from tests.system.nspawn import Machine
 from tests.system.ours import judge, load, start
 from tests.vm import image as images
-from tests.vm.rehearsing import RehearsingNode, kernel_of, outlook_of
+from tests.vm.rehearsing import RehearsingNode, kernel_of, next_boot_of
 from tests.vm.stories import BAD, GOOD
-from trialboot.core.nextboot.compare import list_objections
-from trialboot.core.words import Outcome
+from trialboot.core.shared_terms import Outcome
+from trialboot.core.update.compare import list_objections
 from trialboot.features.load_test.object_store import MANIFEST
 from trialboot.features.load_test.rules.result import Accepted, Manifest
 from trialboot.features.rehearsal.last_result import RECORD
@@ -80,8 +80,8 @@ def test_rehearsal_fails_if_next_kernel_refuses_old_cilium_program(
     accepted = tuple(replace(each, control=Accepted()) for each in kept.objects)
     MANIFEST.save(node.host, replace(kept, release=image.kernels[GOOD], objects=accepted))
 
-    outlook = outlook_of(node.runs, node.wants, machine.boot_id())
-    records.save(node.host, boot_records.OUTLOOK, outlook, mode=0o644)
+    next_boot = next_boot_of(node.runs, node.wants, machine.boot_id())
+    records.save(node.host, boot_records.NEXT_BOOT, next_boot, mode=0o644)
     start(machine, "rehearse")
     found = load(machine, RECORD, Rehearsal)
     assert [each.program for each in found.refused] == ["cil_set_retval"], found

@@ -12,9 +12,9 @@ from tests.system.packages import SPOOL, STARTED_BY_BOOT, STARTED_BY_OTHERS, uni
 from tests.system.rpms import FAIL, KILL, TRIGGERED, RpmHost, file_name
 from trialboot.core.facts import Package
 from trialboot.core.packages.half_installed import list_half_installed_packages
-from trialboot.core.packages.note import find_package_manager_process
-from trialboot.core.packages.transaction import Condition
-from trialboot.host.door import Host
+from trialboot.core.packages.hook_note import find_package_manager_process
+from trialboot.core.packages.transaction import PackageDatabaseState
+from trialboot.host.host import Host
 from trialboot.readers.rpmdb import read_rpm_packages, read_unfinished_transactions
 
 pytestmark = pytest.mark.parametrize("host", list(rpms.DNF), indirect=True)
@@ -215,7 +215,7 @@ def test_killed_dnf_is_reported_unfinished_until_next_transaction(
     assert [note.event for note in host.notes()] == RUN
     # What the screens advise ends it, too.
     (bare.place / KILL[1:]).unlink()
-    (advice,) = list_half_installed_packages(Condition(unfinished=told))
+    (advice,) = list_half_installed_packages(PackageDatabaseState(unfinished=told))
     bare.dnf(*advice.command.replace("PACKAGE", "toy-kills").split()[1:])
     assert read_unfinished_transactions(folder_host(bare.place)) == ()
 

@@ -6,7 +6,7 @@ from tests.system.nspawn import Machine
 LOCK = ("systemd-run", "systemd-inhibit", "--what=shutdown", "--who=backup", "sleep", "infinity")
 WITHOUT_CAPABILITIES = ("systemd-run", "--quiet", "--property=CapabilityBoundingSet=")
 REQUEST = (
-    "from trialboot.host.door import Host; from trialboot.writers import power; "
+    "from trialboot.host.host import Host; from trialboot.writers import power; "
     "power.request_reboot_from_logind(Host(), past_locks=True)"
 )
 

@@ -18,15 +18,15 @@ from tests.unit.workers.standing import stand
 from trialboot.core.command_line import normalize_command_line
 from trialboot.core.facts import BootId
 from trialboot.core.kernel import Kernel
-from trialboot.core.loaders.menu import KNOWN_GOOD
-from trialboot.core.trial.queries.marks import find_other_job_that_used_a_boot
+from trialboot.core.menus.menu import KNOWN_GOOD
+from trialboot.core.shared_terms import Phase
+from trialboot.core.trial.queries.boot_marks import find_other_job_that_used_a_boot
 from trialboot.core.trial.state import Decision, Trial
-from trialboot.core.words import Phase
-from trialboot.host.door import Host
-from trialboot.nextboot.boot_marks import MARKS, read_marks, read_predicted_boot_entry
+from trialboot.host.host import Host
 from trialboot.readers import kernel
 from trialboot.records import trial_records
-from trialboot.records.mark_records import FORETOLD
+from trialboot.records.boot_mark_records import FORETOLD
+from trialboot.snapshot.boot_marks import MARKS, read_marks, read_predicted_boot_entry
 from trialboot.workers.standstill import GRACE
 
 UNITS = "etc/systemd/system"

@@ -11,20 +11,20 @@ from tests.fleet.traffic import ENTRY_TEXT, VERSION_BYTES, board_bytes, table_by
 from tests.system.kubeserver import kube_server
 from tests.unit.features.fleet.rules.nodes import waiting_node
 from trialboot.cluster.api import Api
-from trialboot.core.gate.board import Candidate
-from trialboot.core.gate.entries import Proven
+from trialboot.core.rollout.board import BoardUpdate
+from trialboot.core.rollout.entries import Proven
 from trialboot.core.timestamp import add_seconds
 from trialboot.features.fleet.board_client import FULL, read_board, read_board_version
 from trialboot.features.fleet.large_board import prune_board
 from trialboot.features.fleet.node_facts import read_node_facts
-from trialboot.features.fleet.rules.messages import entry_key, serialize_entry
+from trialboot.features.fleet.rules.board_format import entry_key, serialize_entry
 from trialboot.features.fleet.rules.pruning import MAX_AT_ONCE
-from trialboot.host.door import utc_now
+from trialboot.host.host import utc_now
 
 pytestmark = pytest.mark.long
 
 RELEASE = "6.12.48+deb13-amd64"
-UPDATE = Candidate(
+UPDATE = BoardUpdate(
     parts=(f"kernel {RELEASE} #1 SMP PREEMPT_DYNAMIC Debian 6.12.48-1 (2025-09-20)",),
     like="3f9c0b1d22ae.505c6d608bf4",
 )

@@ -11,13 +11,13 @@ from tests.system.nspawn import Machine
 from tests.system.one_pod import start_pod
 from tests.system.ours import host_of, load, start
 from tests.system.packages import Installed
+from trialboot.core.baseline.baseline import Baseline, baseline_lines_with_subjects
+from trialboot.core.shared_terms import Outcome
 from trialboot.core.trial.events import Judgement
-from trialboot.core.verify.learned.contract import Contract, contract_lines_with_subjects
-from trialboot.core.verify.verdict import Verdict
-from trialboot.core.words import Outcome
+from trialboot.core.verdict import Verdict
 from trialboot.host import records
 from trialboot.records import verdict_records
-from trialboot.records.contracts import CONTRACTS
+from trialboot.records.baseline_records import BASELINES
 
 pytestmark = on_each_suite
 
@@ -151,13 +151,13 @@ def judged(machine: Machine) -> Verdict:
 
 
 def learned(machine: Machine) -> list[str]:
-    found = records.load(host_of(machine), CONTRACTS, tuple[Contract, ...])
+    found = records.load(host_of(machine), BASELINES, tuple[Baseline, ...])
     assert isinstance(found, tuple), found
     assert found[0].cni.images == (("cilium-agent", IMAGE),)
-    return [line for _, line in contract_lines_with_subjects(found[0])]
+    return [line for _, line in baseline_lines_with_subjects(found[0])]
 
 
-def test_sandboxed_verify_worker_learns_contract_on_healthy_node(
+def test_sandboxed_verify_worker_learns_baseline_on_healthy_node(
     debian: Installed, node: Machine
 ) -> None:
     debian.add_check("required.d/10-fine", "exit 0")

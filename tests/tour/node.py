@@ -21,15 +21,15 @@ from typing import Any, Final
 from tests.bus import resident
 from tests.bus.conftest import private_bus, short_folder
 from tests.bus.supervisor import Script, Supervisor
-from tests.unit.core.verify.samples import ETH0
+from tests.unit.core.checks.samples import ETH0
 from tests.unit.scenarios.node import ICE, OLD, furnish
 from tests.unit.screens.life import Life
 from tests.unit.screens.verdicts import CILIUM, HEALTHY
-from trialboot.core.loaders.menu import BOOT_WORD
-from trialboot.core.verify.sample.facts import Cni, Observation
-from trialboot.host.door import Host, utc_now
-from trialboot.nextboot.boot_ends import UPTIMES
+from trialboot.core.menus.menu import BOOT_WORD
+from trialboot.core.sample.facts import Cni, Observation
+from trialboot.host.host import Host, utc_now
 from trialboot.records import package_records
+from trialboot.snapshot.boot_ends import UPTIMES
 from trialboot.workers import pin, snapshot, take_turn, verify
 
 BAD_FIRMWARE: Final = "ice 1.3.36.0"

@@ -8,8 +8,8 @@ from typing import Final
 from tests.fakes.folder import folder_host
 from tests.fakes.kernel_images import kernel_image
 from tests.unit.loaders.host_folder import INITRAMFS, PLAIN
-from trialboot.core.loaders.systemd_boot import LOADER_VENDOR
-from trialboot.host.door import Host
+from trialboot.core.menus.systemd_boot import LOADER_VENDOR
+from trialboot.host.host import Host
 
 MACHINE: Final = "6a9857a393724b7a981ebb5b8495b9ea"
 OLD: Final = "6.1.0-56-amd64"
@@ -138,7 +138,7 @@ class BootHost:
             self.write(f"{EFIVARS}/{name}-{LOADER_VENDOR}", raw)
 
     def with_parts(self, *releases):
-        """Lay down what belongs to a boot set, or to the vault, on any host; run the first."""
+        """Lay down what belongs to a boot set or the boot store, on any host; run the first."""
         for release in releases:
             for name in ("modules.dep", "modules.builtin"):
                 self.write(f"/lib/modules/{release}/{name}")

@@ -30,7 +30,7 @@ def options(parser: argparse.ArgumentParser) -> Iterator[tuple[str, str, list[st
 def arguments(parser: argparse.ArgumentParser) -> list[str]:
     """Return the words that can stand behind a command without an option."""
     bare = (a for a in parser._actions if not a.option_strings and a.choices)
-    return [str(choice) for action in bare for choice in action.choices or ()]
+    return [str(target) for action in bare for target in action.choices or ()]
 
 
 def takes_file(parser: argparse.ArgumentParser, name: str) -> bool:

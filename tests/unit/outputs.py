@@ -13,12 +13,12 @@ from tests.unit.released import samples
 from tests.unit.report.states import WISH, trial
 from trialboot.cli.terminal import print_json, print_lines, print_message_to_stderr, print_screen
 from trialboot.cluster.node import build_event_body, decide_condition_patch
-from trialboot.core.language import Word
-from trialboot.core.masking import mask_json
 from trialboot.core.packages.transaction import Transaction
-from trialboot.core.trial.node import Notice
-from trialboot.core.verify.verdict import Verdict
-from trialboot.core.words import Outcome, Phase
+from trialboot.core.python_compat import TextEnum
+from trialboot.core.secret_masking import mask_json
+from trialboot.core.shared_terms import Outcome, Phase
+from trialboot.core.trial.node_state import Notice
+from trialboot.core.verdict import Verdict
 from trialboot.daemon import journal
 from trialboot.features.doctor.screen import render_doctor_screen
 from trialboot.features.fleet.screen import render_fleet_screen
@@ -38,7 +38,7 @@ from trialboot.report.state_file import FORMAT
 from trialboot.report.status_screen import build_status_screen
 from trialboot.report.why_screen import build_why_screen
 
-OUR_WORDS: Final = frozenset(str(word) for kind in Word.__subclasses__() for word in kind)
+OUR_WORDS: Final = frozenset(str(word) for kind in TextEnum.__subclasses__() for word in kind)
 KEYS_OF_OURS: Final = frozenset(
     {
         *(
@@ -78,7 +78,7 @@ def spoiled(value: Any, text: str, key: str = "") -> Any:
         return {name: spoiled(item, text, name) for name, item in value.items()}
     if isinstance(value, list | tuple):
         return type(value)(spoiled(item, text, key) for item in value)
-    is_ours = key in KEYS_OF_OURS or isinstance(value, Word) or value in OUR_WORDS
+    is_ours = key in KEYS_OF_OURS or isinstance(value, TextEnum) or value in OUR_WORDS
     if not isinstance(value, str) or is_ours or not value or TIME.match(value):
         return value
     return f"{value}{text}{value}"

@@ -24,7 +24,10 @@ MODULES = sorted((AGENT / "trialboot").rglob("*.py"))
 LIBRARIES = {"dbus", "systemd", "psutil", "pyroute2", "prometheus_client", "yaml", "tomli"}
 LIBRARIES |= {"tomllib"}  # Python's own since 3.11
 FORBIDDEN_NAMES = {"util", "utils", "common", "helper", "helpers", "manager", "misc"}
-RERUN_OTHERS = {"tests/unit/core/verify/test_mutations.py", "tests/unit/verify/test_both_modes.py"}
+RERUN_OTHERS = {
+    "tests/unit/core/checks/test_mutations.py",
+    "tests/unit/verification/test_both_modes.py",
+}
 """These run other tests' cases on each mutant or in each mode, so they import them."""
 RUN_BY_OLDER_RELEASES = {"tests/bus/test_downgrade.py", "tests/unit/released/test_mixed_fleet.py"}
 """The scripts in these files import from the code of a release."""
@@ -172,7 +175,7 @@ def modules_of_daemon() -> str:
     return done.stdout.decode()
 
 
-@pytest.mark.parametrize("module", ["core.verify.learned.contract", "core.nextboot.snapshot"])
+@pytest.mark.parametrize("module", ["core.baseline.baseline", "core.update.snapshot"])
 def test_daemon_does_not_load_what_only_workers_read(module: str) -> None:
     """Their classes would take the daemon over its limit of memory."""
     assert find_spec(f"trialboot.{module}")
@@ -188,7 +191,15 @@ def test_daemon_imports_nothing_after_its_start() -> None:
 
 
 def test_daemon_does_not_import_worker_modules_or_heavy_libraries() -> None:
-    for_workers = ("loaders", "verify.checks", "prometheus_client", "yaml", "ssl", "psutil")
+    for_workers = (
+        "loaders",
+        "menus",
+        "checks.compare",
+        "prometheus_client",
+        "yaml",
+        "ssl",
+        "psutil",
+    )
     unused = ("asyncio", "pyroute2", " http ", " gi ")
     assert [name for name in (*for_workers, *unused) if name in modules_of_daemon()] == []
 

@@ -39,7 +39,7 @@ from trialboot.core.facts import Unknown
 from trialboot.core.trial.policy import Policy
 from trialboot.core.trial.state import Decision
 from trialboot.daemon.settings import CurrentConfig
-from trialboot.host.door import Host
+from trialboot.host.host import Host
 from trialboot.records import trial_records
 
 DEFAULTS = Config(

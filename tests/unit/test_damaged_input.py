@@ -14,13 +14,13 @@ from trialboot.core.errors import ClusterAwayError, ClusterError, ConfigError, H
 from trialboot.core.facts import Unknown
 from trialboot.core.formats.elf import read_sections
 from trialboot.core.formats.toml_file import parse_document
-from trialboot.core.loaders.uki import ImageSection, UnifiedImage, parse_unified_image
+from trialboot.core.menus.uki import ImageSection, UnifiedImage, parse_unified_image
 from trialboot.host import records
-from trialboot.host.door import Host
+from trialboot.host.host import Host
 from trialboot.host.kmod import _is_valid_module_index
 from trialboot.host.netlink import parse_dump
 from trialboot.records.worker_trouble import Trouble, worker_trouble_record
-from trialboot.verify.amendments import parse_contract_amendments
+from trialboot.verification.amendments import parse_baseline_amendments
 from trialboot.workers import service
 
 DEEP = "[" * 100_000
@@ -31,7 +31,7 @@ LONG = "1" * 5_000
 def test_deeply_nested_or_huge_toml_value_raises_config_error(text: str) -> None:
     with pytest.raises(ConfigError, match=r"trialboot\.toml:1: .{20,200}$"):
         parse_config(text)
-    _, mistakes = parse_contract_amendments(parse_document(text.encode()))
+    _, mistakes = parse_baseline_amendments(parse_document(text.encode()))
     assert [mistake.line for mistake in mistakes] == [1]
 
 

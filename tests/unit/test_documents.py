@@ -19,9 +19,9 @@ from trialboot.cli.parser import build_parser
 from trialboot.config import Config
 from trialboot.core import errors
 from trialboot.core.errors import TrialbootError
-from trialboot.core.language import Word
+from trialboot.core.python_compat import TextEnum
+from trialboot.core.shared_terms import Level, Phase
 from trialboot.core.trial.state import Trial
-from trialboot.core.words import Level, Phase
 from trialboot.daemon import journal
 from trialboot.features.doctor.rules.diagnosis import ROWS
 from trialboot.report import metrics
@@ -69,7 +69,7 @@ def keys(section_of: Any, prefix: str = "") -> Iterator[tuple[str, Any]]:
 def as_toml(value: Any) -> str:
     if isinstance(value, bool):
         return str(value).lower()
-    if isinstance(value, str | Word):
+    if isinstance(value, str | TextEnum):
         return f'"{value}"'
     if isinstance(value, tuple):
         return f"[{', '.join(map(as_toml, value))}]"
@@ -144,7 +144,7 @@ def test_every_exit_code_is_documented() -> None:
 
 def test_every_key_of_state_file_is_documented() -> None:
     state = report.build_state_json(
-        report.StateSources(at="", mode="observe", trial=Trial(), outlook=None)
+        report.StateSources(at="", mode="observe", trial=Trial(), next_boot=None)
     )
     assert named(section(page("docs/man/trialboot.1.md"), "STATE")) == set(state)
 

@@ -24,7 +24,7 @@ from tests.unit.boot_hosts import FEDORA_NEW, MACHINE
 from tests.unit.scenarios import whole_nodes
 from tests.unit.scenarios.all_readers import look
 from tests.unit.scenarios.node import ICE, LOADED, NEW, OLD, Node
-from trialboot.core.loaders.systemd_boot import LOADER_VENDOR
+from trialboot.core.menus.systemd_boot import LOADER_VENDOR
 
 pytestmark = [*whole_nodes.REQUIREMENTS, pytest.mark.deep]
 

@@ -12,9 +12,9 @@ import pytest
 from tests.fakes.folder import folder_host, write
 from tests.unit.core.planted import PLANTED, SECRET
 from tests.unit.outputs import EXITS, states
-from trialboot.core.candidate import Candidate
-from trialboot.features.fleet.rules.messages import entry_key, parse_board, serialize_entry
-from trialboot.features.fleet.rules.summary import NodeSummary, format_summary_annotation
+from trialboot.core.board_update import BoardUpdate
+from trialboot.features.fleet.rules.board_format import entry_key, parse_board, serialize_entry
+from trialboot.features.fleet.rules.node_summary import NodeSummary, format_summary_annotation
 from trialboot.report import state_file
 
 ALL = f" {' '.join(PLANTED)} "
@@ -45,7 +45,7 @@ def test_state_file_of_an_older_daemon_is_masked_when_it_is_read(tmp_path: Path)
 
 @pytest.mark.parametrize("text", PLANTED)
 def test_board_and_annotation_have_no_secret(text: str) -> None:
-    change = Candidate(parts=(f"argument {text}",), like="")
+    change = BoardUpdate(parts=(f"argument {text}",), like="")
     row = {"is": "worse", "parts": change.parts, "why": text, "unless": change.parts}
     board = parse_board({entry_key("a"): json.dumps(row)}, "1")
     assert_masked(str(board))  # an older node wrote it

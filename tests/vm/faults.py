@@ -77,7 +77,7 @@ class Fault:
 
     name: str
     switch: str = ""
-    """What the candidate's initrd does: see :func:`tests.vm.stories.armed_disk`."""
+    """What the update's initrd does: see :func:`tests.vm.stories.armed_disk`."""
     at_rest: str = ""
     """Shell words that change the disk before the start; see :data:`WORDS` for what they have."""
     act: Callable[[Node], None] | None = None

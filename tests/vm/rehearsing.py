@@ -17,8 +17,8 @@ from tests.vm.image import Image
 from trialboot.core.boot_set import BootSet
 from trialboot.core.facts import BootId, EntryId, Unknown
 from trialboot.core.formats.newc import HEADER, CpioMember, decode_member_name, parse_member_header
-from trialboot.core.trial.outlook import Outlook
-from trialboot.core.trial.values import Choice
+from trialboot.core.trial.next_boot import NextBoot
+from trialboot.core.trial.values import BootTarget
 from trialboot.features.load_test import object_store
 from trialboot.features.load_test.rules.result import Accepted, KeptObject, Manifest
 from trialboot.features.rehearsal.guest.image import GuestContents, write_initramfs
@@ -32,7 +32,7 @@ from trialboot.features.rehearsal.rules.guest import (
 from trialboot.features.rehearsal.rules.result import Rehearsal
 from trialboot.features.rehearsal.run import rehearse
 from trialboot.host import records
-from trialboot.host.door import Host
+from trialboot.host.host import Host
 from trialboot.host.programs import run_command, run_program_with_limits
 
 ROOT: Final = "root=UUID=0b5e0f3c-5a0c-4a8e-9a55-0f6f4e0e7c11"
@@ -124,9 +124,9 @@ class RehearsingNode:
 
     def rehearse(self, seconds: float = 180.0) -> Rehearsal:
         """Rehearse the kernel that this node wants, on this machine."""
-        outlook = outlook_of(self.runs, self.wants, BootId("b" * 32))
+        next_boot = next_boot_of(self.runs, self.wants, BootId("b" * 32))
         found = rehearse(
-            self.host, outlook, lambda guest: self._run(guest, seconds), lambda _: NetworkNeeds()
+            self.host, next_boot, lambda guest: self._run(guest, seconds), lambda _: NetworkNeeds()
         )
         assert found is not None, "there is a change"
         return found
@@ -151,16 +151,16 @@ class RehearsingNode:
         run_program_with_limits(command, seconds=seconds, most_bytes=4096, environment={})
 
 
-def outlook_of(runs: str, wants: str, boot: BootId) -> Outlook:
-    """Return the outlook of a host that runs one kernel and would boot another."""
-    return Outlook(
+def next_boot_of(runs: str, wants: str, boot: BootId) -> NextBoot:
+    """Return the next-boot summary of a host that runs one kernel and would boot another."""
+    return NextBoot(
         taken_at="", boot=boot, running=_choice(runs), wanted=_choice(wants),
         next_entry=EntryId(wants), once_pending=False, changes=(), sentence="",
         protection=Unknown("not asked"),
     )  # fmt: skip
 
 
-def _choice(release: str) -> Choice:
+def _choice(release: str) -> BootTarget:
     boot_set = BootSet(
         release=release,
         kernel=release,
@@ -169,7 +169,7 @@ def _choice(release: str) -> Choice:
         firmware="",
         command_line=f"{ROOT} ro",
     )
-    return Choice(entry=EntryId(release), boot_set=boot_set)
+    return BootTarget(entry=EntryId(release), boot_set=boot_set)
 
 
 def make_node(root: Path, runs: Path, wants: Path, initrd: bytes) -> RehearsingNode:

@@ -11,7 +11,7 @@ from trialboot.features.rehearsal.guest.image import GuestContents, write_initra
 from trialboot.features.rehearsal.guest.modules import GuestModules
 from trialboot.features.rehearsal.network_needs import read_network_needs
 from trialboot.features.rehearsal.rules.guest import Plan
-from trialboot.host.door import Host
+from trialboot.host.host import Host
 
 
 def main() -> None:

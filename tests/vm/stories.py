@@ -348,7 +348,7 @@ def nic_disk(
     say: Say,
     load: str = "echo toynic > /etc/modules-load.d/toynic.conf",
 ) -> Path:
-    """A disk whose contract has a NIC with a driver that needs a firmware file.
+    """A disk whose baseline has a NIC with a driver that needs a firmware file.
 
     By the shell script `load` the driver comes at each start.
     """

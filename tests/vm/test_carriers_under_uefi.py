@@ -15,7 +15,7 @@ import pytest
 from tests.host.carrier_scripts import disk, own_block
 from tests.vm import command, packages, qemu, releases
 from trialboot.core.formats.small_fat import SmallFat, build_small_fat_image
-from trialboot.core.loaders.grub import format_environment
+from trialboot.core.menus.grub import format_environment
 
 pytestmark = [pytest.mark.vm, pytest.mark.long]
 

@@ -12,7 +12,7 @@ from tests.vm.errors import AgentGone
 from tests.vm.image import Image
 from tests.vm.machine import Hardware
 from tests.vm.node import Node, Say, steady_disk
-from trialboot.core.trial.values import Failure
+from trialboot.core.trial.values import DrillFault
 
 pytestmark = [pytest.mark.vm, pytest.mark.long]
 
@@ -35,7 +35,7 @@ def test_host_returns_to_known_good_after_drill(
             prepared = node.exec(f"trialboot drill {failure} --yes 2>&1", timeout=900)
             for line in prepared.stdout.splitlines():
                 node.say(f"  drill: {line}")
-        words = Failure(failure).display_name
+        words = DrillFault(failure).display_name
         node.wait_serial(f"this is a drill: a {words} on purpose", 900)
         node.say(f"the host boots by its own entry, and ends there in a {words}")
         # The drill's boot still answers for a moment after its announcement.
@@ -61,7 +61,7 @@ def _assert_survived(node: Node, failure: str) -> None:
     )
     assert state["phase"] == "steady"
     assert state["drilled"]["survived"], state["drilled"]
-    survives = f"this host survives a {Failure(failure).display_name}: back after "
+    survives = f"this host survives a {DrillFault(failure).display_name}: back after "
     assert state["drilled"]["text"].startswith(survives)
     assert state["drill"] is None
     assert not state["condemned"]

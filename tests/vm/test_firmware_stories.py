@@ -109,7 +109,7 @@ def _assert_kept_as_links(node: Node) -> None:
     candidate = node.trial()["candidate"]["boot_set"]
     assert candidate["firmware"] != good["firmware"]
     names = f"/usr/lib/trialboot/kept/*/firmware/{FOLDER.rpartition('/')[2]}/added.bin"
-    # The packages' own name, and the vault's.
+    # The packages' own name, and the boot store's.
     assert node.exec(f"stat -c %h {names}").stdout.split() == ["2"]
 
 
@@ -128,8 +128,8 @@ ON_VFAT = """\
 from pathlib import Path
 from trialboot.host.hashes import file_sha256
 from trialboot.core.boot_set import BootSet
-from trialboot.host.door import Host, utc_now
-from trialboot.writers.vault import boot_sets
+from trialboot.host.host import Host, utc_now
+from trialboot.writers.boot_store import boot_sets
 
 root = Path("/boot/efi/try")
 host = Host(root=root, now=utc_now)
@@ -143,7 +143,7 @@ boot_set = BootSet(
 )
 sources = boot_sets.BootSetSources(kernel="/boot/vmlinuz", initrds=("/boot/initrd.img",))
 for _ in range(2):
-    boot_sets.store_boot_set_in_vault(host, boot_set, sources)
+    boot_sets.keep_boot_set(host, boot_set, sources)
 boot_sets.verify_kept_boot_set(host, boot_set.fingerprint)
 kept = root / "boot/trialboot" / boot_set.fingerprint
 assert sorted(p.name for p in kept.iterdir()) == ["initrd.img", "manifest.json", "vmlinuz"]

@@ -10,9 +10,9 @@ import pytest
 from tests.vm.image import Image, build
 from tests.vm.machine import Machine
 from tests.vm.releases import NEXT, OLD, USUAL
-from trialboot.core.loaders.grub import parse_menu
-from trialboot.core.loaders.grub_lexer import quote_command_line
-from trialboot.core.loaders.menu import Menu, MenuEntry
+from trialboot.core.menus.grub import parse_menu
+from trialboot.core.menus.grub_lexer import quote_command_line
+from trialboot.core.menus.menu import Menu, MenuEntry
 
 pytestmark = pytest.mark.vm
 
@@ -118,7 +118,7 @@ def test_predicted_kernel_command_line_matches_real_grub_quoting(
             machine.write("/boot/grub/custom.cfg", text)
             machine.exec("grub-script-check /boot/grub/custom.cfg && grub-reboot odd")
             first, second = _entries(text)
-            assert "has the same id" in second.doubt
+            assert "has the same id" in second.uncertainty
             machine.reboot()
             line = machine.read("/proc/cmdline").rstrip("\n")
             return line.removeprefix(f"BOOT_IMAGE={stock.kernel} "), first.arguments

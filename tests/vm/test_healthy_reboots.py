@@ -21,7 +21,7 @@ from tests.vm.stories import BAD, COMPILES, GOOD
 pytestmark = pytest.mark.vm
 
 SAMPLE = "/var/lib/trialboot/network.json"
-CONTRACTS = "/var/lib/trialboot/contracts.json"
+BASELINES = "/var/lib/trialboot/contracts.json"
 LOAD_TEST = "/run/trialboot/load-test.json"
 
 
@@ -127,7 +127,7 @@ def _assert_sound(node: Node) -> None:
 
 def _evidence(node: Node, state: dict[str, Any]) -> str:
     """Keep what a false alarm was found from, and give its reasons."""
-    for path in (SAMPLE, CONTRACTS):
+    for path in (SAMPLE, BASELINES):
         (node.folder / path.rpartition("/")[2]).write_text(node.read(path))
     log = node.exec("journalctl -b --no-pager -u testcni -u 'trialboot*'").stdout
     verdict = json.dumps(state["verdict"], indent=1, ensure_ascii=False)

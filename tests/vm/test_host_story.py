@@ -72,9 +72,9 @@ def server(image: Image, package: Path, tmp_path: Path, say: Say) -> Iterator[No
 
 def test_lost_disks_cause_rollback_but_oops_outside_trial_causes_no_reboot(server: Node) -> None:
     server.exec("systemctl restart systemd-sysctl.service")  # the daemon verifies after it
-    contracts = "/var/lib/trialboot/contracts.json"
-    assert server.wait_until(lambda: "RaidMembers" in server.read(contracts), 300)
-    assert_promises(server)
+    baselines = "/var/lib/trialboot/contracts.json"
+    assert server.wait_until(lambda: "RaidMembers" in server.read(baselines), 300)
+    assert_items(server)
 
     reboot_with_argument(server, "harmless=1")
     server.wait_judged("steady")
@@ -104,9 +104,9 @@ def test_lost_disks_cause_rollback_but_oops_outside_trial_causes_no_reboot(serve
     assert (server.boot_id(), server.state()["phase"]) == (boot, "recovered")
 
 
-def assert_promises(node: Node) -> None:
-    """Check that the contract has a line of each kind, and none for the mount made by hand."""
-    contract = node.show("contract")
+def assert_items(node: Node) -> None:
+    """Check that the baseline has a line of each kind, and none for the mount made by hand."""
+    baseline = node.show("contract")
     for line in (
         "device: storage virtio-blk: 4 with virtio_blk",
         "mount: /data: ext4",
@@ -114,8 +114,8 @@ def assert_promises(node: Node) -> None:
         "raid1 with 2 in sync",
         "kernel: no oops",
     ):
-        assert line in contract
-    assert "/by-hand" not in contract
+        assert line in baseline
+    assert "/by-hand" not in baseline
 
 
 def reboot_with_argument(node: Node, argument: str) -> str:

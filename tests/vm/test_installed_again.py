@@ -23,13 +23,13 @@ update-grub
 """
 CONDEMN = f"""
 from dataclasses import replace
-from trialboot.core.trial.values import Condemned
-from trialboot.host.door import Host
+from trialboot.core.trial.values import Failure
+from trialboot.host.host import Host
 from trialboot.records import trial_records
 host = Host()
 decision = trial_records.read_decision(host)
 at = "2026-01-01T00:00:00Z"
-failed = Condemned(fingerprint="f" * 64, release="{FAILED}", why="worse", at=at)
+failed = Failure(fingerprint="f" * 64, release="{FAILED}", why="worse", at=at)
 trial = replace(decision.trial, condemned=(failed,))
 trial_records.save_decision(host, replace(decision, trial=trial))
 """

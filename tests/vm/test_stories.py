@@ -134,8 +134,8 @@ def test_power_cut_in_trial_ends_on_new_kernel_after_next_reboot(node: Node) -> 
     node.boot()
     node.assert_runs(node.good)
     node.wait_state("armed again", lambda s: s["phase"] == "armed" and s["may_reboot"]["answer"])
-    (doubt,) = node.trial()["forgiven"]
-    assert doubt["why"] == f"{node.newer} went down before its verdict"
+    (inconclusive,) = node.trial()["forgiven"]
+    assert inconclusive["why"] == f"{node.newer} went down before its verdict"
     node.wait_uncordoned()
     node.show("status")
 

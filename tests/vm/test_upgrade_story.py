@@ -17,12 +17,12 @@ from trialboot import __version__
 pytestmark = pytest.mark.vm
 
 KEPT = ("phase", "pinned", "known_good", "condemned", "refused", "report_only", "running")
-VAULT = "find /boot/trialboot /usr/lib/trialboot/kept -type f | sort | xargs sha256sum"
+BOOT_STORE = "find /boot/trialboot /usr/lib/trialboot/kept -type f | sort | xargs sha256sum"
 MENU = "sha256sum /boot/grub/grubenv /boot/grub/grub.cfg /boot/trialboot/known-good.sh"
 
 
 @pytest.mark.parametrize("release", RELEASES.values(), ids=RELEASES)
-def test_upgrade_from_older_release_keeps_state_vault_and_contract(
+def test_upgrade_from_older_release_keeps_state_boot_store_and_baseline(
     image: Image, package: Path, tmp_path: Path, say: Say, release: Release
 ) -> None:
     """One candidate was blessed and 7.x condemned; neither is forgotten, nor tried again."""
@@ -30,7 +30,7 @@ def test_upgrade_from_older_release_keeps_state_vault_and_contract(
         pytest.skip(why)
     with release.node(image, tmp_path / "node", say) as node:
         stories.boot_known_good(node)
-        before, contract = _known(node), _contract(node)
+        before, baseline = _known(node), _baseline(node)
         assert node.state()["version"] == release.version
         assert before["state"]["phase"] == "recovered"
         assert [c["release"] for c in before["state"]["condemned"]] == [node.newer]
@@ -40,14 +40,14 @@ def test_upgrade_from_older_release_keeps_state_vault_and_contract(
         node.say(f"{__version__} is installed over {release.version}")
         _wait_judged(node)
         assert _as_then(_known(node), before) == before
-        assert _as_then(_contract(node), contract) == contract
+        assert _as_then(_baseline(node), baseline) == baseline
 
         node.reboot_into(node.good)
         node.say("rebooted: the known-good is up")
         assert "trialboot.boot=" in node.command_line()
         _wait_judged(node)
         assert _as_then(_known(node), before) == before
-        assert _as_then(_contract(node), contract) == contract
+        assert _as_then(_baseline(node), baseline) == baseline
         loaderfiles.assert_default_is_whole(node, node.good)
         assert node.starts_of(node.newer) == 0
         assert "unreadable" not in node.exec("ls /var/lib/trialboot").stdout
@@ -77,18 +77,18 @@ def _known(node: Node) -> dict[str, Any]:
     state = node.state()
     return {
         "state": {name: state[name] for name in KEPT},
-        "vault": node.exec(VAULT).stdout.splitlines(),
+        "vault": node.exec(BOOT_STORE).stdout.splitlines(),
         "menu": node.exec(MENU).stdout.splitlines(),
     }
 
 
-def _contract(node: Node) -> dict[str, Any]:
+def _baseline(node: Node) -> dict[str, Any]:
     """Return what the node promises, but for what changes if a later boot learns it again."""
-    contract: dict[str, Any] = json.loads(node.trialboot("contract --json"))["contract"]
-    for link in contract["links"]:
+    baseline: dict[str, Any] = json.loads(node.trialboot("contract --json"))["contract"]
+    for link in baseline["links"]:
         if link["kind"] == "vxlan":  # the CNI gives it another address in each boot
             del link["mac"]
-    return {name: part for name, part in contract.items() if name not in {"learned_at", "boot"}}
+    return {name: part for name, part in baseline.items() if name not in {"learned_at", "boot"}}
 
 
 def _as_then(now: Any, then: Any) -> Any:

@@ -20,7 +20,7 @@ from tests.vm.node import Say
 from tests.vm.whole_node import iscsi
 from tests.vm.whole_node.cluster import whole_node
 from tests.vm.whole_node.node import NAME, WholeNode
-from trialboot.core.verify.cluster.usual_work import START_SECONDS
+from trialboot.core.checks.application_health import START_SECONDS
 
 pytestmark = [pytest.mark.vm, pytest.mark.long]
 

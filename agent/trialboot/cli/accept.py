@@ -7,18 +7,15 @@ from collections.abc import Callable, Sequence
 from difflib import get_close_matches
 from typing import Final
 
-from trialboot.cli.daemon import call_daemon, require_root
+from trialboot.cli.daemon_client import call_daemon, require_root
 from trialboot.cli.terminal import print_message_to_stderr, warn_and_confirm
 from trialboot.config import read_config_ignoring_errors
-from trialboot.core.errors import HostError
-from trialboot.core.plain_text import escape_to_single_line
-from trialboot.core.verify.extras import list_vital_subjects
-from trialboot.core.verify.learned.contract import (
-    Contract,
+from trialboot.core.baseline.baseline import (
+    Baseline,
     line_matches_any_pattern,
-    parse_promise_line,
+    parse_baseline_line,
 )
-from trialboot.core.verify.losses import (
+from trialboot.core.checks.accepted_losses import (
     UNUSED_DAYS,
     Acceptance,
     LastLosses,
@@ -26,18 +23,21 @@ from trialboot.core.verify.losses import (
     frees_failed_trial,
     uncovered_subjects,
 )
-from trialboot.core.words import Control, Outcome, Phase
+from trialboot.core.checks.optional_items import list_vital_subjects
+from trialboot.core.errors import HostError
+from trialboot.core.safe_text import escape_to_single_line
+from trialboot.core.shared_terms import ComparisonResult, Outcome, Phase
 from trialboot.host import systemd
-from trialboot.host.door import Host
 from trialboot.host.files import lock_for_update
+from trialboot.host.host import Host
 from trialboot.records import loss_records, verdict_records
 from trialboot.report.blame import verdict_reasons_and_evidence
 from trialboot.report.older_states import complete_state
 from trialboot.report.rows import AT_REST
 from trialboot.report.state_types import State
-from trialboot.verify.amendments import PATH, read_amendments_file
-from trialboot.verify.contract_store import load_newest_contract
-from trialboot.verify.loss_store import read_baseline_lines
+from trialboot.verification.amendments import PATH, read_amendments_file
+from trialboot.verification.baseline_store import load_newest_baseline
+from trialboot.verification.loss_store import read_baseline_lines
 
 _NOT_SOUND: Final = 1
 _ARMING_SECONDS: Final = 120.0
@@ -73,7 +73,7 @@ def accept_command(host: Host, *, lines: Sequence[str], undo: bool, yes: bool = 
     # Before 0.6.0 no losses were stored. But this boot had all faults of that trial, and is sound.
     if failed and (
         frees_failed_trial(last, failed["at"], accepted)
-        or (failed["control"] == Control.NODE and not was_in_order)
+        or (failed["control"] == ComparisonResult.NODE and not was_in_order)
     ):
         _retry_update(host, failed["release"], failed["fingerprint"])
     elif failed and state["phase"] == Phase.RECOVERED:
@@ -89,19 +89,24 @@ def _store_acceptances(
     host: Host, lines: Sequence[str], last: LastLosses, *, yes: bool
 ) -> list[Acceptance]:
     """Add lines to the accepted ones, and return the new acceptances."""
-    contract = load_newest_contract(host)
-    if not isinstance(contract, Contract):
+    baseline = load_newest_baseline(host)
+    if not isinstance(baseline, Baseline):
         raise HostError("there is no baseline to drop that from: see «trialboot contract»")
-    baseline = read_baseline_lines(host, contract)
+    baseline_lines = read_baseline_lines(host, baseline)
     # A verdict names a renamed link by its new name.
     offered = (x for x in (last.now, last.trial) if x and x.may_be_intended)
-    known = [*(subject for subject, _ in baseline), *(s for x in offered for s in x.subjects)]
+    known = [
+        *(subject for subject, _ in baseline_lines),
+        *(s for x in offered for s in x.subjects),
+    ]
     subjects = _select_subjects(lines, known, "is no line of «trialboot contract»")
     covered = set(known).difference(uncovered_subjects(known, subjects))
     _refuse_pinned_lines(host, covered)
-    _warn_of_consequences(contract, covered, yes=yes)
+    _warn_of_consequences(baseline, covered, yes=yes)
     new = [
-        Acceptance(subject=subject, at=host.timestamp(), lines=covered_lines(subject, baseline))
+        Acceptance(
+            subject=subject, at=host.timestamp(), lines=covered_lines(subject, baseline_lines)
+        )
         for subject in subjects
     ]
     _replace_acceptances(host, subjects, new)
@@ -118,17 +123,17 @@ def _replace_acceptances(host: Host, subjects: Sequence[str], new: Sequence[Acce
         loss_records.ACCEPTED.save(host, (*kept, *new))
 
 
-def _warn_of_consequences(contract: Contract, subjects: set[str], *, yes: bool) -> None:
+def _warn_of_consequences(baseline: Baseline, subjects: set[str], *, yes: bool) -> None:
     """Print what else an acceptance covers; at a terminal, ask before accepting a vital loss."""
-    counts = {one.subject: one.count for one in contract.devices}
-    counts |= {one.subject: one.amount for one in contract.resources}
+    counts = {one.subject: one.count for one in baseline.devices}
+    counts |= {one.subject: one.amount for one in baseline.resources}
     for subject in sorted(subjects):
         if counts.get(subject, 0) > 1:
             print_message_to_stderr(
                 f"«{subject}» covers all {counts[subject]}: until the loss is learned, an update "
                 "that loses all of them passes too"
             )
-    if vital := sorted(subjects & list_vital_subjects(contract)):
+    if vital := sorted(subjects & list_vital_subjects(baseline)):
         warning = "a node cannot work without these, but an update that breaks them will be kept:"
         warn_and_confirm([warning, *(f"  {one}" for one in vital)], yes=yes)
 
@@ -159,7 +164,7 @@ def _select_subjects(lines: Sequence[str], known: Sequence[str], lack: str) -> l
 
 def _refuse_pinned_lines(host: Host, subjects: set[str]) -> None:
     written = read_amendments_file(host)
-    pinned = (*written.pin, *(parse_promise_line(line).subject for line in written.add))
+    pinned = (*written.pin, *(parse_baseline_line(line).subject for line in written.add))
     for subject in sorted(subjects):
         if line_matches_any_pattern(subject, pinned):
             raise HostError(f"nothing was done: {PATH} demands «{subject}»; remove it there first")

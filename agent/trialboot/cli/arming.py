@@ -12,7 +12,7 @@ from dataclasses import replace
 from typing import Final
 
 from trialboot.cli.configuration import why_daemon_cannot_read
-from trialboot.cli.daemon import explain_call_failure, require_root
+from trialboot.cli.daemon_client import explain_call_failure, require_root
 from trialboot.cli.terminal import (
     print_message_to_stderr,
     prompt_yes_no,
@@ -30,12 +30,12 @@ from trialboot.config import (
     read_config_files,
     read_mode,
 )
+from trialboot.core.daemon_paths import MANAGER
 from trialboot.core.errors import ConfigError, HostError, LoaderError, TrialbootError
 from trialboot.core.formats.settings import flatten_settings
 from trialboot.core.formats.toml_file import decode_toml_bytes, encode_with_original_bom_and_eol
-from trialboot.core.places import MANAGER
 from trialboot.core.protection import is_below_minimum_protection
-from trialboot.core.words import Level
+from trialboot.core.shared_terms import Level
 from trialboot.features.doctor.examination import read_host_facts
 from trialboot.features.doctor.rules.diagnosis import Diagnosis, arming_obstacles, diagnose
 from trialboot.features.doctor.rules.facts import BoardStatus
@@ -44,13 +44,13 @@ from trialboot.features.doctor.screen import (
     make_armed_host_headline,
     render_findings,
 )
-from trialboot.host.door import Host
 from trialboot.host.files import reraise_oserror_as, write_durably
+from trialboot.host.host import Host
 from trialboot.host.output import write_and_flush
 from trialboot.host.systemd import start_or_restart_trialboot_units
 from trialboot.report.daemon_down import is_daemon_down, is_shutting_down
+from trialboot.report.disarm_warning import read_warning_before_leaving
 from trialboot.report.layout import Block, Command, Headline, Tone, render_blocks
-from trialboot.report.leaving import read_warning_before_leaving
 from trialboot.writers import dropins
 
 _OVERRIDE: Final = b"""\

@@ -26,9 +26,9 @@ from trialboot.cli.arguments import (
 from trialboot.cli.parser import Subcommand, parse_command_line
 from trialboot.cli.terminal import print_message_to_stderr
 from trialboot.core.errors import HostError, TrialbootError
-from trialboot.core.plain_text import sanitize_user_reason
-from trialboot.core.words import Level
-from trialboot.host.door import Host
+from trialboot.core.safe_text import sanitize_user_reason
+from trialboot.core.shared_terms import Level
+from trialboot.host.host import Host
 from trialboot.writers.dropins import DoctorSetting
 
 _SETTINGS: Final = [str(setting) for setting in DoctorSetting]
@@ -200,7 +200,7 @@ GROUPS: Final = {
             ),
         ),
         Subcommand(
-            "cli.standalone.verify_command",
+            "cli.without_daemon.verify_command",
             "check this boot now; exits with 0 sound, 1 worse, 2 unsure",
             "trialboot verify --verbose",
             JSON,
@@ -235,7 +235,7 @@ GROUPS: Final = {
             JSON,
         ),
         Subcommand(
-            "cli.standalone.contract_command",
+            "cli.without_daemon.contract_command",
             "show the baseline that each boot is compared with",
             "trialboot contract | grep route",
             JSON,
@@ -255,7 +255,7 @@ GROUPS: Final = {
             make_flag("--call-off", "cancel a drill that waits for its boot"),
         ),
         Subcommand(
-            "cli.standalone.run_command",
+            "cli.without_daemon.run_command",
             "run in the foreground, in observe mode",
             "trialboot run --once",
             make_option(

@@ -24,7 +24,7 @@ from trialboot.core.errors import ConfigError, HostError
 from trialboot.core.formats.settings import flatten_settings
 from trialboot.core.formats.suggestions import format_toml_value
 from trialboot.core.formats.toml_file import Mistake, parse_document
-from trialboot.host.door import Host
+from trialboot.host.host import Host
 from trialboot.readers.operator_programs import (
     CHECKS,
     NOTIFIERS,
@@ -32,8 +32,8 @@ from trialboot.readers.operator_programs import (
     list_notifier_programs,
 )
 from trialboot.report.state_file import to_json_without_type_tags
-from trialboot.verify import amendments
-from trialboot.verify.contract_store import load_newest_contract
+from trialboot.verification import amendments
+from trialboot.verification.baseline_store import load_newest_baseline
 
 _HIDDEN: Final = ("/home", "/root", "/run/user")
 """What `ProtectHome` hides from the services."""
@@ -130,10 +130,10 @@ def _find_config_errors(host: Host, place: Path, path: str) -> list[Mistake]:
         document = parse_document(place.read_bytes())
     except OSError as error:
         return [Mistake(1, error.strerror or str(error))]
-    is_contract = Path(path).name == Path(amendments.PATH).name
-    if is_contract or set(document.table) & set(amendments.KEYS):
-        written, mistakes = amendments.parse_contract_amendments(document)
-        newest = None if mistakes else load_newest_contract(host)
+    is_baseline = Path(path).name == Path(amendments.PATH).name
+    if is_baseline or set(document.table) & set(amendments.KEYS):
+        written, mistakes = amendments.parse_baseline_amendments(document)
+        newest = None if mistakes else load_newest_baseline(host)
         for warning in describe_unmatched_patterns(newest, written):
             print_message_to_stderr(f"{path}: {warning}")
         return mistakes

@@ -1,7 +1,7 @@
 """Implements `trialboot doctor`. It runs as root in the operator's process, without the daemon."""
 
 from trialboot.cli import host_settings as settings
-from trialboot.cli.daemon import require_root
+from trialboot.cli.daemon_client import require_root
 from trialboot.cli.terminal import print_json, print_screen
 from trialboot.config import read_config
 from trialboot.core.facts import Unknown
@@ -9,7 +9,7 @@ from trialboot.core.protection import is_below_minimum_protection
 from trialboot.features.doctor.examination import read_host_facts
 from trialboot.features.doctor.rules.diagnosis import Diagnosis, arming_obstacles, diagnose
 from trialboot.features.doctor.screen import diagnosis_to_json, render_doctor_screen
-from trialboot.host.door import Host
+from trialboot.host.host import Host
 from trialboot.writers import dropins
 
 

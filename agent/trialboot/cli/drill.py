@@ -2,16 +2,16 @@
 
 from typing import Final
 
-from trialboot.cli.daemon import call_daemon, raise_if_daemon_refuses, require_root
+from trialboot.cli.daemon_client import call_daemon, raise_if_daemon_refuses, require_root
 from trialboot.cli.terminal import print_message_to_stderr, require_confirmation
 from trialboot.config import read_config
 from trialboot.core.errors import HostError
-from trialboot.core.loaders.menu import KEXEC, Menu
+from trialboot.core.menus.menu import KEXEC, Menu
+from trialboot.core.shared_terms import Level, Phase
 from trialboot.core.trial.execution.drill_boot import drill_recovery_obstacles
 from trialboot.core.trial.machine.drill import why_phase_forbids_drill
-from trialboot.core.trial.values import Failure
-from trialboot.core.words import Level, Phase
-from trialboot.host.door import Host
+from trialboot.core.trial.values import DrillFault
+from trialboot.host.host import Host
 from trialboot.loaders import safety_facts
 from trialboot.loaders.menu_files import read_menu
 from trialboot.report import state_file
@@ -22,9 +22,9 @@ PATIENCE: Final = 900.0
 """Seconds to wait until a drill is prepared."""
 _PAUSE: Final = 1.0
 _ENDS: Final = {
-    Failure.PANIC: "panics",
-    Failure.HANG: "hangs until the watchdog resets it",
-    Failure.NETWORK: "loses its network until the verdict",
+    DrillFault.PANIC: "panics",
+    DrillFault.HANG: "hangs until the watchdog resets it",
+    DrillFault.NETWORK: "loses its network until the verdict",
 }
 _DEFAULT_BOOT_SECONDS: Final = 60.0
 """Seconds that a boot of this host is assumed to take if its duration is unknown."""
@@ -35,7 +35,7 @@ def drill_command(host: Host, *, failure: str, yes: bool, call_off: bool) -> int
     if call_off:
         return _cancel_drill(host)
     require_root()
-    kind = Failure(failure)
+    kind = DrillFault(failure)
     state = state_file.read_state(host)
     if against := _why_drill_impossible(host, kind, state):
         raise HostError(f"no drill was started: {against}")
@@ -74,7 +74,7 @@ def _cancel_drill(host: Host) -> int:
     return 0
 
 
-def _why_drill_impossible(host: Host, failure: Failure, state: State) -> str:
+def _why_drill_impossible(host: Host, failure: DrillFault, state: State) -> str:
     """Return why a drill is not possible now; the daemon may have further reasons."""
     if state["mode"] != "armed":
         return "this host is not armed: nothing would bring it back (trialboot arm)"
@@ -94,11 +94,11 @@ def _why_drill_impossible(host: Host, failure: Failure, state: State) -> str:
     return "; ".join(drill_recovery_obstacles(failure, reset))
 
 
-def _announce_drill(host: Host, failure: Failure, state: State) -> None:
+def _announce_drill(host: Host, failure: DrillFault, state: State) -> None:
     """Print what will happen, and for how long the node is away."""
     good = present(state["known_good"])["release"]
     seconds = 2 * (state["boot_duration_seconds"] or _DEFAULT_BOOT_SECONDS)
-    if failure is Failure.NETWORK:
+    if failure is DrillFault.NETWORK:
         seconds += read_config(host).verify.deadline_seconds
     print_message_to_stderr(
         f"This host reboots now, and {_ENDS[failure]} on purpose while {good} starts. Then it has "

@@ -3,16 +3,16 @@
 from contextlib import suppress
 from typing import Final
 
-from trialboot.cli.daemon import call_daemon
-from trialboot.cli.refresh import PAUSE
+from trialboot.cli.daemon_client import call_daemon
+from trialboot.cli.fresh_state import PAUSE
 from trialboot.cli.terminal import print_json, print_screen
 from trialboot.config import read_config
 from trialboot.core.errors import ConfigError, TrialbootError
+from trialboot.core.shared_terms import Answer
 from trialboot.core.timestamp import Timestamp
-from trialboot.core.words import Answer
 from trialboot.features.fleet.screen import render_fleet_screen
 from trialboot.features.fleet.stored_state import read_last_fleet_answer
-from trialboot.host.door import Host
+from trialboot.host.host import Host
 from trialboot.report import state_file
 
 BOARD_PATIENCE: Final = 10.0

@@ -8,22 +8,22 @@ from typing import Any, Final
 
 from trialboot.cli.terminal import print_json, print_screen
 from trialboot.cli.verdict_report import NO_PERMISSION
-from trialboot.core.cause import sort_cause_first
 from trialboot.core.errors import HostError
 from trialboot.core.facts import Unknown
-from trialboot.core.nextboot.sentence import format_count
+from trialboot.core.failure_cause import sort_cause_first
+from trialboot.core.shared_terms import Outcome, phase_display_name
 from trialboot.core.timestamp import Timestamp
 from trialboot.core.trial.boot_end import BootEnd, Ending
-from trialboot.core.words import Outcome, phase_display_name
+from trialboot.core.update.change_summary import format_count
 from trialboot.features.history.history_file import read_history, read_package_runs
 from trialboot.features.history.rules.boots import End, History, PastBoot
 from trialboot.features.history.rules.past_trial import last_unsound_verdict
 from trialboot.features.history.timeline import TONES
-from trialboot.host.door import Host
+from trialboot.host.host import Host
 from trialboot.records import boot_records, status_records
 from trialboot.report.crashes import boot_end_to_json
 from trialboot.report.layout import Block, ColoredText, Headline, Table, Tone
-from trialboot.report.observed import PENDING, observed_reasons
+from trialboot.report.observe_mode import PENDING, observed_reasons
 from trialboot.report.rows import WOULD, Row, format_mm_ss
 from trialboot.report.state import observed_boot_to_json
 from trialboot.report.state_types import ObservedBootJson

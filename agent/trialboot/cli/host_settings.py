@@ -11,8 +11,8 @@ from typing import Final
 from trialboot.cli.terminal import print_message_to_stderr
 from trialboot.core.errors import HostError, LoaderError, TrialbootError
 from trialboot.core.facts import Unknown
-from trialboot.core.loaders.menu import OUR_ENTRIES, resolve_wanted_entry
-from trialboot.core.safety import (
+from trialboot.core.menus.menu import OUR_ENTRIES, resolve_wanted_entry
+from trialboot.core.protection_assessment import (
     hardware_watchdog_obstacles,
     obstacles_to_reboot_after_panic,
     runtime_watchdog_obstacles,
@@ -22,10 +22,10 @@ from trialboot.features.doctor.rules.cluster import METRICS_SOCKET
 from trialboot.features.doctor.rules.facts import MetricsSocket
 from trialboot.features.doctor.rules.host import initrd_rebuild_command
 from trialboot.features.doctor.safeguards import read_metrics_socket_status
-from trialboot.host.door import Host
+from trialboot.host.host import Host
 from trialboot.host.systemd import is_booted_with_systemd
 from trialboot.loaders import safety_facts
-from trialboot.loaders.choice import loader_for_menu
+from trialboot.loaders.detection import loader_for_menu
 from trialboot.loaders.grub import Grub
 from trialboot.loaders.grub_bls import GrubBls
 from trialboot.loaders.menu_files import menu_path_to_host_path, read_menu
@@ -36,7 +36,7 @@ from trialboot.readers.settings import (
 from trialboot.writers import dropins
 from trialboot.writers.dropins import DROP_INS, DoctorSetting
 
-_TRIAL: Final = "is a change: armed, the next boot is a trial"
+_TRIAL: Final = "is an update: armed, the next boot is a trial"
 _PANIC: Final = "panic=10"
 _DRACUT: Final = "/usr/bin/dracut"
 _LOST_ROOT: Final = (

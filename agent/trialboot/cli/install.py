@@ -8,17 +8,17 @@ from pathlib import Path
 from typing import Final
 
 from trialboot.cli.terminal import print_lines, print_message_to_stderr, warn_and_confirm
+from trialboot.core.daemon_paths import STATE
 from trialboot.core.errors import HostError
-from trialboot.core.places import STATE
 from trialboot.features.install import local_files
 from trialboot.features.install.environment import current_python_environment
 from trialboot.features.install.local_files import PythonEnvironment
 from trialboot.features.install.rules.layout import FileChanges
 from trialboot.host import systemd
-from trialboot.host.door import Host
+from trialboot.host.host import Host
 from trialboot.loaders.boot_files import GRUB_CFG
 from trialboot.loaders.menu_files import KEPT_FIRMWARE, kept_boot_sets_dir
-from trialboot.report.leaving import read_warning_before_leaving
+from trialboot.report.disarm_warning import read_warning_before_leaving
 from trialboot.writers import dropins
 
 _INIT: Final = ("/usr/lib/systemd/systemd", "/lib/systemd/systemd")
@@ -75,7 +75,7 @@ def install_command(
 
 
 def _update_selinux_labels(host: Host, verb: str) -> None:
-    """Add or remove the SELinux labels of the vault, if the host has a policy."""
+    """Add or remove the SELinux labels of the boot store, if the host has a policy."""
     if host.exists("/etc/selinux/config") and host.exists(_LABELS):
         host.run((_LABELS, verb), timeout=_STOP_SECONDS)
 

@@ -5,23 +5,26 @@ from contextlib import suppress
 from functools import partial
 from typing import Final
 
-from trialboot.cli.daemon import call_daemon
+from trialboot.cli.daemon_client import call_daemon
+from trialboot.cli.fresh_state import (
+    read_state_after_board_poll,
+    read_state_after_spaced_board_poll,
+)
 from trialboot.cli.may_reboot import (
+    confirm_and_reserve_turn,
     print_answer,
     query_daemon_status,
-    settle_turn,
     wait_for_yes,
-    with_reasons,
+    with_reasons_against_reboot,
 )
 from trialboot.cli.reboot_request import is_reboot_requested
-from trialboot.cli.refresh import read_state_after_board_poll, read_state_after_spaced_board_poll
 from trialboot.core.drain import LOOK_LATER, must_leave_lock_to_others
 from trialboot.core.errors import HostError
-from trialboot.core.gate.freshness import has_offer_expired
+from trialboot.core.rollout.answer_age import has_permission_expired
+from trialboot.core.shared_terms import Answer, Phase
 from trialboot.core.timestamp import Timestamp, seconds_between
-from trialboot.core.words import Answer, Phase
-from trialboot.host.door import Host
-from trialboot.records.kured_note import note_caller
+from trialboot.host.host import Host
+from trialboot.records.kured_alert_note import note_whether_alerts_pause_kured
 from trialboot.report.next_boot import is_reboot_safe_but_not_a_trial
 from trialboot.report.state_types import State
 
@@ -44,7 +47,7 @@ def kured_command(
         wait_for_trial(host, uncordon=uncordon)
         return 0
     if step == "sentinel":  # only the values of 0.4.0 call it without an option
-        note_caller(host, assumed=not (no_reserve or reboot_required))
+        note_whether_alerts_pause_kured(host, assumed=not (no_reserve or reboot_required))
     read = partial(_read_answer_for_kured, host, reboot_required=reboot_required)
 
     def ask() -> State:
@@ -56,7 +59,7 @@ def kured_command(
         # If kured's reboot command reserves nothing, reboots could miss the change without end.
         fleet = state["fleet"]
         is_needed = not no_reserve and bool(fleet and fleet["was_missed"])
-        return settle_turn(host, state, read, reserve=step == "reserve" or is_needed)
+        return confirm_and_reserve_turn(host, state, read, reserve=step == "reserve" or is_needed)
 
     state = wait_for_yes(host, RESERVE_WAIT if step == "reserve" else 0, ask)
     print_answer(state)
@@ -80,12 +83,16 @@ def answer_for_sentinel(state: State, now: Timestamp) -> State:
         return state
     drain = state["cluster"]["blocked_drain"]
     if drain and must_leave_lock_to_others(drain["kured_at"], now):
-        return with_reasons(state, "this node's drain is blocked, so other nodes go first")
+        return with_reasons_against_reboot(
+            state, "this node's drain is blocked, so other nodes go first"
+        )
     fleet = state["fleet"]
     if fleet and fleet["at"] and fleet["answer"] == Answer.GO and state["phase"] == Phase.ARMED:
         age = seconds_between(fleet["at"], now)
-        if has_offer_expired(spacing=fleet["spacing"], age=age):
-            return with_reasons(state, "this node offers its reboot again after its next poll")
+        if has_permission_expired(spacing=fleet["spacing"], age=age):
+            return with_reasons_against_reboot(
+                state, "this node offers its reboot again after its next poll"
+            )
     return state
 
 
@@ -104,7 +111,7 @@ def answer_for_kured(state: State, *, is_requested: bool) -> State:
         return (
             state
             if is_of_use
-            else with_reasons(state, "a reboot is not known to change what runs")
+            else with_reasons_against_reboot(state, "a reboot is not known to change what runs")
         )
     fleet = state["fleet"]
     will_come = state["phase"] == Phase.ARMED and not (fleet and fleet["answer"] == Answer.FAILED)
@@ -112,4 +119,4 @@ def answer_for_kured(state: State, *, is_requested: bool) -> State:
         return state
     if fleet and not fleet["control_plane"]:  # there is no trial to reserve
         state = {**state, "fleet": {**fleet, "must_reserve": False}}
-    return with_reasons(state)
+    return with_reasons_against_reboot(state)

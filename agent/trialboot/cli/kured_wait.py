@@ -6,18 +6,18 @@ as long as the node is broken.
 
 from typing import Final, NamedTuple
 
-from trialboot.cli.daemon import call_daemon
+from trialboot.cli.daemon_client import call_daemon
 from trialboot.cli.may_reboot import (
     query_daemon_status,
 )
 from trialboot.cli.terminal import print_message_to_stderr
-from trialboot.cluster import kured as kureds_cordon
+from trialboot.cluster import kured_cordon as kureds_cordon
 from trialboot.cluster.api import Api
 from trialboot.cluster.node import resolve_node_name
 from trialboot.config import read_config
 from trialboot.core.errors import HostError, TrialbootError
-from trialboot.core.words import Outcome, Phase
-from trialboot.host.door import Host
+from trialboot.core.shared_terms import Outcome, Phase
+from trialboot.host.host import Host
 from trialboot.report.state_types import State
 
 PAUSE: Final = 3.0

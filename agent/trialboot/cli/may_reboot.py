@@ -10,17 +10,21 @@ from contextlib import suppress
 from functools import partial
 from typing import Final
 
-from trialboot.cli.daemon import call_daemon
-from trialboot.cli.refresh import read_state_after_board_poll
+from trialboot.cli.daemon_client import call_daemon
+from trialboot.cli.fresh_state import read_state_after_board_poll
 from trialboot.cli.terminal import print_message_to_stderr, print_text_or_json
 from trialboot.core.errors import HostError, StoreError
-from trialboot.core.gate.freshness import FRESH
-from trialboot.core.gate.questions import Questions, is_polled, note_question
+from trialboot.core.rollout.answer_age import FRESH
+from trialboot.core.rollout.may_reboot_polls import (
+    MayRebootPolls,
+    count_may_reboot_poll,
+    is_may_reboot_polled,
+)
+from trialboot.core.shared_terms import Answer, Phase, RebootRefusal
 from trialboot.core.timestamp import Timestamp, seconds_between
-from trialboot.core.words import Answer, Phase, RebootRefusal
-from trialboot.host.door import Host
-from trialboot.records.kured_note import note_caller
-from trialboot.records.question_records import QUESTIONS
+from trialboot.host.host import Host
+from trialboot.records.kured_alert_note import note_whether_alerts_pause_kured
+from trialboot.records.may_reboot_records import QUESTIONS
 from trialboot.records.request_records import REBOOT_INTENT
 from trialboot.report import screens
 from trialboot.report.older_states import complete_state
@@ -40,7 +44,7 @@ def may_reboot_command(host: Host, *, as_json: bool, wait: float, no_reserve: bo
 
     With `wait`, use the first yes within that many seconds, or otherwise the last answer.
     """
-    note_caller(host)
+    note_whether_alerts_pause_kured(host)
     state = wait_for_yes(host, wait, partial(_ask, host, reserve=not no_reserve))
     print_answer(state, as_json=as_json)
     if state["may_reboot"]["answer"]:
@@ -54,7 +58,7 @@ def print_answer(state: State, *, as_json: bool = False) -> None:
     print_text_or_json(lines, state["may_reboot"], for_tools=as_json)
 
 
-def with_reasons(
+def with_reasons_against_reboot(
     state: State, *reasons: str, refusal: RebootRefusal = RebootRefusal.OTHER
 ) -> State:
     """Return the state with these reasons against a reboot instead of its own."""
@@ -67,19 +71,23 @@ def _ask(host: Host, *, reserve: bool) -> State:
     state = read_state_after_board_poll(host, read)
     boots_another = state["next"] and state["next"]["boots_another"]
     if not (reserve and state["fleet"]) or boots_another:
-        return settle_turn(host, state, read, reserve=reserve)
+        return confirm_and_reserve_turn(host, state, read, reserve=reserve)
     # Idle nodes whose sentinel is this command would hold the control plane's turn for ever.
     stored = QUESTIONS.load(host)
-    before = stored if isinstance(stored, Questions) else Questions()
-    state = settle_turn(host, state, read, reserve=not is_polled(before, host.timestamp()))
-    after = note_question(before, host.timestamp(), is_yes=state["may_reboot"]["answer"])
+    before = stored if isinstance(stored, MayRebootPolls) else MayRebootPolls()
+    state = confirm_and_reserve_turn(
+        host, state, read, reserve=not is_may_reboot_polled(before, host.timestamp())
+    )
+    after = count_may_reboot_poll(before, host.timestamp(), is_yes=state["may_reboot"]["answer"])
     if (fleet := state["fleet"]) and fleet["control_plane"]:
         with suppress(StoreError):
             QUESTIONS.save(host, after)
     return state
 
 
-def settle_turn(host: Host, state: State, read: Callable[[], State], *, reserve: bool) -> State:
+def confirm_and_reserve_turn(
+    host: Host, state: State, read: Callable[[], State], *, reserve: bool
+) -> State:
     """Check a yes against the other control plane nodes, and reserve the turn if that is wanted.
 
     Return the state after that: a no if either fails.
@@ -87,7 +95,11 @@ def settle_turn(host: Host, state: State, read: Callable[[], State], *, reserve:
     began, end = host.timestamp(), host.monotonic() + RESERVE_PATIENCE
     while _needs_poll(state, began, reserve=reserve):
         if host.monotonic() >= end:
-            state = with_reasons(state, _NOT_RESERVED) if state["may_reboot"]["answer"] else state
+            state = (
+                with_reasons_against_reboot(state, _NOT_RESERVED)
+                if state["may_reboot"]["answer"]
+                else state
+            )
             break
         if not _request_poll(host, reserve=reserve and state["may_reboot"]["answer"]):
             break
@@ -98,7 +110,7 @@ def settle_turn(host: Host, state: State, read: Callable[[], State], *, reserve:
             REBOOT_INTENT.remove(host)
     why = (fleet := state["fleet"]) and (fleet["quorum_waits"] or _why_blind(state, fleet))
     if why and state["may_reboot"]["answer"]:
-        return with_reasons(state, why, refusal=RebootRefusal.TURN)
+        return with_reasons_against_reboot(state, why, refusal=RebootRefusal.TURN)
     return state
 
 

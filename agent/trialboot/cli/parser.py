@@ -9,7 +9,7 @@ from typing import Any, Final, NoReturn
 
 from trialboot import __version__
 from trialboot.cli.arguments import Option
-from trialboot.core.plain_text import escape_unprintable
+from trialboot.core.safe_text import escape_unprintable
 from trialboot.host.output import write_and_flush
 from trialboot.report.layout import (
     Block,

@@ -5,7 +5,7 @@ from contextlib import suppress
 from typing import Final
 
 from trialboot.core.errors import HostError
-from trialboot.host.door import Host
+from trialboot.host.host import Host
 from trialboot.writers.reboot_flag import is_reboot_requested_beyond_kernel
 
 _DNF: Final = "/usr/bin/dnf"

@@ -3,12 +3,12 @@
 from contextlib import suppress
 from typing import Final
 
-from trialboot.cli.daemon import call_daemon, require_root
-from trialboot.cli.refresh import read_latest_state
+from trialboot.cli.daemon_client import call_daemon, require_root
+from trialboot.cli.fresh_state import read_latest_state
 from trialboot.cli.terminal import open_progress_line, print_json, print_screen
 from trialboot.core.errors import HostError
-from trialboot.core.nextboot.objection import objection_for_change
-from trialboot.core.record import to_json_value
+from trialboot.core.record_codec import to_json_value
+from trialboot.core.update.pre_checks import objection_for_change
 from trialboot.features.rehearsal.last_result import RECORD, has_qemu
 from trialboot.features.rehearsal.rules.result import (
     Rehearsal,
@@ -16,7 +16,7 @@ from trialboot.features.rehearsal.rules.result import (
     summarize_rehearsal,
 )
 from trialboot.host import systemd
-from trialboot.host.door import Host
+from trialboot.host.host import Host
 from trialboot.records.worker_trouble import Trouble, worker_trouble_record
 from trialboot.report.layout import Block, ColoredText, Headline, Table, Tone
 from trialboot.report.rows import format_mm_ss, labeled_rows
@@ -65,7 +65,7 @@ def rehearse_command(host: Host, *, as_json: bool) -> int:
     answer = to_json_value(found)
     del answer["is"]  # only here: the class names in its rows are a released interface
     print_json(answer) if as_json else print_screen(render_rehearsal_screen(found))
-    return code_of(found)
+    return rehearsal_exit_code(found)
 
 
 def _why_snapshot_outdated(host: Host) -> str:
@@ -77,7 +77,7 @@ def _why_snapshot_outdated(host: Host) -> str:
     return following["outdated"] if following else ""
 
 
-def code_of(found: Rehearsal) -> int:
+def rehearsal_exit_code(found: Rehearsal) -> int:
     """Return the exit code: 0 accepted, 1 refused, 2 not known."""
     if found.refused or found.initrd:
         return _REFUSED
@@ -92,13 +92,13 @@ def render_rehearsal_screen(found: Rehearsal) -> list[Block]:
     rows = list_rehearsal_failures_as_changes(found)
     reasons = [objection_for_change(row) or f"{row.subject}: {row.why}" for row in rows]
     result = ("result", summarize_rehearsal(found).removeprefix("Rehearsed: "))
-    tone, word = _RESULTS[code_of(found)]
+    tone, word = _RESULTS[rehearsal_exit_code(found)]
     advice: list[Block] = []
-    if code_of(found) == _ACCEPTED and reasons:
+    if rehearsal_exit_code(found) == _ACCEPTED and reasons:
         tone, word = Tone.WARNING, "CAUTION"
         todo = ": check that your CNI can do without what was refused; the update is still tried"
         advice = ["", ColoredText(Tone.STRONG, "To do", todo)]
-    elif code_of(found) == _ACCEPTED and not _was_all_tried(found):
+    elif rehearsal_exit_code(found) == _ACCEPTED and not _was_all_tried(found):
         tone, word = Tone.WARNING, "INCOMPLETE"
     table = Table([result, *labeled_rows("refused", reasons)])
     return [Headline(tone, word, found.release), "", table, *advice]

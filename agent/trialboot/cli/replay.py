@@ -6,21 +6,21 @@ from typing import Any
 from trialboot.cli.terminal import print_json, print_screen
 from trialboot.cli.verdict_report import render_verdict_screen
 from trialboot.config import parse_config_files
-from trialboot.core.cause import is_refused_by_verifier
+from trialboot.core.baseline.baseline import Amendments
+from trialboot.core.checks.cni_version import describe_cni_version
 from trialboot.core.errors import ConfigError, HostError
+from trialboot.core.failure_cause import is_refused_by_verifier
 from trialboot.core.formats.toml_file import parse_document, raise_first_config_error
-from trialboot.core.verify.cni_version import describe_cni_version
-from trialboot.core.verify.learned.contract import Amendments
-from trialboot.core.verify.verdict import Verdict
-from trialboot.core.words import Outcome
+from trialboot.core.shared_terms import Outcome
+from trialboot.core.verdict import Verdict
 from trialboot.features.bundle.bundle_file import Bundle, read_bundle
 from trialboot.features.bundle.replay import replay_bundle, summarize_verdict
 from trialboot.features.bundle.screen import content_rows, verdict_rows
-from trialboot.host.door import Host
 from trialboot.host.files import reraise_oserror_as
+from trialboot.host.host import Host
 from trialboot.report.failure_advice import advise_cni_upgrade
 from trialboot.report.layout import Block, ColoredText, Table, Tone
-from trialboot.verify.amendments import parse_contract_amendments
+from trialboot.verification.amendments import parse_baseline_amendments
 
 
 def replay_command(
@@ -61,8 +61,8 @@ def _advise_on_refused_cni(bundle: Bundle, verdict: Verdict) -> list[Block]:
     """Return the advice that follows from the verdict alone; the rest needs the node."""
     if not is_refused_by_verifier((*verdict.reasons, *verdict.evidence)):
         return []
-    contract = bundle.recording.baseline.known_contract
-    cni = describe_cni_version(contract.cni.images if contract else ())
+    baseline = bundle.recording.expectations.known_baseline
+    cni = describe_cni_version(baseline.cni.images if baseline else ())
     todo = advise_cni_upgrade(cni, dict(bundle.system).get("kernel", "this kernel"))
     return [ColoredText(Tone.STRONG, "To do", f": {todo}")]
 
@@ -72,7 +72,7 @@ def _to_json(verdict: Verdict) -> dict[str, Any]:
 
 
 def _read_amendments(host: Host, path: str) -> Amendments:
-    amendments, mistakes = parse_contract_amendments(parse_document(_read_file(host, path)))
+    amendments, mistakes = parse_baseline_amendments(parse_document(_read_file(host, path)))
     raise_first_config_error(path, mistakes)
     return amendments
 

@@ -6,7 +6,7 @@ from pathlib import Path
 from trialboot.cli.history import EMPTY, read_history_or_raise
 from trialboot.cli.terminal import print_message_to_stderr, print_screen
 from trialboot.core.errors import HostError
-from trialboot.core.trial.machine.doubt import open_doubts
+from trialboot.core.trial.machine.second_trial import open_inconclusive_failures
 from trialboot.features.history.history_file import read_package_runs
 from trialboot.features.history.page import render_trial_page
 from trialboot.features.history.rules.boots import History
@@ -14,8 +14,8 @@ from trialboot.features.history.rules.past_trial import (
     find_trial_for_boot_index,
     index_of_last_failure_or_trial,
 )
-from trialboot.host.door import Host
 from trialboot.host.files import reraise_oserror_as
+from trialboot.host.host import Host
 from trialboot.host.output import write_and_flush
 from trialboot.records import status_records, trial_records
 
@@ -43,9 +43,9 @@ def report_command(host: Host, *, boot: str = "", output: str = "", bundle: bool
     )
     node = host.read_text(_HOST_NAME).strip()
     trial = find_trial_for_boot_index(history, place)
-    doubts = open_doubts(trial_records.read_trial(host))
+    inconclusive_ones = open_inconclusive_failures(trial_records.read_trial(host))
     page = render_trial_page(
-        trial, node, host.timestamp(), read_package_runs(host), observed, doubts=doubts
+        trial, node, host.timestamp(), read_package_runs(host), observed, doubts=inconclusive_ones
     )
     if not output:
         write_and_flush(sys.stdout, page)

@@ -7,12 +7,12 @@ daemon would refuse is refused before that.
 import json
 from datetime import datetime, timedelta, timezone
 
-from trialboot.cli.daemon import call_daemon, raise_if_daemon_refuses
+from trialboot.cli.daemon_client import call_daemon, raise_if_daemon_refuses
 from trialboot.cli.terminal import print_message_to_stderr, require_confirmation
 from trialboot.core.errors import HostError
+from trialboot.core.shared_terms import Phase
 from trialboot.core.timestamp import to_timestamp
-from trialboot.core.words import Phase
-from trialboot.host.door import Host
+from trialboot.host.host import Host
 from trialboot.report import state_file
 from trialboot.report.blame import failure_reasons, is_change_to_blame
 from trialboot.report.older_states import complete_state
@@ -46,7 +46,7 @@ def allow_command(host: Host) -> int:
     """Ask the daemon to try the boot set that a pre-check refuses."""
     refused = state_file.read_state(host)["refused"]
     if not refused:
-        raise HostError("no pre-check has refused the next boot set: there is nothing to allow")
+        raise HostError("no pre-check has refused the update: there is nothing to allow")
     if refused["obstacles"]:
         raise HostError(f"this host cannot try it, whatever is allowed: {refused['obstacles'][0]}")
     call_daemon(host, "Allow")
@@ -60,7 +60,7 @@ def hold_command(host: Host, *, reason: str, until: timedelta | datetime | None,
     """Ask the daemon to try no change until `release`, or until a time."""
     end = hold_end_timestamp(host, until) if until else ""
     ends = f"until {end}" if end else "until «trialboot release»"
-    announcement = f"No change will be tried on this host {ends}; it boots what it boots now."
+    announcement = f"No update will be tried on this host {ends}; it boots what it boots now."
     _confirm_and_send_request(host, "hold", reason, end, announcement=announcement, yes=yes)
     print_message_to_stderr(f"held {ends}; «trialboot next» shows what the next boot does")
     return 0
@@ -81,7 +81,7 @@ def hold_end_timestamp(host: Host, end: timedelta | datetime) -> str:
 
 def release_command(host: Host, *, yes: bool) -> int:
     """Ask the daemon to try changes again."""
-    announcement = "Changes will be tried again: the next boot may be a trial."
+    announcement = "Updates will be tried again: the next boot may be a trial."
     _confirm_and_send_request(host, "release", announcement=announcement, yes=yes)
     print_message_to_stderr("released; «trialboot next» shows what the next boot does")
     return 0
@@ -91,7 +91,7 @@ def go_alone_command(host: Host, *, reason: str, yes: bool) -> int:
     """Ask the daemon to try the armed candidate without the fleet's permission."""
     state = state_file.read_state(host)
     if state["phase"] != Phase.ARMED:
-        raise HostError("no change waits for a reboot here: there is nothing to try")
+        raise HostError("no update waits for a reboot here: there is nothing to try")
     new = _kernel_release(state["candidate"])
     held_back = state["next"] and state["next"]["held_back"]
     although = f", although {held_back}" if held_back else ""

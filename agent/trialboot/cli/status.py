@@ -3,7 +3,7 @@
 import os
 from typing import Final
 
-from trialboot.cli import refresh
+from trialboot.cli import fresh_state
 from trialboot.cli.terminal import (
     Display,
     print_json,
@@ -11,19 +11,23 @@ from trialboot.cli.terminal import (
     print_message_to_stderr,
     print_screen,
 )
+from trialboot.core.daemon_paths import STATE_FILE
 from trialboot.core.errors import HostError
-from trialboot.core.places import STATE_FILE
-from trialboot.host.door import Host
+from trialboot.host.host import Host
 from trialboot.report import daemon_down, state_file
 from trialboot.report.advice import NEEDS_YOU, WAITING, WATCH, Situation
 from trialboot.report.layout import Block, Command
+from trialboot.report.monitoring_summary import (
+    NOT_KNOWN,
+    format_one_line_status,
+    monitoring_exit_code,
+)
 from trialboot.report.next_screen import build_next_boot_screen
 from trialboot.report.progress import read_verification_progress
 from trialboot.report.rows import boot_set_if_last_trial_failed
 from trialboot.report.situation import most_urgent_situation
 from trialboot.report.state_types import NextBootJson, State
 from trialboot.report.status_screen import build_status_screen
-from trialboot.report.summary import NOT_KNOWN, format_one_line_status, monitoring_exit_code
 from trialboot.report.why_screen import build_why_screen
 
 _UNKNOWN_CHANGE: Final = 2
@@ -45,7 +49,9 @@ def status_command(
             _wait_for_verdict(host, display if is_for_people else None, verbose=verbose)
         polls = is_for_people and not exit_code
         state = (
-            refresh.read_state_after_cluster_poll(host) if polls else state_file.read_state(host)
+            fresh_state.read_state_after_cluster_poll(host)
+            if polls
+            else state_file.read_state(host)
         )
     except HostError as error:
         if exit_code:
@@ -103,14 +109,14 @@ def next_command(
 ) -> int:
     """Print what the next boot changes."""
     if now:
-        from trialboot.cli import standalone  # noqa: PLC0415  it loads all readers
+        from trialboot.cli import without_daemon  # noqa: PLC0415  it loads all readers
 
         if os.geteuid() != 0:
             print_message_to_stderr("only root can read all that --now needs: run it with sudo")
-        state = standalone.compute_state_without_daemon(host)
+        state = without_daemon.compute_state_without_daemon(host)
     else:
         try:
-            state = refresh.read_latest_state(host)
+            state = fresh_state.read_latest_state(host)
         except HostError as error:
             if exit_code:
                 return _report_unknown_state(error, _UNKNOWN_CHANGE, as_json=as_json)
@@ -167,9 +173,9 @@ def _starting_situation(host: Host) -> Situation:
     return Situation(WAITING, daemon_down.why_daemon_is_delayed(host) or "trialbootd is starting")
 
 
-def _exit_code_for_next_boot(outlook: NextBootJson | None) -> int:
+def _exit_code_for_next_boot(next_boot: NextBootJson | None) -> int:
     """Return whether the next boot changes what runs: 0 no, 1 yes (as git-diff(1)), 2 unknown."""
-    if not outlook or outlook["outdated"] or outlook["loads"] is None:
+    if not next_boot or next_boot["outdated"] or next_boot["loads"] is None:
         return _UNKNOWN_CHANGE
-    another = outlook["boots_another"]
+    another = next_boot["boots_another"]
     return _UNKNOWN_CHANGE if another is None else int(another)

@@ -12,7 +12,7 @@ from contextlib import contextmanager
 from typing import Any, Final, TextIO
 
 from trialboot.core.errors import HostError
-from trialboot.core.plain_text import escape_to_single_line, to_printable_json
+from trialboot.core.safe_text import escape_to_single_line, to_printable_json
 from trialboot.host.output import write_and_flush
 from trialboot.report.layout import Block, Style, detect_terminal_style, render_blocks
 from trialboot.report.state_file import FORMAT

@@ -1,31 +1,31 @@
-"""Formats verdicts and contracts for people."""
+"""Formats verdicts and baselines for people."""
 
 import errno
 import os
 from collections.abc import Iterator, Mapping
 from typing import Final
 
-from trialboot.core.cause import sort_cause_first
-from trialboot.core.facts import Unknown
-from trialboot.core.nextboot.sentence import format_count
-from trialboot.core.verify.learned.contract import (
+from trialboot.core.baseline.baseline import (
     STABLE_SECONDS,
     Amendments,
-    Contract,
+    Baseline,
     apply_amendments,
-    contract_lines_with_subjects,
+    baseline_lines_with_subjects,
     find_unmatched_patterns,
-    iter_promises,
+    iter_baseline_items,
     line_matches_any_pattern,
 )
-from trialboot.core.verify.network.pings import (
+from trialboot.core.checks.network.pings import (
     Group,
-    contract_lines_for_ping_baseline,
+    baseline_lines_for_pings,
     subjects_for_ping_groups,
 )
-from trialboot.core.verify.sample.facts import empty_if_unknown
-from trialboot.core.verify.verdict import Check, CheckAnswer, Verdict, is_check_idle
-from trialboot.core.words import Outcome
+from trialboot.core.facts import Unknown
+from trialboot.core.failure_cause import sort_cause_first
+from trialboot.core.sample.facts import empty_if_unknown
+from trialboot.core.shared_terms import Outcome
+from trialboot.core.update.change_summary import format_count
+from trialboot.core.verdict import Check, CheckAnswer, Verdict, is_check_idle
 from trialboot.report.layout import Block, Headline, Table, Tone, dimmed_text
 from trialboot.report.rows import ANSWERS, Row, check_label, labeled_rows, truncate_value_list
 
@@ -81,46 +81,48 @@ def _render_check_rows(check: Check, *, verbose: bool) -> Iterator[Row]:
     yield from (("", "", other) for other in others)
 
 
-def format_contract_lines(
-    contract: Contract | Unknown | None,
+def format_baseline_lines(
+    baseline: Baseline | Unknown | None,
     amendments: Amendments,
     reached: tuple[str, ...] | Unknown | None = None,
     accepted: tuple[str, ...] = (),
 ) -> list[str]:
-    """Return a line for each promise of the contract, in the syntax of the operator's file.
+    """Return a line for each item of the baseline, in the syntax of the operator's file.
 
     `reached` is what answered the node's packets on the last sound boot. `accepted` are the
     patterns of the accepted losses.
     """
-    if contract is None:
+    if baseline is None:
         minutes = f"{STABLE_SECONDS / 60:.0f} minutes"
         return [
             "Nothing was learned yet. A baseline is learned from a sound verdict,",
             f"once the kubelet and the CNI's agents have run for {minutes}.",
         ]
-    if isinstance(contract, Unknown):
-        if NO_PERMISSION in contract.why:
+    if isinstance(baseline, Unknown):
+        if NO_PERMISSION in baseline.why:
             return ["Only root may read the baseline: run it with sudo."]
         return [
-            f"The baseline cannot be read: {contract.why}.",
+            f"The baseline cannot be read: {baseline.why}.",
             "«trialboot contract --forget» sets it aside; the next sound verdict learns another.",
         ]
-    cni = contract.cni
-    known = {promise.subject for promise in iter_promises(contract)}
+    cni = baseline.cni
+    known = {item.subject for item in iter_baseline_items(baseline)}
     added = [
-        p for p in iter_promises(apply_amendments(contract, amendments)) if p.subject not in known
+        p
+        for p in iter_baseline_items(apply_amendments(baseline, amendments))
+        if p.subject not in known
     ]
-    pings = contract_lines_for_ping_baseline(empty_if_unknown(reached or ()))
+    pings = baseline_lines_for_pings(empty_if_unknown(reached or ()))
     marks = {"ignored": amendments.ignore, "accepted": accepted, "pinned": amendments.pin}
     lines = [
-        f"# learned {contract.learned_at} in boot {contract.boot}, kernel {contract.kernel}",
+        f"# learned {baseline.learned_at} in boot {baseline.boot}, kernel {baseline.kernel}",
         f"# CNI: {', '.join(cni.plugins) or 'no configuration seen'}",
         *(f"# image: {agent} {image}" for agent, image in cni.images),
         *(
             f"{line}{_format_mark(subject, marks)}"
-            for subject, line in (*contract_lines_with_subjects(contract), *pings)
+            for subject, line in (*baseline_lines_with_subjects(baseline), *pings)
         ),
-        *(f"{promise.line}  (added)" for promise in added),
+        *(f"{item.line}  (added)" for item in added),
     ]
     if isinstance(reached, Unknown):
         lines.append(f"# What answered this node's pings cannot be read: {reached.why}.")
@@ -128,19 +130,19 @@ def format_contract_lines(
 
 
 def _format_mark(subject: str, marks: Mapping[str, tuple[str, ...]]) -> str:
-    """Return what the operator has changed about one promise."""
+    """Return what the operator has changed about one baseline item."""
     found = (mark for mark, lines in marks.items() if line_matches_any_pattern(subject, lines))
     return next((f"  ({mark})" for mark in found), "")
 
 
 def describe_unmatched_patterns(
-    contract: Contract | Unknown | None, amendments: Amendments
+    baseline: Baseline | Unknown | None, amendments: Amendments
 ) -> list[str]:
     """Return a warning for each pattern without effect. It is no error: nodes may share a file."""
-    if not isinstance(contract, Contract):
+    if not isinstance(baseline, Baseline):
         return []
     # Pings that are ignored are never sent, and so never learned.
-    unmatched = find_unmatched_patterns(contract, amendments, subjects_for_ping_groups(*Group))
+    unmatched = find_unmatched_patterns(baseline, amendments, subjects_for_ping_groups(*Group))
     return [
         f"warning: «{pattern}» in «{key}» matches no line of this node's baseline"
         for key, pattern in unmatched

@@ -27,11 +27,11 @@ from trialboot.cluster.credential import (
     read_certificate,
     read_credential,
 )
+from trialboot.cluster.credential_plugin import with_credential_from_plugin
 from trialboot.cluster.kubeconfig import Kubeconfig, Source
-from trialboot.cluster.plugin import with_credential_from_plugin
 from trialboot.core.errors import ClusterAwayError, ClusterError, HostError, RefusedError
 from trialboot.core.timestamp import Timestamp, to_timestamp
-from trialboot.host.door import Host
+from trialboot.host.host import Host
 
 Body: TypeAlias = dict[str, Any]
 

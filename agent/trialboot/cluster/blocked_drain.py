@@ -21,7 +21,7 @@ from trialboot.cluster.api import (
 )
 from trialboot.cluster.cordon import is_cordoned
 from trialboot.cluster.drain import is_pod_drained
-from trialboot.cluster.kured import find_start_of_cordon, find_start_of_kured_cordon
+from trialboot.cluster.kured_cordon import find_start_of_cordon, find_start_of_kured_cordon
 from trialboot.cluster.pod_list import read_pod_pages
 from trialboot.core.drain import (
     DRAIN_PATIENCE,
@@ -30,9 +30,9 @@ from trialboot.core.drain import (
     is_plain_name,
     must_leave_lock_to_others,
 )
-from trialboot.core.plain_text import shorten
+from trialboot.core.safe_text import shorten
 from trialboot.core.timestamp import Timestamp, parse_rfc3339_time, seconds_between
-from trialboot.host.door import Host
+from trialboot.host.host import Host
 
 MAX_BLOCKERS: Final = 3
 MAX_DRY_RUNS: Final = 20

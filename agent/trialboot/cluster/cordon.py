@@ -6,7 +6,7 @@ undone.
 kured and the system upgrade controller remove any cordon once after a reboot, without knowing why
 it was set, so we set it again. If it is removed more than `REPAIRS` times in one boot, we take
 that as deliberate, and it stays off as long as this cordon is desired
-(`core.trial.node.merge_with_previous_desired_state`). The annotation counts the removals.
+(`core.trial.node_state.merge_with_previous_desired_state`). The annotation counts the removals.
 
 Cordoning a node that already has our cordon changes nothing, because kubectl sends no request. A
 cordon without our annotation belongs to somebody else, so an operator who wants to keep the cordon
@@ -18,7 +18,7 @@ from collections.abc import Mapping
 from typing import Any, Final
 
 from trialboot.cluster.api import MANAGER, Body
-from trialboot.core.trial.node import DesiredState, cordon_start_time
+from trialboot.core.trial.node_state import DesiredState, cordon_start_time
 
 OWNERSHIP: Final = "trialboot.io/cordoned"
 REPAIRS: Final = 2

@@ -15,8 +15,8 @@ from typing import Final, TypeAlias
 from trialboot.cluster.kubeconfig import Kubeconfig, NoKubeconfigError, Source, parse_kubeconfig
 from trialboot.core.errors import ClusterError, HostError
 from trialboot.core.formats.certificate import Certificate, parse_certificate
-from trialboot.host.door import Host
-from trialboot.host.trusted import find_unsafe_path_component
+from trialboot.host.host import Host
+from trialboot.host.root_only_files import find_unsafe_path_component
 
 _K0S, _K0S_DIRECT = "/var/lib/k0s/kubelet.conf", "/run/k0s/kubelet-direct.conf"
 """A k0s controller that is also a worker has both files.

@@ -22,8 +22,8 @@ from trialboot.cluster.api import (
 )
 from trialboot.cluster.drain import DrainProgress
 from trialboot.core.errors import ClusterAwayError, ClusterError, RefusedError
-from trialboot.core.plain_text import escape_to_single_line
-from trialboot.core.trial.node import CONDITION, DesiredState, Notice
+from trialboot.core.safe_text import escape_to_single_line
+from trialboot.core.trial.node_state import CONDITION, DesiredState, Notice
 
 LabelPatch = Callable[[Body], Body | None]
 

@@ -21,10 +21,8 @@ from trialboot.cluster.api import (
     raise_for_status,
 )
 from trialboot.cluster.pod_list import read_pod_list, read_pod_pages
-from trialboot.core.plain_text import escape_to_single_line, shorten
-from trialboot.core.timestamp import NEVER, Timestamp, parse_rfc3339_time, seconds_between
-from trialboot.core.trial.node import CONTROL_PLANE_ROLES
-from trialboot.core.verify.sample.cluster_view import (
+from trialboot.core.safe_text import escape_to_single_line, shorten
+from trialboot.core.sample.cluster_view import (
     Backend,
     ClusterView,
     Crash,
@@ -32,6 +30,8 @@ from trialboot.core.verify.sample.cluster_view import (
     PodContainer,
     Service,
 )
+from trialboot.core.timestamp import NEVER, Timestamp, parse_rfc3339_time, seconds_between
+from trialboot.core.trial.node_state import CONTROL_PLANE_ROLES
 
 _STATIC: Final = "kubernetes.io/config.mirror"
 """The annotation of a static pod. Its value is the hash of the pod's file."""

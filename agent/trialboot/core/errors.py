@@ -47,18 +47,21 @@ class NotGivenBackError(LoaderError):
     """The boot loader could not be given back to the host: the known-good is still its default."""
 
 
-class VaultError(TrialbootError):
+class BootStoreError(TrialbootError):
     """A boot set could not be kept intact, or has changed since."""
 
+    STORED_AS = "VaultError"
     exit_code = 74
 
 
-class VaultRoomError(VaultError):
-    """There is no space to keep a boot set. No part of it was left in the vault.
+class BootStoreFullError(BootStoreError):
+    """There is no space to keep a boot set. No part of it was left in the boot store.
 
     `place` is a folder on the file system that is full, and `lacks` is the number of bytes missing
-    there. Both are empty if the vault has reached its own size limit.
+    there. Both are empty if the boot store has reached its own size limit.
     """
+
+    STORED_AS = "VaultRoomError"
 
     def __init__(self, why: str, place: str = "", lacks: int = 0) -> None:
         super().__init__(why)

@@ -47,7 +47,7 @@ class ApiServer:
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
-class Keepers:
+class CrashRecorders:
     """What would keep evidence of a crash on this host."""
 
     pstore: str = ""

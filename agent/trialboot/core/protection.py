@@ -4,7 +4,7 @@ from dataclasses import dataclass
 from typing import ClassVar, Final
 
 from trialboot.core.facts import Unknown
-from trialboot.core.words import Level
+from trialboot.core.shared_terms import Level
 
 FIRST_REBOOT: Final = "reboot once by hand, with a console in reach: that boot has no fallback"
 """The advice for a host on which only a reboot can bring a known-good."""

@@ -3,8 +3,8 @@
 from dataclasses import replace
 from fnmatch import fnmatchcase
 
-from trialboot.core.nextboot.firmware_files import requested_name
-from trialboot.core.part import PartKind, parse_part
+from trialboot.core.update.firmware_files import requested_name
+from trialboot.core.update.part import PartKind, parse_part
 
 
 def matches_recall(recall: str, text: str) -> bool:

@@ -2,10 +2,10 @@
 
 from typing import Final
 
-from trialboot.core.language import Word
+from trialboot.core.python_compat import TextEnum
 
 
-class TimelineTag(Word):
+class TimelineTag(TextEnum):
     """What has happened. Records store these values: never change one."""
 
     NONE = ""

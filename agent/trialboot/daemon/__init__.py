@@ -9,9 +9,9 @@ daemon reads that file and turns it into an event.
 The daemon itself decides nothing: `step` in core/trial/machine/step.py returns what an event
 changes in the trial, and the actions that follow. This decision is stored in
 /var/lib/trialboot/decision.json before its first action is performed, and again after each one
-(`performing`). So after a kill or a power cut the daemon continues with the remaining actions.
-They are performed by `trial.TrialRunner`: the pin worker writes to the boot loader, the node
-worker to the API server, and logind reboots.
+(`perform_actions`). So after a kill or a power cut the daemon continues with the remaining
+actions. They are performed by `trial.TrialRunner`: the pin worker writes to the boot loader, the
+node worker to the API server, and logind reboots.
 """
 
 import sys
@@ -21,7 +21,7 @@ from contextlib import suppress
 from trialboot import __version__
 from trialboot.core.errors import ConfigError, HostError
 from trialboot.daemon.process import main as run
-from trialboot.host.door import call_dbus_method
+from trialboot.host.host import call_dbus_method
 
 
 def main() -> int:

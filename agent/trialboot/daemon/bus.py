@@ -13,9 +13,9 @@ import dbus.service
 from dbus.mainloop.glib import DBusGMainLoop
 
 from trialboot.core.errors import HostError, TrialbootError
-from trialboot.core.plain_text import escape_to_single_line
+from trialboot.core.safe_text import escape_to_single_line
 from trialboot.daemon import journal
-from trialboot.host.door import call_dbus_method
+from trialboot.host.host import call_dbus_method
 from trialboot.host.systemd import MANAGER
 from trialboot.host.systemd import NAME as SYSTEMD
 

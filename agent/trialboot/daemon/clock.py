@@ -7,7 +7,7 @@ from datetime import datetime, timedelta
 from trialboot.core.clock import ClockState, is_clock_trusted, update_clock_state
 from trialboot.core.errors import StoreError
 from trialboot.core.timestamp import to_timestamp
-from trialboot.host.door import Host
+from trialboot.host.host import Host
 from trialboot.readers.clock import is_ntp_synchronised
 from trialboot.records import boot_records
 

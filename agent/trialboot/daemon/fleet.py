@@ -10,14 +10,14 @@ from typing import Final
 from trialboot.config import Config
 from trialboot.core.errors import HostError, TrialbootError
 from trialboot.core.facts import BootId
-from trialboot.core.gate.armed import (
+from trialboot.core.rollout.armed_update import (
     candidate_if_armed,
     has_fleet_answer_for_candidate,
     why_no_permission,
 )
-from trialboot.core.gate.board import Asked
+from trialboot.core.rollout.board import LastAnswer
 from trialboot.core.trial.events import Recalled
-from trialboot.core.trial.outlook import Outlook
+from trialboot.core.trial.next_boot import NextBoot
 from trialboot.core.trial.state import Decision, is_exempt_from_permission
 from trialboot.daemon.loop import DueTime
 from trialboot.daemon.scheduler import DaemonContext, Worker
@@ -31,7 +31,7 @@ from trialboot.features.fleet.rules.poll_times import (
     seconds_until_slot_release,
 )
 from trialboot.features.fleet.rules.recall import make_recall_event, why_recall_impossible
-from trialboot.features.fleet.rules.reservation import (
+from trialboot.features.fleet.rules.turn_reservation import (
     has_reboot_skipped_candidate,
     is_second_trial_armed,
 )
@@ -51,7 +51,7 @@ class FleetPollScheduler:
         self,
         tools: DaemonContext,
         boot: BootId,
-        present: Callable[[], tuple[Decision, Outlook | None, Config]],
+        present: Callable[[], tuple[Decision, NextBoot | None, Config]],
         recall: Callable[[Recalled], object],
     ) -> None:
         """`present` returns the current values that determine when the worker is started.
@@ -76,7 +76,7 @@ class FleetPollScheduler:
     # --- when to poll
 
     def reschedule_if_changed(self) -> None:
-        """Plan the next poll if the decision, the outlook or the configuration has changed."""
+        """Plan the next poll if the decision, the next boot or the configuration has changed."""
         present = self._present()
         if [*map(id, self._known)] == [*map(id, present)]:
             return
@@ -136,8 +136,8 @@ class FleetPollScheduler:
         return self._present()[2]
 
     def _read_local_state(self) -> LocalFleetState:
-        decision, outlook, _ = self._present()
-        return read_local_fleet_state(self._host, decision.trial, outlook)
+        decision, next_boot, _ = self._present()
+        return read_local_fleet_state(self._host, decision.trial, next_boot)
 
     def _schedule_next_poll(self) -> None:
         wait = self._seconds_until_poll_or_fallback()
@@ -176,7 +176,7 @@ class FleetPollScheduler:
     # --- what follows from the answer
 
     @property
-    def last_answer(self) -> Asked | None:
+    def last_answer(self) -> LastAnswer | None:
         """The fleet's last answer in this boot; None if there is nobody to ask yet."""
         asked = (
             read_last_fleet_answer(self._host)

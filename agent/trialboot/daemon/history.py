@@ -7,11 +7,11 @@ from trialboot import __version__
 from trialboot.core.facts import BootId, Unknown
 from trialboot.core.packages.likely_causes import list_changed_packages
 from trialboot.core.packages.transaction import Journal
+from trialboot.core.shared_terms import Outcome
 from trialboot.core.timestamp import to_timestamp
 from trialboot.core.trial.events import Judgement
-from trialboot.core.trial.outlook import Outlook
+from trialboot.core.trial.next_boot import NextBoot
 from trialboot.core.trial.state import Trial
-from trialboot.core.words import Outcome
 from trialboot.daemon import journal
 from trialboot.features.history.history_file import (
     HISTORY,
@@ -26,7 +26,7 @@ from trialboot.features.history.rules.boots import (
     update_history,
 )
 from trialboot.host import records
-from trialboot.host.door import Host
+from trialboot.host.host import Host
 from trialboot.records import status_records
 
 _RELEASE = "/proc/sys/kernel/osrelease"
@@ -41,17 +41,17 @@ class HistoryRecorder:
     def __init__(self, host: Host, boot: BootId) -> None:
         self._host = host
         self._boot = boot
-        self._seen: tuple[Trial, Outlook | None, float | None] | None = None
+        self._seen: tuple[Trial, NextBoot | None, float | None] | None = None
         self._trouble = ""
         self._is_restored = False
 
-    def record(self, trial: Trial, outlook: Outlook | None) -> None:
+    def record(self, trial: Trial, next_boot: NextBoot | None) -> None:
         """Write the trial's current state. A failure is logged, once for each reason."""
         away = status_records.load_downtime_seconds(self._host, self._boot)
-        if self._seen == (trial, outlook, away):
+        if self._seen == (trial, next_boot, away):
             return
         try:
-            self._update_history_file(trial, outlook, away)
+            self._update_history_file(trial, next_boot, away)
         except Exception as error:  # noqa: BLE001  no error here may stop the trial
             # The next event catches up, because an entry is built from the whole trial.
             why = str(error) or type(error).__name__
@@ -59,10 +59,10 @@ class HistoryRecorder:
                 journal.log(f"the history is not kept up to date: {why}")
             self._trouble = why
         else:
-            self._seen, self._trouble = (trial, outlook, away), ""
+            self._seen, self._trouble = (trial, next_boot, away), ""
 
     def _update_history_file(
-        self, trial: Trial, outlook: Outlook | None, away: float | None
+        self, trial: Trial, next_boot: NextBoot | None, away: float | None
     ) -> None:
         history = read_history(self._host)
         if isinstance(history, Unknown):
@@ -82,7 +82,7 @@ class HistoryRecorder:
             release=runs.boot_set.release if runs else self._host.read_text(_RELEASE).strip(),
             seconds=seconds if isinstance(seconds, float) else None,
             version=__version__,
-            outlook=outlook,
+            next_boot=next_boot,
             away=away,
         )
         updated = update_history(history, trial, now)

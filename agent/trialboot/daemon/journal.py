@@ -12,9 +12,9 @@ from systemd.daemon import notify
 from systemd.journal import JournalHandler
 
 from trialboot.core.packages.transaction import Transaction, describe_transaction
-from trialboot.core.plain_text import escape_to_single_line
+from trialboot.core.safe_text import escape_to_single_line
 from trialboot.core.trial.state import Trial
-from trialboot.core.verify.verdict import Verdict
+from trialboot.core.verdict import Verdict
 
 STEPPED: Final = "4b7f2a5c0d6e4c1f9a3e8b1d2c5f7a60"
 JUDGED: Final = "9d1c3e5f7a2b4c6d8e0f1a3b5c7d9e20"

@@ -7,7 +7,7 @@ from collections.abc import Callable, Mapping
 from math import inf
 from typing import Final
 
-from trialboot.host.door import Host
+from trialboot.host.host import Host
 
 LONGEST_BURST: Final = 120.0
 

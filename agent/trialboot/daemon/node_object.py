@@ -13,8 +13,8 @@ from trialboot.core.drain import LOOK_LATER, LOOK_SOON
 from trialboot.core.errors import StoreError
 from trialboot.core.timestamp import NEVER, Timestamp
 from trialboot.core.trial.execution.reboot_cordon import AFTER_BOOT, desired_state_after_boot
-from trialboot.core.trial.node import DesiredState, merge_with_previous_desired_state
-from trialboot.core.trial.outlook import Outlook
+from trialboot.core.trial.next_boot import NextBoot
+from trialboot.core.trial.node_state import DesiredState, merge_with_previous_desired_state
 from trialboot.core.trial.state import Trial
 from trialboot.daemon.loop import DueTime
 from trialboot.daemon.scheduler import DaemonContext, Worker
@@ -91,9 +91,9 @@ class NodeReconciler:
             return  # it would only be refused again, and the next attempt is scheduled
         self.worker.due.mark()
 
-    def update_labels_if_outdated(self, trial: Trial, outlook: Outlook | None) -> None:
+    def update_labels_if_outdated(self, trial: Trial, next_boot: NextBoot | None) -> None:
         """Start the worker if the Node's labels may be outdated. A new verdict changes none."""
-        change = outlook and (outlook.parts, outlook.like)
+        change = next_boot and (next_boot.parts, next_boot.like)
         present = (replace(trial, judged=None, passed=(), story=()), change)
         if present != self._labelled:
             self.update_labels()
@@ -148,7 +148,7 @@ class NodeReconciler:
         if self._wants_cordon:
             return SOON  # somebody may drain the node, especially if it waits for an operator
         seen = node_records.load_delivered_state(self._host)
-        if not isinstance(seen, node_records.Delivered):
+        if not isinstance(seen, node_records.DeliveredNodeState):
             return DAILY
         is_out = seen.cordoned or seen.ready is False
         if is_out and self._host.uptime() < AFTER_BOOT:

@@ -10,7 +10,7 @@ from typing import Final
 
 from trialboot.core.errors import StoreError
 from trialboot.core.trial.execution.after_downgrade import is_placeholder_record
-from trialboot.core.trial.execution.observed import ObservedBoot, Would
+from trialboot.core.trial.execution.observe_mode import ArmedOutcome, ObservedBoot
 from trialboot.core.trial.state import Decision
 from trialboot.daemon.loop import DueTime
 from trialboot.daemon.scheduler import DaemonContext, Worker
@@ -20,7 +20,7 @@ from trialboot.features.notify.queue import KNOWN
 from trialboot.features.notify.rules.events import derive_notifications, has_unresolved_problem
 from trialboot.features.notify.rules.notification import (
     Delivery,
-    Known,
+    NotifiedState,
     must_still_keep_or_pin_boot_set,
 )
 from trialboot.readers.operator_programs import list_notifier_programs
@@ -48,10 +48,10 @@ class NotificationScheduler:
         self._pause = FIRST_PAUSE
         known = KNOWN.load(self._host)
         # A record that is restored after a downgrade holds no new events.
-        if not isinstance(known, Known) or (
+        if not isinstance(known, NotifiedState) or (
             is_placeholder_record(known.trial) and decision.trial.known_good
         ):
-            known = Known(trial=decision.trial, observed=self._read_last_observed_result())
+            known = NotifiedState(trial=decision.trial, observed=self._read_last_observed_result())
         self._known = known
 
     def queue_new_events(self, decision: Decision, damage: tuple[str, ...] | None) -> None:
@@ -74,9 +74,11 @@ class NotificationScheduler:
 
     def _read_last_observed_result(self) -> ObservedBoot | None:
         boots = reversed(status_records.load_observed(self._host).boots)
-        return next((boot for boot in boots if boot.result is not Would.PENDING), None)
+        return next((boot for boot in boots if boot.result is not ArmedOutcome.PENDING), None)
 
-    def _queue_events_for_state_change(self, before: Known, after: Known) -> Known:
+    def _queue_events_for_state_change(
+        self, before: NotifiedState, after: NotifiedState
+    ) -> NotifiedState:
         """Queue the events between two states; return the later one, with `alarmed` updated."""
         programs = list_notifier_programs(self._host)
         if not programs:

@@ -11,7 +11,7 @@ from typing import Final
 from trialboot.core.errors import StoreError
 from trialboot.core.facts import BootId, Unknown
 from trialboot.core.packages.change import has_boot_package
-from trialboot.core.packages.note import HookNote
+from trialboot.core.packages.hook_note import HookNote
 from trialboot.core.packages.transaction import (
     ClockReading,
     Journal,
@@ -24,10 +24,10 @@ from trialboot.core.packages.transactions import (
     merge_database_diff_into_journal,
 )
 from trialboot.core.timestamp import Timestamp
-from trialboot.core.trial.outlook import Outlook
+from trialboot.core.trial.next_boot import NextBoot
 from trialboot.host import record_repair
-from trialboot.host.door import Host
-from trialboot.readers import spool
+from trialboot.host.host import Host
+from trialboot.readers import hook_notes
 from trialboot.records import package_records
 from trialboot.records.package_records import JOURNAL
 
@@ -82,36 +82,36 @@ class PackageRuns:
 
         On `StoreError` the notes stay in the spool.
         """
-        spooled = spool.read_package_hook_notes(self._host)
+        spooled = hook_notes.read_package_hook_notes(self._host)
         journal = apply_notes_to_package_journal(
             self.journal,
             spooled.notes,
             boot=self._boot,
             uptime=self._host.uptime(),
-            alive=spool.find_live_pids(
+            alive=hook_notes.find_live_pids(
                 self._host, list_pids_to_check_for_exit(self.journal, spooled.notes)
             ),
-            locked=spool.is_package_database_locked(self._host),
+            locked=hook_notes.is_package_database_locked(self._host),
         )
         self._save_package_journal(journal)
-        spool.remove_package_hook_notes(self._host, spooled.files)
+        hook_notes.remove_package_hook_notes(self._host, spooled.files)
         return spooled.notes
 
-    def reconcile_with_snapshot(self, outlook: Outlook, time: Timestamp) -> Transaction | None:
+    def reconcile_with_snapshot(self, next_boot: NextBoot, time: Timestamp) -> Transaction | None:
         """Add what a snapshot found in the package databases; return the run that this settles."""
         settled = {run.key for run in self.journal if run.settled}
         journal = merge_database_diff_into_journal(
             self.journal,
-            outlook.condition,
-            outlook.packages,
+            next_boot.condition,
+            next_boot.packages,
             now=ClockReading(boot=self._boot, uptime=self._host.uptime(), time=time),
-            alive=spool.find_live_pids(self._host, list_pids_to_check_for_exit(self.journal)),
-            locked=spool.is_package_database_locked(self._host),
+            alive=hook_notes.find_live_pids(self._host, list_pids_to_check_for_exit(self.journal)),
+            locked=hook_notes.is_package_database_locked(self._host),
         )
         self._save_package_journal(journal)
         # A list replaces the older one only once the journal has their difference. Without an
         # older list there is no difference, and the new list becomes the first.
-        if isinstance(outlook.packages, tuple) or not isinstance(
+        if isinstance(next_boot.packages, tuple) or not isinstance(
             package_records.PACKAGES.load(self._host), tuple
         ):
             package_records.promote_package_list_to_baseline(self._host)

@@ -11,18 +11,17 @@ from typing import Final
 from trialboot.config import Mode
 from trialboot.core.errors import HostError, StoreError, TrialbootError
 from trialboot.core.trial.actions import Keep, Repair
-from trialboot.core.trial.node import DesiredState
-from trialboot.core.trial.outlook import Outlook
-from trialboot.core.trial.queries.may_reboot import reboot_obstacles, why_outlook_outdated
+from trialboot.core.trial.next_boot import NextBoot
+from trialboot.core.trial.node_state import DesiredState
+from trialboot.core.trial.queries.may_reboot import reboot_obstacles, why_next_boot_outdated
 from trialboot.core.trial.state import Decision
 from trialboot.daemon import journal
-from trialboot.daemon.behind import BehindClock
 from trialboot.daemon.bus import Bus, Manager, Triggers
 from trialboot.daemon.fleet import FleetPollScheduler
 from trialboot.daemon.history import HistoryRecorder, add_changed_packages
-from trialboot.daemon.judging import VerdictHandler
 from trialboot.daemon.loop import DueTime, Loop
 from trialboot.daemon.notifications import NotificationScheduler
+from trialboot.daemon.pending_update import PendingUpdateClock
 from trialboot.daemon.rehearsals import RehearsalScheduler
 from trialboot.daemon.requests import RequestHandler
 from trialboot.daemon.retries import TRY_AGAIN
@@ -31,11 +30,12 @@ from trialboot.daemon.settings import CurrentConfig
 from trialboot.daemon.snapshots import SnapshotScheduler
 from trialboot.daemon.state import StatePublisher
 from trialboot.daemon.trial import TrialRunner
+from trialboot.daemon.verdict_handler import VerdictHandler
 from trialboot.features.history.history_file import (
     read_failed_differences,
     read_last_sound_boot_time_if_needed,
 )
-from trialboot.host.door import Host
+from trialboot.host.host import Host
 from trialboot.host.record_repair import read_notes_about_lost_records
 from trialboot.records import (
     boot_records,
@@ -62,9 +62,9 @@ class _HistoryAndNoticeObserver:
         self._history, self._notices = history, notices
         self.notifier = notices.worker
 
-    def record_decision(self, decision: Decision, outlook: Outlook | None) -> None:
-        self._history.record(decision.trial, outlook)
-        self._notices.queue_new_events(decision, outlook.damage if outlook else None)
+    def record_decision(self, decision: Decision, next_boot: NextBoot | None) -> None:
+        self._history.record(decision.trial, next_boot)
+        self._notices.queue_new_events(decision, next_boot.damage if next_boot else None)
 
 
 class Daemon:
@@ -74,7 +74,7 @@ class Daemon:
         self._host = host
         self._bus = bus
         self._failed_firmware = load_fleet_firmware_failures(host)
-        self._behind = BehindClock(host)
+        self._behind = PendingUpdateClock(host)
         self._loop = Loop()
         render = DueTime(host)
         self._publisher = publisher = StatePublisher(
@@ -100,7 +100,7 @@ class Daemon:
         self._fleet = FleetPollScheduler(
             tools,
             runner.boot,
-            lambda: (runner.decision, runner.outlook, settings.config),
+            lambda: (runner.decision, runner.next_boot, settings.config),
             runner.handle_recall,
         )
         self._fleet.on_poll = self._look_again_if_firmware_has_failed
@@ -193,10 +193,10 @@ class Daemon:
         if runner.is_busy:
             return
         self._fleet.reschedule_if_changed()
-        if runner.outlook is None or self._snapshots.stale or self._snapshots.disturbed:
+        if runner.next_boot is None or self._snapshots.stale or self._snapshots.disturbed:
             return
         if self._behind.update(
-            runner.decision.trial, runner.outlook, self._fleet.why_no_permission
+            runner.decision.trial, runner.next_boot, self._fleet.why_no_permission
         ):
             runner.node.update_labels()
         if self._behind.behind != before:
@@ -216,9 +216,9 @@ class Daemon:
         snapshots = self._snapshots
         is_for_notice, snapshots.is_for_notice = snapshots.is_for_notice, False
         self._verifications.request_first()
-        outlook = boot_records.OUTLOOK.load(self._host)
-        if result != "done" or not isinstance(outlook, Outlook):
-            self._publisher.add_worker_trouble("snapshot", result, outlook)
+        next_boot = boot_records.NEXT_BOOT.load(self._host)
+        if result != "done" or not isinstance(next_boot, NextBoot):
+            self._publisher.add_worker_trouble("snapshot", result, next_boot)
             snapshots.due.mark(TRY_AGAIN)
             return
         self._publisher.clear_trouble("snapshot")
@@ -226,17 +226,19 @@ class Daemon:
             self._publisher.set_trouble(
                 "records", "; ".join(read_notes_about_lost_records(self._host))
             )
-        self._runner.outlook = outlook
+        self._runner.next_boot = next_boot
         if is_for_notice:
             self._publisher.write_state_file()
             self._publisher.write_next_boot_notice()
             return
         if not snapshots.disturbed:
-            self._rehearsals.schedule_if_needed(outlook)
-            if transaction := snapshots.reconcile_package_journal(outlook, self._host.timestamp()):
-                journal.log_transaction(transaction, outlook.sentence)
+            self._rehearsals.schedule_if_needed(next_boot)
+            if transaction := snapshots.reconcile_package_journal(
+                next_boot, self._host.timestamp()
+            ):
+                journal.log_transaction(transaction, next_boot.sentence)
                 self._verifications.request()
-        self._runner.handle_snapshot(outlook, is_settled=not snapshots.disturbed)
+        self._runner.handle_snapshot(next_boot, is_settled=not snapshots.disturbed)
 
     # --- the configuration and the state
 
@@ -267,21 +269,23 @@ class Daemon:
             trial=trial,
             boot_duration=boot_duration if isinstance(boot_duration, float) else None,
             away=status_records.load_downtime_seconds(self._host, runner.boot),
-            outlook=runner.outlook,
-            outdated=why_outlook_outdated(
+            next_boot=runner.next_boot,
+            outdated=why_next_boot_outdated(
                 snapshots.runs.active_package_manager, stale=snapshots.stale
             ),
             awaits_package_run=bool(snapshots.runs.active_package_manager),
             verifying=self._judging.worker.run is not None,
             desires_cordon=isinstance(desired, DesiredState) and desired.cordoned,
-            delivered=delivered if isinstance(delivered, node_records.Delivered) else None,
+            delivered=delivered
+            if isinstance(delivered, node_records.DeliveredNodeState)
+            else None,
             node_seen_at=runner.node.seen_at,
             waiting=runner.node.is_delivery_pending,
             trouble=self._publisher.trouble_lines,
             counters=self._publisher.counters,
             against_reboot=reboot_obstacles(
                 trial,
-                runner.outlook,
+                runner.next_boot,
                 package_run=snapshots.runs.active_package_manager,
                 unfinished=unfinished,
                 stale=snapshots.stale,

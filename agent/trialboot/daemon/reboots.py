@@ -10,7 +10,7 @@ from trialboot.core.trial.execution.mode import RebootGate, decide_whether_to_re
 from trialboot.daemon import journal
 from trialboot.daemon.bus import is_going_down
 from trialboot.daemon.loop import DueTime
-from trialboot.daemon.performing import StillRunningError
+from trialboot.daemon.perform_actions import StillRunningError
 from trialboot.daemon.scheduler import DaemonContext, Worker
 from trialboot.daemon.snapshots import SnapshotScheduler
 from trialboot.writers import power

@@ -3,7 +3,7 @@
 from collections.abc import Callable
 from typing import Final
 
-from trialboot.core.trial.outlook import Outlook
+from trialboot.core.trial.next_boot import NextBoot
 from trialboot.daemon.loop import DueTime
 from trialboot.daemon.scheduler import DaemonContext, Worker
 
@@ -25,9 +25,9 @@ class RehearsalScheduler:
         self._due, self._snapshot = DueTime(self._host), snapshot
         scheduler.add_worker(Worker(REHEARSE, self._due, self._on_worker_ended, must_wait))
 
-    def schedule_if_needed(self, outlook: Outlook) -> None:
+    def schedule_if_needed(self, next_boot: NextBoot) -> None:
         """Plan a rehearsal if the kernel of the next boot has not had one yet."""
-        if not outlook.unrehearsed:
+        if not next_boot.unrehearsed:
             self._due.plan(None)
             self._publisher.clear_trouble("rehearse", REHEARSE)
         elif not self._due.is_planned:

@@ -7,13 +7,16 @@ from typing import Final
 
 from trialboot.core.errors import HostError, StoreError
 from trialboot.core.facts import BootId
-from trialboot.core.plain_text import sanitize_user_reason
+from trialboot.core.safe_text import sanitize_user_reason
 from trialboot.core.timestamp import NEVER, Timestamp, to_timestamp
 from trialboot.core.trial import events
 from trialboot.core.trial.events import Event
-from trialboot.core.trial.execution.admission import must_request_wait, why_request_not_admitted
+from trialboot.core.trial.execution.request_admission import (
+    must_request_wait,
+    why_request_not_admitted,
+)
 from trialboot.core.trial.state import with_timeline_entry
-from trialboot.core.trial.values import Failure
+from trialboot.core.trial.values import DrillFault
 from trialboot.daemon import journal
 from trialboot.daemon.scheduler import DaemonContext
 from trialboot.daemon.snapshots import SnapshotScheduler
@@ -38,12 +41,12 @@ _EVENTS: Final[Mapping[str, Callable[[Timestamp, BootId, Request], Event]]] = {
 }
 
 
-def _parse_drill_failure(text: str) -> Failure:
+def _parse_drill_failure(text: str) -> DrillFault:
     """Parse the name of a drill's failure. Raises `HostError`."""
     try:
-        return Failure(text)
+        return DrillFault(text)
     except ValueError as error:
-        raise HostError(f"«{text}» is not a drill: choose from {', '.join(Failure)}") from error
+        raise HostError(f"«{text}» is not a drill: choose from {', '.join(DrillFault)}") from error
 
 
 def _parse_time(text: str) -> Timestamp:

@@ -15,7 +15,7 @@ from trialboot.core.errors import HostError, TrialbootError
 from trialboot.daemon.bus import Bus
 from trialboot.daemon.loop import DueTime
 from trialboot.daemon.state import StatePublisher
-from trialboot.host.door import Host
+from trialboot.host.host import Host
 
 CANCELED: Final = "canceled"
 """The result of a job that another job replaced: the unit, or the whole system, is stopped."""

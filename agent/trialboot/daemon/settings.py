@@ -10,11 +10,11 @@ from trialboot.core.trial.execution.mode import (
     is_daemon_armed,
     is_pinned_but_config_lacks_mode,
 )
-from trialboot.core.trial.outlook import Outlook
+from trialboot.core.trial.next_boot import NextBoot
 from trialboot.core.trial.state import Trial
 from trialboot.daemon import journal
 from trialboot.daemon.state import StatePublisher
-from trialboot.host.door import Host
+from trialboot.host.host import Host
 from trialboot.records import trial_records
 
 
@@ -69,8 +69,8 @@ class CurrentConfig:
         self._publisher.set_trouble("mode", why if is_lost else "")
         return is_readable
 
-    def mode(self, trial: Trial, outlook: Outlook | None) -> Mode:
+    def mode(self, trial: Trial, next_boot: NextBoot | None) -> Mode:
         """Return the mode in force, not always the configured one: see `is_daemon_armed`."""
         says_armed = self.config.mode is Mode.ARMED
-        armed = is_daemon_armed(trial, outlook, says_armed=says_armed, has_mode=self._has_mode)
+        armed = is_daemon_armed(trial, next_boot, says_armed=says_armed, has_mode=self._has_mode)
         return Mode.ARMED if armed else Mode.OBSERVE

@@ -11,7 +11,7 @@ from typing import Final
 from trialboot.core.errors import HostError, TrialbootError
 from trialboot.core.packages.transaction import Transaction
 from trialboot.core.timestamp import Timestamp
-from trialboot.core.trial.outlook import Outlook
+from trialboot.core.trial.next_boot import NextBoot
 from trialboot.daemon.loop import DueTime, Loop
 from trialboot.daemon.package_runs import PackageRuns
 from trialboot.daemon.scheduler import DaemonContext, Worker
@@ -186,10 +186,10 @@ class SnapshotScheduler:
             self.due.mark()
         self._publisher.write_state_file()
 
-    def reconcile_package_journal(self, outlook: Outlook, now: Timestamp) -> Transaction | None:
+    def reconcile_package_journal(self, next_boot: NextBoot, now: Timestamp) -> Transaction | None:
         """Add what the package databases say to the journal; return the run that this settles."""
         try:
-            settled = self.runs.reconcile_with_snapshot(outlook, now)
+            settled = self.runs.reconcile_with_snapshot(next_boot, now)
         except (OSError, TrialbootError) as error:
             self._publisher.set_trouble("packages", str(error))
             return None

@@ -4,14 +4,14 @@ from collections.abc import Callable
 from contextlib import suppress
 from typing import Final
 
-from trialboot.core import places
+from trialboot.core import daemon_paths
 from trialboot.core.errors import RefusedError, StoreError
 from trialboot.core.facts import Unknown
-from trialboot.core.plain_text import escape_to_single_line, to_printable_json
-from trialboot.core.words import phase_display_name
+from trialboot.core.safe_text import escape_to_single_line, to_printable_json
+from trialboot.core.shared_terms import phase_display_name
 from trialboot.daemon import journal
 from trialboot.daemon.loop import DueTime
-from trialboot.host.door import Host
+from trialboot.host.host import Host
 from trialboot.host.systemd import why_unit_failed
 from trialboot.records import status_records
 from trialboot.records.worker_trouble import Trouble, worker_trouble_record
@@ -115,7 +115,7 @@ class StatePublisher:
         try:
             state_file.write_state_and_login_message(self._host, state)
         except OSError as error:  # a full /run must not end the daemon
-            journal.log(f"{places.STATE_FILE} was not updated: {error.strerror}")
+            journal.log(f"{daemon_paths.STATE_FILE} was not updated: {error.strerror}")
         else:
             rendered, self._rendered = self._rendered, _hash_for_metrics(state)
             if rendered != self._rendered:

@@ -12,43 +12,45 @@ from typing import Final, Protocol
 
 from trialboot.config import Mode
 from trialboot.core.errors import (
+    BootStoreError,
+    BootStoreFullError,
     HostError,
     NotGivenBackError,
     StoreError,
     TrialbootError,
-    VaultError,
-    VaultRoomError,
 )
 from trialboot.core.facts import BootId, Unknown
+from trialboot.core.record_codec import stored_class_name
+from trialboot.core.shared_terms import Phase
 from trialboot.core.timestamp import NEVER, Timestamp, seconds_between
 from trialboot.core.trial import events
 from trialboot.core.trial.actions import Action, BootOnce, Repair
 from trialboot.core.trial.events import Event
-from trialboot.core.trial.execution import judging
+from trialboot.core.trial.execution import verdict_timing
+from trialboot.core.trial.execution.action_order import (
+    event_if_it_preempts_decision,
+    is_boot_store_failure,
+    may_retry_failed_unpin_later,
+)
 from trialboot.core.trial.execution.after_downgrade import is_placeholder_record
 from trialboot.core.trial.execution.mode import (
     keep_one_shot_deletion_if_skipped,
     may_run_pin_worker,
 )
-from trialboot.core.trial.execution.observed import as_judged, observe_boot, observe_verdict
-from trialboot.core.trial.execution.order import (
-    event_if_it_preempts_decision,
-    is_vault_failure,
-    may_retry_failed_unpin_later,
+from trialboot.core.trial.execution.observe_mode import (
+    as_trial_if_observed_boot_undecided,
+    observe_boot,
+    observe_verdict,
 )
-from trialboot.core.trial.machine import doubt
-from trialboot.core.trial.machine.guard import updated_snapshot_if_guard_ended
+from trialboot.core.trial.machine import second_trial
 from trialboot.core.trial.machine.hold_expiry import is_hold_expired, seconds_until_expiry_check
+from trialboot.core.trial.machine.probation_guard import updated_snapshot_if_guard_ended
 from trialboot.core.trial.machine.step import step
-from trialboot.core.trial.outlook import (
-    Outlook,
-    make_booted_event,
-)
+from trialboot.core.trial.next_boot import NextBoot, make_booted_event
 from trialboot.core.trial.policy import Policy
 from trialboot.core.trial.queries.counters import counter_to_increment
 from trialboot.core.trial.state import Decision, Trial
-from trialboot.core.words import Phase
-from trialboot.daemon import journal, performing
+from trialboot.daemon import journal, perform_actions
 from trialboot.daemon.bus import is_going_down
 from trialboot.daemon.clock import ClockWatch, UnknownBootSetTimer
 from trialboot.daemon.loop import DueTime
@@ -58,8 +60,8 @@ from trialboot.daemon.retries import DELAYED, TRY_AGAIN, plan_retry
 from trialboot.daemon.scheduler import DaemonContext, Worker
 from trialboot.daemon.settings import CurrentConfig
 from trialboot.daemon.snapshots import SnapshotScheduler
-from trialboot.host.door import Host
 from trialboot.host.files import free_bytes
+from trialboot.host.host import Host
 from trialboot.records import boot_records, drill_order, status_records, trial_records
 from trialboot.records.worker_trouble import Trouble, clear_worker_trouble, worker_trouble_record
 from trialboot.writers import power
@@ -71,7 +73,7 @@ GIVE_BACK_AGAIN: Final = 3600.0
 _POLL: Final = 0.1
 """Seconds between two checks whether the reports of a rollback are sent."""
 _PIN: Final = "trialboot-pin.service"
-_ERRORS: Final = {kind.__name__: kind for kind in (VaultError, NotGivenBackError)}
+_ERRORS: Final = {stored_class_name(kind): kind for kind in (BootStoreError, NotGivenBackError)}
 """The pin worker's error classes, by name; other names become a `HostError`."""
 _NOT_GIVEN_BACK: Final = (
     "it could not be given back to this host, and boots the known-good; tried again each hour, "
@@ -85,7 +87,7 @@ class TrialObserver(Protocol):
     notifier: Worker
     """Sends what is pending. A rollback waits for it, for some seconds at most."""
 
-    def record_decision(self, decision: Decision, outlook: Outlook | None) -> None:
+    def record_decision(self, decision: Decision, next_boot: NextBoot | None) -> None:
         """Handle the current decision, which may be the same as at the last call. Never raises."""
 
 
@@ -119,7 +121,7 @@ class TrialRunner:
         self._retry = scheduler.add_task(self.finish_pending_actions)
         self._retry.mark()
         self._resume = scheduler.add_task(self._advance)
-        self._queue: deque[Event | Outlook | None] = deque()
+        self._queue: deque[Event | NextBoot | None] = deque()
         """What waits to be decided. None stands for another attempt at the stored decision."""
         self._event: Event | None = None
         """What has led to the decision that is being performed; None in a repeated attempt."""
@@ -132,10 +134,12 @@ class TrialRunner:
         self.boot: BootId = tools.host.boot_id()
         self.decision = self._published = decision
         self.observed = status_records.load_observed(tools.host)
-        self.outlook: Outlook | None = None
+        self.next_boot: NextBoot | None = None
         """What the last snapshot has found."""
         self.node = NodeReconciler(tools, lambda: settings.config.node.enabled)
-        self.node.listeners.append(lambda _: observer.record_decision(self.decision, self.outlook))
+        self.node.listeners.append(
+            lambda _: observer.record_decision(self.decision, self.next_boot)
+        )
         self._unknown = UnknownBootSetTimer(tools.host)
         self._clock = ClockWatch(tools.host)
         self._was_damaged = False
@@ -148,17 +152,17 @@ class TrialRunner:
     @property
     def mode(self) -> Mode:
         """Whether trialboot may act on this host now."""
-        return self._settings.mode(self.decision.trial, self.outlook)
+        return self._settings.mode(self.decision.trial, self.next_boot)
 
     @property
     def verdict_can_wait(self) -> bool:
         """Whether this boot has a verdict, and the next one cannot end a trial."""
-        return judging.verdict_can_wait(self.decision.trial, self.boot)
+        return verdict_timing.verdict_can_wait(self.decision.trial, self.boot)
 
     @property
     def is_running_boot_set_known(self) -> bool:
         """Whether the trial has learned which boot set runs in this boot."""
-        return judging.is_running_boot_set_known(self.decision.trial, self.boot)
+        return verdict_timing.is_running_boot_set_known(self.decision.trial, self.boot)
 
     @property
     def is_busy(self) -> bool:
@@ -168,7 +172,7 @@ class TrialRunner:
     @property
     def judged_trial(self) -> Trial:
         """The trial for the rules on verifications, which treat an observed boot as on trial."""
-        return as_judged(self.observed, self.decision.trial)
+        return as_trial_if_observed_boot_undecided(self.observed, self.decision.trial)
 
     @property
     def second_trial_at(self) -> Timestamp:
@@ -176,7 +180,7 @@ class TrialRunner:
         trial = self.decision.trial
         if not trial.condemned or self.mode is not Mode.ARMED:
             return NEVER
-        return doubt.second_trial_at(trial, trial.condemned[-1], self.policy)
+        return second_trial.second_trial_at(trial, trial.condemned[-1], self.policy)
 
     def handle_recall(self, event: events.Recalled) -> None:
         """Pass on that the board recalls a boot set."""
@@ -185,49 +189,49 @@ class TrialRunner:
 
     # --- what a snapshot has found
 
-    def handle_snapshot(self, outlook: Outlook, *, is_settled: bool) -> None:
+    def handle_snapshot(self, next_boot: NextBoot, *, is_settled: bool) -> None:
         """Pass on what runs and, if no package run has disturbed it, what would boot next."""
         if is_placeholder_record(self.decision.trial):  # the trial's record may be readable by now
             self.decision = self._published = trial_records.load_or_recover_decision(self._host)
         order = drill_order.read_drill_order(self._host, self.decision.trial)
         ends = boot_records.load_boot_ends(self._host)
-        event = replace(make_booted_event(outlook), ends=ends.ends if ends else ())
+        event = replace(make_booted_event(next_boot), ends=ends.ends if ends else ())
         if order:
             event = replace(event, failed_at=order.failed_at, failed=order.failed)
-        self.process_event(event, *([outlook] if is_settled else []))
+        self.process_event(event, *([next_boot] if is_settled else []))
 
-    def _derive_events(self, outlook: Outlook) -> Iterator[Event]:
+    def _derive_events(self, next_boot: NextBoot) -> Iterator[Event]:
         """Yield the events for what would boot next, and whether the known-good is intact."""
-        is_as_wanted = outlook.controlled or self._settings.config.mode is Mode.OBSERVE
+        is_as_wanted = next_boot.controlled or self._settings.config.mode is Mode.OBSERVE
         why = "armed by the configuration, but its menu is read and not controlled yet: observed"
         self._publisher.set_trouble("loader", "" if is_as_wanted else why)
         if self.decision.trial.boot != self.boot:
             # This boot's outcome for the candidate has to be stored first, and that has failed.
             return
-        if outlook.damage:
-            why = f"it is not whole: {'; '.join(outlook.damage)}"
+        if next_boot.damage:
+            why = f"it is not whole: {'; '.join(next_boot.damage)}"
             self._publisher.set_trouble("known-good", why)
-            yield events.Damaged(at=outlook.taken_at, why=outlook.damage)
+            yield events.Damaged(at=next_boot.taken_at, why=next_boot.damage)
         else:
             self._was_damaged = False
             self._publisher.clear_trouble("known-good", "repair")
-            if outlook.crowded:
+            if next_boot.crowded:
                 # Not while it is damaged: the boot set deleted for room may be the last intact
                 # one.
-                yield outlook.crowded
+                yield next_boot.crowded
         yield events.SnapshotTaken(
-            at=outlook.taken_at,
-            wanted=outlook.wanted,
-            once=outlook.once,
+            at=next_boot.taken_at,
+            wanted=next_boot.wanted,
+            once=next_boot.once,
             clock_is_right=self._clock.is_trustworthy(),
-            crowded=bool(outlook.crowded),
+            crowded=bool(next_boot.crowded),
         )
-        if self._is_unknown_for_long(outlook):
-            yield events.UnknownForLong(at=outlook.taken_at, once=outlook.once)
+        if self._is_unknown_for_long(next_boot):
+            yield events.UnknownForLong(at=next_boot.taken_at, once=next_boot.once)
 
-    def _is_unknown_for_long(self, outlook: Outlook) -> bool:
+    def _is_unknown_for_long(self, next_boot: NextBoot) -> bool:
         """Return whether the wanted boot set has been unknown for a day; schedule that check."""
-        if not isinstance(outlook.wanted, Unknown):
+        if not isinstance(next_boot.wanted, Unknown):
             self._unknown.reset()
             if self.mode is Mode.ARMED:
                 self._publisher.clear_trouble("boot loader")  # that boot set can be tried again
@@ -253,7 +257,7 @@ class TrialRunner:
 
     # --- decide, store, perform
 
-    def process_event(self, *inputs: Event | Outlook) -> None:
+    def process_event(self, *inputs: Event | NextBoot) -> None:
         """Finish the last decision, then decide and perform what events change.
 
         They are dropped if the last decision cannot be finished, or the new one cannot be stored.
@@ -304,8 +308,8 @@ class TrialRunner:
                 break
         self._resume.plan(_POLL if self._reboots.is_reporting else None)
 
-    def _begin(self, item: Event | Outlook | None) -> None:
-        if isinstance(item, Outlook):
+    def _begin(self, item: Event | NextBoot | None) -> None:
+        if isinstance(item, NextBoot):
             self._queue.extendleft(reversed(list(self._derive_events(item))))
             self._snapshots.mark_fresh_unless_changed()
             return
@@ -331,10 +335,10 @@ class TrialRunner:
         self._is_performing = False
         try:
             if event:
-                performing.decide_and_perform(self.decision.trial, event, self.policy, self)
+                perform_actions.decide_and_perform(self.decision.trial, event, self.policy, self)
             else:
-                performing.perform_remaining_actions(self.decision, self)
-        except performing.StillRunningError:
+                perform_actions.perform_remaining_actions(self.decision, self)
+        except perform_actions.StillRunningError:
             self._is_performing = True
             if self.decision.trial.phase is Phase.CONDEMNED:
                 self._publisher.write_state_file()  # checking the known-good may take a while
@@ -343,9 +347,9 @@ class TrialRunner:
             self._schedule_retry(error)
         except TrialbootError as error:
             is_first = not isinstance(self._event, events.KeepFailed)
-            if is_first and is_vault_failure(self.decision, error):
+            if is_first and is_boot_store_failure(self.decision, error):
                 self._publisher.set_trouble("vault", str(error))
-                self._event = self._build_vault_failure_event(error)
+                self._event = self._build_boot_store_failure_event(error)
                 self._perform(self._event)
                 return
             self._schedule_retry(error)
@@ -363,7 +367,7 @@ class TrialRunner:
             # A snapshot from before a late one-shot does not show it, so the candidate would count
             # as booted and never come up.
             self._queue = deque(
-                x for x in self._queue if not isinstance(x, events.Booted | Outlook)
+                x for x in self._queue if not isinstance(x, events.Booted | NextBoot)
             )
             self._snapshots.mark_stale()
             self._snapshots.due.mark()
@@ -378,12 +382,12 @@ class TrialRunner:
 
     def _observe(self, event: Event | None) -> None:
         """Record what a boot or a verdict would have meant to an armed node."""
-        observed, trial, outlook = self.observed, self.decision.trial, self.outlook
+        observed, trial, next_boot = self.observed, self.decision.trial, self.next_boot
         if isinstance(event, events.Judgement):
             observed = observe_verdict(observed, trial, event, self.policy)
-        elif isinstance(event, events.Booted) and outlook:
-            observed = observe_boot(observed, trial, event, outlook.wanted, self.policy)
-            observed = replace(observed, entry=outlook.good_entry)
+        elif isinstance(event, events.Booted) and next_boot:
+            observed = observe_boot(observed, trial, event, next_boot.wanted, self.policy)
+            observed = replace(observed, entry=next_boot.good_entry)
         if observed != self.observed:
             # The verify worker reads the record, so only what is stored counts.
             with suppress(StoreError):
@@ -395,10 +399,10 @@ class TrialRunner:
         """The settings of the state machine, with the mode in force."""
         return replace(self._settings.config.policy, armed=self.mode is Mode.ARMED)
 
-    def _build_vault_failure_event(self, error: TrialbootError) -> events.KeepFailed:
+    def _build_boot_store_failure_event(self, error: TrialbootError) -> events.KeepFailed:
         """Return the event, with the free space that a new attempt needs."""
         event = events.KeepFailed(at=self._host.timestamp(), boot=self.boot, why=str(error))
-        if not isinstance(error, VaultRoomError) or not error.place:
+        if not isinstance(error, BootStoreFullError) or not error.place:
             return event
         # The worker has deleted what it copied before it ran out of space.
         enough = free_bytes(self._host.path(error.place)) + error.lacks
@@ -417,8 +421,8 @@ class TrialRunner:
             self.node.init_desired_state(trial, event.at)
         if isinstance(event, events.Recalled) and trial != before.trial:
             self._snapshots.due.mark()
-        self._observer.record_decision(self.decision, self.outlook)
-        self.node.update_labels_if_outdated(trial, self.outlook)
+        self._observer.record_decision(self.decision, self.next_boot)
+        self.node.update_labels_if_outdated(trial, self.next_boot)
         self._publisher.increment_counter(counter_to_increment(before, self.decision))
         if before.trial.phase is not trial.phase:
             journal.log_phase(before.trial, trial)
@@ -454,7 +458,7 @@ class TrialRunner:
             # If the worker cannot even start, an old reason must not be mistaken for the new one.
             clear_worker_trouble(self._host, "pin")
             self.pin.due.mark()
-            raise performing.StillRunningError
+            raise perform_actions.StillRunningError
         else:  # after the next snapshot, a loader that is recorded as pinned is given back
             journal.log("not pinning, because the operator chose to observe meanwhile")
             if rest := keep_one_shot_deletion_if_skipped(self.decision, len(actions)):
@@ -469,7 +473,7 @@ class TrialRunner:
                 power.mask_kexec_units(self._host)
             return
         error, self._pin_result = _read_pin_error(self._host, self._pin_result), ""
-        once_pending = self.outlook is None or self.outlook.once_pending
+        once_pending = self.next_boot is None or self.next_boot.once_pending
         if may_retry_failed_unpin_later(actions, armed=armed, once_pending=once_pending):
             error = NotGivenBackError(str(error))
         if isinstance(error, NotGivenBackError):
@@ -482,7 +486,7 @@ class TrialRunner:
 
     def _prepare_reports(self) -> list[tuple[Worker, float]]:
         """Return the workers that tell the cluster and the observer of a rollback, with limits."""
-        self._observer.record_decision(self.decision, self.outlook)
+        self._observer.record_decision(self.decision, self.next_boot)
         node = [(self.node.worker, NODE_LIMIT)] if self.node.is_delivery_pending else []
         return [*node, (self._observer.notifier, NOTIFY_LIMIT)]
 
@@ -492,6 +496,6 @@ def _read_pin_error(host: Host, result: str) -> TrialbootError:
     trouble = worker_trouble_record("pin").load(host)
     if not isinstance(trouble, Trouble):
         return HostError(f"{_PIN} ended: {result}")
-    if trouble.kind == VaultRoomError.__name__:
-        return VaultRoomError(trouble.why, trouble.place, trouble.lacks)
+    if trouble.kind == stored_class_name(BootStoreFullError):
+        return BootStoreFullError(trouble.why, trouble.place, trouble.lacks)
     return _ERRORS.get(trouble.kind, HostError)(trouble.why)

@@ -8,10 +8,10 @@ from collections.abc import Callable, Collection
 from math import inf
 from typing import Final
 
-from trialboot.core.trial.execution.judging import SHORTEST_PAUSE
+from trialboot.core.trial.execution.verdict_timing import SHORTEST_PAUSE
 from trialboot.daemon import journal
 from trialboot.daemon.loop import DueTime
-from trialboot.host.door import Host
+from trialboot.host.host import Host
 
 NETWORK_UNITS: Final = frozenset(
     {

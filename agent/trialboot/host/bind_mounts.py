@@ -6,7 +6,7 @@ differ. trialboot-uncover.service has unmounted them before the daemon starts.
 
 from typing import Final
 
-from trialboot.host.door import Host
+from trialboot.host.host import Host
 
 FIRMWARE: Final = "/lib/firmware"
 MODULES: Final = "/lib/modules"

@@ -14,10 +14,10 @@ from pathlib import Path
 from typing import Final
 
 from trialboot.core.facts import Unknown
-from trialboot.core.loaders.efi import LoadOption, parse_boot_variable_name, parse_load_option
-from trialboot.host.door import Host
+from trialboot.core.menus.efi import LoadOption, parse_boot_variable_name, parse_load_option
 from trialboot.host.files import open_fd
-from trialboot.host.own_writes import announce_write
+from trialboot.host.host import Host
+from trialboot.host.own_loader_writes import announce_write
 
 VARIABLES: Final = "/sys/firmware/efi/efivars"
 GLOBAL: Final = "8be4df61-93ca-11d2-aa0d-00e098032b8c"

@@ -10,8 +10,8 @@ from typing import Final
 
 from trialboot.core.errors import HostError
 from trialboot.host.c_library import LIBC
-from trialboot.host.door import Host
-from trialboot.host.own_writes import ANNOUNCEMENTS, is_own_draft
+from trialboot.host.host import Host
+from trialboot.host.own_loader_writes import ANNOUNCEMENTS, is_own_draft
 
 IN_CLOSE_WRITE = 0x8
 IN_MOVED_FROM = 0x40

@@ -9,8 +9,8 @@ from pathlib import Path
 from typing import Final
 
 from trialboot.core.file_tree import Tree
-from trialboot.host.door import Host
 from trialboot.host.hashes import Cache, cached_sha256, is_kernel_module_path
+from trialboot.host.host import Host
 
 _TREES: Final = ("/lib/modules/", "/usr/lib/modules/")
 

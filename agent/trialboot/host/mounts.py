@@ -9,7 +9,7 @@ from typing import Final
 
 from trialboot.core.errors import HostError
 from trialboot.core.facts import Unknown
-from trialboot.host.door import Host
+from trialboot.host.host import Host
 
 _MOUNT: Final = re.compile(
     r"\d+ \d+ (\d{1,9}:\d{1,9}) (\S+) (\S+) [^\n]*? - (\S+) (?:(\S*) (\S+))?", re.ASCII

@@ -10,8 +10,8 @@ from dataclasses import dataclass
 from typing import Final
 
 from trialboot.host.c_library import LIBC, check_libc_result
-from trialboot.host.door import Host
 from trialboot.host.files import open_fd
+from trialboot.host.host import Host
 
 _CLONE_NEWNET: Final = 0x40000000
 _OWN: Final = "/proc/thread-self/ns/net"  # unshare(2) and setns(2) move only one thread

@@ -7,8 +7,8 @@ from dataclasses import dataclass
 from typing import Final
 
 from trialboot.core.errors import HostError
-from trialboot.host.door import Host
 from trialboot.host.files import open_fd
+from trialboot.host.host import Host
 
 _COMM: Final = 15
 """The length to which the kernel truncates a process name, in bytes (TASK_COMM_LEN)."""

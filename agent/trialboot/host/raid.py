@@ -10,7 +10,7 @@ from dataclasses import dataclass
 from pathlib import Path
 from typing import Final
 
-from trialboot.host.door import Host
+from trialboot.host.host import Host
 from trialboot.host.mounts import sysfs_name_to_device_path
 from trialboot.host.sectors import read_sectors, write_sectors
 

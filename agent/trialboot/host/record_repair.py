@@ -9,16 +9,16 @@ from dataclasses import dataclass
 from pathlib import Path
 from typing import Final, TypeVar
 
-from trialboot.core import places
+from trialboot.core import daemon_paths
 from trialboot.core.errors import HostError, StoreError
 from trialboot.core.facts import Unknown
 from trialboot.host import records
-from trialboot.host.door import Host
 from trialboot.host.files import reraise_oserror_as, write_durably
+from trialboot.host.host import Host
 
 SHOWN: Final = 86400.0
 """How long a repaired loss is reported, in seconds."""
-_LOSSES: Final = f"{places.RUN}/losses"
+_LOSSES: Final = f"{daemon_paths.RUN}/losses"
 _T = TypeVar("_T")
 
 

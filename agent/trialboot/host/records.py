@@ -11,17 +11,17 @@ from contextlib import suppress
 from pathlib import Path
 from typing import Final, Generic, TypeVar
 
-from trialboot.core import places
+from trialboot.core import daemon_paths
 from trialboot.core.errors import StoreError
 from trialboot.core.facts import Unknown
-from trialboot.core.masking import mask_json
-from trialboot.core.record import parse_record, to_json_value, to_shallow_json
-from trialboot.host.door import Host
+from trialboot.core.record_codec import parse_record, to_json_value, to_shallow_json
+from trialboot.core.secret_masking import mask_json
 from trialboot.host.files import remove_durably, reraise_oserror_as, sync_folder, write_durably
+from trialboot.host.host import Host
 
 FORMAT: Final = 1
 COPIED: Final = frozenset(
-    f"{places.STATE}/{name}.json"
+    f"{daemon_paths.STATE}/{name}.json"
     for name in (
         *("decision", "contracts", "reached", "objects", "rehearsal"),
         *("wish", "delivered", "fleet"),
@@ -70,7 +70,7 @@ def save(
 
     In a record that all users may read, secrets are masked.
     """
-    if mode & stat.S_IROTH and path.startswith(places.RUN):
+    if mode & stat.S_IROTH and path.startswith(daemon_paths.RUN):
         value = mask_json(to_json_value(value))
     target, content = host.path(path), serialize_record(value, is_large=is_large)
     try:

@@ -3,8 +3,8 @@
 import os
 from typing import Final
 
-from trialboot.host.door import Host
 from trialboot.host.files import open_fd
+from trialboot.host.host import Host
 
 _PAGE: Final = 4096
 """The page size in bytes: the kernel drops only whole pages from its cache."""

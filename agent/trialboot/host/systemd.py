@@ -4,7 +4,7 @@ from collections.abc import Callable
 from typing import Any, Final
 
 from trialboot.core.errors import HostError
-from trialboot.host.door import Host
+from trialboot.host.host import Host
 
 NAME: Final = "org.freedesktop.systemd1"
 MANAGER: Final = (NAME, "/org/freedesktop/systemd1", f"{NAME}.Manager")

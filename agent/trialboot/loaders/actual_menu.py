@@ -13,7 +13,7 @@ from pathlib import Path
 from typing import Final, TypeAlias
 
 from trialboot.core.facts import Unknown
-from trialboot.core.loaders.grub_image import (
+from trialboot.core.menus.grub_image import (
     CODE,
     MAX_SECTORS,
     SECTION,
@@ -24,15 +24,15 @@ from trialboot.core.loaders.grub_image import (
     read_bios_embedded_config,
     read_efi_embedded_config,
 )
-from trialboot.core.loaders.grub_start import (
+from trialboot.core.menus.grub_start import (
     STARTED_FROM,
     MenuLocation,
     MenuStep,
     list_places_grub_looks_for_menu,
     trace_esp_script,
 )
-from trialboot.core.loaders.uki import parse_sections
-from trialboot.host.door import Host
+from trialboot.core.menus.uki import parse_sections
+from trialboot.host.host import Host
 from trialboot.host.mounts import (
     Mount,
     find_mount_for_path,
@@ -42,7 +42,7 @@ from trialboot.host.mounts import (
 from trialboot.host.sectors import read_sectors_uncached
 from trialboot.loaders.boot_files import FIRMWARE, path_exists, read_text
 from trialboot.loaders.esps import BootedGrubImage, read_booted_grub_image
-from trialboot.loaders.found_disks import (
+from trialboot.loaders.grub_disks import (
     does_mount_match_grub_location,
     find_mount_for_grub_location,
     parent_disk_sysfs_path,

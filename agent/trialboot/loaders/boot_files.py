@@ -8,10 +8,10 @@ from pathlib import Path
 from typing import Final
 
 from trialboot.core.facts import Unknown
-from trialboot.core.loaders.bls import COUNT_LIMIT, FILE_LIMIT, EntryFile
-from trialboot.core.loaders.grub import BLOCK_SIZE
-from trialboot.core.loaders.grub_environment import parse_variables_or_empty
-from trialboot.host.door import Host
+from trialboot.core.menus.bls import COUNT_LIMIT, FILE_LIMIT, EntryFile
+from trialboot.core.menus.grub import BLOCK_SIZE
+from trialboot.core.menus.grub_environment import parse_variables_or_empty
+from trialboot.host.host import Host
 from trialboot.host.mounts import Mount, read_mounts
 
 GRUB_FOLDER: Final = "/boot/grub"

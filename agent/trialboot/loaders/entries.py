@@ -8,10 +8,10 @@ from trialboot.core.boot_set import Fingerprint
 from trialboot.core.errors import LoaderError
 from trialboot.core.facts import EntryId, Unknown
 from trialboot.core.formats import pe
-from trialboot.core.loaders.kept_boot import KeptBoot
-from trialboot.core.loaders.menu import KNOWN_GOOD, Menu, MenuEntry, resolve_next_boot_entry
-from trialboot.host.door import Host
+from trialboot.core.menus.kept_boot import KeptBoot
+from trialboot.core.menus.menu import KNOWN_GOOD, Menu, MenuEntry, resolve_next_boot_entry
 from trialboot.host.files import remove_durably, sync_folder, write_durably
+from trialboot.host.host import Host
 from trialboot.loaders.errors import naming, raise_if_unknown
 from trialboot.loaders.menu_files import menu_path_to_host_path
 
@@ -47,8 +47,8 @@ def require_kept_files_exist(host: Host, kept: KeptBoot) -> None:
 
 def require_bootable_entry(host: Host, entry: MenuEntry) -> None:
     """Raise `LoaderError` if an entry starts no kernel, or if one of its files is missing."""
-    if entry.doubt or not entry.kernel:
-        raise LoaderError(f"«{entry.id}»: {entry.doubt or 'it starts no Linux kernel'}")
+    if entry.uncertainty or not entry.kernel:
+        raise LoaderError(f"«{entry.id}»: {entry.uncertainty or 'it starts no Linux kernel'}")
     for file in entry.files:
         path = menu_path_to_host_path(host, file)
         if isinstance(path, Unknown):

@@ -9,14 +9,14 @@ from collections.abc import Sequence
 from typing import Final, NamedTuple
 
 from trialboot.core.facts import Unknown
-from trialboot.core.loaders.efi import LoadOption, Partition
-from trialboot.core.loaders.esp_images import (
+from trialboot.core.menus.efi import LoadOption, Partition
+from trialboot.core.menus.esp_images import (
     LoaderImage,
     find_booted_grub_image,
     find_grub_image_in_folder,
     partition_from_udev,
 )
-from trialboot.host.door import Host
+from trialboot.host.host import Host
 from trialboot.host.mounts import (
     Mount,
     device_path_to_sysfs_name,
@@ -28,7 +28,7 @@ from trialboot.host.mounts import (
 from trialboot.host.raid import ArrayMember, list_underlying_raid_members
 from trialboot.loaders.boot_files import read_mounts_or_empty
 from trialboot.loaders.firmware_entries import read_boot_order_entries, read_current_boot_entry
-from trialboot.loaders.found_disks import find_device_with_same_uuid
+from trialboot.loaders.grub_disks import find_device_with_same_uuid
 from trialboot.loaders.systemd_boot_files import ESP_OR_BOOT
 
 _AT_END: Final = frozenset({"1.0", "0.90"})

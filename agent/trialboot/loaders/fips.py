@@ -12,7 +12,7 @@ from typing import Final
 from trialboot.core.command_line import get_argument_value, is_fips_enabled
 from trialboot.core.errors import HostError
 from trialboot.core.facts import Unknown
-from trialboot.host.door import Host
+from trialboot.host.host import Host
 from trialboot.loaders.boot_files import has_dracut
 from trialboot.loaders.menu_files import menu_path_to_host_path
 
@@ -26,7 +26,7 @@ def find_fips_hmac_obstacles(host: Host) -> tuple[str, ...]:
     """Return why a kept copy of the running kernel would halt; empty if there is no sign of it."""
     try:
         command_line = host.read_text("/proc/cmdline")
-    except HostError:  # the vault checks again when it keeps the kernel
+    except HostError:  # the boot store checks again when it keeps the kernel
         return ()
     image = get_argument_value(command_line, "BOOT_IMAGE")
     if not is_fips_enabled(command_line) or isinstance(image, Unknown):

@@ -7,7 +7,7 @@ from collections.abc import Iterator
 from typing import NamedTuple
 
 from trialboot.core.facts import Unknown
-from trialboot.core.loaders.efi import (
+from trialboot.core.menus.efi import (
     LoadOption,
     is_trialboot_load_option,
     parse_boot_number,
@@ -16,7 +16,7 @@ from trialboot.core.loaders.efi import (
     parse_load_option,
 )
 from trialboot.host import efi_variables
-from trialboot.host.door import Host
+from trialboot.host.host import Host
 
 
 class FirmwareEntry(NamedTuple):

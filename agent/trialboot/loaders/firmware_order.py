@@ -3,10 +3,10 @@
 from collections.abc import Iterator, Sequence
 from itertools import takewhile
 
-from trialboot.core.loaders.boot_path import BootOrder
-from trialboot.core.loaders.efi import ACTIVE, LoadOption, format_partuuid
-from trialboot.core.loaders.esp_images import LoaderImage, is_grub_or_shim
-from trialboot.host.door import Host
+from trialboot.core.menus.boot_path import BootOrder
+from trialboot.core.menus.efi import ACTIVE, LoadOption, format_partuuid
+from trialboot.core.menus.esp_images import LoaderImage, is_grub_or_shim
+from trialboot.host.host import Host
 from trialboot.loaders.boot_files import path_exists
 from trialboot.loaders.esps import (
     Esp,

@@ -6,9 +6,9 @@ from typing import ClassVar, Final
 from trialboot.core.boot_set import Fingerprint
 from trialboot.core.errors import LoaderError
 from trialboot.core.facts import EntryId, Unknown
-from trialboot.core.loaders.grub import Script
-from trialboot.core.loaders.kept_boot import KeptBoot
-from trialboot.core.loaders.menu import (
+from trialboot.core.menus.grub import Script
+from trialboot.core.menus.kept_boot import KeptBoot
+from trialboot.core.menus.menu import (
     CANDIDATE,
     GRUB,
     KNOWN_GOOD,
@@ -20,10 +20,10 @@ from trialboot.core.loaders.menu import (
     resolve_wanted_entry,
     unattended_boot_obstacles,
 )
-from trialboot.core.loaders.saved_entry import with_default_entry
+from trialboot.core.menus.saved_entry import with_default_entry
+from trialboot.host.file_system_journals import why_grub_may_read_stale_data
 from trialboot.host.files import remove_durably, remove_folder_if_empty
-from trialboot.host.journals import why_grub_may_read_stale_data
-from trialboot.loaders import own_entry, own_menu
+from trialboot.loaders import host_menu_backup, known_good_entry
 from trialboot.loaders.boot_files import GRUB_CFG, GRUB_FOLDER
 from trialboot.loaders.entries import (
     get_menu_entry_or_raise,
@@ -56,7 +56,7 @@ from trialboot.loaders.one_shots.carriers import (
     remove_unused_carrier,
 )
 from trialboot.loaders.one_shots.environment_block import EnvironmentBlock
-from trialboot.loaders.one_shots.lost import clear_failed_carriers
+from trialboot.loaders.one_shots.failed_carriers import clear_failed_carriers
 
 _MKCONFIG_SECONDS: Final = 300.0
 _OTHER_DEFAULT: Final = (
@@ -109,8 +109,8 @@ class Grub(Loader):
             carrier.clear_one_shot()
         menu = read_menu(self.host)
         if isinstance(menu, Menu) and may_have_one_shot(menu):
-            # If `once_doubt` is empty, the carrier's disk returned an error a moment ago.
-            raise LoaderError(menu.once_doubt or f"«{menu.once}» is still set to boot once")
+            # If `once_uncertainty` is empty, the carrier's disk returned an error a moment ago.
+            raise LoaderError(menu.once_uncertainty or f"«{menu.once}» is still set to boot once")
 
     @property
     def grubenv_block(self) -> EnvironmentBlock:
@@ -127,7 +127,7 @@ class Grub(Loader):
         before = self._read_known_good_file() if has_candidate else b""
         script = with_new_carrier_variables(format_known_good_file_for_grub(kept, before), words)
         is_edited = isinstance(menu, Menu) and bool(
-            own_entry.find_foreign_edits_to_known_good(self.host, menu, kept)
+            known_good_entry.find_foreign_edits_to_known_good(self.host, menu, kept)
         )
         self._install_entry_if_changed(menu, kept.boot_set.fingerprint, script, force=is_edited)
         return KNOWN_GOOD
@@ -158,7 +158,7 @@ class Grub(Loader):
             self._regenerate_menu(Fingerprint(""))
         else:
             delete_leftover_grub_cfg_draft(self.host)
-        own_menu.delete_host_menu_backup(self.host)
+        host_menu_backup.delete_host_menu_backup(self.host)
         clear_failed_carriers(self.host)
         remove_folder_if_empty(path.parent)
 
@@ -174,19 +174,19 @@ class Grub(Loader):
 
     def _collect_protection_notes(self, menu: Menu, carrier: str) -> tuple[str, ...]:
         notes = []
-        if own_menu.was_host_menu_edited_by_hand(self.host):
+        if host_menu_backup.was_host_menu_edited_by_hand(self.host):
             notes.append(
-                f"{own_menu.COPY} is the menu from before trialboot, which update-grub would not "
-                "make; disarming restores it, unless another one was made meanwhile"
+                f"{host_menu_backup.COPY} is the menu from before trialboot, which update-grub "
+                "would not make; disarming restores it, unless another one was made meanwhile"
             )
         wanted = resolve_wanted_entry(menu)
         lost = (
-            own_menu.read_dropped_args_and_initrds(self.host, wanted.entry)
+            host_menu_backup.read_dropped_args_and_initrds(self.host, wanted.entry)
             if isinstance(wanted, ResolvedEntry)
             else ()
         )
         if lost:
-            notes.append(own_menu.describe_dropped_args_and_initrds(lost))
+            notes.append(host_menu_backup.describe_dropped_args_and_initrds(lost))
         if carrier not in {"", self.grubenv_block.description}:
             notes.append(f"a candidate is booted once through {carrier}")
         notes.append(why_grub_may_read_stale_data(self.host, GRUB_FOLDER))
@@ -252,7 +252,7 @@ class Grub(Loader):
                 self._generate_draft_menu(draft, fingerprint, read_menu(self.host))
                 if not fingerprint:
                     draft.replace_text(
-                        own_menu.choose_menu_content_to_restore(self.host, draft.text())
+                        host_menu_backup.choose_menu_content_to_restore(self.host, draft.text())
                     )
                 is_published = draft.replace_grub_cfg()
 
@@ -294,11 +294,11 @@ class Grub(Loader):
             ]
             entries = [found.entry for found in wanted if isinstance(found, ResolvedEntry)]
             lost = (
-                own_menu.find_dropped_args_and_initrds(*entries)
+                host_menu_backup.find_dropped_args_and_initrds(*entries)
                 if len(entries) == len((present, made))
                 else ()
             )
-            own_menu.save_host_menu_backup(self.host, draft.text(), known_good, lost)
+            host_menu_backup.save_host_menu_backup(self.host, draft.text(), known_good, lost)
 
     def _require_valid_known_good_entry(
         self, menu: Menu | Unknown, fingerprint: Fingerprint
@@ -328,7 +328,7 @@ class Grub(Loader):
     def _require_unmodified_known_good_entry(self, menu: Menu | Unknown) -> None:
         """Raise `LoaderError` if the known-good's entry in a draft differs from known-good.sh."""
         for why in (
-            own_entry.find_foreign_edits_in_draft_menu(self.host, menu)
+            known_good_entry.find_foreign_edits_in_draft_menu(self.host, menu)
             if isinstance(menu, Menu)
             else ()
         ):

@@ -12,20 +12,23 @@ from typing import ClassVar, Final
 
 from trialboot.core.errors import LoaderError
 from trialboot.core.facts import EntryId, Unknown
-from trialboot.core.loaders.blscfg import pad_options_to_avoid_grub_bug
-from trialboot.core.loaders.grub_lexer import quote_command_line
-from trialboot.core.loaders.kept_boot import KeptBoot
-from trialboot.core.loaders.menu import CANDIDATE, GRUB_BLS, KNOWN_GOOD, SAVED, Menu, MenuEntry
-from trialboot.core.loaders.saved_entry import (
+from trialboot.core.menus.blscfg import pad_options_to_avoid_grub_bug
+from trialboot.core.menus.grub_lexer import quote_command_line
+from trialboot.core.menus.kept_boot import KeptBoot
+from trialboot.core.menus.menu import CANDIDATE, GRUB_BLS, KNOWN_GOOD, SAVED, Menu, MenuEntry
+from trialboot.core.menus.saved_entry import (
     FALLBACK,
     ONCE,
     with_default_entry,
     with_known_good_fallback,
     without_known_good_fallback,
 )
-from trialboot.core.safety import ENVIRONMENT_BLOCK
+from trialboot.core.protection_assessment import ENVIRONMENT_BLOCK
+from trialboot.host.file_system_journals import (
+    checkpoint_file_system_journal,
+    why_grub_may_read_stale_data,
+)
 from trialboot.host.files import remove_durably
-from trialboot.host.journals import checkpoint_file_system_journal, why_grub_may_read_stale_data
 from trialboot.loaders.boot_files import (
     BOOT_SETS,
     ENTRIES,

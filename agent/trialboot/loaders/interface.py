@@ -7,11 +7,11 @@ from typing import ClassVar
 
 from trialboot.core.errors import LoaderError
 from trialboot.core.facts import EntryId
-from trialboot.core.loaders.kept_boot import KeptBoot
-from trialboot.core.loaders.menu import CANDIDATE, Menu, MenuEntry, without_one_shot
+from trialboot.core.menus.kept_boot import KeptBoot
+from trialboot.core.menus.menu import CANDIDATE, Menu, MenuEntry, without_one_shot
 from trialboot.core.protection import Protection
-from trialboot.core.safety import assess_protection
-from trialboot.host.door import Host
+from trialboot.core.protection_assessment import assess_protection
+from trialboot.host.host import Host
 from trialboot.loaders.entries import (
     check_for_truncated_kernel,
     get_menu_entry_or_raise,

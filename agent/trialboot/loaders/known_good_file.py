@@ -9,10 +9,10 @@ from collections.abc import Mapping
 from typing import Final
 
 from trialboot.core.boot_set import BootSet
-from trialboot.core.loaders.grub_lexer import quote_command_line
-from trialboot.core.loaders.kept_boot import KeptBoot
-from trialboot.host.door import Host
+from trialboot.core.menus.grub_lexer import quote_command_line
+from trialboot.core.menus.kept_boot import KeptBoot
 from trialboot.host.files import make_folder, remove_durably, remove_folder_if_empty, write_durably
+from trialboot.host.host import Host
 from trialboot.loaders.boot_files import BOOT_SETS
 from trialboot.loaders.errors import raise_if_unknown
 

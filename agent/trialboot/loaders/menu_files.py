@@ -11,10 +11,10 @@ from typing import Final
 
 from trialboot.core.errors import LoaderError
 from trialboot.core.facts import Unknown
-from trialboot.core.loaders.boot_path import MenuDiversion
-from trialboot.core.loaders.grub import Script, list_sourced_files, parse_menu, uses_blscfg
-from trialboot.core.loaders.grub_environment import SECOND_BLOCK
-from trialboot.core.loaders.menu import (
+from trialboot.core.menus.boot_path import MenuDiversion
+from trialboot.core.menus.grub import Script, list_sourced_files, parse_menu, uses_blscfg
+from trialboot.core.menus.grub_environment import SECOND_BLOCK
+from trialboot.core.menus.menu import (
     GRUB,
     GRUB2,
     KNOWN_GOOD,
@@ -23,18 +23,14 @@ from trialboot.core.loaders.menu import (
     MenuEntry,
     resolve_next_boot_entry,
 )
-from trialboot.core.loaders.saved_entry import ONCE
-from trialboot.host.door import Host
+from trialboot.core.menus.saved_entry import ONCE
+from trialboot.host.host import Host
 from trialboot.host.mounts import Mount
 from trialboot.loaders.actual_menu import (
     ForeignGrubMenu,
     HostGrubMenu,
     find_foreign_grub_menu,
     grub_reinstall_command,
-)
-from trialboot.loaders.board_menus import (
-    read_single_board_boot_menu,
-    uses_single_board_boot_loader,
 )
 from trialboot.loaders.boot_files import (
     BOOT_SETS,
@@ -50,9 +46,13 @@ from trialboot.loaders.boot_files import (
     read_text,
 )
 from trialboot.loaders.errors import raise_if_unknown, return_unknown_on_loader_error
-from trialboot.loaders.found_disks import flag_entries_on_foreign_file_systems
+from trialboot.loaders.grub_disks import flag_entries_on_foreign_file_systems
 from trialboot.loaders.one_shots.carriers import read_one_shot_from_carrier
 from trialboot.loaders.one_shots.second_block import merge_second_env_block
+from trialboot.loaders.single_board_menus import (
+    read_single_board_boot_menu,
+    uses_single_board_boot_loader,
+)
 from trialboot.loaders.systemd_boot_files import (
     ESP_OR_BOOT,
     SETTINGS,
@@ -287,6 +287,6 @@ def _add_carrier_one_shot_to_menu(host: Host, menu: Menu, environment: Mapping[s
     """
     if menu.carrier is None:
         return menu
-    once, doubt = read_one_shot_from_carrier(host, menu.carrier)
+    once, uncertainty = read_one_shot_from_carrier(host, menu.carrier)
     second = menu.once if SECOND_BLOCK in environment and not environment.get(ONCE) else ""
-    return replace(menu, once=raise_if_unknown(once) or second, once_doubt=doubt)
+    return replace(menu, once=raise_if_unknown(once) or second, once_uncertainty=uncertainty)

@@ -6,10 +6,10 @@ from typing import Final
 
 from trialboot.core.errors import HostError
 from trialboot.core.facts import Unknown
-from trialboot.core.loaders.menu import Menu, MenuEntry, resolve_wanted_entry
-from trialboot.core.safety import SafetyFacts
+from trialboot.core.menus.menu import Menu, MenuEntry, resolve_wanted_entry
+from trialboot.core.protection_assessment import SafetyFacts
 from trialboot.core.trial.execution.drill_boot import ResetFacts
-from trialboot.host.door import Host
+from trialboot.host.host import Host
 from trialboot.host.mounts import find_mount_for_path, find_remote_storage_for_mount
 from trialboot.loaders.menu_files import find_largest_initrd
 

@@ -14,10 +14,10 @@ from typing import ClassVar, Final
 from trialboot.core.command_line import is_fips_enabled
 from trialboot.core.errors import HostError, LoaderError
 from trialboot.core.facts import EntryId, Unknown
-from trialboot.core.loaders.bls import has_no_tries_left
-from trialboot.core.loaders.kept_boot import KeptBoot
-from trialboot.core.loaders.menu import CANDIDATE, KNOWN_GOOD, SYSTEMD_BOOT, Menu, MenuEntry
-from trialboot.core.loaders.systemd_boot import (
+from trialboot.core.menus.bls import has_no_tries_left
+from trialboot.core.menus.kept_boot import KeptBoot
+from trialboot.core.menus.menu import CANDIDATE, KNOWN_GOOD, SYSTEMD_BOOT, Menu, MenuEntry
+from trialboot.core.menus.systemd_boot import (
     ENTRY_DEFAULT,
     ENTRY_ONE_SHOT,
     OURS,
@@ -28,7 +28,6 @@ from trialboot.core.loaders.systemd_boot import (
 from trialboot.host.efi_variables import VARIABLES
 from trialboot.host.files import make_folder, remove_durably, remove_folder_if_empty, write_durably
 from trialboot.host.mounts import find_mount_for_path, read_mounts
-from trialboot.loaders.after_failure import firmware_fallback_warnings
 from trialboot.loaders.boot_files import ENTRIES, has_dracut
 from trialboot.loaders.entries import (
     require_bootable_entry,
@@ -38,6 +37,7 @@ from trialboot.loaders.entries import (
     write_or_remove_entry_file,
 )
 from trialboot.loaders.errors import naming, raise_if_unknown
+from trialboot.loaders.failed_load_fallback import firmware_fallback_warnings
 from trialboot.loaders.interface import Loader
 from trialboot.loaders.known_good_file import (
     remove_known_good_file,

@@ -6,9 +6,9 @@ from typing import Final
 
 from trialboot.core.facts import Unknown
 from trialboot.core.formats.pe import HEAD
-from trialboot.core.loaders.bls import FILE_LIMIT
-from trialboot.core.loaders.menu import SYSTEMD_BOOT, Menu
-from trialboot.core.loaders.systemd_boot import (
+from trialboot.core.menus.bls import FILE_LIMIT
+from trialboot.core.menus.menu import SYSTEMD_BOOT, Menu
+from trialboot.core.menus.systemd_boot import (
     ENTRY_PREFERRED,
     LOADER_VENDOR,
     NOTHING_BEFORE,
@@ -26,7 +26,7 @@ from trialboot.core.loaders.systemd_boot import (
     parse_string_variable,
     why_menu_waits_for_key,
 )
-from trialboot.core.loaders.uki import (
+from trialboot.core.menus.uki import (
     TEXT_LIMIT,
     ImageFile,
     ImageSection,
@@ -35,8 +35,8 @@ from trialboot.core.loaders.uki import (
     parse_unified_image,
 )
 from trialboot.host import efi_variables
-from trialboot.host.door import Host
 from trialboot.host.efi_variables import VARIABLES
+from trialboot.host.host import Host
 from trialboot.host.mounts import read_udev_properties
 from trialboot.loaders.boot_files import (
     BLOCK_LIMIT,

@@ -3,7 +3,7 @@
 from typing import Final
 
 from trialboot.core.errors import HostError
-from trialboot.host.door import Host
+from trialboot.host.host import Host
 
 _COUNTED: Final = (
     "/sys/firmware/efi/efivars/LoaderBootCountPath-4a67b082-0a4c-41cf-b6c7-440b29bb8c4f"

@@ -7,12 +7,12 @@ from typing import BinaryIO, Final
 
 from trialboot.core.facts import Unknown
 from trialboot.core.formats import pe, sbat
-from trialboot.core.loaders import grub_image
-from trialboot.core.loaders.grub_image import SECTOR
-from trialboot.core.nextboot.boot_programs import BootProgram, BootPrograms, GrubModules
+from trialboot.core.menus import grub_image
+from trialboot.core.menus.grub_image import SECTOR
+from trialboot.core.update.boot_programs import BootProgram, BootPrograms, GrubModules
 from trialboot.host import efi_variables
-from trialboot.host.door import Host
 from trialboot.host.hashes import Cache, cached_sha256
+from trialboot.host.host import Host
 from trialboot.host.mounts import (
     find_mount_for_path,
     list_underlying_disks,

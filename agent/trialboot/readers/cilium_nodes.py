@@ -7,10 +7,10 @@ From 1.16 on the agent writes them to its state folder, at most once a minute
 import json
 from typing import Any, Final
 
+from trialboot.core.checks.network.peers import Peer
 from trialboot.core.facts import Unknown
-from trialboot.core.verify.network.peers import Peer
-from trialboot.host.door import Host
-from trialboot.host.reading import read_with_size_limit, sanitize_line
+from trialboot.host.host import Host
+from trialboot.host.limited_reads import read_with_size_limit, sanitize_line
 
 PATH: Final = "/run/cilium/state/nodes.json"
 _MAX_BYTES: Final = 8 << 20

@@ -4,7 +4,7 @@ from typing import Final
 
 from trialboot.core.errors import HostError
 from trialboot.core.facts import Unknown
-from trialboot.host.door import Host
+from trialboot.host.host import Host
 
 _TIMEDATE: Final = "org.freedesktop.timedate1"
 _SECONDS: Final = 5.0

@@ -7,12 +7,12 @@ from math import inf
 from pathlib import Path
 from typing import Final
 
-from trialboot.core.facts import Keepers
+from trialboot.core.facts import CrashRecorders
 from trialboot.core.formats.crash_settings import does_pstore_discard_logs, find_kdump_diversion
 from trialboot.core.formats.panic_log import PANIC, crashed_kernel_release, extract_panic_lines
-from trialboot.core.trial.boot_end import Dump
-from trialboot.host.door import Host
-from trialboot.host.reading import read_proc_or_sysfs_value, read_tail
+from trialboot.core.trial.boot_end import CrashLog
+from trialboot.host.host import Host
+from trialboot.host.limited_reads import read_proc_or_sysfs_value, read_tail
 
 _PSTORE: Final = ("/var/lib/systemd/pstore", "/sys/fs/pstore")
 _KDUMP: Final = "/var/crash"
@@ -39,7 +39,7 @@ _CARD_RESET: Final = 0x20
 """WDIOF_CARDRESET of linux/watchdog.h: the watchdog caused the last reset."""
 
 
-def read_crash_logs(host: Host, *, until: float = inf) -> tuple[Dump, ...]:
+def read_crash_logs(host: Host, *, until: float = inf) -> tuple[CrashLog, ...]:
     """Return the newest logs of crashes, the oldest first. Unreadable files are no evidence.
 
     pstore also saves an oops that the kernel survives, so only a part with a panic counts. Files
@@ -54,7 +54,7 @@ def read_crash_logs(host: Host, *, until: float = inf) -> tuple[Dump, ...]:
         if raw and (path in of_kdump or PANIC.encode() in raw):
             log = _with_other_parts(raw, _read_or_empty(path.with_name(_JOINED)))
             dumps.append(
-                Dump(
+                CrashLog(
                     identity=_identify(raw),
                     release=crashed_kernel_release(log),
                     lines=extract_panic_lines(log),
@@ -87,7 +87,7 @@ def was_reset_by_watchdog(host: Host) -> bool:
     return any(status & _CARD_RESET for status in _read_watchdog_boot_statuses(host))
 
 
-def read_crash_capture_support(host: Host) -> Keepers:
+def read_crash_capture_support(host: Host) -> CrashRecorders:
     """Return what would keep evidence of the next crash where `read_crash_logs` finds it."""
     backend = _read_sysfs_or_empty(host.path("/sys/module/pstore/parameters/backend"))
     backend = "" if backend == "(null)" else backend
@@ -102,7 +102,7 @@ def read_crash_capture_support(host: Host) -> Keepers:
     )
     if backend and does_pstore_discard_logs(_read_pstore_settings(host)):
         backend, lost = "", "pstore.conf has Storage=journal"
-    return Keepers(
+    return CrashRecorders(
         pstore=backend,
         kdump=is_loaded and not diversion,
         watchdog=any(True for _ in _read_watchdog_boot_statuses(host)),

@@ -10,8 +10,8 @@ from typing import Final
 
 from trialboot.core.errors import HostError
 from trialboot.core.facts import Unknown
-from trialboot.host.door import Host
 from trialboot.host.file_locks import is_file_locked
+from trialboot.host.host import Host
 from trialboot.host.processes import find_pids_by_name, truncate_process_name
 
 _PACKAGES: Final = "a package manager"

@@ -5,8 +5,8 @@ from collections.abc import Iterator
 from typing import Final
 
 from trialboot.core.facts import Unknown
-from trialboot.core.nextboot.facts import Dkms
-from trialboot.host.door import Host
+from trialboot.core.update.facts import Dkms
+from trialboot.host.host import Host
 
 _FOLDER: Final = "/var/lib/dkms"
 

@@ -14,9 +14,9 @@ from typing import Final, NamedTuple
 
 from trialboot.core.errors import HostError
 from trialboot.core.facts import Unknown
-from trialboot.core.verify.sample.facts import Attachment
+from trialboot.core.sample.facts import Attachment
 from trialboot.host import bpf, netlink, rtnetlink
-from trialboot.host.door import Host
+from trialboot.host.host import Host
 
 GET_QDISC: Final = 38
 GET_FILTER: Final = 46

@@ -15,10 +15,10 @@ from pathlib import Path
 from typing import Final
 
 from trialboot.core.facts import ProgramSize, Unknown
-from trialboot.core.verify.sample.cni import classify_pod_link
-from trialboot.core.verify.sample.facts import BpfObjects
+from trialboot.core.sample.cni import classify_pod_link
+from trialboot.core.sample.facts import BpfObjects
 from trialboot.host import bpf
-from trialboot.host.door import Host
+from trialboot.host.host import Host
 
 MAX_PINS: Final = 10_000
 _MAX_PROGRAMS: Final = 10

@@ -1,14 +1,14 @@
 """Reads BootNext: what the UEFI firmware will start once instead of the boot loader."""
 
 from trialboot.core.facts import Unknown
-from trialboot.core.loaders.efi import (
+from trialboot.core.menus.efi import (
     is_trialboot_load_option,
     parse_boot_number,
     parse_load_option,
     parse_load_option_description,
 )
 from trialboot.host import efi_variables
-from trialboot.host.door import Host
+from trialboot.host.host import Host
 
 
 def describe_efi_boot_next(host: Host) -> str | Unknown:

@@ -8,8 +8,8 @@ from trialboot.core.facts import Unknown
 from trialboot.core.file_tree import Tree
 from trialboot.host.bind_mounts import FIRMWARE
 from trialboot.host.decompress import iter_unpacked
-from trialboot.host.door import Host
 from trialboot.host.hashes import Cache, Links, hash_tree
+from trialboot.host.host import Host
 
 _MAX_UNPACKED: Final = 256 << 20
 """The bytes in one file. The largest ones, for NVIDIA's GPUs, have less than half of that."""

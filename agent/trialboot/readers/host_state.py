@@ -10,10 +10,10 @@ from collections.abc import Callable, Iterator
 from pathlib import Path
 from typing import Final, TypeVar
 
+from trialboot.core.baseline.host_items import KERNEL_FAULTS, KERNEL_WARNINGS
 from trialboot.core.errors import HostError
 from trialboot.core.facts import Unknown
-from trialboot.core.verify.learned.host_promises import KERNEL_FAULTS, KERNEL_WARNINGS
-from trialboot.core.verify.sample.host_facts import (
+from trialboot.core.sample.host_facts import (
     BootMount,
     BusDevice,
     HostState,
@@ -21,7 +21,7 @@ from trialboot.core.verify.sample.host_facts import (
     RaidArray,
 )
 from trialboot.host.bind_mounts import MODULES
-from trialboot.host.door import Host
+from trialboot.host.host import Host
 from trialboot.host.mounts import (
     is_remote_disk,
     iter_underlying_devices,

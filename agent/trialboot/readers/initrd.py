@@ -20,8 +20,8 @@ from trialboot.core.formats.newc import (
     parse_member_header,
 )
 from trialboot.host.bind_mounts import MODULES
-from trialboot.host.door import Host
 from trialboot.host.hashes import Cache, file_cache_key
+from trialboot.host.host import Host
 
 _BYTES_LIMIT: Final = 64 * 1024 * 1024
 _MEMBER_LIMIT: Final = 100_000

@@ -14,10 +14,10 @@ from trialboot.core.errors import HostError
 from trialboot.core.facts import Unknown
 from trialboot.core.file_tree import Tree
 from trialboot.core.formats import newc
-from trialboot.core.record import parse_record, to_shallow_json
+from trialboot.core.record_codec import parse_record, to_shallow_json
 from trialboot.host.decompress import iter_unpacked
-from trialboot.host.door import Host
 from trialboot.host.hashes import Cache
+from trialboot.host.host import Host
 
 Initrd: TypeAlias = tuple[str, int, int | None]
 """A path, with the offset and size of the initrd in it. Without a size it fills the file."""

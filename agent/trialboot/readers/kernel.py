@@ -9,7 +9,7 @@ from trialboot.core.errors import HostError
 from trialboot.core.facts import BootId, Unknown
 from trialboot.core.formats.elf import parse_build_id
 from trialboot.core.kernel import Kernel
-from trialboot.host.door import Host
+from trialboot.host.host import Host
 
 _MAX_TEXT: Final = 16 << 10
 """The limit in characters; COMMAND_LINE_SIZE is 2,048 on x86 and 4,096 at most elsewhere."""

@@ -9,11 +9,11 @@ from typing import BinaryIO, Final
 from trialboot.core.errors import HostError
 from trialboot.core.facts import Unknown
 from trialboot.core.formats import kernel_image
-from trialboot.core.nextboot.kernel_config import parse_relevant_kernel_options
-from trialboot.host.door import Host
+from trialboot.core.update.kernel_config import parse_relevant_kernel_options
 from trialboot.host.hashes import Cache
+from trialboot.host.host import Host
 from trialboot.host.kmod import unpack_gzip, unpack_xz, unpack_zstd
-from trialboot.host.reading import read_with_size_limit
+from trialboot.host.limited_reads import read_with_size_limit
 
 _MAX_KERNEL: Final = 256 << 20
 """The maximum size of an unpacked kernel, in bytes; Ubuntu's for arm64 has 70 MiB."""
@@ -75,7 +75,7 @@ def _search_for_version_banner(
 
 
 def read_kernel_config_options(host: Host, release: str) -> tuple[tuple[str, str], ...] | Unknown:
-    """Read the options that `core.nextboot.kernel_config` names: (name, value), sorted.
+    """Read the options that `core.update.kernel_config` names: (name, value), sorted.
 
     An option that the configuration does not name is left out. The kernel package installs the
     file: in /boot on Debian, Ubuntu and Fedora, and also next to the modules on Fedora and where

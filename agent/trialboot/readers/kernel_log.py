@@ -3,12 +3,12 @@
 import re
 from typing import Final
 
+from trialboot.core.checks.usual_kernel_errors import limit_errors
 from trialboot.core.errors import HostError
 from trialboot.core.facts import Unknown
-from trialboot.core.verify.sample.cni import SPLAT
-from trialboot.core.verify.usual_errors import limit_errors
-from trialboot.host.door import Host
-from trialboot.host.reading import sanitize_line
+from trialboot.core.sample.cni import SPLAT
+from trialboot.host.host import Host
+from trialboot.host.limited_reads import sanitize_line
 
 _JOURNAL: Final = ("journalctl", "--dmesg", "--boot", "--output=cat", "--no-pager", "--quiet")
 _FAILURE: Final = re.compile(

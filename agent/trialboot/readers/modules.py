@@ -19,15 +19,15 @@ from typing import Any, Final, TypeVar
 from trialboot.core.errors import HostError
 from trialboot.core.facts import Unknown
 from trialboot.core.formats import elf
-from trialboot.core.nextboot.facts import Driver, Module, ModuleFile, ModuleTree
-from trialboot.core.nextboot.used_modules import IN_TREE
-from trialboot.core.record import parse_record
+from trialboot.core.record_codec import parse_record
+from trialboot.core.update.facts import Driver, Module, ModuleFile, ModuleTree
+from trialboot.core.update.used_modules import IN_TREE
 from trialboot.host import kmod
-from trialboot.host.door import Host
 from trialboot.host.files import open_fd, reraise_oserror_as
 from trialboot.host.hashes import Cache, file_cache_key, is_kernel_module_path
+from trialboot.host.host import Host
 from trialboot.host.kmod import MAX_MODULE_BYTES, unpack_gzip, unpack_xz, unpack_zstd
-from trialboot.host.reading import read_proc_or_sysfs_value, read_with_size_limit
+from trialboot.host.limited_reads import read_proc_or_sysfs_value, read_with_size_limit
 
 _T = TypeVar("_T")
 _FACTS: Final[Any] = tuple[str, str, str, bool, tuple[str, ...], tuple[str, ...], tuple[str, ...]]

@@ -14,7 +14,7 @@ from typing import Final
 
 from trialboot.core.facts import Unknown
 from trialboot.host import netlink
-from trialboot.host.door import Host
+from trialboot.host.host import Host
 
 _NETFILTER: Final = partial(netlink.send_and_receive, protocol=12)  # NETLINK_NETFILTER
 _GET_CHAIN: Final = 10 << 8 | 4  # NFNL_SUBSYS_NFTABLES, NFT_MSG_GETCHAIN

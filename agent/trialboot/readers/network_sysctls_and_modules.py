@@ -7,10 +7,10 @@ from typing import Final
 
 from trialboot.core.errors import HostError
 from trialboot.core.facts import Unknown
-from trialboot.core.nextboot.network_modules import is_network_module
-from trialboot.core.verify.sample.facts import Sysctl
-from trialboot.host.door import Host
-from trialboot.host.reading import read_proc_or_sysfs_value
+from trialboot.core.sample.facts import Sysctl
+from trialboot.core.update.network_modules import is_network_module
+from trialboot.host.host import Host
+from trialboot.host.limited_reads import read_proc_or_sysfs_value
 
 _FOLDER: Final = "/proc/sys"
 _LOADED: Final = "/proc/modules"

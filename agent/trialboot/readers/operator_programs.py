@@ -7,10 +7,10 @@ from dataclasses import dataclass
 from pathlib import Path
 from typing import Final
 
+from trialboot.core.checks.operator_checks import CheckLevel, sanitize_output
 from trialboot.core.errors import HostError
-from trialboot.core.verify.host.operator_checks import CheckLevel, sanitize_output
-from trialboot.host.door import Host
-from trialboot.host.trusted import why_program_cannot_run
+from trialboot.host.host import Host
+from trialboot.host.root_only_files import why_program_cannot_run
 
 CHECKS: Final = "/etc/trialboot/checks.d"
 NOTIFIERS: Final = "/etc/trialboot/notify.d"

@@ -10,10 +10,10 @@ from datetime import datetime, timezone
 from typing import Final
 
 from trialboot.core.facts import Package, Unknown
-from trialboot.core.packages.transaction import Condition, HalfDone, HistoryRecord
+from trialboot.core.packages.transaction import HalfDone, HistoryRecord, PackageDatabaseState
 from trialboot.core.timestamp import NEVER, Timestamp, to_timestamp
-from trialboot.host.door import Host
-from trialboot.host.reading import read_with_size_limit
+from trialboot.host.host import Host
+from trialboot.host.limited_reads import read_with_size_limit
 
 FOLDER: Final = "/var/lib/dpkg"
 STATUS: Final = f"{FOLDER}/status"
@@ -38,7 +38,7 @@ class DpkgDatabase:
     """The package database at one moment."""
 
     packages: tuple[Package, ...] | Unknown
-    condition: Condition
+    condition: PackageDatabaseState
 
 
 def read_dpkg_database(host: Host) -> DpkgDatabase:
@@ -47,7 +47,7 @@ def read_dpkg_database(host: Host) -> DpkgDatabase:
     packages, half_done = (raw, raw) if isinstance(raw, Unknown) else parse_dpkg_status(raw)
     return DpkgDatabase(
         packages=packages,
-        condition=Condition(
+        condition=PackageDatabaseState(
             half_done=half_done if host.exists(FOLDER) else (),
             updates=_list_dpkg_update_files(host),
             history=_read_last_apt_history_record(host),

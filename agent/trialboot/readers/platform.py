@@ -8,7 +8,7 @@ from typing import Final
 from trialboot.core.errors import HostError
 from trialboot.core.facts import Unknown
 from trialboot.core.formats.microcode import Processor, parse_processor
-from trialboot.host.door import Host
+from trialboot.host.host import Host
 from trialboot.host.mounts import find_mount_for_path, list_underlying_disks
 
 _CGROUPS: Final = "/sys/fs/cgroup"

@@ -12,11 +12,11 @@ from ipaddress import IPv4Address, IPv4Network, IPv6Address, ip_address
 from itertools import islice
 from typing import Final, TypeAlias
 
+from trialboot.core.checks.network.active_proof import ProbeAddress, ProbeMethod
 from trialboot.core.errors import HostError
 from trialboot.core.facts import Unknown
-from trialboot.core.verify.network.active_proof import Means, Way
-from trialboot.core.verify.sample.cni import NODE_DEVICES, classify_pod_link
-from trialboot.host.door import Host
+from trialboot.core.sample.cni import NODE_DEVICES, classify_pod_link
+from trialboot.host.host import Host
 from trialboot.host.netlink import send_and_receive
 from trialboot.host.netns import (
     Namespace,
@@ -130,7 +130,7 @@ def parse_first_global_ipv6_address(addresses: str, index: int) -> str:
     return ""
 
 
-def parse_api_service_from_environ(environment: bytes) -> Way | None:
+def parse_api_service_from_environ(environment: bytes) -> ProbeAddress | None:
     """Return the API server's Service from /proc/PID/environ; nothing else in it is kept."""
     variables = dict(entry.partition(b"=")[::2] for entry in environment.split(b"\0"))
     try:
@@ -138,7 +138,11 @@ def parse_api_service_from_environ(environment: bytes) -> Way | None:
         port = int(variables.get(b"KUBERNETES_SERVICE_PORT", b"443"))
     except (KeyError, ValueError):
         return None
-    return Way(means=Means.TCP, address=address, port=port) if 0 < port < 1 << 16 else None
+    return (
+        ProbeAddress(means=ProbeMethod.TCP, address=address, port=port)
+        if 0 < port < 1 << 16
+        else None
+    )
 
 
 def _parse_ipv4_routes(table: str) -> Iterator[tuple[str, IPv4Network, IPv4Address]]:

@@ -15,9 +15,9 @@ from dataclasses import dataclass
 from itertools import chain
 from typing import Final
 
+from trialboot.core.checks.network.active_proof import DefaultGateway, ProbeAddress, ProbeMethod
 from trialboot.core.formats.dns import build_ptr_query, check_dns_response
-from trialboot.core.verify.network.active_proof import Door, Means, Way
-from trialboot.host.door import Host
+from trialboot.host.host import Host
 from trialboot.host.sockets import open_socket
 
 SILENCE: Final = "no answer"
@@ -35,7 +35,7 @@ _MAX_PACKET: Final = 2048
 class _PendingProbe:
     """One socket that waits for an answer."""
 
-    way: Way
+    way: ProbeAddress
     socket: socket.socket
     writes: bool
     """Whether the answer makes the socket writable instead of readable."""
@@ -43,14 +43,18 @@ class _PendingProbe:
     """Reads the answer: empty if the address was reached, or why not; None if it is not ours."""
 
 
-def probe_addresses(host: Host, ways: Sequence[Way], door: Door, seconds: float) -> dict[Way, str]:
+def probe_addresses(
+    host: Host, ways: Sequence[ProbeAddress], gateway_link: DefaultGateway, seconds: float
+) -> dict[ProbeAddress, str]:
     """Try all addresses for up to `seconds`. Each result is empty if reached, or says why not.
 
     Raises `HostError` if this process may not send such packets at all.
     """
     results = dict.fromkeys(ways, SILENCE)
     with ExitStack() as sockets:
-        waiting = [one for way in ways for one in _start_probes(way, door, results, sockets)]
+        waiting = [
+            one for way in ways for one in _start_probes(way, gateway_link, results, sockets)
+        ]
         until = host.monotonic() + seconds
         while waiting and (left := until - host.monotonic()) > 0:
             reading = [attempt.socket for attempt in waiting if not attempt.writes]
@@ -67,34 +71,39 @@ def probe_addresses(host: Host, ways: Sequence[Way], door: Door, seconds: float)
 
 
 def _start_probes(
-    way: Way, door: Door, results: dict[Way, str], sockets: ExitStack
+    way: ProbeAddress,
+    gateway_link: DefaultGateway,
+    results: dict[ProbeAddress, str],
+    sockets: ExitStack,
 ) -> Iterator[_PendingProbe]:
     """Start the one or two attempts for an address. An error becomes the result of the address."""
     try:
         match way.means:
-            case Means.TCP | Means.CONNECT:
+            case ProbeMethod.TCP | ProbeMethod.CONNECT:
                 yield _start_tcp_connect(way, sockets)
-            case Means.DNS:
+            case ProbeMethod.DNS:
                 yield _send_dns_query(way, sockets)
-            case Means.PING | Means.ECHO:
+            case ProbeMethod.PING | ProbeMethod.ECHO:
                 yield _send_icmp_echo(way, way.address, 0, sockets)
-            case Means.SERVICE:
+            case ProbeMethod.SERVICE:
                 results[way] = "no process of a pod has its address in its environment"
-            case Means.GATEWAY if not door.gateway:
+            case ProbeMethod.GATEWAY if not gateway_link.gateway:
                 results[way] = "the pod has no gateway"
-            case Means.GATEWAY:
-                yield from _start_gateway_probes(way, door, sockets)
+            case ProbeMethod.GATEWAY:
+                yield from _start_gateway_probes(way, gateway_link, sockets)
     except OSError as error:
         results[way] = error.strerror or str(error)
 
 
-def _start_gateway_probes(way: Way, door: Door, sockets: ExitStack) -> Iterator[_PendingProbe]:
-    yield _send_icmp_echo(way, door.gateway, door.index, sockets)
-    if _address_family(door.gateway) is socket.AF_INET:
-        yield _send_arp_request(way, door, sockets)
+def _start_gateway_probes(
+    way: ProbeAddress, gateway_link: DefaultGateway, sockets: ExitStack
+) -> Iterator[_PendingProbe]:
+    yield _send_icmp_echo(way, gateway_link.gateway, gateway_link.index, sockets)
+    if _address_family(gateway_link.gateway) is socket.AF_INET:
+        yield _send_arp_request(way, gateway_link, sockets)
 
 
-def _start_tcp_connect(way: Way, sockets: ExitStack) -> _PendingProbe:
+def _start_tcp_connect(way: ProbeAddress, sockets: ExitStack) -> _PendingProbe:
     sock = sockets.enter_context(open_socket(_address_family(way.address), socket.SOCK_STREAM))
     if way.source:
         sock.bind((way.source, 0))
@@ -106,13 +115,13 @@ def _start_tcp_connect(way: Way, sockets: ExitStack) -> _PendingProbe:
     )
 
 
-def _read_connect_result(way: Way, sock: socket.socket) -> str:
+def _read_connect_result(way: ProbeAddress, sock: socket.socket) -> str:
     problem = sock.getsockopt(socket.SOL_SOCKET, socket.SO_ERROR)
-    is_answer = not problem or (way.means is Means.TCP and problem == errno.ECONNREFUSED)
+    is_answer = not problem or (way.means is ProbeMethod.TCP and problem == errno.ECONNREFUSED)
     return "" if is_answer else os.strerror(problem)
 
 
-def _send_dns_query(way: Way, sockets: ExitStack) -> _PendingProbe:
+def _send_dns_query(way: ProbeAddress, sockets: ExitStack) -> _PendingProbe:
     sock = sockets.enter_context(open_socket(_address_family(way.address)))
     number = int.from_bytes(os.urandom(2), "big")
     sock.connect((way.address, way.port))
@@ -131,7 +140,9 @@ def _read_dns_reply(sock: socket.socket, number: int) -> str | None:
         return error.strerror or str(error)
 
 
-def _send_icmp_echo(way: Way, address: str, index: int, sockets: ExitStack) -> _PendingProbe:
+def _send_icmp_echo(
+    way: ProbeAddress, address: str, index: int, sockets: ExitStack
+) -> _PendingProbe:
     """Send an echo request. A reply with our token counts; for `ECHO` only one from the address.
 
     A request above the MTU leaves in fragments.
@@ -141,7 +152,7 @@ def _send_icmp_echo(way: Way, address: str, index: int, sockets: ExitStack) -> _
     sock = sockets.enter_context(open_socket(family, socket.SOCK_RAW, protocol))
     if way.source:
         sock.bind((way.source, 0))
-    if way.means is Means.ECHO:  # or the replies to all other sockets could fill its buffer
+    if way.means is ProbeMethod.ECHO:  # or the replies to all other sockets could fill its buffer
         sock.connect((address, 0))
     request, reply = _ECHO[family]
     token = os.urandom(16)
@@ -177,10 +188,15 @@ def internet_checksum(packet: bytes) -> int:
     return ~total & 0xFFFF
 
 
-def _send_arp_request(way: Way, door: Door, sockets: ExitStack) -> _PendingProbe:
+def _send_arp_request(
+    way: ProbeAddress, gateway_link: DefaultGateway, sockets: ExitStack
+) -> _PendingProbe:
     """Send an ARP request for the gateway: some CNIs use an address that ignores pings."""
-    name = socket.if_indextoname(door.index)
-    own, gateway = _source_address_for_destination(door.gateway), socket.inet_aton(door.gateway)
+    name = socket.if_indextoname(gateway_link.index)
+    own, gateway = (
+        _source_address_for_destination(gateway_link.gateway),
+        socket.inet_aton(gateway_link.gateway),
+    )
     sock = sockets.enter_context(open_socket(socket.AF_PACKET, protocol=socket.htons(_ETH_P_ARP)))
     sock.bind((name, _ETH_P_ARP))
     mac = sock.getsockname()[4]

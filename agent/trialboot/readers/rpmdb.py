@@ -9,7 +9,7 @@ from typing import Any, Final
 
 from trialboot.core.facts import Package, Unknown
 from trialboot.core.formats.rpm_header import parse_header
-from trialboot.host.door import Host
+from trialboot.host.host import Host
 from trialboot.host.sqlite import read_rows
 
 PLACES: Final = ("/usr/lib/sysimage/rpm", "/var/lib/rpm")

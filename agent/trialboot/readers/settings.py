@@ -13,11 +13,11 @@ from typing import Final
 
 from trialboot.core.errors import HostError
 from trialboot.core.facts import Unknown
-from trialboot.core.nextboot.facts import Setting
-from trialboot.host.door import Host
+from trialboot.core.update.facts import Setting
 from trialboot.host.files import reraise_oserror_as
 from trialboot.host.hashes import file_sha256
-from trialboot.host.reading import read_with_size_limit
+from trialboot.host.host import Host
+from trialboot.host.limited_reads import read_with_size_limit
 from trialboot.host.trees import list_tree_files
 
 _FOLDERS: Final = ("/etc", "/run", "/usr/local/lib", "/usr/lib", "/lib")

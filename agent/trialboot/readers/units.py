@@ -9,12 +9,12 @@ from contextlib import suppress
 from dataclasses import replace
 from typing import Any, Final
 
+from trialboot.core.checks.network.running_agents import LOOPING_SECONDS, RESTARTS_THAT_PROVE
 from trialboot.core.errors import HostError
 from trialboot.core.facts import Unknown
-from trialboot.core.verify.network.running import LOOPING_SECONDS, RESTARTS_THAT_PROVE
-from trialboot.core.verify.sample.cni import KUBELET_UNITS, RKE2_UNITS
-from trialboot.core.verify.sample.exit_errors import RKE2_KUBELET_EXIT, find_exit_error
-from trialboot.core.verify.sample.facts import (
+from trialboot.core.sample.cni import KUBELET_UNITS, RKE2_UNITS
+from trialboot.core.sample.exit_errors import RKE2_KUBELET_EXIT, find_exit_error
+from trialboot.core.sample.facts import (
     Agent,
     Cni,
     Process,
@@ -23,10 +23,10 @@ from trialboot.core.verify.sample.facts import (
     UnitState,
     empty_if_unknown,
 )
-from trialboot.core.verify.sample.refusals import extract_refusal_quote, select_refusal_quotes
-from trialboot.host.door import Host
+from trialboot.core.sample.refusals import extract_refusal_quote, select_refusal_quotes
+from trialboot.host.host import Host
+from trialboot.host.limited_reads import read_tail, sanitize_line
 from trialboot.host.processes import find_live_processes_by_name, truncate_process_name
-from trialboot.host.reading import read_tail, sanitize_line
 from trialboot.host.systemd import MANAGER, is_booted_with_systemd, read_unit_property
 
 _RKE2_KUBELET_LOG: Final = "/var/lib/rancher/rke2/agent/logs/kubelet.log"
@@ -85,14 +85,14 @@ def read_kernel_refusals_from_journal(
     return select_refusal_quotes(reversed(lines))
 
 
-def with_exiting_kubelet(host: Host, cni: Cni, promised: Sequence[str]) -> Cni:
-    """Add its service and its error to a promised kubelet that systemd or RKE2 keeps restarting.
+def with_exiting_kubelet(host: Host, cni: Cni, expected: Sequence[str]) -> Cni:
+    """Add its service and its error to an expected kubelet that systemd or RKE2 keeps restarting.
 
-    Between two runs it has no process. One that is not promised may be waiting for its cluster.
+    Between two runs it has no process. One that is not expected may be waiting for its cluster.
     """
     if isinstance(cni.agents, Unknown):
         return cni
-    for name in sorted(KUBELET_UNITS.keys() & promised):
+    for name in sorted(KUBELET_UNITS.keys() & expected):
         down = Agent(name=name, age=0.0, restarts=None, image="")
         agent = next((one for one in cni.agents if one.name == name), down)
         if agent.age < LOOPING_SECONDS and (exiting := _read_kubelet_exits(host, agent)):

@@ -5,15 +5,15 @@ Without a drill there is no file, and no boot starts a process for it.
 
 from typing import Final
 
+from trialboot.core.daemon_paths import STATE
 from trialboot.core.errors import StoreError
-from trialboot.core.places import STATE
-from trialboot.core.trial.machine.drill import Order
+from trialboot.core.trial.machine.drill import DrillOrder
 from trialboot.core.trial.state import Trial
-from trialboot.host.door import Host
 from trialboot.host.files import reraise_oserror_as
+from trialboot.host.host import Host
 from trialboot.host.records import Record
 
-ORDER: Final = Record(f"{STATE}/drill.json", Order)
+ORDER: Final = Record(f"{STATE}/drill.json", DrillOrder)
 
 
 @reraise_oserror_as(StoreError)
@@ -27,13 +27,13 @@ def save_drill_order(host: Host, trial: Trial) -> None:
         if host.exists(ORDER):
             ORDER.remove(host)
     elif read_drill_order(host, trial) is None:
-        ORDER.save(host, Order(at=drill.at, boot=drill.boot))
+        ORDER.save(host, DrillOrder(at=drill.at, boot=drill.boot))
 
 
-def read_drill_order(host: Host, trial: Trial) -> Order | None:
+def read_drill_order(host: Host, trial: Trial) -> DrillOrder | None:
     """Return the order for the trial's drill, with the boot that obeyed it, if any; or None."""
     drill = trial.drill
     order = ORDER.load(host) if drill else None
-    if drill is None or not isinstance(order, Order):
+    if drill is None or not isinstance(order, DrillOrder):
         return None
     return order if (order.at, order.boot) == (drill.at, drill.boot) else None

@@ -2,9 +2,9 @@
 
 from typing import Final
 
-from trialboot.core.places import STATE
-from trialboot.core.trial.held_firmware import FirmwareFailure
-from trialboot.host.door import Host
+from trialboot.core.daemon_paths import STATE
+from trialboot.core.trial.held_back_firmware import FirmwareFailure
+from trialboot.host.host import Host
 from trialboot.host.records import Record
 
 _RECORD: Final = Record(f"{STATE}/fleet-firmware.json", tuple[FirmwareFailure, ...])

@@ -2,19 +2,19 @@
 
 from typing import Final
 
+from trialboot.core.daemon_paths import RUN, STATE
 from trialboot.core.facts import Unknown
-from trialboot.core.gate.board import Asked, Membership, Waiting
-from trialboot.core.places import RUN, STATE
-from trialboot.host.door import Host
+from trialboot.core.rollout.board import BoardMembership, LastAnswer, WaitingOneShot
+from trialboot.host.host import Host
 from trialboot.host.records import Record
 
-MEMBERSHIP: Final = Record(f"{STATE}/fleet.json", Membership)
+MEMBERSHIP: Final = Record(f"{STATE}/fleet.json", BoardMembership)
 """What this node remembers of its fleet."""
-WAITING: Final = Record(f"{STATE}/waiting.json", Waiting)
+WAITING: Final = Record(f"{STATE}/waiting.json", WaitingOneShot)
 """The one-shot that waits for a reboot with permission. No file: none waits."""
-ASKED: Final = Record(f"{RUN}/fleet.json", Asked, mode=0o644)
+LAST_ANSWER: Final = Record(f"{RUN}/fleet.json", LastAnswer, mode=0o644)
 """The fleet's last answer, for people and metrics."""
-PERMISSION: Final = Record(f"{RUN}/leave", Asked)
+PERMISSION: Final = Record(f"{RUN}/leave", LastAnswer)
 """The fleet's answer to the reboot that is under way."""
 CLUSTER_SIZE: Final = Record(f"{STATE}/cluster-size.json", int)
 """The number of Nodes when they were last listed."""
@@ -22,12 +22,12 @@ PRUNING_REFUSED: Final = Record(f"{RUN}/pruning-refused.json", str)
 """When the admission policy last refused that, as those up to 0.6.0 do."""
 
 
-def load_fleet_membership(host: Host) -> Membership:
+def load_fleet_membership(host: Host) -> BoardMembership:
     """Return what this node remembers of its fleet.
 
     If the file cannot be read, the board counts as seen, so a missing answer is a refusal.
     """
     membership = MEMBERSHIP.load(host)
     if isinstance(membership, Unknown):
-        return Membership(seen=True)
-    return membership or Membership()
+        return BoardMembership(seen=True)
+    return membership or BoardMembership()

@@ -2,13 +2,13 @@
 
 from typing import Final
 
-from trialboot.core.places import STATE
-from trialboot.core.verify.losses import Acceptance, LastLosses
-from trialboot.host.door import Host
+from trialboot.core.checks.accepted_losses import Acceptance, LastLosses
+from trialboot.core.daemon_paths import STATE
+from trialboot.host.host import Host
 from trialboot.host.records import Record
 
 ACCEPTED: Final = Record(f"{STATE}/accepted.json", tuple[Acceptance, ...])
-"""The losses that the operator has accepted, and that no contract has learned yet."""
+"""The losses that the operator has accepted, and that no baseline has learned yet."""
 LOSSES: Final = Record(f"{STATE}/losses.json", LastLosses)
 
 

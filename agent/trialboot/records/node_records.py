@@ -3,12 +3,12 @@
 from dataclasses import dataclass, replace
 from typing import ClassVar, Final
 
+from trialboot.core.daemon_paths import RUN, STATE
 from trialboot.core.drain import Drain
 from trialboot.core.facts import ApiServer, Unknown
-from trialboot.core.places import RUN, STATE
 from trialboot.core.timestamp import Timestamp
-from trialboot.core.trial.node import DesiredState, Notice
-from trialboot.host.door import Host
+from trialboot.core.trial.node_state import DesiredState, Notice
+from trialboot.host.host import Host
 from trialboot.host.records import Record
 
 API_SERVER: Final = Record(f"{RUN}/api-server.json", ApiServer)
@@ -20,9 +20,10 @@ NOTICES_REMEMBERED: Final = 64
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
-class Delivered:
+class DeliveredNodeState:
     """What the API server has accepted, as far as we know."""
 
+    STORED_AS: ClassVar[str] = "Delivered"
     STORED_KEYS: ClassVar[dict[str, str]] = {"desired": "wish"}
     LEFT_OUT: ClassVar[frozenset[str]] = frozenset({"drain", "lacks_room"})
 
@@ -44,7 +45,7 @@ class Delivered:
         return self.drain if self.desired.boot == boot else None
 
 
-DELIVERED: Final = Record(f"{STATE}/delivered.json", Delivered)
+DELIVERED: Final = Record(f"{STATE}/delivered.json", DeliveredNodeState)
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -86,11 +87,11 @@ def load_undelivered_notices(host: Host) -> tuple[Notice, ...]:
     desired, delivered = load_desired_state(host), load_delivered_state(host)
     if not isinstance(desired, DesiredState):
         return ()
-    keys = delivered.notices if isinstance(delivered, Delivered) else ()
+    keys = delivered.notices if isinstance(delivered, DeliveredNodeState) else ()
     return tuple(notice for notice in desired.notices if notice.key not in keys)
 
 
-def save_delivered_state(host: Host, delivered: Delivered) -> None:
+def save_delivered_state(host: Host, delivered: DeliveredNodeState) -> None:
     """Store what the API server has accepted."""
     DELIVERED.save(host, delivered)
 
@@ -98,11 +99,11 @@ def save_delivered_state(host: Host, delivered: Delivered) -> None:
 def save_delivered_notices(host: Host, notices: tuple[str, ...]) -> None:
     """Store which Events were accepted, although the rest of the desired state was not."""
     before = load_delivered_state(host)
-    if isinstance(before, Delivered):
+    if isinstance(before, DeliveredNodeState):
         save_delivered_state(host, replace(before, notices=notices))
 
 
-def load_delivered_state(host: Host) -> Delivered | Unknown | None:
+def load_delivered_state(host: Host) -> DeliveredNodeState | Unknown | None:
     """Return what the API server has accepted."""
     return DELIVERED.load(host)
 
@@ -110,13 +111,15 @@ def load_delivered_state(host: Host) -> Delivered | Unknown | None:
 def is_desired_state_delivered(host: Host) -> bool:
     """Return whether the API server has accepted the whole desired state, as far as we know."""
     desired, delivered = load_desired_state(host), load_delivered_state(host)
-    return desired is None or (isinstance(delivered, Delivered) and delivered.desired == desired)
+    return desired is None or (
+        isinstance(delivered, DeliveredNodeState) and delivered.desired == desired
+    )
 
 
 def was_drain_given_up(host: Host) -> bool:
     """Return whether this node is uncordoned after a drain whose blockers are still there."""
     delivered = load_delivered_state(host)
-    if not isinstance(delivered, Delivered) or delivered.cordoned:
+    if not isinstance(delivered, DeliveredNodeState) or delivered.cordoned:
         return False
     drain = delivered.drain_in_boot(host.boot_id())
     return drain is not None and bool(drain.blockers)

@@ -3,14 +3,14 @@
 from dataclasses import dataclass
 from typing import Any, Final
 
+from trialboot.core.checks.preexisting_faults import PreexistingFaults
+from trialboot.core.daemon_paths import STATE
 from trialboot.core.facts import Unknown
-from trialboot.core.places import STATE
+from trialboot.core.sample.facts import BpfObjects, Observation
 from trialboot.core.timestamp import Timestamp
-from trialboot.core.verify.old_faults import OldFaults
-from trialboot.core.verify.sample.facts import BpfObjects, Observation
 from trialboot.host.records import Record
 
-OLD_FAULTS: Final = Record(f"{STATE}/old-faults.json", OldFaults)
+OLD_FAULTS: Final = Record(f"{STATE}/old-faults.json", PreexistingFaults)
 SETTLED: Final = Record(f"{STATE}/settled.json", float)
 """The seconds that the last sound trial needed for its verdict."""
 NETWORK: Final = Record(f"{STATE}/network.json", Observation)

@@ -3,12 +3,12 @@
 from contextlib import suppress
 from typing import Final
 
+from trialboot.core.daemon_paths import STATE
 from trialboot.core.errors import StoreError
 from trialboot.core.facts import Package
 from trialboot.core.packages.transaction import Transaction
-from trialboot.core.places import STATE
-from trialboot.host.door import Host
 from trialboot.host.files import reraise_oserror_as, sync_folder
+from trialboot.host.host import Host
 from trialboot.host.records import Record
 
 SPOOL: Final = f"{STATE}/spool"

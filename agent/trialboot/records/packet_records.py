@@ -1,10 +1,10 @@
 """Declares the order for the service that tries addresses from a pod, and its result."""
 
 from dataclasses import dataclass
-from typing import Final
+from typing import ClassVar, Final
 
-from trialboot.core.places import RUN
-from trialboot.core.verify.network.active_proof import Door, Way
+from trialboot.core.checks.network.active_proof import DefaultGateway, ProbeAddress
+from trialboot.core.daemon_paths import RUN
 from trialboot.host.records import Record
 
 
@@ -12,22 +12,26 @@ from trialboot.host.records import Record
 class PacketOrder:
     """The request to the service: the addresses to try, and from where."""
 
+    STORED_KEYS: ClassVar[dict[str, str]] = {"gateway_link": "door"}
+
     inode: int
     """The inode of the network namespace to send from (`Namespace`)."""
-    door: Door
-    ways: tuple[Way, ...]
+    gateway_link: DefaultGateway
+    ways: tuple[ProbeAddress, ...]
     seconds: float
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
-class Answered:
+class ProbeResults:
     """The result of a `PacketOrder`."""
+
+    STORED_AS: ClassVar[str] = "Answered"
 
     errors: tuple[str, ...] = ()
     """The error for each way; empty for one that was reached."""
-    service: Way | None = None
+    service: ProbeAddress | None = None
     """The API server's Service, if the process has it in its environment."""
 
 
 PACKET_ORDER: Final = Record(f"{RUN}/reach.asked.json", PacketOrder)
-PACKET_RESULT: Final = Record(f"{RUN}/reach.json", Answered)
+PACKET_RESULT: Final = Record(f"{RUN}/reach.json", ProbeResults)

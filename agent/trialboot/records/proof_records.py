@@ -2,9 +2,9 @@
 
 from typing import Final
 
-from trialboot.core.places import RUN
-from trialboot.core.verify.network.active_proof import Proof
-from trialboot.core.verify.network.ping_plan import PingOrder
+from trialboot.core.checks.network.active_proof import Proof
+from trialboot.core.checks.network.ping_plan import PingOrder
+from trialboot.core.daemon_paths import RUN
 from trialboot.host.records import Record
 
 PING_ORDER: Final = Record(f"{RUN}/proof.asked.json", PingOrder)

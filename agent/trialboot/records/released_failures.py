@@ -4,12 +4,12 @@ from dataclasses import dataclass
 from typing import Final
 
 from trialboot.core.boot_set import Fingerprint
-from trialboot.core.nextboot.parts import list_requests_by_path
-from trialboot.core.places import STATE
+from trialboot.core.daemon_paths import STATE
 from trialboot.core.trial.machine.failures import with_missing_blame
 from trialboot.core.trial.state import Trial
-from trialboot.core.update import Update
-from trialboot.host.door import Host
+from trialboot.core.update.parts import list_requests_by_path
+from trialboot.core.update.update import Update
+from trialboot.host.host import Host
 from trialboot.host.records import Record
 
 
@@ -27,7 +27,7 @@ BROUGHT: Final = Record(f"{STATE}/brought-firmware.json", tuple[BroughtFirmware,
 """It is no longer written."""
 
 
-def with_released_blame(host: Host, trial: Trial) -> Trial:
+def with_suspects_of_older_failures(host: Host, trial: Trial) -> Trial:
     """Return a trial whose old failures have their suspects, so that those stay held back."""
     stored = BROUGHT.load(host) if trial.condemned else None
     updates = {

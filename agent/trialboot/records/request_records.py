@@ -3,7 +3,7 @@
 from dataclasses import dataclass
 from typing import Final
 
-from trialboot.core.places import RUN, STATE
+from trialboot.core.daemon_paths import RUN, STATE
 from trialboot.host.records import Record
 
 ORDERED: Final = Record(f"{RUN}/ordered.json", float)

@@ -2,9 +2,9 @@
 
 from typing import Any, Final
 
+from trialboot.core.daemon_paths import RUN, STATE
 from trialboot.core.facts import Unknown
-from trialboot.core.places import RUN, STATE
-from trialboot.core.verify.sample.cluster_view import ClusterView
+from trialboot.core.sample.cluster_view import ClusterView
 from trialboot.host.records import Record
 
 CLUSTER_REFUSAL: Final = Record(f"{RUN}/cluster-refusal.json", str)

@@ -3,9 +3,9 @@
 from typing import Final
 
 from trialboot.core.boot_set import Fingerprint
-from trialboot.core.nextboot.snapshot import BootedSet, Snapshot, StartedPrograms
-from trialboot.core.nextboot.used_modules import UsedModule
-from trialboot.core.places import RUN, STATE
+from trialboot.core.daemon_paths import RUN, STATE
+from trialboot.core.update.snapshot import BootedSet, Snapshot, StartedPrograms
+from trialboot.core.update.used_modules import UsedModule
 from trialboot.host.records import Record
 
 SNAPSHOT: Final = Record(f"{STATE}/snapshot.json", Snapshot, is_large=True)

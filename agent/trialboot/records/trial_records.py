@@ -4,17 +4,17 @@ import re
 from contextlib import suppress
 from typing import Final
 
+from trialboot.core.daemon_paths import RUN, STATE
 from trialboot.core.errors import StoreError
 from trialboot.core.facts import Unknown
-from trialboot.core.places import RUN, STATE
 from trialboot.core.trial.execution.after_downgrade import (
     is_placeholder_record,
     restore_pre_downgrade_decision,
 )
 from trialboot.core.trial.state import Decision, Trial
 from trialboot.host import records
-from trialboot.host.door import Host
 from trialboot.host.files import reraise_oserror_as
+from trialboot.host.host import Host
 from trialboot.host.record_repair import repair_record
 from trialboot.host.records import Record
 

@@ -2,17 +2,17 @@
 
 from typing import Final
 
+from trialboot.core.checks.no_baseline_reason import NoBaselineReason
+from trialboot.core.daemon_paths import RUN, STATE
 from trialboot.core.errors import StoreError
-from trialboot.core.places import RUN, STATE
 from trialboot.core.trial.events import Judgement
-from trialboot.core.verify.unlearned import Unlearned
-from trialboot.host.door import Host
 from trialboot.host.files import reraise_oserror_as
+from trialboot.host.host import Host
 from trialboot.host.records import Record
 
 JUDGEMENT: Final = Record(f"{RUN}/judgement.json", Judgement, mode=0o644)
-UNLEARNED: Final = Record(f"{STATE}/unlearned.json", Unlearned)
-"""Why the last verification learned no contract. No file: it learned one."""
+UNLEARNED: Final = Record(f"{STATE}/unlearned.json", NoBaselineReason)
+"""Why the last verification learned no baseline. No file: it learned one."""
 
 
 @reraise_oserror_as(StoreError)

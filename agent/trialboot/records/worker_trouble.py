@@ -2,10 +2,10 @@
 
 from dataclasses import dataclass
 
+from trialboot.core.daemon_paths import RUN
 from trialboot.core.errors import StoreError
-from trialboot.core.places import RUN
-from trialboot.host.door import Host
 from trialboot.host.files import reraise_oserror_as
+from trialboot.host.host import Host
 from trialboot.host.records import Record
 
 
@@ -17,7 +17,7 @@ class Trouble:
     why: str
     place: str = ""
     lacks: int = 0
-    """`place` and `lacks` are copied from a `VaultRoomError`."""
+    """`place` and `lacks` are copied from a `BootStoreFullError`."""
 
 
 def worker_trouble_record(worker: str) -> Record[Trouble]:

@@ -2,9 +2,9 @@
 
 from collections.abc import Iterable
 
-from trialboot.core.cause import sort_cause_first
-from trialboot.core.update import MAX_VERSIONS, Dependency, dependency_name
-from trialboot.core.words import SHARED, Control, Outcome
+from trialboot.core.failure_cause import sort_cause_first
+from trialboot.core.shared_terms import SHARED, ComparisonResult, Outcome
+from trialboot.core.update.update import MAX_VERSIONS, Dependency, dependency_name
 from trialboot.report.state_types import FailureJson, ObservedBootJson, State, VerdictJson
 
 
@@ -15,7 +15,7 @@ def shared_fault_status_of_last_failure(state: State) -> str | None:
 
 def is_change_to_blame(failed: FailureJson) -> bool:
     """Return whether a failed trial counts against its boot set."""
-    return not failed["in_doubt"] and failed["control"] not in {*SHARED, Control.DOUBTED}
+    return not failed["in_doubt"] and failed["control"] not in {*SHARED, ComparisonResult.DOUBTED}
 
 
 def failure_reasons(failed: FailureJson | ObservedBootJson) -> list[str]:
@@ -33,7 +33,7 @@ def verdict_reasons_and_evidence(verdict: VerdictJson | None) -> list[str]:
 
 
 def describe_what_ends_failure(failed: FailureJson) -> str:
-    """Return what would give a failed update a new trial; empty after a doubt or a recall."""
+    """Return what would give a failed update a new trial; empty if inconclusive or recalled."""
     ends = failed["ends_with"]
     if not ends or failed["in_doubt"] or failed["recalled"]:
         return ""

@@ -3,7 +3,7 @@
 from datetime import datetime, timedelta
 
 from trialboot.core.timestamp import NEVER, Timestamp, to_timestamp
-from trialboot.core.trial.boot_end import BootEnd, Ends
+from trialboot.core.trial.boot_end import BootEnd, BootEnds
 from trialboot.core.trial.machine.probation import why_crashes_block_fleet
 from trialboot.core.trial.state import Trial, one_shot_for_probation
 from trialboot.report.state_types import BootEndJson, CrashesJson, ProbationJson
@@ -33,7 +33,7 @@ def _add_seconds(at: Timestamp, seconds: float) -> Timestamp:
         return NEVER
 
 
-def crashes_to_json(ends: Ends | None) -> CrashesJson:
+def crashes_to_json(ends: BootEnds | None) -> CrashesJson:
     """Return the number of proven crashes by kernel release, and the last crash."""
     known = ends.ends if ends else ()
     last = next((end for end in reversed(known) if end.is_crash), None)
@@ -54,7 +54,7 @@ def boot_end_to_json(end: BootEnd) -> BootEndJson:
     }
 
 
-def does_return_after_reset(trial: Trial, ends: Ends | None) -> bool:
+def does_return_after_reset(trial: Trial, ends: BootEnds | None) -> bool:
     """Return whether the node gives its update up for a reset without a trace in its soak."""
     is_returning = trial.wants_reboot and any(each.in_soak for each in trial.condemned[-1:])
     found = (end for end in (ends.ends if ends else ()) if end.found_in == trial.boot)

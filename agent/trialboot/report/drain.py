@@ -7,7 +7,7 @@ from collections.abc import Sequence
 from typing import Final, NamedTuple
 
 from trialboot.core.drain import Blocker
-from trialboot.core.plain_text import shorten
+from trialboot.core.safe_text import shorten
 
 _LONGEST_EVENT: Final = 1000
 _ALWAYS_ALLOW: Final = """'{"spec":{"unhealthyPodEvictionPolicy":"AlwaysAllow"}}'"""

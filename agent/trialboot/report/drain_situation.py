@@ -5,8 +5,8 @@ from collections.abc import Iterator
 from trialboot.core.drain import Blocker, parse_blockers
 from trialboot.report.advice import ATTENTION, NEEDS_YOU, Situation
 from trialboot.report.drain import choose_remedy
+from trialboot.report.monitoring_summary import is_verdict_worse
 from trialboot.report.state_types import State
-from trialboot.report.summary import is_verdict_worse
 
 
 def read_blockers(state: State) -> tuple[Blocker, ...]:

@@ -2,11 +2,13 @@
 
 from dataclasses import asdict
 
-from trialboot.records.node_records import Delivered
+from trialboot.records.node_records import DeliveredNodeState
 from trialboot.report.state_types import BlockedDrainJson
 
 
-def blocked_drain_to_json(delivered: Delivered | None, boot: str) -> BlockedDrainJson | None:
+def blocked_drain_to_json(
+    delivered: DeliveredNodeState | None, boot: str
+) -> BlockedDrainJson | None:
     """Return what blocks a drain in this boot; None if nothing is known to."""
     drain = delivered.drain_in_boot(boot) if delivered else None
     if drain is None or not drain.blockers:

@@ -6,8 +6,8 @@ tells the reader to remove it.
 
 from typing import NamedTuple
 
-from trialboot.core.cause import is_refused_by_verifier
-from trialboot.core.part import PartKind, select_parts
+from trialboot.core.failure_cause import is_refused_by_verifier
+from trialboot.core.update.part import PartKind, select_parts
 from trialboot.report.advice import RETRY, WHY, NothingToDo
 from trialboot.report.blame import describe_retry_after_cni_upgrade, failure_reasons
 from trialboot.report.state_types import FailureJson, State

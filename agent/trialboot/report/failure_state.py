@@ -2,22 +2,22 @@
 
 from typing import Final
 
-from trialboot.core.nextboot.firmware_parts import name_file_or_microcode, select_firmware_parts
-from trialboot.core.nextboot.sentence import format_truncated_name_list
-from trialboot.core.part import Part, PartKind, parse_part
 from trialboot.core.trial import blame
-from trialboot.core.trial.outlook import Outlook
+from trialboot.core.trial.next_boot import NextBoot
 from trialboot.core.trial.state import Trial
-from trialboot.core.trial.values import Choice, Condemned
-from trialboot.core.update import MAX_VERSIONS, Dependency, dependency_name
+from trialboot.core.trial.values import BootTarget, Failure
+from trialboot.core.update.change_summary import format_truncated_name_list
+from trialboot.core.update.firmware_parts import name_file_or_microcode, select_firmware_parts
+from trialboot.core.update.part import Part, PartKind, parse_part
+from trialboot.core.update.update import MAX_VERSIONS, Dependency, dependency_name
 from trialboot.report.state_types import FailureJson
 
 MAX_SUSPECTS: Final = 32
 
 
-def failure_to_json(failed: Condemned, trial: Trial, outlook: Outlook | None) -> FailureJson:
+def failure_to_json(failed: Failure, trial: Trial, next_boot: NextBoot | None) -> FailureJson:
     """Return a failure with its suspects, and with what would end it."""
-    wanted = outlook.wanted if outlook else None
+    wanted = next_boot.wanted if next_boot else None
     suspects = sorted(blame.list_suspects(failed, trial.condemned))
     dependencies = blame.list_dependencies(failed, trial.condemned)
     return {
@@ -34,7 +34,7 @@ def failure_to_json(failed: Condemned, trial: Trial, outlook: Outlook | None) ->
         "suspects": suspects[-MAX_SUSPECTS:],
         "depends_on": list(dependencies),
         "ends_with": [*_describe_other_versions(suspects), *_describe_dependencies(dependencies)],
-        "applies": isinstance(wanted, Choice) and blame.applies_to(failed, wanted),
+        "applies": isinstance(wanted, BootTarget) and blame.does_failure_stop(failed, wanted),
     }
 
 

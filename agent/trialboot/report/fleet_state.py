@@ -3,19 +3,25 @@
 from collections import Counter
 from typing import Final
 
-from trialboot.core.gate.board import Asked, Permission, is_soak_confirmation_overdue
-from trialboot.core.gate.entries import Entry, Soaking
+from trialboot.core.rollout.board import LastAnswer, Permission, is_soak_confirmation_overdue
+from trialboot.core.rollout.entries import Entry, Soaking
+from trialboot.core.shared_terms import Answer, ReportKind
 from trialboot.core.timestamp import NEVER, Timestamp, add_seconds
-from trialboot.core.words import Answer, Said
 from trialboot.report.state_types import BoardEntryJson, FleetJson
 
 MAX_ENTRIES: Final = 20
 """How many board entries the state file lists, the worst first. A fleet may have thousands."""
-_WORST_FIRST: Final = (Said.WORSE, Said.REFUSED, Said.TRYING, Said.NEXT, Said.SOUND)
-_NOT_ASKED: Final = Asked(at=NEVER, permission=Permission(answer=Answer.OFF, why=""))
+_WORST_FIRST: Final = (
+    ReportKind.WORSE,
+    ReportKind.REFUSED,
+    ReportKind.TRYING,
+    ReportKind.NEXT,
+    ReportKind.SOUND,
+)
+_NOT_ASKED: Final = LastAnswer(at=NEVER, permission=Permission(answer=Answer.OFF, why=""))
 
 
-def fleet_answer_to_json(asked: Asked | None, *, is_member: bool = False) -> FleetJson | None:
+def fleet_answer_to_json(asked: LastAnswer | None, *, is_member: bool = False) -> FleetJson | None:
     """Return the fleet's last answer and its subject; None on a node without a board.
 
     A member that got no answer in this boot has neither an answer nor its time.
@@ -55,7 +61,7 @@ def _board_entry_sort_key(entry: Entry) -> tuple[int, bool, str]:
     return _WORST_FIRST.index(entry.said), not isinstance(entry, Soaking), entry.node
 
 
-def _board_entry_to_json(report: Entry, asked: Asked) -> BoardEntryJson:
+def _board_entry_to_json(report: Entry, asked: LastAnswer) -> BoardEntryJson:
     entry = report.to_stored_form()
     return {
         "node": entry.node,
@@ -64,7 +70,7 @@ def _board_entry_to_json(report: Entry, asked: Asked) -> BoardEntryJson:
         "why": entry.why,
         "shared": entry.shared,
         "soaking": entry.soaking,
-        "in_doubt": entry.said is Said.WORSE and entry.doubts == 1,
+        "in_doubt": entry.said is ReportKind.WORSE and entry.doubts == 1,
         "idle": entry.idle,
         "silent": is_soak_confirmation_overdue(report, asked.soak, asked.at),
         "changes": list(entry.candidate.parts),
@@ -72,7 +78,7 @@ def _board_entry_to_json(report: Entry, asked: Asked) -> BoardEntryJson:
     }
 
 
-def _start_of_wait_for_other_nodes(asked: Asked) -> Timestamp | None:
+def _start_of_wait_for_other_nodes(asked: LastAnswer) -> Timestamp | None:
     """Return since when a result for our waiting candidate has been awaited; None if none is.
 
     That is the start of the oldest running trial, or the end of a soak that is not confirmed.

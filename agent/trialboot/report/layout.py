@@ -12,7 +12,7 @@ A screen is a list of blocks, and `render` turns it into lines:
 Color only repeats what a word says. All text is sanitized here, so callers pass it as it is.
 Text in «these quotes» is never broken, and is printed in plain quotes.
 
-The kubectl plugin contains this module, so it imports only the standard library, `core.plain_text`
+The kubectl plugin contains this module, so it imports only the standard library, `core.safe_text`
 and `wrapping`.
 """
 
@@ -22,7 +22,7 @@ from collections.abc import Callable, Iterable, Sequence
 from enum import Enum
 from typing import Final, NamedTuple, TextIO, TypeAlias
 
-from trialboot.core.plain_text import escape_to_single_line, with_ascii_quotes
+from trialboot.core.safe_text import escape_to_single_line, with_ascii_quotes
 from trialboot.report.wrapping import WIDTH, wrap_text
 
 _GAP: Final = "  "

@@ -3,7 +3,7 @@
 import shlex
 from typing import Final
 
-from trialboot.core.words import Phase
+from trialboot.core.shared_terms import Phase
 from trialboot.report.layout import Command
 from trialboot.report.state_types import State
 

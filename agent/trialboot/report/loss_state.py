@@ -2,15 +2,15 @@
 
 from collections.abc import Sequence
 
-from trialboot.core.trial.state import Trial
-from trialboot.core.verify.losses import (
+from trialboot.core.checks.accepted_losses import (
     Acceptance,
     LastLosses,
     Losses,
     frees_failed_trial,
     uncovered_subjects,
 )
-from trialboot.core.words import Outcome, Phase
+from trialboot.core.shared_terms import Outcome, Phase
+from trialboot.core.trial.state import Trial
 from trialboot.report.state_types import LossesJson
 
 

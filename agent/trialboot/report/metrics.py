@@ -12,19 +12,19 @@ from typing import Any, Final, NamedTuple, TypeAlias
 from prometheus_client import CollectorRegistry, generate_latest
 from prometheus_client.core import CounterMetricFamily, GaugeMetricFamily
 
-from trialboot.core import words
-from trialboot.core.gate.freshness import OFFER_LASTS
-from trialboot.core.language import Word
+from trialboot.core import shared_terms
+from trialboot.core.check_name import CheckName
 from trialboot.core.packages.transaction import RunState
-from trialboot.core.plain_text import escape_to_single_line
+from trialboot.core.python_compat import TextEnum
+from trialboot.core.rollout.answer_age import OFFER_LASTS
+from trialboot.core.safe_text import escape_to_single_line
+from trialboot.core.shared_terms import Level, Outcome, Phase, Risk
 from trialboot.core.timeline_tags import TimelineTag
 from trialboot.core.timestamp import Timestamp, seconds_between
-from trialboot.core.verify.check_name import CheckName
-from trialboot.core.verify.verdict import CheckAnswer
-from trialboot.core.words import Level, Outcome, Phase, Risk
+from trialboot.core.verdict import CheckAnswer
 from trialboot.report.blame import is_change_to_blame
+from trialboot.report.monitoring_summary import is_rolled_back
 from trialboot.report.state_types import FleetJson, State
-from trialboot.report.summary import is_rolled_back
 
 _Samples: TypeAlias = Mapping[tuple[str, ...], float]
 """A number for each combination of a metric's labels."""
@@ -32,8 +32,8 @@ _Samples: TypeAlias = Mapping[tuple[str, ...], float]
 CHECKS: Final = tuple(
     check for check in CheckName if check not in {CheckName.HEALTHY, CheckName.CONTRACT}
 )
-"""All checks except the two that never fail and end with the first contract."""
-MAX_CONDEMNED: Final = 8
+"""All checks except the two that never fail and end with the first baseline."""
+MAX_FAILURES: Final = 8
 """How many releases of failed boot sets are exported. A node remembers all of them."""
 RECOVERED_LASTS: Final = 900.0
 """Seconds for which the phase `recovered` is exported at least, so that a scrape sees it."""
@@ -89,7 +89,7 @@ def _build_metric_family(metric: Metric, state: _TimedState) -> Any:
 # --- values -------------------------------------------------------------------------------------
 
 
-def _one_hot_samples(values: type[Word], current: str | None) -> _Samples:
+def _one_hot_samples(values: type[TextEnum], current: str | None) -> _Samples:
     """Return a sample for each possible value: 1 for the current one, 0 for the others."""
     return {(str(value),): value == current for value in values}
 
@@ -122,9 +122,9 @@ def _boot_set_samples(state: State) -> _Samples:
     in_doubt = dict.fromkeys(item["release"] for item in others if item["in_doubt"])
     releases = {
         "candidate": [state["candidate"]["release"]] if state["candidate"] else [],
-        "condemned": list(failed)[:MAX_CONDEMNED],
-        "unproven": list(unproven)[:MAX_CONDEMNED],
-        "in_doubt": list(in_doubt)[:MAX_CONDEMNED],
+        "condemned": list(failed)[:MAX_FAILURES],
+        "unproven": list(unproven)[:MAX_FAILURES],
+        "in_doubt": list(in_doubt)[:MAX_FAILURES],
         "refused": [state["refused"]["release"]] if state["refused"] else [],
     }
     return {(name, release): 1 for name, found in releases.items() for release in found}
@@ -169,7 +169,9 @@ def _changes_by_risk_samples(state: State) -> _Samples:
 
 def _fleet_answer_samples(state: State) -> _Samples:
     fleet = state["fleet"]
-    return _one_hot_samples(words.Answer, fleet["answer"] if fleet else words.Answer.OFF)
+    return _one_hot_samples(
+        shared_terms.Answer, fleet["answer"] if fleet else shared_terms.Answer.OFF
+    )
 
 
 def _seconds_waiting_for_other_nodes(state: State) -> float | None:
@@ -183,7 +185,7 @@ def _seconds_waiting_for_other_nodes(state: State) -> float | None:
 
 def _answered_fleet(state: State) -> FleetJson | None:
     fleet = state["fleet"]
-    return fleet if fleet and fleet["answer"] not in {None, words.Answer.AWAY} else None
+    return fleet if fleet and fleet["answer"] not in {None, shared_terms.Answer.AWAY} else None
 
 
 def _offer_expiry(state: State) -> float | None:

@@ -3,10 +3,9 @@
 from collections.abc import Mapping
 from typing import Final
 
-from trialboot.core.nextboot.change import Kind
-from trialboot.core.words import (
+from trialboot.core.shared_terms import (
     KNOWN_GOOD,
-    WAITS_FOR_CONTRACT,
+    WAITS_FOR_BASELINE,
     Answer,
     Area,
     Outcome,
@@ -15,6 +14,7 @@ from trialboot.core.words import (
     Risk,
     short_fingerprint,
 )
+from trialboot.core.update.change import Kind
 from trialboot.report.state_types import (
     BootSetJson,
     ChangeJson,
@@ -33,11 +33,11 @@ _FIRST: Final[Mapping[str, str]] = {
 """The sentence for each kind of override that boots before the known-good."""
 
 
-def format_boot_set(choice: BootSetJson | None) -> str:
+def format_boot_set(target: BootSetJson | None) -> str:
     """Return the release of a boot set, and the first digits of its fingerprint."""
-    if not choice:
+    if not target:
         return "not known"
-    return f"{choice['release']} ({short_fingerprint(choice['fingerprint'])})"
+    return f"{target['release']} ({short_fingerprint(target['fingerprint'])})"
 
 
 def is_same_boot_set(one: BootSetJson | None, other: BootSetJson | None) -> bool:
@@ -58,10 +58,10 @@ def describe_next_boot(state: State) -> str:
 
 def needs_reboot_to_identify_boot_set(state: State) -> bool:
     """Return whether it is not known what runs, and the next boot will show it."""
-    outlook = state["next"]
-    if state["running"] or not outlook:
+    next_boot = state["next"]
+    if state["running"] or not next_boot:
         return False
-    return bool(outlook["wanted"]) and outlook["changes"] is None
+    return bool(next_boot["wanted"]) and next_boot["changes"] is None
 
 
 def is_change_held_back(state: State) -> bool:
@@ -105,50 +105,50 @@ def is_reboot_safe_but_not_a_trial(state: State) -> bool:
 
 def is_delayed_by_foreign_one_shot(state: State) -> bool:
     """Return whether the change is tried as soon as a foreign one-shot has booted."""
-    outlook, refused = state["next"], state["refused"]
-    if not outlook or not refused or not outlook["once"]:
+    next_boot, refused = state["next"], state["refused"]
+    if not next_boot or not refused or not next_boot["once"]:
         return False
-    return any(f"«{outlook['loads']}»" in why for why in refused["obstacles"])
+    return any(f"«{next_boot['loads']}»" in why for why in refused["obstacles"])
 
 
-def describe_wait_for_contract(state: State) -> str:
-    """Return what the change waits for if that is only this node's contract; otherwise empty."""
+def describe_wait_for_baseline(state: State) -> str:
+    """Return what the change waits for if that is only this node's baseline; otherwise empty."""
     refused = state["refused"]
     if not refused or refused["objections"] or len(refused["obstacles"]) != 1:
         return ""
     (why,) = refused["obstacles"]
     wait = state["next"]["baseline_wait"] if state["next"] else None
     # Before the first snapshot of a boot there is only the stored text.
-    is_waiting = why.startswith(WAITS_FOR_CONTRACT) if wait is None else why == wait
-    details = why.removeprefix(WAITS_FOR_CONTRACT)
-    return f"waits for a baseline (contract){details}" if is_waiting else ""
+    is_waiting = why.startswith(WAITS_FOR_BASELINE) if wait is None else why == wait
+    details = why.removeprefix(WAITS_FOR_BASELINE)
+    return f"waits for a baseline{details}" if is_waiting else ""
 
 
 def _describe_known_good_as_next_boot(state: State) -> str:
     """Return why the known-good boots next; empty if it does not, or that needs no mention."""
-    good, running, outlook = state["known_good"], state["running"], present(state["next"])
-    why, damage = why_known_good_boots_next(state), outlook["damage"]
+    good, running, next_boot = state["known_good"], state["running"], present(state["next"])
+    why, damage = why_known_good_boots_next(state), next_boot["damage"]
     if is_pinned_but_record_lost(state):
         return "The next boot stays on the kept boot set: it is still the boot loader's default."
-    if outlook["loads"] is None:
+    if next_boot["loads"] is None:
         return ""  # the boot loader's menu is not understood, or another menu is in effect
     is_default = state["pinned"] and state["phase"] != Phase.ARMED
-    if is_default and damage and outlook["loads"] == KNOWN_GOOD:
+    if is_default and damage and next_boot["loads"] == KNOWN_GOOD:
         return f"The next boot is to load the known-good {format_boot_set(good)}, but {damage[0]}."
     leaves = bool(good and running) and not is_same_boot_set(good, running)
-    is_wanted = is_default and not outlook["changes"]
+    is_wanted = is_default and not next_boot["changes"]
     if not why and not (leaves and is_wanted):
         return ""
     verb = "rolls back to" if leaves else "stays on"
     if is_waiting_for_fleet(state):
         new = present(state["candidate"])["release"]
-        name = "the changed boot set" if good and new == good["release"] else new
+        name = "the update" if good and new == good["release"] else new
         why = why.rstrip(".")  # it is about the candidate
         return (
             f"The next boot {verb} the known-good {format_boot_set(good)}, and {name} "
             f"waits: {why}."
         )
-    if waits := describe_wait_for_contract(state):
+    if waits := describe_wait_for_baseline(state):
         why = f"{present(state['refused'])['release']} {waits}"
     return (
         f"The next boot {verb} the known-good {format_boot_set(good)}{f': {why}' if why else ''}."
@@ -163,9 +163,9 @@ def is_pinned_but_record_lost(state: State) -> bool:
 def why_known_good_boots_next(state: State) -> str:
     """Return why the known-good boots next instead of the wanted boot set; or empty."""
     # A recall asks for a reboot, so nothing is `held_back`.
-    outlook = present(state["next"])
-    is_recalled = state["phase"] != Phase.ARMED and outlook["changes"]
-    return outlook["held_back"] or (state["wants_reboot"] if is_recalled else "")
+    next_boot = present(state["next"])
+    is_recalled = state["phase"] != Phase.ARMED and next_boot["changes"]
+    return next_boot["held_back"] or (state["wants_reboot"] if is_recalled else "")
 
 
 def find_override_of_default_entry(state: State) -> ChangeJson | None:
@@ -222,6 +222,6 @@ def is_trial_being_prepared(state: State) -> bool:
     return is_due and bool(state["probation"]) and not state["trouble"]
 
 
-def is_snapshot_due(outlook: NextBootJson) -> bool:
+def is_snapshot_due(next_boot: NextBootJson) -> bool:
     """Return whether the next boot is outdated only until a snapshot that begins at once."""
-    return bool(outlook["outdated"]) and not outlook["awaits_package_run"]
+    return bool(next_boot["outdated"]) and not next_boot["awaits_package_run"]

@@ -5,8 +5,8 @@ from collections import Counter
 from collections.abc import Iterator, Mapping, Sequence
 from typing import Final, NamedTuple
 
-from trialboot.core.nextboot.change import Kind
-from trialboot.core.words import KNOWN_GOOD, Area, Phase, Risk
+from trialboot.core.shared_terms import KNOWN_GOOD, Area, Phase, Risk
+from trialboot.core.update.change import Kind
 from trialboot.report.advice import NEEDS_YOU
 from trialboot.report.layout import (
     Block,
@@ -19,8 +19,9 @@ from trialboot.report.layout import (
     error_text,
     warning_text,
 )
+from trialboot.report.login_notice import trial_protection_gaps
 from trialboot.report.next_boot import (
-    describe_wait_for_contract,
+    describe_wait_for_baseline,
     failure_that_boots_next,
     find_override_of_default_entry,
     is_board_not_asked_yet,
@@ -31,7 +32,6 @@ from trialboot.report.next_boot import (
     is_waiting_for_fleet,
     why_known_good_boots_next,
 )
-from trialboot.report.notice import trial_protection_gaps
 from trialboot.report.rows import (
     AT_REST,
     Row,
@@ -70,7 +70,7 @@ _MODALIAS: Final = re.compile(
 """The kernel's alias of a device, with vendor and device id (its scripts/mod/file2alias.c)."""
 
 
-class NextBootSummary(NamedTuple):
+class NextBootHeadline(NamedTuple):
     """What the next boot loads, with the state word of that."""
 
     tone: Tone
@@ -80,109 +80,111 @@ class NextBootSummary(NamedTuple):
     is_held_back: bool = False
 
 
-def summarize_next_boot(state: State) -> NextBootSummary:
+def summarize_next_boot(state: State) -> NextBootHeadline:
     """Return what the next boot loads, and why that is not the wanted boot set."""
-    outlook = state["next"]
-    if not outlook:
+    next_boot = state["next"]
+    if not next_boot:
         return _summarize_unknown_next_boot("trialbootd has not looked yet")
     if first := find_override_of_default_entry(state):
         boots, why = _OVERRIDES[first["subject"]]
         title = first["after"].replace("«", "").replace("»", "")  # so that it can be wrapped
-        return NextBootSummary(Tone.WARNING, "OVERRIDDEN", boots.format(title), why)
+        return NextBootHeadline(Tone.WARNING, "OVERRIDDEN", boots.format(title), why)
     if is_pinned_but_record_lost(state):
-        return NextBootSummary(
+        return NextBootHeadline(
             Tone.WARNING, "HELD BACK", "the kept boot set", "it is still the default"
         )
-    if outlook["loads"] is not None and (found := _summarize_if_known_good_boots_next(state)):
+    if next_boot["loads"] is not None and (found := _summarize_if_known_good_boots_next(state)):
         return found
-    if outlook["changes"] is None:
-        return _summarize_unknown_next_boot(outlook["changes_unknown"])
+    if next_boot["changes"] is None:
+        return _summarize_unknown_next_boot(next_boot["changes_unknown"])
     return _summarize_wanted_boot_set(state)
 
 
-def _summarize_unknown_next_boot(why: str) -> NextBootSummary:
-    return NextBootSummary(Tone.WARNING, "UNKNOWN", "not known", why)
+def _summarize_unknown_next_boot(why: str) -> NextBootHeadline:
+    return NextBootHeadline(Tone.WARNING, "UNKNOWN", "not known", why)
 
 
-def _summarize_if_known_good_boots_next(state: State) -> NextBootSummary | None:
+def _summarize_if_known_good_boots_next(state: State) -> NextBootHeadline | None:
     """Return the known-good if it boots in place of what is wanted or running, or is damaged."""
-    outlook, good = present(state["next"]), state["known_good"]
+    next_boot, good = present(state["next"]), state["known_good"]
     if not good or not state["pinned"]:
         return None
     boots, is_default = f"{good['release']}, the known-good", state["phase"] != Phase.ARMED
-    if is_default and outlook["damage"] and outlook["loads"] == KNOWN_GOOD:
-        return NextBootSummary(Tone.BAD, "DANGER", f"{boots}, which is damaged")
+    if is_default and next_boot["damage"] and next_boot["loads"] == KNOWN_GOOD:
+        return NextBootHeadline(Tone.BAD, "DANGER", f"{boots}, which is damaged")
     leaves = state["running"] and not is_same_boot_set(good, state["running"])
     word = "ROLLS BACK" if leaves else "HELD BACK"
     if is_board_not_asked_yet(state):
         new = boot_set_display_name(state, state["candidate"])
         why = f"the rollout board has not been asked yet; without its consent {boots}, boots"
-        return NextBootSummary(Tone.WARNING, "WAITING", f"{new} if it is this node's turn", why)
+        return NextBootHeadline(Tone.WARNING, "WAITING", f"{new} if it is this node's turn", why)
     if why := why_known_good_boots_next(state).rstrip("."):
         if is_waiting_for_fleet(state):
             why = f"{boot_set_display_name(state, state['candidate'])} waits: {why}"
-        elif waits := describe_wait_for_contract(state):
+        elif waits := describe_wait_for_baseline(state):
             why = f"{boot_set_display_name(state, state['refused'])} {waits}"
-        return NextBootSummary(Tone.WARNING, word, boots, why, is_held_back=True)
-    is_wanted = not outlook["changes"] or is_same_boot_set(good, outlook["wanted"])
+        return NextBootHeadline(Tone.WARNING, word, boots, why, is_held_back=True)
+    is_wanted = not next_boot["changes"] or is_same_boot_set(good, next_boot["wanted"])
     return (
-        NextBootSummary(Tone.WARNING, word, boots) if leaves and is_default and is_wanted else None
+        NextBootHeadline(Tone.WARNING, word, boots)
+        if leaves and is_default and is_wanted
+        else None
     )
 
 
-def _summarize_wanted_boot_set(state: State) -> NextBootSummary:
-    outlook = present(state["next"])
-    new = boot_set_display_name(state, outlook["wanted"])
-    if not _drop_changes_of_passed_trial(state, outlook["changes"] or []):
-        seen = ", as far as can be seen" if outlook["not_seen"] else ""
-        return NextBootSummary(Tone.GOOD, "NO CHANGE", f"the same as this boot{seen}")
+def _summarize_wanted_boot_set(state: State) -> NextBootHeadline:
+    next_boot = present(state["next"])
+    new = boot_set_display_name(state, next_boot["wanted"])
+    if not _drop_changes_of_passed_trial(state, next_boot["changes"] or []):
+        seen = ", as far as can be seen" if next_boot["not_seen"] else ""
+        return NextBootHeadline(Tone.GOOD, "NO CHANGE", f"the same as this boot{seen}")
     if failure_that_boots_next(state):
         why = "it has failed here before"
-        return NextBootSummary(Tone.BAD, "DANGER", f"{new}, without a trial", why)
-    is_danger = any(row["risk"] == Risk.DANGER for row in outlook["changes"] or ())
+        return NextBootHeadline(Tone.BAD, "DANGER", f"{new}, without a trial", why)
+    is_danger = any(row["risk"] == Risk.DANGER for row in next_boot["changes"] or ())
     if state["phase"] == Phase.ARMED:
         tone, word, boots = Tone.GOOD, "TRIAL", f"{new}, once, as a trial"
     else:
         tone, word, boots = Tone.WARNING, "NO TRIAL", f"{new}, without a trial"
         if is_same_boot_set(
-            outlook["wanted"], state["known_good"] if state["pinned"] else state["running"]
+            next_boot["wanted"], state["known_good"] if state["pinned"] else state["running"]
         ):
             boots = f"{new} again, with changes that no trial covers"
     return (
-        NextBootSummary(Tone.BAD, "DANGER", boots)
+        NextBootHeadline(Tone.BAD, "DANGER", boots)
         if is_danger
-        else NextBootSummary(tone, word, boots)
+        else NextBootHeadline(tone, word, boots)
     )
 
 
 def _drop_changes_of_passed_trial(state: State, rows: list[ChangeJson]) -> list[ChangeJson]:
     """Drop what a snapshot from before a blessing lists against the previous known-good."""
-    outlook = present(state["next"])
-    is_kept = state["pinned"] and is_same_boot_set(outlook["wanted"], state["known_good"])
-    if is_kept and is_snapshot_due(outlook):
+    next_boot = present(state["next"])
+    is_kept = state["pinned"] and is_same_boot_set(next_boot["wanted"], state["known_good"])
+    if is_kept and is_snapshot_due(next_boot):
         return [row for row in rows if row["area"] in _OUTSIDE]
     return rows
 
 
 def build_next_boot_screen(state: State, *, verbose: bool = False) -> Screen:
     """Return what boots next, how it differs, and what keeps it from being tried."""
-    following, outlook = summarize_next_boot(state), state["next"]
+    following, next_boot = summarize_next_boot(state), state["next"]
     headline = Headline(following.tone, following.word, f"the next boot is {following.boots}")
-    if not outlook:
+    if not next_boot:
         return Screen(headline, [Table([("reason", following.why)])])
     # A broken boot loader endangers the known-good too, and is never held back.
     loader = [row for row in _pending_changes(state) if row["area"] == Area.LOADER]
     is_broken = any(row["risk"] == Risk.DANGER for row in loader)
-    if is_broken or outlook["damage"] or state["half_installed"]:
+    if is_broken or next_boot["damage"] or state["half_installed"]:
         headline = headline._replace(tone=Tone.BAD, state="DANGER")
-    elif outlook["outdated"]:
+    elif next_boot["outdated"]:
         headline = headline._replace(tone=Tone.WARNING, state="OUTDATED")
     facts = [*_reason_and_problem_rows(state, following, verbose=verbose)]
     told = "\n".join(_cell_text(value) for _, value in facts)
     changes = [*_change_rows(_pending_changes(state), told, verbose=verbose)]
     more = [
         *_upcoming_trial_rows(state),
-        *_rows_for_unknowns_and_reboot_hints(outlook, told, verbose=verbose),
+        *_rows_for_unknowns_and_reboot_hints(next_boot, told, verbose=verbose),
     ]
     width = max((len(_cell_text(label)) for label, _ in (*facts, *changes, *more)), default=0)
     above, diff, below = (
@@ -208,17 +210,17 @@ def _pad_label(label: Cell, width: int) -> Cell:
 
 
 def _reason_and_problem_rows(
-    state: State, following: NextBootSummary, *, verbose: bool
+    state: State, following: NextBootHeadline, *, verbose: bool
 ) -> Iterator[Row]:
-    outlook = present(state["next"])
-    if outlook["outdated"]:
-        yield warning_text("outdated"), outlook["outdated"]
+    next_boot = present(state["next"])
+    if next_boot["outdated"]:
+        yield warning_text("outdated"), next_boot["outdated"]
     if following.why:
         yield "reason", following.why
     yield from rows_on_why_change_is_not_tried(state, verbose=verbose, lines=0)
     yield from failed_firmware_rows(state)
     yield from labeled_rows(
-        error_text("damage"), (f"the known-good: {why}" for why in outlook["damage"])
+        error_text("damage"), (f"the known-good: {why}" for why in next_boot["damage"])
     )
     yield from labeled_rows(
         error_text("packages"), (row["what"] for row in state["half_installed"])
@@ -233,11 +235,11 @@ def failed_firmware_rows(state: State) -> Iterator[Row]:
 
 
 def _upcoming_trial_rows(state: State) -> Iterator[Row]:
-    outlook = present(state["next"])
-    if outlook["rehearsed"]:
-        yield "rehearsal", outlook["rehearsed"].removeprefix("Rehearsed: ")
+    next_boot = present(state["next"])
+    if next_boot["rehearsed"]:
+        yield "rehearsal", next_boot["rehearsed"].removeprefix("Rehearsed: ")
     if state["phase"] == Phase.ARMED and not is_waiting_for_fleet(state):
-        if outlook["loads"] is not None:
+        if next_boot["loads"] is not None:
             yield (
                 "fallback",
                 f"{boot_set_display_name(state, state['known_good'])} stays the default",
@@ -249,33 +251,33 @@ def _upcoming_trial_rows(state: State) -> Iterator[Row]:
 
 
 def _is_unprotected_due_to_observe_mode(state: State) -> bool:
-    """Return whether only observe mode keeps a changed boot set from having a way back."""
+    """Return whether only observe mode keeps a changed boot set from having a fallback."""
     areas = {row["area"] for row in present(state["next"])["changes"] or ()}
     return state["mode"] == "observe" and not state["pinned"] and bool(areas - _OUTSIDE)
 
 
 def _rows_for_unknowns_and_reboot_hints(
-    outlook: NextBootJson, told: str, *, verbose: bool
+    next_boot: NextBootJson, told: str, *, verbose: bool
 ) -> Iterator[Row]:
-    unknown = [why for why in (*outlook["unknown"], *outlook["not_seen"]) if why not in told]
+    unknown = [why for why in (*next_boot["unknown"], *next_boot["not_seen"]) if why not in told]
     yield from labeled_rows(
         "not known", truncate_value_list(unknown, _MAX_ROWS, verbose=verbose, lines=0)
     )
     yield from labeled_rows(
-        "others say", truncate_value_list(outlook["evidence"], _MAX_ROWS, verbose=verbose)
+        "others say", truncate_value_list(next_boot["evidence"], _MAX_ROWS, verbose=verbose)
     )
 
 
 def _advice_blocks(state: State) -> Iterator[Block]:
     """Yield the advice of `status`, if it is about the next boot."""
-    outlook = present(state["next"])
-    if command := outlook["firmware_command"]:
+    next_boot = present(state["next"])
+    if command := next_boot["firmware_command"]:
         yield Command(command, "To put the known-good's firmware back, run:")
     situation = most_urgent_situation(state)
     if state["mode"] == "observe" and situation.word != NEEDS_YOU:
         if _is_unprotected_due_to_observe_mode(state):
             yield Command("trialboot arm", "For a trial with a fallback, run:")
-    elif state["phase"] in AT_REST and (outlook["changes"] != [] or situation.word == NEEDS_YOU):
+    elif state["phase"] in AT_REST and (next_boot["changes"] != [] or situation.word == NEEDS_YOU):
         yield from situation.advice_blocks("trialboot next")
 
 
@@ -284,10 +286,10 @@ def _advice_blocks(state: State) -> Iterator[Block]:
 
 def _pending_changes(state: State) -> list[ChangeJson]:
     """Return the changes that are still to come, except the one in the headline."""
-    outlook, shown = present(state["next"]), find_override_of_default_entry(state)
-    rows = [row for row in outlook["changes"] or () if row != shown]
+    next_boot, shown = present(state["next"]), find_override_of_default_entry(state)
+    rows = [row for row in next_boot["changes"] or () if row != shown]
     rows = _drop_changes_of_passed_trial(state, rows)
-    if is_same_boot_set(outlook["wanted"], state["running"]) and is_change_held_back(state):
+    if is_same_boot_set(next_boot["wanted"], state["running"]) and is_change_held_back(state):
         return [row for row in rows if row["area"] == Area.LOADER]  # the others run already
     return rows
 

@@ -7,9 +7,15 @@ Each key that was added after 0.1.0 gets the value that its absence meant.
 from collections.abc import Callable, Iterator, Mapping
 from typing import Any, Final
 
+from trialboot.core.shared_terms import (
+    IN_VAIN,
+    NOT_LOOKED_AT,
+    WAITS_FOR_BASELINE,
+    Phase,
+    RebootRefusal,
+)
 from trialboot.core.timeline_tags import read_tag_of_older_text
 from trialboot.core.timestamp import NEVER
-from trialboot.core.words import IN_VAIN, NOT_LOOKED_AT, WAITS_FOR_CONTRACT, Phase, RebootRefusal
 from trialboot.report.state_types import State
 
 _NEWER_KEYS: Final[Mapping[str, Mapping[str, Any]]] = {
@@ -100,7 +106,7 @@ def _removes_kernel(brought: Any, _state: Any) -> bool:
 
 def _find_baseline_wait(_next: Any, state: Any) -> str:
     obstacles = state["refused"]["obstacles"] if state["refused"] else ()
-    return next((why for why in obstacles if why.startswith(WAITS_FOR_CONTRACT)), "")
+    return next((why for why in obstacles if why.startswith(WAITS_FOR_BASELINE)), "")
 
 
 def _find_undecided_checks(verdict: Any, _state: Any) -> dict[str, list[str]]:

@@ -3,7 +3,8 @@
 from dataclasses import replace
 from typing import Final
 
-from trialboot.core.differences import (
+from trialboot.core.packages.transaction import Journal
+from trialboot.core.suspects import (
     Differences,
     advise_on_arguments,
     compare_boot_sets,
@@ -11,20 +12,19 @@ from trialboot.core.differences import (
     convert_parts_to_changes,
     name_differences,
 )
-from trialboot.core.nextboot.change import Change
-from trialboot.core.origin import BootSetOrigin, find_boot_set_origin
-from trialboot.core.packages.transaction import Journal
-from trialboot.core.part import PartKind, parse_part
-from trialboot.core.trial.outlook import Outlook
+from trialboot.core.trial.next_boot import NextBoot
 from trialboot.core.trial.state import Trial
-from trialboot.core.trial.values import Choice, Condemned
+from trialboot.core.trial.values import BootTarget, Failure
+from trialboot.core.update.change import Change
+from trialboot.core.update.part import PartKind, parse_part
+from trialboot.core.update_origin import BootSetOrigin, find_boot_set_origin
 from trialboot.report.state_types import BlameJson, OriginJson
 
 _MAX_NAMES: Final = 40
 
 
 def find_blamed_differences(
-    trial: Trial, outlook: Outlook | None, recorded: Differences | None
+    trial: Trial, next_boot: NextBoot | None, recorded: Differences | None
 ) -> Differences | None:
     """Return what the last failed boot set changed, from the best source that is left.
 
@@ -37,18 +37,18 @@ def find_blamed_differences(
     changes = found.changes
     if (
         trial.pinned
-        and outlook
-        and isinstance(outlook.wanted, Choice)
-        and outlook.wanted.boot_set.fingerprint == failed.fingerprint
-        and isinstance(outlook.changes, tuple)
+        and next_boot
+        and isinstance(next_boot.wanted, BootTarget)
+        and next_boot.wanted.boot_set.fingerprint == failed.fingerprint
+        and isinstance(next_boot.changes, tuple)
     ):
-        changes = outlook.changes or changes  # the history has only the first rows
+        changes = next_boot.changes or changes  # the history has only the first rows
     changes = changes or _reconstruct_changes(trial, failed)
     # A clock may be wrong early in a boot, so the failure is the safer limit.
     return replace(found, changes=changes, until=failed.at, reasons=failed.reasons)
 
 
-def _reconstruct_changes(trial: Trial, failed: Condemned) -> tuple[Change, ...]:
+def _reconstruct_changes(trial: Trial, failed: Failure) -> tuple[Change, ...]:
     """Return the changes of a failure that the trial's record alone shows."""
     good = trial.known_good
     # A boot set that fails its soak becomes the previous one, and has no blame until a snapshot.

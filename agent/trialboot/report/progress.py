@@ -4,12 +4,12 @@ import json
 from collections.abc import Mapping
 from typing import Final, NamedTuple
 
+from trialboot.core.daemon_paths import RUN
 from trialboot.core.errors import HostError
-from trialboot.core.places import RUN
-from trialboot.core.plain_text import to_printable_json
+from trialboot.core.safe_text import to_printable_json
 from trialboot.core.timestamp import seconds_between
-from trialboot.host.door import Host
 from trialboot.host.files import write_durably
+from trialboot.host.host import Host
 from trialboot.report.state_types import State
 
 FILE: Final = f"{RUN}/verifying"

@@ -3,9 +3,9 @@
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 from typing import Final, TypeAlias
 
-from trialboot.core.cause import without_count_of_others
+from trialboot.core.failure_cause import without_count_of_others
+from trialboot.core.shared_terms import Phase
 from trialboot.core.timeline_tags import BLESSINGS, TimelineTag
-from trialboot.core.words import Phase
 from trialboot.report.layout import (
     Cell,
     ColoredText,
@@ -15,13 +15,14 @@ from trialboot.report.layout import (
     success_text,
     warning_text,
 )
+from trialboot.report.monitoring_summary import is_verdict_worse
 from trialboot.report.next_boot import (
-    describe_wait_for_contract,
+    describe_wait_for_baseline,
     is_delayed_by_foreign_one_shot,
     is_same_boot_set,
     list_rehearsal_cautions,
 )
-from trialboot.report.observed import (
+from trialboot.report.observe_mode import (
     KEPT,
     NOT_TRIED,
     PHRASES,
@@ -36,7 +37,6 @@ from trialboot.report.state_types import (
     State,
     TimelineEntryJson,
 )
-from trialboot.report.summary import is_verdict_worse
 
 Row: TypeAlias = tuple[Cell, ...]
 ANSWERS: Final[Mapping[str, ColoredText]] = {
@@ -131,7 +131,7 @@ def rows_on_why_change_is_not_tried(
     refused = state["refused"]
     if (
         refused
-        and not describe_wait_for_contract(state)
+        and not describe_wait_for_baseline(state)
         and not is_delayed_by_foreign_one_shot(state)
     ):
         reasons = [*refused["obstacles"], *refused["objections"]]
@@ -209,7 +209,7 @@ def observed_rows(state: State) -> Iterator[Row]:
         yield "dry run", WOULD[last["result"]]._replace(rest=rest)
 
 
-def way_back_rows(state: State, boot: ObservedBootJson) -> Iterator[Row]:
+def manual_rollback_rows(state: State, boot: ObservedBootJson) -> Iterator[Row]:
     """Yield the last kernel that worked, and how to boot it by hand."""
     good, entry = boot["good"]["release"], state["observed"]["entry"]
     if good == boot["release"]:

@@ -3,11 +3,11 @@
 from collections.abc import Sequence
 from typing import NamedTuple
 
-from trialboot.core.words import Phase
+from trialboot.core.shared_terms import Phase
 from trialboot.report.advice import NothingToDo, Situation
 from trialboot.report.layout import Block, Headline
+from trialboot.report.login_notice import protection_warning_lines
 from trialboot.report.next_boot import describe_next_boot, is_reboot_safe_but_not_a_trial
-from trialboot.report.notice import protection_warning_lines
 from trialboot.report.situation import most_urgent_situation
 from trialboot.report.state_types import State
 
@@ -47,7 +47,7 @@ def format_may_reboot_answer(state: State) -> list[str]:
     todo = [f"to do: {situation.todo or NothingToDo()}{command}"]
     if is_reboot_safe_but_not_a_trial(state):
         return [
-            "no: a reboot is safe, but tries no change",
+            "no: a reboot is safe, but tries no update",
             f"  {describe_next_boot(state)}",
             *todo,
         ]

@@ -7,7 +7,7 @@ from collections.abc import Callable, Iterator, Mapping
 from typing import Final
 
 from trialboot.core.protection import FIRST_REBOOT
-from trialboot.core.words import Answer, Control, Outcome, Phase, Said
+from trialboot.core.shared_terms import Answer, ComparisonResult, Outcome, Phase, ReportKind
 from trialboot.report.advice import (
     ATTENTION,
     BLESS,
@@ -36,8 +36,13 @@ from trialboot.report.broken_node import broken_node_situation
 from trialboot.report.drain_situation import blocked_drain_situations
 from trialboot.report.failure_advice import advise_on_failed_update
 from trialboot.report.loss_advice import REBOOT_IN_TURN, build_accept_command
+from trialboot.report.monitoring_summary import (
+    has_excess_crashes_on_probation,
+    is_rolled_back,
+    is_verdict_worse,
+)
 from trialboot.report.next_boot import (
-    describe_wait_for_contract,
+    describe_wait_for_baseline,
     failure_that_boots_next,
     is_delayed_by_foreign_one_shot,
     is_same_boot_set,
@@ -47,7 +52,7 @@ from trialboot.report.next_boot import (
     list_rehearsal_cautions,
     needs_reboot_to_identify_boot_set,
 )
-from trialboot.report.observed import bad_change_that_runs, describe_observed_boot
+from trialboot.report.observe_mode import bad_change_that_runs, describe_observed_boot
 from trialboot.report.progress import VerifyProgress
 from trialboot.report.rows import (
     AT_REST,
@@ -56,13 +61,8 @@ from trialboot.report.rows import (
     format_month_day_time,
 )
 from trialboot.report.state_types import FleetJson, ObservedBootJson, State, present
-from trialboot.report.summary import (
-    has_excess_crashes_on_probation,
-    is_rolled_back,
-    is_verdict_worse,
-)
 from trialboot.report.trial_situation import (
-    describe_as_failed_or_in_doubt,
+    describe_as_failed_or_inconclusive,
     other_packages_hint,
     trial_or_rollback_situation,
 )
@@ -142,7 +142,7 @@ def _worse_verdict_situations(state: State) -> Iterator[Situation]:
         yield Situation(ROLLING_BACK, drill["text"], NothingToDo("it reboots by itself"))
     elif (
         state["phase"] == Phase.RECOVERED
-        and shared_fault_status_of_last_failure(state) == Control.ELSEWHERE
+        and shared_fault_status_of_last_failure(state) == ComparisonResult.ELSEWHERE
     ):
         text = "the known-good has the same fault, which may lie outside this node"
         todo = _look_elsewhere_advice(state)
@@ -154,7 +154,7 @@ def _worse_verdict_situations(state: State) -> Iterator[Situation]:
         todo = "repair it before the reboot: a trial cannot test what is already broken"
         yield Situation(NEEDS_YOU, text, todo, VERIFY)
     else:
-        yield Situation(NEEDS_YOU, text, "repair it; there is no change to roll back", VERIFY)
+        yield Situation(NEEDS_YOU, text, "repair it; there is no update to roll back", VERIFY)
 
 
 def _look_elsewhere_advice(state: State) -> str:
@@ -184,7 +184,7 @@ def _refused_change_situation(state: State) -> Situation:
     new = boot_set_display_name(state, state["refused"])
     if is_delayed_by_foreign_one_shot(state):
         return Situation(WAITING, f"{new} is tried after somebody's one-shot", NothingToDo(), NEXT)
-    if describe_wait_for_contract(state):
+    if describe_wait_for_baseline(state):
         return Situation(
             WAITING, f"{new} is tried once a baseline is learned", NothingToDo(), WATCH
         )
@@ -250,18 +250,22 @@ def _recovered_situation(state: State) -> Situation:
         boot_set_display_name(state, state["known_good"]),
         shared_fault_status_of_last_failure(state),
     )
-    text = f"{describe_as_failed_or_in_doubt(state)}; back on {back}"
+    text = f"{describe_as_failed_or_inconclusive(state)}; back on {back}"
     if hold := state["hold"]:
         end = "it ends by itself" if hold["until"] else "«trialboot release» ends it"
         return Situation(RECOVERED, text, f"no update is tried during the hold; {end}", WHY)
     if (second := state["second_trial"]) and second["at"]:
         when = f"after {format_month_day_time(second['at'])} UTC"
         return Situation(RECOVERED, text, NothingToDo(f"a reboot {when} tries it once more"), WHY)
-    if control in {Control.OVER, Control.NODE, Control.ELSEWHERE}:
+    if control in {ComparisonResult.OVER, ComparisonResult.NODE, ComparisonResult.ELSEWHERE}:
         text = (
             f"{boot_set_display_name(state, state['condemned'][-1])} is neither kept nor to blame"
         )
-        when = "the fault is over, so" if control == Control.OVER else "once the cause is known,"
+        when = (
+            "the fault is over, so"
+            if control == ComparisonResult.OVER
+            else "once the cause is known,"
+        )
         fleet = "; other nodes wait for that" if state["fleet"] else ""
         return Situation(ATTENTION, text, f"{when} try the update again{fleet}", RETRY)
     advice = advise_on_failed_update(state)
@@ -283,7 +287,7 @@ def _armed_situation(state: State) -> Situation:
     word, text = READY, f"the next reboot tries {new}"
     if is_rolled_back(state):
         word = RECOVERED
-        text = f"{describe_as_failed_or_in_doubt(state)}; {REST_IS_TRIED}"
+        text = f"{describe_as_failed_or_inconclusive(state)}; {REST_IS_TRIED}"
     check = ""
     if list_rehearsal_cautions(state):
         cni = present(state["next"])["cni"] or "this node's network"
@@ -299,7 +303,9 @@ def _armed_situation(state: State) -> Situation:
 def _waiting_for_fleet_situation(fleet: FleetJson | None, new: str) -> Situation:
     entries = fleet["entries"] if fleet else []
     text = f"{new} waits, and the rollout has stopped"
-    failures = [e for e in entries if e["says"] in {Said.WORSE, Said.REFUSED} or e["shared"]]
+    failures = [
+        e for e in entries if e["says"] in {ReportKind.WORSE, ReportKind.REFUSED} or e["shared"]
+    ]
     match fleet and fleet["answer"]:
         case Answer.WAIT if fleet and (todo := _stalled_rollout_advice(fleet)):
             return Situation(ATTENTION, text, todo, FLEET)
@@ -313,9 +319,9 @@ def _waiting_for_fleet_situation(fleet: FleetJson | None, new: str) -> Situation
             text = f"{new} waits, because the rollout board is not reached"
             return Situation(ATTENTION, text, "find out why", "trialboot doctor")
         case _:
-            is_in_doubt = any(entry["in_doubt"] for entry in entries)
-            what = "a second trial on another node" if is_in_doubt else "this node's turn"
-            later = NothingToDo(f"a later reboot tries it{' if that passes' * is_in_doubt}")
+            is_inconclusive = any(entry["in_doubt"] for entry in entries)
+            what = "a second trial on another node" if is_inconclusive else "this node's turn"
+            later = NothingToDo(f"a later reboot tries it{' if that passes' * is_inconclusive}")
             return Situation(WAITING, f"{new} waits for {what}", later, FLEET)
 
 

@@ -9,13 +9,8 @@ from typing import Final
 
 from trialboot import __version__
 from trialboot.core.boot_set import BootSet
-from trialboot.core.cause import sort_cause_first
-from trialboot.core.differences import (
-    Differences,
-)
 from trialboot.core.facts import Unknown
-from trialboot.core.gate.board import Asked
-from trialboot.core.nextboot.change import Change
+from trialboot.core.failure_cause import sort_cause_first
 from trialboot.core.packages.likely_causes import build_undo_command, list_changed_packages
 from trialboot.core.packages.transaction import (
     Journal,
@@ -24,15 +19,20 @@ from trialboot.core.packages.transaction import (
     describe_transaction,
 )
 from trialboot.core.protection import Protection
+from trialboot.core.rollout.board import LastAnswer
+from trialboot.core.shared_terms import ComparisonResult, Phase
+from trialboot.core.suspects import Differences
 from trialboot.core.timestamp import NEVER, Timestamp
 from trialboot.core.trial.blame import describe_new_version
-from trialboot.core.trial.boot_end import Ends
-from trialboot.core.trial.execution.observed import Observed, ObservedBoot, Would
-from trialboot.core.trial.machine.doubt import first_doubt
+from trialboot.core.trial.boot_end import BootEnds
+from trialboot.core.trial.execution.observe_mode import ArmedOutcome, ObservedBoot, ObservedBoots
 from trialboot.core.trial.machine.drill import CUT_OFF
-from trialboot.core.trial.machine.failures import find_ended_blame, is_rest_of_last_failure
-from trialboot.core.trial.outlook import Outlook
-from trialboot.core.trial.queries.behind import Behind
+from trialboot.core.trial.machine.failures import (
+    find_ended_blame,
+    is_last_failure_without_firmware,
+)
+from trialboot.core.trial.machine.second_trial import first_inconclusive_failure
+from trialboot.core.trial.next_boot import NextBoot
 from trialboot.core.trial.queries.may_reboot import (
     current_half_installed_packages,
 )
@@ -41,6 +41,7 @@ from trialboot.core.trial.queries.next_reboot import (
     why_change_held_back,
     will_next_boot_set_differ,
 )
+from trialboot.core.trial.queries.pending_update import PendingUpdate
 from trialboot.core.trial.queries.wait_sentences import describe_wait
 from trialboot.core.trial.queries.waits import WaitReason, classify_refusal, find_stranded_wait
 from trialboot.core.trial.state import (
@@ -49,10 +50,10 @@ from trialboot.core.trial.state import (
     is_network_drill_active,
 )
 from trialboot.core.trial.this_boot import find_end_of_suspect_period, is_verdict_awaited
-from trialboot.core.trial.values import Choice
-from trialboot.core.verify.verdict import CheckAnswer, Verdict, is_check_idle
-from trialboot.core.words import Control, Phase
-from trialboot.records.node_records import Delivered
+from trialboot.core.trial.values import BootTarget
+from trialboot.core.update.change import Change
+from trialboot.core.verdict import CheckAnswer, Verdict, is_check_idle
+from trialboot.records.node_records import DeliveredNodeState
 from trialboot.report.crashes import crashes_to_json, does_return_after_reset, probation_to_json
 from trialboot.report.drain_state import blocked_drain_to_json
 from trialboot.report.failure_state import failure_to_json
@@ -61,8 +62,8 @@ from trialboot.report.origin_state import differences_to_json, find_blamed_diffe
 from trialboot.report.state_file import FORMAT, to_json_without_type_tags
 from trialboot.report.state_types import (
     BootSetJson,
+    BootTargetJson,
     ChangeJson,
-    ChoiceJson,
     DrillJson,
     KeptEntryJson,
     LossesJson,
@@ -88,12 +89,18 @@ _PHASES: Final[Mapping[Phase, str]] = {
     Phase.RECOVERED: "back on the known-good; what failed is not tried again",
 }
 _NOT_TO_BLAME: Final = "back on the known-good; the update is neither kept nor to blame"
-_COMPARED: Final[Mapping[tuple[Phase, Control | None], str]] = {
-    (Phase.CONDEMNED, Control.DOUBTED): "the fault may lie elsewhere; the known-good will show",
-    (Phase.STRANDED, Control.NODE): "the known-good has the same fault: this node needs a human",
-    (Phase.RECOVERED, Control.NODE): _NOT_TO_BLAME,
-    (Phase.RECOVERED, Control.ELSEWHERE): _NOT_TO_BLAME,
-    (Phase.RECOVERED, Control.OVER): _NOT_TO_BLAME,
+_COMPARED: Final[Mapping[tuple[Phase, ComparisonResult | None], str]] = {
+    (
+        Phase.CONDEMNED,
+        ComparisonResult.DOUBTED,
+    ): "the fault may lie elsewhere; the known-good will show",
+    (
+        Phase.STRANDED,
+        ComparisonResult.NODE,
+    ): "the known-good has the same fault: this node needs a human",
+    (Phase.RECOVERED, ComparisonResult.NODE): _NOT_TO_BLAME,
+    (Phase.RECOVERED, ComparisonResult.ELSEWHERE): _NOT_TO_BLAME,
+    (Phase.RECOVERED, ComparisonResult.OVER): _NOT_TO_BLAME,
 }
 """The meanings that replace those of `_PHASES`, by the comparison of the last failed trial."""
 
@@ -105,9 +112,9 @@ class StateSources:
     at: Timestamp
     mode: str
     trial: Trial
-    outlook: Outlook | None
+    next_boot: NextBoot | None
     outdated: str = ""
-    """Why the outlook lacks the latest change; empty if it is up to date."""
+    """Why the next-boot summary lacks the latest change; empty if it is up to date."""
     awaits_package_run: bool = False
     verifying: bool = False
     """This boot is being verified: the verdict of `trial`, if it has one, is an older one."""
@@ -116,7 +123,7 @@ class StateSources:
     away: float | None = None
     """Seconds for which the trial that ended in this boot kept the node out of service."""
     desires_cordon: bool = False
-    delivered: Delivered | None = None
+    delivered: DeliveredNodeState | None = None
     node_seen_at: Timestamp = NEVER
     """When the Node object was last seen; empty if the daemon has not checked yet."""
     waiting: bool = False
@@ -125,7 +132,7 @@ class StateSources:
     counters: Mapping[str, int] = field(default_factory=dict)
     against_reboot: tuple[WaitReason, ...] = ()
     being_kept: bool = False
-    """The known-good is not in the vault yet."""
+    """The known-good is not in the boot store yet."""
     unfinished: bool = False
     """Actions of the last decision are not performed yet."""
     transactions: tuple[Transaction, ...] = ()
@@ -136,16 +143,16 @@ class StateSources:
     """What the history says that the last failed boot set changed."""
     losses: LossesJson | None = None
     """What the operator has accepted or could accept, by `loss_state`."""
-    asked: Asked | None = None
+    asked: LastAnswer | None = None
     """The fleet's last answer in this boot; None if there is none."""
     is_member: bool = False
     """This node asks the fleet's board before it tries a change."""
-    ends: Ends | None = None
+    ends: BootEnds | None = None
     probation_seconds: float = 0.0
     no_permission: str = ""
     """Why the armed candidate has no permission; empty if it has, or none is armed."""
-    behind: Behind | None = None
-    observed: Observed | None = None
+    behind: PendingUpdate | None = None
+    observed: ObservedBoots | None = None
     second_trial_at: Timestamp = NEVER
     """When the last failed boot set is armed again; empty if its failure is final."""
 
@@ -176,17 +183,17 @@ def build_state_json(view: StateSources) -> State:
         "hold": to_json_without_type_tags(trial.hold) if trial.hold else None,
         "drill": _drill_to_json(view),
         "drilled": to_json_without_type_tags(trial.drilled) if trial.drilled else None,
-        "running": _boot_choice_to_json(trial.running),
-        "candidate": _boot_choice_to_json(trial.candidate),
+        "running": _boot_target_to_json(trial.running),
+        "candidate": _boot_target_to_json(trial.candidate),
         "failed_before": _why_candidate_failed_before(trial),
         "retried_with": _describe_what_earned_new_trial(trial),
-        "condemned": [failure_to_json(item, trial, view.outlook) for item in trial.condemned],
+        "condemned": [failure_to_json(item, trial, view.next_boot) for item in trial.condemned],
         "rest_waits": _does_rest_of_last_failure_wait(view),
         "second_trial": _second_trial_to_json(view),
         "behind": to_json_without_type_tags(view.behind),
         "observed": _observed_to_json(view),
         **differences_to_json(
-            find_blamed_differences(trial, view.outlook, view.failed_differences),
+            find_blamed_differences(trial, view.next_boot, view.failed_differences),
             view.transactions,
         ),
         "losses": view.losses,
@@ -204,7 +211,7 @@ def build_state_json(view: StateSources) -> State:
         },
         "half_installed": [
             to_json_without_type_tags(row)
-            for row in current_half_installed_packages(view.outlook, view.outdated)
+            for row in current_half_installed_packages(view.next_boot, view.outdated)
         ],
         "transactions": [
             _package_transaction_to_json(item) for item in view.transactions[-MAX_TRANSACTIONS:]
@@ -232,10 +239,10 @@ def _describe_phase(view: StateSources) -> str:
     if trial.phase is Phase.ARMED:
         if view.unfinished:
             return "a trial is being armed; the boot loader is not set yet"
-        if why_change_held_back(trial, view.outlook, no_permission=view.no_permission):
-            return "a change waits until the fleet lets this node try it"
+        if why_change_held_back(trial, view.next_boot, no_permission=view.no_permission):
+            return "an update waits for this node's turn"
     if trial.phase is Phase.RECOVERED and _second_trial_to_json(view):
-        return "back on the known-good; the change gets a second trial"
+        return "back on the known-good; the update gets a second trial"
     control = trial.condemned[-1].control if trial.condemned else None
     meaning = (
         describe_wait(find_stranded_wait(trial))
@@ -248,9 +255,9 @@ def _describe_phase(view: StateSources) -> str:
 def _known_good_booted_flags_to_json(view: StateSources) -> KeptEntryJson | None:
     """Return whether our menu entry has booted what it holds now, and anything at all."""
     good = desired_loader(view.trial).default
-    if good is None or view.being_kept or view.outlook is None:
+    if good is None or view.being_kept or view.next_boot is None:
         return None
-    boots = view.outlook.kept_boots
+    boots = view.next_boot.kept_boots
     return {"booted": good.fingerprint in boots, "ever_booted": bool(boots)}
 
 
@@ -285,9 +292,13 @@ def _describe_what_earned_new_trial(trial: Trial) -> str:
 
 def _does_rest_of_last_failure_wait(view: StateSources) -> bool:
     trial = view.trial
-    wanted = trial.candidate or (view.outlook.wanted if view.outlook else None)
+    wanted = trial.candidate or (view.next_boot.wanted if view.next_boot else None)
     waits = trial.pinned and trial.phase in {Phase.ARMED, Phase.STEADY}
-    return waits and isinstance(wanted, Choice) and is_rest_of_last_failure(trial, wanted)
+    return (
+        waits
+        and isinstance(wanted, BootTarget)
+        and is_last_failure_without_firmware(trial, wanted)
+    )
 
 
 def _other_package_changes_to_json(view: StateSources) -> OtherPackagesJson | None:
@@ -307,28 +318,32 @@ def _other_package_changes_to_json(view: StateSources) -> OtherPackagesJson | No
 def _second_trial_to_json(view: StateSources) -> SecondTrialJson | None:
     """Return the second trial that is to come or runs; it has no `at` once it is armed."""
     trial, at = view.trial, None
-    doubt = first_doubt(trial, trial.candidate.boot_set.fingerprint) if trial.candidate else None
+    inconclusive = (
+        first_inconclusive_failure(trial, trial.candidate.boot_set.fingerprint)
+        if trial.candidate
+        else None
+    )
     if trial.phase not in {Phase.ARMED, Phase.TRIAL}:
-        at, wanted = view.second_trial_at, view.outlook.wanted if view.outlook else None
-        doubt = trial.condemned[-1] if at and view.mode == "armed" else None
+        at, wanted = view.second_trial_at, view.next_boot.wanted if view.next_boot else None
+        inconclusive = trial.condemned[-1] if at and view.mode == "armed" else None
         if (
-            doubt
-            and isinstance(wanted, Choice)
-            and wanted.boot_set.fingerprint != doubt.fingerprint
+            inconclusive
+            and isinstance(wanted, BootTarget)
+            and wanted.boot_set.fingerprint != inconclusive.fingerprint
         ):
             return None  # the update was removed or replaced
-    if doubt is None:
+    if inconclusive is None:
         return None
-    cause = sort_cause_first(doubt.reasons or [doubt.why])[0]
-    return {"release": doubt.release, "at": at, "why": cause}
+    cause = sort_cause_first(inconclusive.reasons or [inconclusive.why])[0]
+    return {"release": inconclusive.release, "at": at, "why": cause}
 
 
 def _observed_to_json(view: StateSources) -> ObservedJson:
-    observed = view.observed or Observed()
+    observed = view.observed or ObservedBoots()
     results = [boot.result for boot in observed.boots]
     last = observed.boots[-1] if observed.boots else None
     return {
-        "counts": {str(result): results.count(result) for result in Would},
+        "counts": {str(result): results.count(result) for result in ArmedOutcome},
         "good": _boot_set_to_json(observed.good),
         "entry": observed.entry,
         "last": observed_boot_to_json(last, view.transactions) if last else None,
@@ -337,19 +352,19 @@ def _observed_to_json(view: StateSources) -> ObservedJson:
 
 def observed_boot_to_json(boot: ObservedBoot, runs: Journal) -> ObservedBootJson:
     """Return a changed boot of observe mode, with the package run that brought it."""
-    release, changed = boot.choice.boot_set.release, differences_to_json(boot.differences, runs)
+    release, changed = boot.target.boot_set.release, differences_to_json(boot.differences, runs)
     return {
         "boot": boot.boot,
         "at": boot.at,
         "release": release,
-        "fingerprint": boot.choice.boot_set.fingerprint,
+        "fingerprint": boot.target.boot_set.fingerprint,
         "good": {"release": boot.good.release, "fingerprint": boot.good.fingerprint},
         "result": str(boot.result),
         "why": boot.why,
         "reasons": list(boot.reasons),
         "in_doubt": boot.in_doubt,
         "brought": changed["brought"],
-        "differences": None if boot.result is Would.KEEP else changed["differences"],
+        "differences": None if boot.result is ArmedOutcome.KEEP else changed["differences"],
     }
 
 
@@ -372,14 +387,14 @@ def _boot_set_to_json(boot_set: BootSet | None) -> BootSetJson | None:
     return {"release": boot_set.release, "fingerprint": boot_set.fingerprint}
 
 
-def _boot_choice_to_json(choice: Choice | None) -> ChoiceJson | None:
-    if choice is None:
+def _boot_target_to_json(target: BootTarget | None) -> BootTargetJson | None:
+    if target is None:
         return None
     return {
-        "release": choice.boot_set.release,
-        "fingerprint": choice.boot_set.fingerprint,
-        "entry": choice.entry,
-        "summary": choice.summary,
+        "release": target.boot_set.release,
+        "fingerprint": target.boot_set.fingerprint,
+        "entry": target.entry,
+        "summary": target.summary,
     }
 
 
@@ -404,49 +419,49 @@ def _verdict_to_json(verdict: Verdict | None) -> VerdictJson | None:
 
 
 def _next_boot_to_json(view: StateSources) -> NextBootJson | None:
-    trial, outlook, no_permission = view.trial, view.outlook, view.no_permission
-    if outlook is None:
+    trial, next_boot, no_permission = view.trial, view.next_boot, view.no_permission
+    if next_boot is None:
         return None
     # One unreadable file may leave several parts unknown; each reason is listed once.
-    parts = (outlook.running, outlook.wanted, outlook.changes, outlook.next_entry)
+    parts = (next_boot.running, next_boot.wanted, next_boot.changes, next_boot.next_entry)
     return {
-        "at": outlook.taken_at,
+        "at": next_boot.taken_at,
         "outdated": view.outdated,
         "awaits_package_run": view.awaits_package_run,
-        "sentence": outlook.sentence,
-        "loads": None if isinstance(outlook.next_entry, Unknown) else outlook.next_entry,
-        "once": outlook.once_pending,
+        "sentence": next_boot.sentence,
+        "loads": None if isinstance(next_boot.next_entry, Unknown) else next_boot.next_entry,
+        "once": next_boot.once_pending,
         "trial": trial.phase is Phase.ARMED and not no_permission,
         "held_back": why_change_held_back(
-            trial, outlook, no_permission=no_permission, is_current=not view.outdated
+            trial, next_boot, no_permission=no_permission, is_current=not view.outdated
         ),
         "boots_another": will_next_boot_set_differ(
-            trial, outlook, no_permission=no_permission, is_current=not view.outdated
+            trial, next_boot, no_permission=no_permission, is_current=not view.outdated
         ),
-        "wanted": _boot_choice_to_json(outlook.wanted)
-        if isinstance(outlook.wanted, Choice)
+        "wanted": _boot_target_to_json(next_boot.wanted)
+        if isinstance(next_boot.wanted, BootTarget)
         else None,
         "unknown": list(dict.fromkeys(part.why for part in parts if isinstance(part, Unknown))),
         "changes": (
             None
-            if isinstance(outlook.changes, Unknown)
-            else [_change_to_json(c) for c in outlook.changes]
+            if isinstance(next_boot.changes, Unknown)
+            else [_change_to_json(c) for c in next_boot.changes]
         ),
-        "changes_unknown": outlook.changes.why if isinstance(outlook.changes, Unknown) else "",
-        "arming_due": not view.outdated and is_arming_due(trial, outlook),
-        "baseline_wait": outlook.baseline_wait,
-        "protection": _protection_to_json(outlook.protection),
-        "evidence": list(outlook.evidence),
+        "changes_unknown": next_boot.changes.why if isinstance(next_boot.changes, Unknown) else "",
+        "arming_due": not view.outdated and is_arming_due(trial, next_boot),
+        "baseline_wait": next_boot.baseline_wait,
+        "protection": _protection_to_json(next_boot.protection),
+        "evidence": list(next_boot.evidence),
         "boot_shortfall_bytes": (
-            None if isinstance(outlook.boot_shortfall, Unknown) else outlook.boot_shortfall
+            None if isinstance(next_boot.boot_shortfall, Unknown) else next_boot.boot_shortfall
         ),
-        "damage": list(outlook.damage),
-        "not_seen": list(outlook.not_seen),
-        "rehearsed": outlook.rehearsed,
-        "failed_firmware": outlook.failed_firmware,
-        "firmware_command": outlook.firmware_command,
-        "held_firmware": list(outlook.held_firmware),
-        "cni": outlook.cni,
+        "damage": list(next_boot.damage),
+        "not_seen": list(next_boot.not_seen),
+        "rehearsed": next_boot.rehearsed,
+        "failed_firmware": next_boot.failed_firmware,
+        "firmware_command": next_boot.firmware_command,
+        "held_firmware": list(next_boot.held_firmware),
+        "cni": next_boot.cni,
     }
 
 

@@ -5,18 +5,14 @@ from collections.abc import Sequence
 from contextlib import suppress
 from typing import Any, Final
 
+from trialboot.core.daemon_paths import RUN, STATE_FILE
 from trialboot.core.errors import HostError
-from trialboot.core.masking import mask_json
-from trialboot.core.places import RUN, STATE_FILE
-from trialboot.core.plain_text import (
-    escape_to_single_line,
-    to_printable_json,
-    with_ascii_quotes,
-)
-from trialboot.core.record import to_json_value
+from trialboot.core.record_codec import to_json_value
+from trialboot.core.safe_text import escape_to_single_line, to_printable_json, with_ascii_quotes
+from trialboot.core.secret_masking import mask_json
 from trialboot.core.timestamp import Timestamp, seconds_between
-from trialboot.host.door import Host
 from trialboot.host.files import write_durably
+from trialboot.host.host import Host
 from trialboot.report.daemon_down import (
     SHUTTING_DOWN,
     daemon_start_advice,
@@ -24,10 +20,10 @@ from trialboot.report.daemon_down import (
     is_daemon_down,
     is_shutting_down,
 )
-from trialboot.report.notice import build_login_notice_lines
+from trialboot.report.login_notice import build_login_notice_lines
+from trialboot.report.monitoring_summary import format_duration
 from trialboot.report.older_states import complete_state
 from trialboot.report.state_types import State, present
-from trialboot.report.summary import format_duration
 
 FORMAT: Final = 1
 MESSAGE_OF_THE_DAY: Final = f"{RUN}/motd"

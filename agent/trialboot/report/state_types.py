@@ -25,7 +25,7 @@ class BootSetJson(TypedDict):
     fingerprint: str
 
 
-class ChoiceJson(BootSetJson):
+class BootTargetJson(BootSetJson):
     """A boot set, with the menu entry that loads it."""
 
     entry: str
@@ -112,7 +112,7 @@ class DrillJson(TypedDict):
     text: str
 
 
-class DrilledJson(TypedDict):
+class DrillResultJson(TypedDict):
     """The result of the last drill."""
 
     failure: str
@@ -130,7 +130,7 @@ class SecondTrialJson(TypedDict):
     why: str
 
 
-class BehindJson(TypedDict):
+class PendingUpdateJson(TypedDict):
     """An update that this node has, and does not run."""
 
     since: Timestamp
@@ -271,7 +271,7 @@ class NextBootJson(TypedDict):
     trial: bool
     held_back: str
     boots_another: bool | None
-    wanted: ChoiceJson | None
+    wanted: BootTargetJson | None
     unknown: list[str]
     changes: list[ChangeJson] | None
     changes_unknown: str
@@ -415,9 +415,9 @@ class State(BlameJson):
     """It wants the reboot only because it was reset in its soak, which a power cut does too."""
     hold: HoldJson | None
     drill: DrillJson | None
-    drilled: DrilledJson | None
-    running: ChoiceJson | None
-    candidate: ChoiceJson | None
+    drilled: DrillResultJson | None
+    running: BootTargetJson | None
+    candidate: BootTargetJson | None
     failed_before: str
     retried_with: str
     """What has changed since `failed_before`, and has earned the new trial; or empty."""
@@ -425,7 +425,7 @@ class State(BlameJson):
     rest_waits: bool
     """The update that failed last waits for a trial without its failed firmware."""
     second_trial: SecondTrialJson | None
-    behind: BehindJson | None
+    behind: PendingUpdateJson | None
     observed: ObservedJson
     losses: LossesJson | None
     other_packages: OtherPackagesJson | None

@@ -3,8 +3,8 @@
 from collections.abc import Iterator, Mapping
 from typing import Final
 
+from trialboot.core.shared_terms import Level, Outcome, Phase
 from trialboot.core.timestamp import seconds_between
-from trialboot.core.words import Level, Outcome, Phase
 from trialboot.report.blame import (
     failure_reasons,
     is_change_to_blame,
@@ -22,6 +22,7 @@ from trialboot.report.layout import (
     success_text,
     warning_text,
 )
+from trialboot.report.monitoring_summary import format_duration
 from trialboot.report.next_boot import format_boot_set, is_same_boot_set
 from trialboot.report.next_screen import failed_firmware_rows, summarize_next_boot
 from trialboot.report.progress import VerifyProgress
@@ -45,7 +46,6 @@ from trialboot.report.rows import (
 from trialboot.report.screens import Screen
 from trialboot.report.situation import most_urgent_situation
 from trialboot.report.state_types import BootSetJson, State, VerdictJson
-from trialboot.report.summary import format_duration
 
 _MAX_REASONS: Final = 3
 _NOTABLY_BEHIND: Final = 3600.0

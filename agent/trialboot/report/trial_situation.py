@@ -1,6 +1,6 @@
 """Decides the situation of a node from the boot of a trial to the end of its rollback."""
 
-from trialboot.core.words import Control, Phase
+from trialboot.core.shared_terms import ComparisonResult, Phase
 from trialboot.report.advice import (
     BLESS,
     FAILING,
@@ -17,6 +17,7 @@ from trialboot.report.advice import (
 )
 from trialboot.report.blame import is_change_to_blame, shared_fault_status_of_last_failure
 from trialboot.report.broken_node import advise_repair
+from trialboot.report.monitoring_summary import is_verdict_worse
 from trialboot.report.next_boot import (
     is_same_boot_set,
 )
@@ -27,7 +28,6 @@ from trialboot.report.rows import (
     if_in_cluster,
 )
 from trialboot.report.state_types import State
-from trialboot.report.summary import is_verdict_worse
 
 
 def trial_or_rollback_situation(state: State, progress: VerifyProgress | None) -> Situation:
@@ -80,7 +80,7 @@ def _advise_on_undecided_checks(state: State) -> str:
 def _failed_trial_situation(state: State) -> Situation:
     back, ended = (
         boot_set_display_name(state, state["known_good"]),
-        describe_as_failed_or_in_doubt(state),
+        describe_as_failed_or_inconclusive(state),
     )
     if not state["known_good"]:
         return Situation(NEEDS_YOU, f"{ended}, and there is no known-good", "repair this boot")
@@ -101,7 +101,7 @@ def _failed_trial_situation(state: State) -> Situation:
     )
 
 
-def describe_as_failed_or_in_doubt(state: State) -> str:
+def describe_as_failed_or_inconclusive(state: State) -> str:
     """Return how the last trial ended, without blaming a change that may be innocent."""
     new = boot_set_display_name(
         state, state["condemned"][-1] if state["condemned"] else state["candidate"]
@@ -116,7 +116,7 @@ def describe_as_failed_or_in_doubt(state: State) -> str:
 def _stranded_situation(state: State) -> Situation:
     stays = if_in_cluster(state, "; the node stays cordoned")
     ends = if_in_cluster(state, ". Passing checks uncordon the node")
-    is_shared = shared_fault_status_of_last_failure(state) == Control.NODE
+    is_shared = shared_fault_status_of_last_failure(state) == ComparisonResult.NODE
     if (others := state["other_packages"]) and others["undo"]:
         fails = "has the same fault" if is_shared else "fails too"
         return advise_repair(state, f"the known-good {fails}{stays}")

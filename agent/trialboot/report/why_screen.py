@@ -4,16 +4,16 @@ import re
 from collections.abc import Iterator, Mapping
 from typing import Final
 
-from trialboot.core.cause import (
+from trialboot.core.failure_cause import (
     is_refused_by_verifier,
     is_refused_probe,
     unwrap_kernel_line,
     without_count_of_others,
 )
 from trialboot.core.packages.change import PackageChange, describe_package_change
+from trialboot.core.shared_terms import ComparisonResult, Outcome, Phase
 from trialboot.core.timeline_tags import BLESSINGS, TimelineTag
 from trialboot.core.timestamp import format_short_time
-from trialboot.core.words import Control, Outcome, Phase
 from trialboot.report.advice import (
     HELD,
     OBSERVING,
@@ -43,8 +43,9 @@ from trialboot.report.layout import (
     success_text,
     warning_text,
 )
+from trialboot.report.monitoring_summary import is_verdict_worse
 from trialboot.report.next_boot import is_same_boot_set
-from trialboot.report.observed import (
+from trialboot.report.observe_mode import (
     bad_change_that_runs,
     describe_observed_boot,
     last_observed_boot,
@@ -65,12 +66,12 @@ from trialboot.report.rows import (
     if_in_cluster,
     labeled_rows,
     last_trial_start_or_end_event,
+    manual_rollback_rows,
     observed_rows,
     probation_rows,
     rows_on_why_change_is_not_tried,
     second_trial_rows,
     truncate_value_list,
-    way_back_rows,
 )
 from trialboot.report.screens import Screen
 from trialboot.report.situation import most_urgent_situation
@@ -86,7 +87,6 @@ from trialboot.report.status_screen import (
     trouble_rows,
     undecided_check_reasons,
 )
-from trialboot.report.summary import is_verdict_worse
 
 _MAX_MOMENTS: Final = 5
 _MAX_PACKAGES: Final = 6
@@ -113,10 +113,12 @@ _NOISE: Final = re.compile(
 )
 """What is past by now, repeats the step, or only `status --verbose` needs."""
 _COMPARED: Final[Mapping[str | None, str]] = {
-    Control.DOUBTED: "the fault may lie elsewhere; the known-good will show that",
-    Control.NODE: "the known-good had the same fault, so the update is not to blame",
-    Control.ELSEWHERE: "the known-good had the same fault; its cause may lie outside this node",
-    Control.OVER: "the known-good had the same fault, which is over now",
+    ComparisonResult.DOUBTED: "the fault may lie elsewhere; the known-good will show that",
+    ComparisonResult.NODE: "the known-good had the same fault, so the update is not to blame",
+    ComparisonResult.ELSEWHERE: (
+        "the known-good had the same fault; its cause may lie outside this node"
+    ),
+    ComparisonResult.OVER: "the known-good had the same fault, which is over now",
 }
 
 
@@ -204,7 +206,7 @@ def _build_observed_boot_screen(
             else ()
         ),
         *_package_change_rows(boot, situation, verbose=verbose),
-        *(way_back_rows(state, boot) if is_broken else ()),
+        *(manual_rollback_rows(state, boot) if is_broken else ()),
         *_crash_rows(state, verbose=verbose),
         *rows_on_why_change_is_not_tried(state, verbose=verbose),
         *trouble_rows(state, verbose=verbose),
@@ -248,12 +250,12 @@ def _is_new_trial_promised(state: State, failed: FailureJson, removal: str | Non
     if state["rest_waits"] or is_refused_by_verifier(failure_reasons(failed)):
         return True
     differences = state["differences"]
-    promises = (
+    items = (
         failed["in_doubt"],
         describe_retry_after_cni_upgrade(failed["depends_on"]),
         differences and differences["undo"],  # the kernel is tried without an argument
     )
-    return bool(removal) and any(promises)
+    return bool(removal) and any(items)
 
 
 def _failed_trial_rows(

@@ -23,27 +23,27 @@ from trialboot.core.errors import (
     TrialbootError,
 )
 from trialboot.core.facts import Unknown
-from trialboot.core.gate.armed import armed_candidate_if_pinned
-from trialboot.core.gate.board import Asked, Board, Claim, Permission, Waiting
-from trialboot.core.gate.entries import Entry
+from trialboot.core.rollout.armed_update import armed_candidate_if_pinned
+from trialboot.core.rollout.board import Board, ClaimedTurn, LastAnswer, Permission, WaitingOneShot
+from trialboot.core.rollout.entries import Entry
+from trialboot.core.shared_terms import Answer
 from trialboot.core.trial.execution.reboot_cordon import desired_state_before_trial
-from trialboot.core.trial.node import DesiredState, merge_with_previous_desired_state
+from trialboot.core.trial.node_state import DesiredState, merge_with_previous_desired_state
 from trialboot.core.trial.state import Decision, Trial
-from trialboot.core.trial.values import AT_REST, Choice
-from trialboot.core.words import Answer
+from trialboot.core.trial.values import AT_REST, BootTarget
 from trialboot.features.fleet import fleetlock_client
 from trialboot.features.fleet.board_client import read_board, update_entry_with_retries
 from trialboot.features.fleet.node_facts import read_node_facts
-from trialboot.features.fleet.rules.evidence import reports_for_change_parts
 from trialboot.features.fleet.rules.poll import build_entry_for_plain_reboot
 from trialboot.features.fleet.rules.poll_times import LocalFleetState
-from trialboot.features.fleet.rules.reservation import (
+from trialboot.features.fleet.rules.report_evidence import reports_for_change_parts
+from trialboot.features.fleet.rules.turn_reservation import (
     RESERVED,
     release_reservation,
     reservation_time_if_still_valid,
     why_stop_requesting_reboots,
 )
-from trialboot.features.fleet.rules.steps import (
+from trialboot.features.fleet.rules.worker_steps import (
     apply_go_alone,
     decide_shutdown,
     decide_unanswered_shutdown,
@@ -56,11 +56,11 @@ from trialboot.features.fleet.stored_state import (
     read_local_fleet_state,
     read_reservation,
 )
-from trialboot.host.door import Host
+from trialboot.host.host import Host
 from trialboot.host.output import print_error
-from trialboot.nextboot.waiting import is_candidate_waiting, needs_fleet_permission
-from trialboot.readers import startup
+from trialboot.readers import systemd_progress
 from trialboot.records import fleet_records, node_records, trial_records
+from trialboot.snapshot.waiting_update import is_candidate_waiting, needs_fleet_permission
 from trialboot.workers import service
 from trialboot.workers.node import work as update_node
 
@@ -78,7 +78,10 @@ def work(host: Host) -> None:
     fleet_records.PERMISSION.remove(host)
     _prepare_trial(host)
     asked = fleet_records.PERMISSION.load(host)
-    if not isinstance(asked, Asked) or asked.permission.answer in {Answer.WAIT, Answer.FAILED}:
+    if not isinstance(asked, LastAnswer) or asked.permission.answer in {
+        Answer.WAIT,
+        Answer.FAILED,
+    }:
         _report_plain_reboot(host)
 
 
@@ -91,7 +94,11 @@ def _report_plain_reboot(host: Host) -> None:
     if not (is_member and trial.pinned and trial.phase in AT_REST and is_armed(host) is True):
         return
     config = read_config(host)
-    if config.fleet.lock or not config.node.enabled or startup.is_rebooting(host) is not True:
+    if (
+        config.fleet.lock
+        or not config.node.enabled
+        or systemd_progress.is_rebooting(host) is not True
+    ):
         return
     try:
         with Api(host, config.node.kubeconfig or None, timeout=_SOCKET_SECONDS) as api:
@@ -118,7 +125,7 @@ def _prepare_trial(host: Host) -> None:
     waits = is_candidate_waiting(host, decision.trial)
     if not waits and needs_fleet_permission(host):
         return  # it was booted already, or trialboot-take.service withdraws its one-shot
-    rebooting = startup.is_rebooting(host)
+    rebooting = systemd_progress.is_rebooting(host)
     if isinstance(rebooting, Unknown):
         raise HostError(f"no permission is asked for: {rebooting.why}")
     if not rebooting:
@@ -128,7 +135,7 @@ def _prepare_trial(host: Host) -> None:
             host, armed, _request_permission(host, decision.trial, armed)
         )
         fleet_records.PERMISSION.save(host, asked)
-        service.save_if_possible(lambda: fleet_records.ASKED.save(host, asked))
+        service.save_if_possible(lambda: fleet_records.LAST_ANSWER.save(host, asked))
         if not asked.permission.is_granted:
             return
     _try_cordon_node(host, desired_state_before_trial(decision.trial, armed, host.timestamp()))
@@ -151,9 +158,9 @@ def _try_cordon_node(host: Host, desired: DesiredState) -> None:
         print_error(f"the node is cordoned once it runs again: {error}")
 
 
-def _request_permission(host: Host, trial: Trial, armed: Choice) -> Asked:
+def _request_permission(host: Host, trial: Trial, armed: BootTarget) -> LastAnswer:
     config, candidate = read_config(host), read_change_for_armed_candidate(host, armed)
-    asked = Asked(
+    asked = LastAnswer(
         at=host.timestamp(),
         permission=_OFF,
         fingerprint=armed.boot_set.fingerprint,
@@ -168,7 +175,7 @@ def _request_permission(host: Host, trial: Trial, armed: Choice) -> Asked:
             asked,
             permission=apply_go_alone(trial, _request_fleetlock_slot(host, config, trial)),
         )
-    claim = Claim(fingerprint=armed.boot_set.fingerprint, candidate=candidate, at=asked.at)
+    claim = ClaimedTurn(fingerprint=armed.boot_set.fingerprint, candidate=candidate, at=asked.at)
     known = read_local_fleet_state(host, trial, None)
     reservation = known.reservation
     try:
@@ -203,8 +210,8 @@ def _request_fleetlock_slot(host: Host, config: Config, trial: Trial) -> Permiss
 
 
 def _request_turn_on_board(
-    host: Host, config: Config, asked: Asked, claim: Claim, known: LocalFleetState
-) -> Asked:
+    host: Host, config: Config, asked: LastAnswer, claim: ClaimedTurn, known: LocalFleetState
+) -> LastAnswer:
     """Decide by the board; if the answer is yes, first record this node's trial on it."""
     answers = [_OFF]
     with Api(host, config.node.kubeconfig or None, timeout=_SOCKET_SECONDS) as api:
@@ -238,7 +245,7 @@ def _request_turn_on_board(
     )
 
 
-def _store_answer_for_later_boots(host: Host, armed: Choice, asked: Asked) -> Asked:
+def _store_answer_for_later_boots(host: Host, armed: BootTarget, asked: LastAnswer) -> LastAnswer:
     """Store what the answer means for later boots. If that fails, there is no permission.
 
     The candidate is stored as waiting before the claim is stored, because a claimed candidate that
@@ -248,13 +255,13 @@ def _store_answer_for_later_boots(host: Host, armed: Choice, asked: Asked) -> As
     if asked.permission.answer is Answer.OFF:
         membership = replace(membership, seen=False)
     if asked.permission.is_granted and asked.candidate:
-        claim = Claim(
+        claim = ClaimedTurn(
             fingerprint=armed.boot_set.fingerprint, candidate=asked.candidate, at=asked.at
         )
         membership = replace(membership, claim=claim)
     try:
         if asked.permission.is_granted:
-            waiting = Waiting(entry=armed.entry, fingerprint=armed.boot_set.fingerprint)
+            waiting = WaitingOneShot(entry=armed.entry, fingerprint=armed.boot_set.fingerprint)
             fleet_records.WAITING.save(host, waiting)
             fleet_records.MEMBERSHIP.save(host, membership)
     except StoreError as error:

@@ -7,9 +7,9 @@ import sys
 
 from trialboot.config import Mode, read_config
 from trialboot.core.errors import HostError
+from trialboot.core.shared_terms import Outcome
 from trialboot.core.trial.events import Judgement
-from trialboot.core.words import Outcome
-from trialboot.host.door import Host
+from trialboot.host.host import Host
 from trialboot.readers.boot_counting import (
     is_boot_counting_active,
     is_recordfail_tied_to_boot_complete,

@@ -3,11 +3,11 @@
 import sys
 
 from trialboot.core.trial.execution.pinning import decision_if_pinned
-from trialboot.host.door import Host
+from trialboot.host.host import Host
 from trialboot.host.output import print_error
 from trialboot.records import trial_records
 from trialboot.workers import service
-from trialboot.workers.release_host import prepare_boot_loader_for_downgrade
+from trialboot.workers.restore_host import prepare_boot_loader_for_downgrade
 
 _WARNING = (
     "WARNING: the older release may not be able to read this node's record.",

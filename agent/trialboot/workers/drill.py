@@ -14,26 +14,26 @@ from trialboot.core.trial.execution.drill_boot import (
     DrillBootFacts,
     why_failure_must_not_be_injected,
 )
-from trialboot.core.trial.machine.drill import Order
+from trialboot.core.trial.machine.drill import DrillOrder
 from trialboot.core.trial.state import Decision, Trial
-from trialboot.core.trial.values import Failure
-from trialboot.host.door import Host
+from trialboot.core.trial.values import DrillFault
+from trialboot.host.host import Host
 from trialboot.loaders import safety_facts
-from trialboot.nextboot.way_back import read_menu_if_loader_writable, why_known_good_damaged
 from trialboot.readers import efi, kernel
 from trialboot.records import trial_records
 from trialboot.records.drill_order import ORDER
+from trialboot.snapshot.rollback_safety import read_menu_if_loader_writable, why_known_good_damaged
 from trialboot.workers import service
-from trialboot.writers import failing
+from trialboot.writers import drill_faults
 
 _PATIENCE: Final = 120.0
 """Seconds to wait for a watchdog or a network card."""
 _JOURNAL_SECONDS: Final = 2.0
 """Seconds for journald to pass the announcement to the console; a panic would lose it."""
 _FAIL: Final = {
-    Failure.PANIC: failing.trigger_kernel_panic,
-    Failure.HANG: failing.freeze_all_processes,
-    Failure.NETWORK: failing.unbind_network_cards,
+    DrillFault.PANIC: drill_faults.trigger_kernel_panic,
+    DrillFault.HANG: drill_faults.freeze_all_processes,
+    DrillFault.NETWORK: drill_faults.unbind_network_cards,
 }
 
 
@@ -45,7 +45,7 @@ def work(host: Host) -> None:
     why = why_failure_must_not_be_injected(
         _read_drill_facts(host, trial, order)
     ) or why_known_good_damaged(host, trial)
-    if why or not isinstance(trial, Trial) or not trial.drill or not isinstance(order, Order):
+    if why or not isinstance(trial, Trial) or not trial.drill or not isinstance(order, DrillOrder):
         service.print_to_journal_and_console(f"the drill makes nothing fail: {why}")
         return
     failure = trial.drill.failure
@@ -62,11 +62,13 @@ def work(host: Host) -> None:
     _FAIL[failure](host)
 
 
-def _wait_for_required_hardware(host: Host, failure: Failure) -> str:
+def _wait_for_required_hardware(host: Host, failure: DrillFault) -> str:
     """Wait for the hardware that a failure needs; return what has not appeared."""
-    if failure is Failure.HANG and not _poll_until_present(host, _has_active_watchdog):
+    if failure is DrillFault.HANG and not _poll_until_present(host, _has_active_watchdog):
         return "systemd has started no watchdog in this boot"
-    if failure is Failure.NETWORK and not _poll_until_present(host, failing.has_network_card):
+    if failure is DrillFault.NETWORK and not _poll_until_present(
+        host, drill_faults.has_network_card
+    ):
         return "there is no NIC whose driver could be taken away"
     return ""
 
@@ -88,7 +90,7 @@ def _has_active_watchdog(host: Host) -> bool:
 
 
 def _read_drill_facts(
-    host: Host, trial: Trial | Unknown | None, order: Order | Unknown | None
+    host: Host, trial: Trial | Unknown | None, order: DrillOrder | Unknown | None
 ) -> DrillBootFacts:
     running = kernel.read_running_kernel_info(host)
     return DrillBootFacts(

@@ -14,17 +14,14 @@ from trialboot.cluster.view import has_control_plane_role, read_node_and_pods
 from trialboot.config import Config, is_armed, read_config
 from trialboot.core.errors import ClusterAwayError, ClusterError, HostError
 from trialboot.core.facts import Unknown
-from trialboot.core.gate.armed import (
-    candidate_if_armed,
-    has_fleet_answer_for_candidate,
-)
-from trialboot.core.gate.board import Asked, Board, Membership, Permission
-from trialboot.core.gate.entries import Entry
+from trialboot.core.rollout.armed_update import candidate_if_armed, has_fleet_answer_for_candidate
+from trialboot.core.rollout.board import Board, BoardMembership, LastAnswer, Permission
+from trialboot.core.rollout.entries import Entry
+from trialboot.core.shared_terms import Answer
 from trialboot.core.timestamp import NEVER, Timestamp, seconds_between
-from trialboot.core.trial.held_firmware import FirmwareFailure
-from trialboot.core.trial.outlook import Outlook
+from trialboot.core.trial.held_back_firmware import FirmwareFailure
+from trialboot.core.trial.next_boot import NextBoot
 from trialboot.core.trial.state import Trial
-from trialboot.core.words import Answer
 from trialboot.features.fleet import fleetlock_client
 from trialboot.features.fleet.bad_soak import handle_bad_soak
 from trialboot.features.fleet.board_client import (
@@ -34,32 +31,27 @@ from trialboot.features.fleet.board_client import (
 from trialboot.features.fleet.large_board import (
     prune_board,
     read_board_unless_unchanged,
-    recall_cluster_size,
+    remember_cluster_size,
 )
 from trialboot.features.fleet.node_facts import read_node_facts
+from trialboot.features.fleet.rules.board_entry import ThisNode
 from trialboot.features.fleet.rules.failed_firmware import list_firmware_failures
-from trialboot.features.fleet.rules.own_entry import (
-    ThisNode,
-)
-from trialboot.features.fleet.rules.poll import (
-    Looked,
-    without_stale_running_boot_set,
-)
+from trialboot.features.fleet.rules.poll import PollState, without_stale_running_boot_set
+from trialboot.features.fleet.rules.poll_spacing import decide_poll_spacing
 from trialboot.features.fleet.rules.poll_times import why_keep_fleetlock_slot
-from trialboot.features.fleet.rules.reservation import (
+from trialboot.features.fleet.rules.soak_trouble import find_own_soak_trouble
+from trialboot.features.fleet.rules.turn_reservation import (
     Reservation,
     has_reboot_skipped_candidate,
     reservation_time_if_still_valid,
     update_reservation,
     why_stop_requesting_reboots,
 )
-from trialboot.features.fleet.rules.soak_trouble import find_own_soak_trouble
-from trialboot.features.fleet.rules.spacing import decide_spacing
-from trialboot.features.fleet.rules.steps import (
+from trialboot.features.fleet.rules.worker_steps import (
     decide_poll,
     describe_this_node,
     has_soaked,
-    must_observe_work,
+    must_observe_pods,
     must_request_reboot,
     must_reserve_turn,
 )
@@ -74,13 +66,13 @@ from trialboot.features.fleet.stored_state import (
     read_reservation,
     was_control_plane,
 )
-from trialboot.host.door import Host
+from trialboot.host.host import Host
 from trialboot.host.output import print_error
 from trialboot.host.record_repair import repair_record
 from trialboot.records import boot_records, fleet_records, node_records, trial_records
 from trialboot.records.fleet_firmware import save_fleet_firmware_failures
 from trialboot.records.request_records import REBOOT_INTENT
-from trialboot.verify.work_store import load_known_work
+from trialboot.verification.workload_store import load_known_workloads
 from trialboot.workers import service
 from trialboot.writers import reboot_flag
 
@@ -97,8 +89,8 @@ _INTENT_LASTS: Final = 60.0
 class _PollOutcome:
     """The result of one poll. Without a board it only records that there is none."""
 
-    asked: Asked
-    looked: Looked
+    asked: LastAnswer
+    looked: PollState
     has_policies: bool | None = None
     firmware: tuple[FirmwareFailure, ...] = ()
 
@@ -121,12 +113,12 @@ def _poll_board(host: Host, config: Config) -> None:
     """Poll the board. Once seen, it counts as present until the API server says otherwise."""
     trial, before = _read_trial(host), fleet_records.load_fleet_membership(host)
     candidate, seen = candidate_if_armed(trial), before.seen
-    without = Asked(
+    without = LastAnswer(
         at=host.timestamp(),
         permission=_NO_BOARD,
         fingerprint=candidate.boot_set.fingerprint if candidate else None,
     )
-    result = _PollOutcome(asked=without, looked=Looked(boot=host.boot_id()))
+    result = _PollOutcome(asked=without, looked=PollState(boot=host.boot_id()))
     try:
         with Api(host, config.node.kubeconfig or None) as api:
             board = read_board_unless_unchanged(host, api)
@@ -167,7 +159,7 @@ def _act_on_board(
     return found
 
 
-def _without_answer(host: Host, asked: Asked, error: ClusterError) -> Asked:
+def _without_answer(host: Host, asked: LastAnswer, error: ClusterError) -> LastAnswer:
     """Return the answer of a poll that failed. A control plane node may be down."""
     asked = replace(asked, permission=Permission(answer=Answer.AWAY, why=str(error)))
     why = f"whether the other control plane nodes are up is not known: {error}"
@@ -177,7 +169,7 @@ def _without_answer(host: Host, asked: Asked, error: ClusterError) -> Asked:
 
 
 def _read_local_node_state(host: Host, config: Config, api: Api, trial: Trial) -> ThisNode:
-    armed, outlook = candidate_if_armed(trial), boot_records.OUTLOOK.load(host)
+    armed, next_boot = candidate_if_armed(trial), boot_records.NEXT_BOOT.load(host)
     node = resolve_node_name(api, config.node.name or None)
     is_control_plane = read_control_plane_flag(host)
     if is_control_plane is None or _has_new_reason_to_reboot(host, trial):
@@ -185,7 +177,9 @@ def _read_local_node_state(host: Host, config: Config, api: Api, trial: Trial) -
     wanted = read_change_for_armed_candidate(host, armed) if armed else Unknown("nothing is armed")
     this = describe_this_node(
         node,
-        read_local_fleet_state(host, trial, outlook if isinstance(outlook, Outlook) else None),
+        read_local_fleet_state(
+            host, trial, next_boot if isinstance(next_boot, NextBoot) else None
+        ),
         host.timestamp(),
         wanted=wanted,
         is_control_plane=is_control_plane,
@@ -195,7 +189,7 @@ def _read_local_node_state(host: Host, config: Config, api: Api, trial: Trial) -
     ends = boot_records.load_boot_ends(host)
     return replace(
         this,
-        work=load_known_work(host),
+        work=load_known_workloads(host),
         ends=ends.ends if ends else (),
         is_undrainable=node_records.was_drain_given_up(host),
     )
@@ -211,7 +205,7 @@ def _has_new_reason_to_reboot(host: Host, trial: Trial) -> bool:
 def _with_node_health_if_soaking(host: Host, api: Api, board: Board, member: ThisNode) -> ThisNode:
     """Add what the API server shows of this node's work, if it soaks or watches a change."""
     now, claim = api.server_time(), member.claim
-    if claim is None or not must_observe_work(board, member, now):
+    if claim is None or not must_observe_pods(board, member, now):
         return member
     view = read_node_and_pods(api, member.node, host.boot_id())
     soak, is_over = board.rules.soak, has_soaked(board, member, now)
@@ -256,8 +250,8 @@ def _update_entry_and_reservation(
         has_given_up=bool(member.in_vain),
         lacks_budget=settled.rules.budget is None,
         soak_trouble=find_own_soak_trouble(settled, member),
-        spacing=decide_spacing(
-            settled, member, now, nodes=recall_cluster_size(host, board), received=received
+        spacing=decide_poll_spacing(
+            settled, member, now, nodes=remember_cluster_size(host, board), received=received
         ),
     )
     # This query is not urgent, and a waiting node sends enough requests already.
@@ -296,15 +290,15 @@ def _query_admission_policy_support(api: Api) -> bool | None:
         return None
 
 
-def _store_fleet_answer(host: Host, asked: Asked) -> None:
-    service.save_if_possible(lambda: fleet_records.ASKED.save(host, asked))
+def _store_fleet_answer(host: Host, asked: LastAnswer) -> None:
+    service.save_if_possible(lambda: fleet_records.LAST_ANSWER.save(host, asked))
 
 
 def _update_fleet_membership_record(
     host: Host, *, seen: bool, at: Timestamp = NEVER, policies: bool | None = None
 ) -> None:
     """Update the membership record, keeping the current values of its other fields."""
-    repair_record(host, fleet_records.MEMBERSHIP, Membership)
+    repair_record(host, fleet_records.MEMBERSHIP, BoardMembership)
     if isinstance(fleet_records.MEMBERSHIP.load(host), Unknown):
         fleet_records.MEMBERSHIP.set_aside(host)
     now = fleet_records.load_fleet_membership(host)
@@ -346,7 +340,7 @@ def _reserve_slot_if_requested(host: Host, config: Config) -> bool:
         )
         reserved = now if permission.is_granted else NEVER
     _store_reservation(host, before, update_reservation(before, trial, reserved))
-    asked = Asked(at=now, permission=permission, fingerprint=candidate.boot_set.fingerprint)
+    asked = LastAnswer(at=now, permission=permission, fingerprint=candidate.boot_set.fingerprint)
     _store_fleet_answer(
         host,
         replace(
@@ -365,7 +359,7 @@ def _release_slot_if_allowed(host: Host, config: Config) -> None:
     if isinstance(node, Unknown):
         raise HostError(f"no slot is given back: {node.why}")
     fleetlock_client.release_slot(config.fleet.lock, config.fleet.group, node)
-    LOOKED.save(host, Looked(boot=host.boot_id()))
+    LOOKED.save(host, PollState(boot=host.boot_id()))
     _update_fleet_membership_record(
         host, seen=fleet_records.load_fleet_membership(host).seen, at=host.timestamp()
     )

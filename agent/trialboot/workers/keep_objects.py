@@ -2,10 +2,10 @@
 
 import sys
 
+from trialboot.core.shared_terms import Outcome
 from trialboot.core.trial.events import Judgement
-from trialboot.core.words import Outcome
 from trialboot.features.load_test.keep_objects import keep_objects_for_load_test
-from trialboot.host.door import Host
+from trialboot.host.host import Host
 from trialboot.host.output import print_line
 from trialboot.records import verdict_records
 from trialboot.workers import service

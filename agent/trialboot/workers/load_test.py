@@ -3,7 +3,7 @@
 import sys
 
 from trialboot.features.load_test import load_test
-from trialboot.host.door import Host
+from trialboot.host.host import Host
 from trialboot.workers import service
 
 _SECONDS = 40.0

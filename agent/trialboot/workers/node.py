@@ -17,7 +17,7 @@ from trialboot.cluster.api import SOCKET_SECONDS, Api, Body
 from trialboot.cluster.blocked_drain import look_at_drain
 from trialboot.cluster.credential import has_traces_of_kubelet
 from trialboot.cluster.drain import DrainProgress, check_pods_for_signs_of_drain
-from trialboot.cluster.kured import find_start_of_cordon
+from trialboot.cluster.kured_cordon import find_start_of_cordon
 from trialboot.cluster.node import (
     NodeUpdate,
     create_event,
@@ -37,15 +37,15 @@ from trialboot.core.errors import (
 from trialboot.core.facts import ApiServer, Unknown
 from trialboot.core.timestamp import Timestamp
 from trialboot.core.trial.execution.reboot_cordon import AFTER_BOOT, AHEAD, OBSERVING
-from trialboot.core.trial.node import DesiredState, Notice
-from trialboot.core.trial.outlook import Outlook
-from trialboot.core.trial.queries.downtime import Absence, update_downtime
+from trialboot.core.trial.next_boot import NextBoot
+from trialboot.core.trial.node_state import DesiredState, Notice
+from trialboot.core.trial.queries.downtime import Downtime, update_downtime
 from trialboot.features.fleet.node_facts import has_room_for_pods
 from trialboot.features.fleet.node_labels import decide_labels_patch, is_retry_requested
-from trialboot.features.fleet.rules.reservation import why_stop_requesting_reboots
-from trialboot.features.fleet.rules.summary import NodeSummary, build_node_summary
+from trialboot.features.fleet.rules.node_summary import NodeSummary, build_node_summary
+from trialboot.features.fleet.rules.turn_reservation import why_stop_requesting_reboots
 from trialboot.features.fleet.stored_state import read_reservation
-from trialboot.host.door import Host
+from trialboot.host.host import Host
 from trialboot.host.output import print_error
 from trialboot.host.record_repair import repair_record
 from trialboot.records import (
@@ -74,7 +74,7 @@ def work(host: Host, *, timeout: float = SOCKET_SECONDS) -> None:
     `timeout` is in seconds, for each wait on the API server.
     """
     with suppress(StoreError):  # on a full disk the copy is still read
-        repair_record(host, node_records.DELIVERED, node_records.Delivered)
+        repair_record(host, node_records.DELIVERED, node_records.DeliveredNodeState)
     desired, boot = _read_desired_state(host), host.boot_id()
     if desired is None or desired.boot != boot:
         return  # the desired state of another boot may not apply to this one
@@ -83,7 +83,7 @@ def work(host: Host, *, timeout: float = SOCKET_SECONDS) -> None:
     if _note_if_without_cluster(host, config, was_node=before is not None):
         return
     summary = _read_node_summary(host, config, desired)
-    sent = before.notices if isinstance(before, node_records.Delivered) else ()
+    sent = before.notices if isinstance(before, node_records.DeliveredNodeState) else ()
     with (
         Api(host, config.node.kubeconfig or None, timeout=timeout) as api,
         _record_api_reachability(host, api),
@@ -110,7 +110,7 @@ def work(host: Host, *, timeout: float = SOCKET_SECONDS) -> None:
         # The cordon is written; the rest is not stored as delivered, and follows later.
         node_records.save_delivered_notices(host, notices)
         raise ClusterAwayError(why)
-    delivered = node_records.Delivered(
+    delivered = node_records.DeliveredNodeState(
         desired=desired,
         cordoned=result.cordoned,
         foreign=bool(result.whose),
@@ -134,7 +134,7 @@ class _DrainWatch:
     def __init__(self, host: Host, api: Api, summary: NodeSummary | None, before: object) -> None:
         self._host, self._api, self._summary = host, api, summary
         self.drain: Drain | None = None
-        if summary and isinstance(before, node_records.Delivered):
+        if summary and isinstance(before, node_records.DeliveredNodeState):
             self.drain = before.drain_in_boot(host.boot_id())
 
     def look_and_decide_labels(self, node: Body) -> Body | None:
@@ -195,16 +195,16 @@ def remove_node_labels_and_condition(host: Host) -> None:
 
 def _read_node_summary(host: Host, config: Config, desired: DesiredState) -> NodeSummary | None:
     """Return the summary to publish; None once a disarmed node has its boot loader back."""
-    trial, outlook = trial_records.read_trial(host), boot_records.OUTLOOK.load(host)
+    trial, next_boot = trial_records.read_trial(host), boot_records.NEXT_BOOT.load(host)
     if desired.reason == OBSERVING and not trial.pinned:
         return None
     return build_node_summary(
         trial,
-        outlook if isinstance(outlook, Outlook) else None,
+        next_boot if isinstance(next_boot, NextBoot) else None,
         late=config.fleet.late_seconds,
         has_lock=bool(config.fleet.lock),
         in_vain=why_stop_requesting_reboots(read_reservation(host, trial)),
-        behind=status_records.load_behind(host),
+        behind=status_records.load_pending_update(host),
     )
 
 
@@ -230,7 +230,7 @@ def _read_desired_state(host: Host) -> DesiredState | None:
 
 def _may_have_missed_uncordon(before: object, desired: DesiredState, uptime: float) -> bool:
     """Return whether somebody else may have uncordoned the node long before this check."""
-    if not isinstance(before, node_records.Delivered):
+    if not isinstance(before, node_records.DeliveredNodeState):
         return False
     if before.desired.boot != desired.boot:  # only their cordon was left when that boot ended
         return not before.desired.cordoned
@@ -242,7 +242,7 @@ def _record_downtime(
 ) -> None:
     """Store since when this node is out of service, or how long it was."""
     record = status_records.ABSENCE.load(host)
-    before = record if isinstance(record, Absence) else None
+    before = record if isinstance(record, Downtime) else None
     if before is None and desired.reason != AHEAD:
         return
     uptime, ordered = host.uptime(), request_records.ORDERED.load(host)
@@ -268,7 +268,7 @@ def _poll_drain_progress(host: Host, api: Api, name: str) -> DrainProgress:
     before = PODS.load(host)
     absence = status_records.ABSENCE.load(host)
     since = api.server_time()
-    if isinstance(absence, Absence) and absence.seconds is None:
+    if isinstance(absence, Downtime) and absence.seconds is None:
         since = absence.since  # it was cordoned before the reboot
     try:
         seen = check_pods_for_signs_of_drain(
@@ -293,7 +293,7 @@ def _keys_of_events_not_to_resend(before: object, desired: DesiredState) -> froz
 
     They are sent again with the next desired state.
     """
-    is_same = isinstance(before, node_records.Delivered) and before.desired == desired
+    is_same = isinstance(before, node_records.DeliveredNodeState) and before.desired == desired
     return frozenset(notice.key for notice in desired.notices) if is_same else frozenset()
 
 

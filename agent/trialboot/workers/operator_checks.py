@@ -2,7 +2,7 @@
 
 import sys
 
-from trialboot.verify import operator_checks
+from trialboot.verification import operator_checks
 from trialboot.workers import service
 
 if __name__ == "__main__":

@@ -1,8 +1,8 @@
-"""trialboot-pin.service: writes to the boot loader and the vault on behalf of the daemon.
+"""trialboot-pin.service: writes to the boot loader and the boot store on behalf of the daemon.
 
-It performs the first loader and vault actions of the stored decision, and nothing else. It may run
-twice for the same actions. Its rules are in `core/trial/execution/pinning.py`,
-`core/gate/one_shot.py` and `core/trial/execution/rollback_check.py`.
+It performs the first loader and boot store actions of the stored decision, and nothing else. It
+may run twice for the same actions. Its rules are in `core/trial/execution/pinning.py`,
+`core/rollout/one_shot.py` and `core/trial/execution/rollback_check.py`.
 """
 
 import sys
@@ -12,16 +12,15 @@ from functools import partial
 
 from trialboot.core.boot_set import BootSet
 from trialboot.core.errors import (
+    BootStoreError,
     HostError,
     LoaderError,
     NotGivenBackError,
     StoreError,
     TrialbootError,
-    VaultError,
 )
 from trialboot.core.facts import Unknown
-from trialboot.core.gate import one_shot
-from trialboot.core.loaders.menu import (
+from trialboot.core.menus.menu import (
     CANDIDATE,
     KNOWN_GOOD,
     Menu,
@@ -29,6 +28,8 @@ from trialboot.core.loaders.menu import (
     resolve_wanted_entry,
     without_one_shot,
 )
+from trialboot.core.rollout import one_shot
+from trialboot.core.shared_terms import short_fingerprint
 from trialboot.core.trial.actions import (
     Action,
     BootOnce,
@@ -42,47 +43,50 @@ from trialboot.core.trial.actions import (
 )
 from trialboot.core.trial.execution import pinning, rollback_check
 from trialboot.core.trial.state import Decision, Trial
-from trialboot.core.trial.values import Choice
-from trialboot.core.words import short_fingerprint
-from trialboot.host.door import Host
+from trialboot.core.trial.values import BootTarget
 from trialboot.host.hashes import Cache
+from trialboot.host.host import Host
 from trialboot.host.output import print_error
-from trialboot.loaders import inherited, own_entry
-from trialboot.loaders.choice import NO_ENTRY, find_loader_even_if_menu_unreadable, loader_for_menu
+from trialboot.loaders import inherited_arguments, known_good_entry
+from trialboot.loaders.detection import (
+    NO_ENTRY,
+    find_loader_even_if_menu_unreadable,
+    loader_for_menu,
+)
 from trialboot.loaders.entries import require_bootable_entry
 from trialboot.loaders.errors import raise_if_unknown
 from trialboot.loaders.interface import Loader
 from trialboot.loaders.menu_files import read_menu
-from trialboot.nextboot import way_back
-from trialboot.nextboot.boot_marks import disable_boot_marks, reset_boot_marks
-from trialboot.nextboot.waiting import needs_fleet_permission
 from trialboot.readers.critical_work import find_work_unsafe_to_interrupt
 from trialboot.records import boot_records, fleet_records, trial_records
+from trialboot.snapshot import rollback_safety
+from trialboot.snapshot.boot_marks import disable_boot_marks, reset_boot_marks
+from trialboot.snapshot.waiting_update import needs_fleet_permission
 from trialboot.workers import service
-from trialboot.workers.keeping import (
+from trialboot.workers.keep_boot_sets import (
+    keep_menu_entry_files,
     repair_kept_boot_set,
-    store_menu_entry_files_in_vault,
     why_entry_file_missing,
 )
 from trialboot.writers import apt_protection, hash_cache
-from trialboot.writers.vault import (
+from trialboot.writers.boot_store import (
     boot_sets,
+    initrd_hard_links,
     linked_modules,
     module_trees,
-    own_files,
     parts,
     second_initrd,
 )
 
 
 def work(host: Host) -> None:
-    """Perform the actions that the stored decision has for this worker, and tidy the vault."""
+    """Perform this worker's actions of the stored decision, and tidy the boot store."""
     decision = trial_records.read_decision(host)
     if not isinstance(decision, Decision):
         # Without it no boot set would count as needed, and all would be deleted.
         raise StoreError(decision.why if decision else "there is no record of what to do")
     actions = pinning.next_pin_worker_batch(decision)
-    if partition := way_back.find_unmounted_boot_partition(host):
+    if partition := rollback_safety.find_unmounted_boot_partition(host):
         _handle_actions_if_boot_not_mounted(host, partition, decision.trial, actions)
         return
     gives_back = pinning.has_unpin_action(actions)
@@ -94,7 +98,7 @@ def work(host: Host) -> None:
     cache = hash_cache.load(host)
     loaded = dict(cache)
     _remove_inherited_kernel_arguments(host)
-    with suppress(OSError):  # a vault that cannot be read is reported when it is needed
+    with suppress(OSError):  # a boot store that cannot be read is reported when it is needed
         _break_hard_links_of_kept_initrds(host, decision.trial)
     if not one_shot.should_keep_waiting_record(decision.trial):
         _delete_record_of_waiting_one_shot(host)
@@ -118,7 +122,7 @@ def _handle_actions_if_boot_not_mounted(
             raise refusal
         if isinstance(action, SecureRollback):
             _raise_if_critical_work_running(host)
-        if why := way_back.why_rollback_unsafe_without_menu(host, trial.known_good):
+        if why := rollback_safety.why_rollback_unsafe_without_menu(host, trial.known_good):
             raise LoaderError(
                 f"{lost}, and {rollback_check.format_uncertain_rollback_message(why)}"
             )
@@ -131,7 +135,7 @@ def _remove_inherited_kernel_arguments(host: Host) -> None:
     An entry inherits them if the known-good was running when kernel-install wrote it.
     """
     try:
-        for entry in inherited.strip_inherited_arguments(host):
+        for entry in inherited_arguments.strip_inherited_arguments(host):
             print_error(f"{entry}: removed arguments inherited from the known-good")
     except LoaderError as error:
         print_error(f"it still has arguments inherited from the known-good: {error}")
@@ -142,8 +146,8 @@ def _break_hard_links_of_kept_initrds(host: Host, trial: Trial) -> None:
     for fingerprint in pinning.sort_known_good_first(
         boot_sets.list_kept_fingerprints(host), trial
     ):
-        with suppress(VaultError):  # a damaged boot set is reported when it is needed
-            own_files.break_hard_links_of_initrds(host, fingerprint)
+        with suppress(BootStoreError):  # a damaged boot set is reported when it is needed
+            initrd_hard_links.break_hard_links_of_initrds(host, fingerprint)
 
 
 def _remove_obsolete_candidate_entry(loader: Loader, trial: Trial, before: Menu | Unknown) -> None:
@@ -159,9 +163,9 @@ def _delete_unneeded_boot_sets(host: Host, trial: Trial, cache: Cache) -> None:
     needed = pinning.boot_sets_to_keep(trial)
     for fingerprint in boot_sets.list_kept_and_leftover_fingerprints(host):
         if fingerprint not in needed:
-            with suppress(VaultError):  # the next run tries again
+            with suppress(BootStoreError):  # the next run tries again
                 boot_sets.delete_boot_set(host, fingerprint, cache)
-    with suppress(VaultError):
+    with suppress(BootStoreError):
         boot_sets.clean_up_after_interruption(host)
 
 
@@ -171,7 +175,7 @@ def _perform_action_with_safeguards(
     """Perform an action. If the known-good cannot be repaired, give the host's default back."""
     if isinstance(action, BootOnce):
         if other := one_shot.find_new_foreign_one_shot(
-            loader.state(), boot_records.OUTLOOK.load(host), trial
+            loader.state(), boot_records.NEXT_BOOT.load(host), trial
         ):
             reset_boot_marks(host)
             print_error(f"somebody has set «{other}» to boot once meanwhile: our one-shot waits")
@@ -186,10 +190,12 @@ def _perform_action_with_safeguards(
             return
     try:
         perform_action(host, loader, action, cache)
-    except VaultError as error:
+    except BootStoreError as error:
         if not pinning.may_restore_host_default(trial, action):
             raise
-        raise VaultError(f"{error}{_unpin_if_default_is_broken(host, loader, trial)}") from error
+        raise BootStoreError(
+            f"{error}{_unpin_if_default_is_broken(host, loader, trial)}"
+        ) from error
 
 
 def _delete_record_of_waiting_one_shot(host: Host) -> None:
@@ -201,9 +207,7 @@ def perform_action(host: Host, loader: Loader, action: Action, cache: Cache) -> 
     """Perform one action, which may be done twice. Hashes of files are added to the cache."""
     match action:
         case Keep(boot_set, entry):
-            store_menu_entry_files_in_vault(
-                host, loader, Choice(entry=entry, boot_set=boot_set), cache
-            )
+            keep_menu_entry_files(host, loader, BootTarget(entry=entry, boot_set=boot_set), cache)
         case PinKnownGood(boot_set):
             boot_sets.verify_kept_boot_set(host, boot_set.fingerprint)
             _pin_kept_boot_set(host, loader, boot_set)
@@ -212,7 +216,7 @@ def perform_action(host: Host, loader: Loader, action: Action, cache: Cache) -> 
         case SecureRollback(boot_set):
             _ensure_known_good_boots_next(host, loader, boot_set)
         case Discard(boot_set):
-            with suppress(VaultError):  # the next run deletes what the record does not name
+            with suppress(BootStoreError):  # the next run deletes what the record does not name
                 boot_sets.delete_boot_set(host, boot_set.fingerprint, cache)
         case _:
             _perform_loader_action(host, loader, action)
@@ -255,7 +259,7 @@ def _repair_known_good(host: Host, loader: Loader, boot_set: BootSet, cache: Cac
     boot_sets.clean_up_after_interruption(host)
     try:
         boot_sets.verify_kept_boot_set(host, boot_set.fingerprint)
-    except VaultError as error:
+    except BootStoreError as error:
         print_error(
             f"{error}: the boot set {short_fingerprint(boot_set.fingerprint)} is kept again"
         )
@@ -264,8 +268,8 @@ def _repair_known_good(host: Host, loader: Loader, boot_set: BootSet, cache: Cac
     with ExitStack() as stack:
         # All five steps run even if one fails: without its modules it still has its initrd.
         stack.callback(_pin_kept_boot_set, host, loader, boot_set)
-        stack.callback(own_files.break_hard_links_of_initrds, host, boot_set.fingerprint)
-        stack.callback(linked_modules.add_symlinked_modules_to_vault, host, boot_set, cache)
+        stack.callback(initrd_hard_links.break_hard_links_of_initrds, host, boot_set.fingerprint)
+        stack.callback(linked_modules.add_symlinked_modules_to_boot_store, host, boot_set, cache)
         stack.callback(second_initrd.compress_initrd_if_misaligned, host, boot_set.fingerprint)
         restored = module_trees.restore_missing_modules(host, boot_set, cache)
         if restored:
@@ -310,13 +314,13 @@ def _clear_used_one_shot(loader: Loader) -> None:
 def _ensure_known_good_boots_next(host: Host, loader: Loader, boot_set: BootSet) -> None:
     """Make sure that the next boot is this kept boot set, before an automatic reboot.
 
-    Damaged files (`VaultError`) always prevent the reboot, because whatever would boot instead has
-    not proven itself. After a failed write, what is on disk decides.
+    Damaged files (`BootStoreError`) always prevent the reboot, because whatever would boot instead
+    has not proven itself. After a failed write, what is on disk decides.
     """
     _raise_if_critical_work_running(host)
     if pinning.is_menu_empty(
         loader.state()
-    ):  # not a VaultError, which would end all rollback attempts
+    ):  # not a BootStoreError, which would end all rollback attempts
         raise LoaderError(rollback_check.format_uncertain_rollback_message(NO_ENTRY))
     boot_sets.verify_kept_boot_set(host, boot_set.fingerprint)
     boot_kept: Callable[[], None] = partial(_pin_kept_boot_set, host, loader, boot_set)
@@ -327,7 +331,7 @@ def _ensure_known_good_boots_next(host: Host, loader: Loader, boot_set: BootSet)
         print_error(f"before the rollback: {why}")
     menu = loader.state()
     kept = parts.boot_files(host, boot_set.fingerprint)
-    edits = own_entry.find_foreign_edits_in_menu(host, menu, kept) if failed else ()
+    edits = known_good_entry.find_foreign_edits_in_menu(host, menu, kept) if failed else ()
     faults = (_find_missing_known_good_file(host, menu), *edits)
     if why := rollback_check.why_reboot_may_not_load_known_good(menu, boot_set, faults):
         raise LoaderError(why)
@@ -355,7 +359,7 @@ def _pin_kept_boot_set(host: Host, loader: Loader, boot_set: BootSet) -> None:
     try:
         apt_protection.protect_kernel_packages(host, boot_set.release)
     except HostError as error:
-        # The vault has all files, so the packages are not needed.
+        # The boot store has all files, so the packages are not needed.
         print_error(f"autoremove may take the known-good's packages: {error}")
 
 

@@ -2,7 +2,7 @@
 
 import sys
 
-from trialboot.verify import proof as proving
+from trialboot.verification import proof as proving
 from trialboot.workers import service
 
 if __name__ == "__main__":

@@ -2,11 +2,11 @@
 
 import sys
 
+from trialboot.core.daemon_paths import RUN
 from trialboot.core.errors import HostError
-from trialboot.core.places import RUN
-from trialboot.host.door import Host
 from trialboot.host.files import reraise_oserror_as, write_durably
-from trialboot.records.kured_note import is_kured_paused_by_alerts
+from trialboot.host.host import Host
+from trialboot.records.kured_alert_note import is_kured_paused_by_alerts
 from trialboot.report.metrics import render_metrics_page
 from trialboot.report.state_file import read_state
 from trialboot.workers import service

@@ -5,8 +5,9 @@ import gc
 from collections.abc import Callable
 from dataclasses import replace
 
-from trialboot.core.errors import HostError, StoreError, TrialbootError, VaultRoomError
-from trialboot.host.door import Host
+from trialboot.core.errors import BootStoreFullError, HostError, StoreError, TrialbootError
+from trialboot.core.record_codec import stored_class_name
+from trialboot.host.host import Host
 from trialboot.host.output import print_error, print_line
 from trialboot.records.worker_trouble import Trouble, clear_worker_trouble, worker_trouble_record
 
@@ -34,8 +35,8 @@ def run_worker_main(worker: str, work: Callable[[Host], None]) -> int:
 
 
 def _store_worker_failure(host: Host, worker: str, error: Exception, why: str) -> None:
-    trouble = Trouble(kind=type(error).__name__, why=why)
-    if isinstance(error, VaultRoomError):
+    trouble = Trouble(kind=stored_class_name(type(error)), why=why)
+    if isinstance(error, BootStoreFullError):
         trouble = replace(trouble, place=error.place, lacks=error.lacks)
     save_if_possible(lambda: worker_trouble_record(worker).save(host, trouble))
 

@@ -7,19 +7,19 @@ from dataclasses import replace
 from trialboot.core.errors import StoreError
 from trialboot.core.facts import Package, Unknown
 from trialboot.core.packages.change import PackageChange, diff_packages
-from trialboot.features.rehearsal.outlook import read_outlook
-from trialboot.host.door import Host
+from trialboot.features.rehearsal.next_boot import read_next_boot
 from trialboot.host.hashes import Links
-from trialboot.nextboot import snapshot
-from trialboot.nextboot.boot_ends import record_how_earlier_boots_ended
+from trialboot.host.host import Host
 from trialboot.records import boot_records, package_records, trial_records
 from trialboot.records.snapshot_records import SNAPSHOT
+from trialboot.snapshot import snapshot
+from trialboot.snapshot.boot_ends import record_how_earlier_boots_ended
 from trialboot.workers import service
 from trialboot.writers import hash_cache
 
 
 def work(host: Host) -> None:
-    """Store the outlook for the daemon, and the whole snapshot for people."""
+    """Store the next-boot summary for the daemon, and the whole snapshot for people."""
     trial = trial_records.read_trial(host)
     service.save_if_possible(lambda: record_how_earlier_boots_ended(host, trial))
     cache = hash_cache.load(host)
@@ -27,16 +27,16 @@ def work(host: Host) -> None:
     links: Links = {}
     try:
         taken = snapshot.take_snapshot(host, cache, links)
-        outlook = read_outlook(host, trial, taken, cache, links)
+        next_boot = read_next_boot(host, trial, taken, cache, links)
     finally:
         # On a slow disk the unit's time may not be enough; the next run continues from here.
         service.save_if_possible(lambda: hash_cache.save(host, cache, loaded, links))
-    outlook = replace(
-        outlook,
+    next_boot = replace(
+        next_boot,
         packages=_diff_and_store_package_list(host, taken.packages),
         condition=taken.condition,
     )
-    boot_records.OUTLOOK.save(host, outlook)
+    boot_records.NEXT_BOOT.save(host, next_boot)
     service.save_if_possible(lambda: SNAPSHOT.save(host, taken))
 
 

@@ -13,21 +13,21 @@ from pathlib import Path
 from typing import Final
 
 from trialboot.config import is_armed
-from trialboot.core import places
+from trialboot.core import daemon_paths
 from trialboot.core.errors import HostError, LoaderError
 from trialboot.core.facts import Unknown
-from trialboot.core.loaders.menu import KEXEC_WORD, MenuEntry
+from trialboot.core.menus.menu import KEXEC_WORD, MenuEntry
 from trialboot.core.trial.execution.kexec_staging import KexecFacts, select_kexec_entry
 from trialboot.core.trial.state import Decision
 from trialboot.host import efi_variables, kexec_load
-from trialboot.host.door import Host
+from trialboot.host.host import Host
 from trialboot.loaders.menu_files import menu_path_to_host_path, read_menu
 from trialboot.loaders.one_shots.kexec import KexecCarrier
-from trialboot.readers import efi, kernel, startup
+from trialboot.readers import efi, kernel, systemd_progress
 from trialboot.records import trial_records
 from trialboot.workers import service
 
-MARK: Final = f"{places.RUN}/kexec"
+MARK: Final = f"{daemon_paths.RUN}/kexec"
 """Exists when the staged kernel is ours. It is in memory, so it is gone after any reboot."""
 _FIRMWARE_SETUP: Final = 0x1
 """EFI_OS_INDICATIONS_BOOT_TO_FW_UI (UEFI specification 2.10, 8.5.4)."""
@@ -57,7 +57,7 @@ def _read_kexec_facts(host: Host) -> KexecFacts:
     running = kernel.read_running_kernel_info(host)
     decision = trial_records.read_decision(host)
     return KexecFacts(
-        rebooting=startup.is_rebooting(host),
+        rebooting=systemd_progress.is_rebooting(host),
         armed=is_armed(host),
         against=KexecCarrier(host).why_unusable(),
         taken=isinstance(running, Unknown) or running.kexec_staged,

@@ -13,14 +13,14 @@ from typing import Final
 from trialboot.config import is_armed
 from trialboot.core.facts import Unknown
 from trialboot.core.kernel import Kernel
-from trialboot.core.trial.execution.standstill import StuckBootFacts, why_no_reboot_after_stall
+from trialboot.core.trial.execution.stuck_trial import StuckBootFacts, why_no_reboot_after_stall
 from trialboot.core.trial.state import Decision, Trial
-from trialboot.host.door import Host
+from trialboot.host.host import Host
 from trialboot.loaders.one_shots.kexec import KexecCarrier
-from trialboot.nextboot import way_back
-from trialboot.readers import efi, kernel, startup
+from trialboot.readers import efi, kernel, systemd_progress
 from trialboot.readers.critical_work import find_work_unsafe_to_interrupt
 from trialboot.records import trial_records
+from trialboot.snapshot import rollback_safety
 from trialboot.workers import service
 from trialboot.writers import power
 
@@ -56,29 +56,29 @@ def _why_reboot_not_allowed(host: Host) -> str:
     trial = decision.trial if isinstance(decision, Decision) else decision
     running = kernel.read_running_kernel_info(host)
     out_of_reach = None
-    if isinstance(trial, Trial) and way_back.find_unmounted_boot_partition(host):
-        out_of_reach = way_back.why_rollback_unsafe_without_menu(host, trial.known_good)
+    if isinstance(trial, Trial) and rollback_safety.find_unmounted_boot_partition(host):
+        out_of_reach = rollback_safety.why_rollback_unsafe_without_menu(host, trial.known_good)
     now = StuckBootFacts(
         armed=is_armed(host),
         trial=trial,
         kernel=running,
         by_kexec=_is_foreign_kexec_boot(host, running),
-        menu=way_back.read_menu_if_loader_writable(host),
+        menu=rollback_safety.read_menu_if_loader_writable(host),
         boot_next=efi.describe_efi_boot_next(host),
-        judged_here=startup.is_unit_active(host, _DAEMON) is True,
-        came_up=startup.has_finished_booting(host),
-        password_asked=startup.is_password_prompt_pending(host),
+        judged_here=systemd_progress.is_unit_active(host, _DAEMON) is True,
+        came_up=systemd_progress.has_finished_booting(host),
+        password_asked=systemd_progress.is_password_prompt_pending(host),
         at_work=_describe_running_critical_work(host),
         out_of_reach=out_of_reach,
     )
     return why_no_reboot_after_stall(now) or (
-        way_back.why_known_good_damaged(host, trial) if out_of_reach is None else ""
+        rollback_safety.why_known_good_damaged(host, trial) if out_of_reach is None else ""
     )
 
 
 def _describe_running_critical_work(host: Host) -> str | Unknown:
     """Return the work that a reset would interrupt; empty if there is none."""
-    updating = startup.is_offline_update_boot(host)
+    updating = systemd_progress.is_offline_update_boot(host)
     if isinstance(updating, Unknown):
         return updating
     return "an offline update" if updating else find_work_unsafe_to_interrupt(host)

@@ -3,8 +3,8 @@
 It runs after trialboot-ask.service, whose answer it reads, and before trialboot-kexec.service.
 Without permission it withdraws a one-shot that was set before this node had a fleet. It also
 withdraws ours if other work needs the next boot. A foreign one-shot is never touched. Finally it
-stores which entry should boot, for the next boot to compare. Its rules are in `core/gate/turn.py`
-and `core/gate/shutdown.py`.
+stores which entry should boot, for the next boot to compare. Its rules are in
+`core/rollout/turn.py` and `core/rollout/shutdown.py`.
 """
 
 import sys
@@ -15,30 +15,30 @@ from trialboot.config import is_armed
 from trialboot.core.boot_set import BootSet, Fingerprint
 from trialboot.core.errors import HostError, LoaderError, StoreError, TrialbootError
 from trialboot.core.facts import Unknown
-from trialboot.core.gate import shutdown
-from trialboot.core.gate.armed import armed_candidate_if_pinned
-from trialboot.core.gate.board import Asked
-from trialboot.core.gate.one_shot import make_waiting_record
-from trialboot.core.gate.turn import OneShotAction, ShutdownFacts, decide_candidate_at_shutdown
-from trialboot.core.loaders.menu import KNOWN_GOOD, Menu, MenuEntry, resolve_one_shot_entry_id
+from trialboot.core.menus.menu import KNOWN_GOOD, Menu, MenuEntry, resolve_one_shot_entry_id
+from trialboot.core.rollout import shutdown
+from trialboot.core.rollout.armed_update import armed_candidate_if_pinned
+from trialboot.core.rollout.board import LastAnswer
+from trialboot.core.rollout.one_shot import make_waiting_record
+from trialboot.core.rollout.turn import OneShotAction, ShutdownFacts, decide_candidate_at_shutdown
 from trialboot.core.trial.execution.pinning import decision_if_pinned, has_unpin_action
 from trialboot.core.trial.state import Decision, Trial
-from trialboot.core.trial.values import Choice
-from trialboot.host.door import Host
-from trialboot.loaders.choice import read_writable_loader_and_menu
+from trialboot.core.trial.values import BootTarget
+from trialboot.host.host import Host
+from trialboot.loaders.detection import read_writable_loader_and_menu
 from trialboot.loaders.interface import Loader
-from trialboot.nextboot import way_back
-from trialboot.nextboot.boot_marks import (
+from trialboot.readers.efi import describe_efi_boot_next
+from trialboot.readers.systemd_progress import read_next_boot_maintenance_task
+from trialboot.records import fleet_records, trial_records
+from trialboot.records.boot_mark_records import FORETOLD
+from trialboot.snapshot import rollback_safety
+from trialboot.snapshot.boot_marks import (
     read_predicted_boot_entry,
     reset_boot_marks,
     save_predicted_boot_entry,
 )
-from trialboot.nextboot.detail import HashingContext, read_boot_set
-from trialboot.nextboot.waiting import is_candidate_waiting, needs_fleet_permission
-from trialboot.readers.efi import describe_efi_boot_next
-from trialboot.readers.startup import read_next_boot_maintenance_task
-from trialboot.records import fleet_records, trial_records
-from trialboot.records.mark_records import FORETOLD
+from trialboot.snapshot.boot_set_details import HashingContext, read_boot_set
+from trialboot.snapshot.waiting_update import is_candidate_waiting, needs_fleet_permission
 from trialboot.workers import service
 from trialboot.writers import hash_cache
 
@@ -63,7 +63,7 @@ def work(host: Host) -> None:
         menu = ensure_known_good_is_default(host, loader, menu, decision.trial)
     menu = _clear_guard_if_entry_changed(host, loader, menu, decision.trial)
     menu = _update_candidate_one_shot(
-        host, loader, menu, decision, answer if isinstance(answer, Asked) else None
+        host, loader, menu, decision, answer if isinstance(answer, LastAnswer) else None
     )
     service.save_if_possible(lambda: _record_expected_next_boot(host, menu, decision.trial))
 
@@ -103,7 +103,7 @@ def _clear_guard_if_entry_changed(host: Host, loader: Loader, menu: Menu, trial:
 
 
 def _update_candidate_one_shot(
-    host: Host, loader: Loader, menu: Menu, decision: Decision, answer: Asked | None
+    host: Host, loader: Loader, menu: Menu, decision: Decision, answer: LastAnswer | None
 ) -> Menu:
     """Set the one-shot if this reboot tries the candidate; return the resulting menu."""
     candidate = armed_candidate_if_pinned(decision)
@@ -149,17 +149,19 @@ def _record_expected_next_boot(host: Host, menu: Menu, trial: Trial) -> None:
     if foretold is None:
         FORETOLD.remove(host)
         return
-    behind = way_back.fallback_fingerprint_if_intact(host, menu, trial.known_good)
+    behind = rollback_safety.fallback_fingerprint_if_intact(host, menu, trial.known_good)
     save_predicted_boot_entry(
         host,
         replace(
-            foretold, behind=behind, partitions=way_back.list_boot_partition_mount_points(host)
+            foretold,
+            behind=behind,
+            partitions=rollback_safety.list_boot_partition_mount_points(host),
         ),
     )
 
 
 def _candidate_entry_fingerprint(
-    host: Host, menu: Menu, candidate: Choice, answer: Asked | None
+    host: Host, menu: Menu, candidate: BootTarget, answer: LastAnswer | None
 ) -> Fingerprint | Unknown:
     """Return the fingerprint of what the candidate's entry loads; Unknown without permission."""
     entry = shutdown.candidate_entry_if_permitted(menu, candidate, answer)
@@ -172,7 +174,7 @@ def _read_boot_set(host: Host, entry: MenuEntry) -> BootSet | Unknown:
 
 
 def _apply_one_shot_action(
-    host: Host, loader: Loader, move: OneShotAction, candidate: Choice
+    host: Host, loader: Loader, move: OneShotAction, candidate: BootTarget
 ) -> None:
     release = candidate.boot_set.release
     try:
@@ -185,7 +187,7 @@ def _apply_one_shot_action(
         raise HostError(f"{release} {failed}: {error}") from error
 
 
-def _set_one_shot(host: Host, loader: Loader, candidate: Choice) -> None:
+def _set_one_shot(host: Host, loader: Loader, candidate: BootTarget) -> None:
     """Set the one-shot, then delete the waiting record. If either fails, the candidate waits.
 
     After a power cut in between, the candidate boots, and the leftover record is discarded.
@@ -200,7 +202,7 @@ def _set_one_shot(host: Host, loader: Loader, candidate: Choice) -> None:
         raise
 
 
-def _withdraw_one_shot(host: Host, loader: Loader, candidate: Choice) -> None:
+def _withdraw_one_shot(host: Host, loader: Loader, candidate: BootTarget) -> None:
     """Store that the candidate waits, then delete its one-shot."""
     # If this cannot be stored it still waits, because it never had permission.
     service.save_if_possible(

@@ -2,12 +2,12 @@
 
 import sys
 
-from trialboot.host.door import Host
+from trialboot.host.host import Host
 from trialboot.host.output import print_error
-from trialboot.report.leaving import read_warning_before_leaving
+from trialboot.report.disarm_warning import read_warning_before_leaving
 from trialboot.workers import service
 from trialboot.workers.node import remove_node_labels_and_condition
-from trialboot.workers.release_host import restore_host_configuration
+from trialboot.workers.restore_host import restore_host_configuration
 
 
 def work(host: Host) -> None:

@@ -1,23 +1,23 @@
-"""trialboot-verify.service: judges this boot, and learns the contract from a sound one."""
+"""trialboot-verify.service: judges this boot, and learns the baseline from a sound one."""
 
 import sys
 from contextlib import suppress
 from functools import partial
 
 from trialboot.config import read_config, read_config_ignoring_errors
-from trialboot.core.cause import sort_cause_first
 from trialboot.core.errors import ConfigError
 from trialboot.core.facts import Unknown
+from trialboot.core.failure_cause import sort_cause_first
+from trialboot.core.sample.facts import Observation
+from trialboot.core.shared_terms import Outcome
 from trialboot.core.trial.events import Judgement
-from trialboot.core.verify.sample.facts import Observation
-from trialboot.core.verify.verdict import is_check_idle
-from trialboot.core.words import Outcome
+from trialboot.core.verdict import is_check_idle
 from trialboot.features.bundle.kept_verdicts import keep_verdict
 from trialboot.features.load_test.verdict import (
     add_notes_on_bpf_verifier_limit,
     verify_with_load_test,
 )
-from trialboot.host.door import Host
+from trialboot.host.host import Host
 from trialboot.host.output import print_error, print_line
 from trialboot.readers.ebpf_objects import read_bpf_objects
 from trialboot.records import verdict_records
@@ -27,13 +27,10 @@ from trialboot.report.progress import (
     delete_verification_progress,
     write_verification_progress,
 )
-from trialboot.verify import contract_store, verification
-from trialboot.verify.kernel_evidence import remember_errors_if_sound
-from trialboot.verify.readings import (
-    PendingVerdict,
-    Recording,
-)
-from trialboot.verify.sample import take_host_sample
+from trialboot.verification import baseline_store, verification
+from trialboot.verification.judge_readings import PendingVerdict, Recording
+from trialboot.verification.kernel_evidence import remember_errors_if_sound
+from trialboot.verification.sample import take_host_sample
 from trialboot.workers import service
 
 
@@ -44,17 +41,17 @@ def work(host: Host, look: verification.Look = take_host_sample) -> None:
     longer be able to reach this node and correct it. With a mistake, only a worse verdict is
     stored.
     """
-    contract_store.repair_contract_records(host)
+    baseline_store.repair_baseline_records(host)
     mistake = None
     try:
         config = read_config(host)
     except ConfigError as error:
         config, mistake = read_config_ignoring_errors(host), error
-    baseline = verification.read_verification_baseline(host, config)
+    expectations = verification.read_expectations(host, config)
     booted = host.monotonic() - min(host.uptime(), config.verify.minimum_settle_seconds)
     recordings: list[Recording] = []
     judgement, observation = verify_with_load_test(
-        host, config, partial(report_progress, host), look, baseline, record=recordings.append
+        host, config, partial(report_progress, host), look, expectations, record=recordings.append
     )
     with suppress(OSError):
         delete_verification_progress(host)
@@ -64,12 +61,16 @@ def work(host: Host, look: verification.Look = take_host_sample) -> None:
     with_headroom = add_notes_on_bpf_verifier_limit(judgement, objects)
     verdict_records.JUDGEMENT.save(host, with_headroom)
     service.save_if_possible(
-        lambda: _learn_contract_or_store_why_not(host, judgement, observation)
+        lambda: _learn_baseline_or_store_why_not(host, judgement, observation)
     )
     service.save_if_possible(
-        lambda: contract_store.store_reached_targets_if_sound(host, judgement)
+        lambda: baseline_store.store_reached_targets_if_sound(host, judgement)
     )
-    if baseline.on_trial and not baseline.before and judgement.verdict.outcome is Outcome.SOUND:
+    if (
+        expectations.on_trial
+        and not expectations.before
+        and judgement.verdict.outcome is Outcome.SOUND
+    ):
         seconds = host.monotonic() - booted
         service.save_if_possible(lambda: SETTLED.save(host, seconds))
     service.save_if_possible(lambda: remember_errors_if_sound(host, judgement, recordings[0]))
@@ -97,13 +98,13 @@ def report_progress(host: Host, pending: PendingVerdict) -> None:
         write_verification_progress(host, VerifyProgress(sample.at, deadline, checks))
 
 
-def _learn_contract_or_store_why_not(
+def _learn_baseline_or_store_why_not(
     host: Host, judgement: Judgement, observation: Observation
 ) -> None:
-    contract = contract_store.learn_and_store_contract(host, judgement, observation)
-    if isinstance(contract, Unknown):
-        print_line(f"nothing was learned from this boot: {contract.why}")
-    contract_store.store_why_no_contract_was_learned(host, contract, observation)
+    baseline = baseline_store.learn_and_store_baseline(host, judgement, observation)
+    if isinstance(baseline, Unknown):
+        print_line(f"nothing was learned from this boot: {baseline.why}")
+    baseline_store.store_why_no_baseline_was_learned(host, baseline, observation)
 
 
 if __name__ == "__main__":

@@ -2,7 +2,7 @@
 
 import sys
 
-from trialboot.verify import cluster_request
+from trialboot.verification import cluster_request
 from trialboot.workers import service
 
 if __name__ == "__main__":

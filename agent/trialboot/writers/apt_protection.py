@@ -1,7 +1,7 @@
 """Configures apt to keep the packages of the known-good's kernel when it removes unused ones.
 
 unattended-upgrades removes only what apt calls removable. An operator can still remove a kernel by
-name: the vault is there for that.
+name: the boot store is there for that.
 """
 
 import re
@@ -11,8 +11,8 @@ from pathlib import Path
 from typing import Final
 
 from trialboot.core.errors import HostError
-from trialboot.host.door import Host
 from trialboot.host.files import remove_durably, reraise_oserror_as, write_durably
+from trialboot.host.host import Host
 
 FOLDER: Final = "/etc/apt/apt.conf.d"
 FILE: Final = f"{FOLDER}/02trialboot-known-good"

@@ -8,14 +8,14 @@ from dataclasses import dataclass
 from typing import Final
 
 from trialboot.core.errors import HostError
-from trialboot.core.language import Word
-from trialboot.host.door import Host
+from trialboot.core.python_compat import TextEnum
 from trialboot.host.files import remove_durably, write_durably
+from trialboot.host.host import Host
 
 MARK: Final = "# Written by trialboot"
 
 
-class DoctorSetting(Word):
+class DoctorSetting(TextEnum):
     """A setting, by its name on the command line."""
 
     PANIC = "panic"

@@ -5,9 +5,9 @@ from itertools import islice
 from typing import Final
 
 from trialboot.core.errors import StoreError
-from trialboot.host.door import Host
 from trialboot.host.files import lock_for_update, reraise_oserror_as, write_durably
 from trialboot.host.hashes import Cache, Links
+from trialboot.host.host import Host
 
 MAX_HASHES: Final = 40_000
 """Twice the files of two kernels' modules and two firmware trees. Larger hosts keep more."""

@@ -17,7 +17,7 @@ from typing import Final
 
 from trialboot.core.errors import HostError
 from trialboot.core.trial.execution.inhibitors import ShutdownLock
-from trialboot.host.door import Host
+from trialboot.host.host import Host
 from trialboot.host.systemd import MANAGER
 
 _LOGIND: Final = "org.freedesktop.login1"

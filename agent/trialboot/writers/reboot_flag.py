@@ -9,8 +9,8 @@ from typing import Final
 
 from trialboot.core.errors import HostError
 from trialboot.core.packages.change import has_boot_package
-from trialboot.host.door import Host
 from trialboot.host.files import reraise_oserror_as, write_durably
+from trialboot.host.host import Host
 
 FLAG: Final = "/run/reboot-required"
 PACKAGES: Final = f"{FLAG}.pkgs"

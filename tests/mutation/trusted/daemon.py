@@ -1,14 +1,17 @@
 """The parts of the daemon that start a trial or reboot, and their rules."""
 
 MODULES = (
-    *(f"daemon.{name}" for name in ("judging", "performing", "reboots", "settings", "trial")),
-    *(f"core.trial.execution.{name}" for name in ("order", "judging", "mode")),
+    *(
+        f"daemon.{name}"
+        for name in ("verdict_handler", "perform_actions", "reboots", "settings", "trial")
+    ),
+    *(f"core.trial.execution.{name}" for name in ("action_order", "verdict_timing", "mode")),
 )
 TESTS = (
     *(
         f"tests/unit/daemon/test_{name}.py"
         for name in (
-            "judging",
+            "verdict_handler",
             "reboots",
             "records",
             "requests",
@@ -17,7 +20,7 @@ TESTS = (
             "settings",
         )
     ),
-    *(f"tests/unit/core/trial/test_{name}.py" for name in ("execution", "judging", "mode")),
+    *(f"tests/unit/core/trial/test_{name}.py" for name in ("execution", "verdict_timing", "mode")),
 )
 EQUIVALENT = {
     "daemon.trial.TrialRunner._is_pin_needed: not self._is_performing -> True": (
@@ -26,7 +29,7 @@ EQUIVALENT = {
     "daemon.reboots.RollbackRebooter._is_cancelled_by_disarm: return False -> pass": (
         "None is false, too"
     ),
-    "daemon.trial.TrialRunner._build_vault_failure_event: without not error.place": (
+    "daemon.trial.TrialRunner._build_boot_store_failure_event: without not error.place": (
         "the trial ignores the free space of an event without a place"
     ),
 }

@@ -1,12 +1,12 @@
 """The code that writes the boot loader or the records, or requests a reboot."""
 
 _LOADERS = (
-    "choice", "entries", "grub", "grub_bls", "grub_cfg", "inherited", "interface",
-    "known_good_file", "own_menu", "systemd_boot",
+    "detection", "entries", "grub", "grub_bls", "grub_cfg", "inherited_arguments", "interface",
+    "known_good_file", "host_menu_backup", "systemd_boot",
 )  # fmt: skip
 _CARRIERS = (
-    "boot_next", "carriers", "efi_variable", "environment_block", "kexec", "lost", "own_block",
-    "raid_member", "second_block", "trial_block",
+    "boot_next", "carriers", "efi_variable", "environment_block", "kexec", "failed_carriers",
+    "own_block", "raid_member", "second_block", "trial_block",
 )  # fmt: skip
 _SUBJECTS = ("boot", "fleet", "loss", "node", "package", "status", "trial", "verdict")
 _SLOWER = "the same result, only slower"
@@ -29,10 +29,11 @@ EQUIVALENT = {
         "loaders.grub.Grub._require_unmodified_known_good_entry: isinstance(menu, Menu) -> True"
     ): _FOR_MYPY,
     (
-        "loaders.inherited._strip_arguments_from_entry_file: without isinstance(clean, Unknown)"
+        "loaders.inherited_arguments._strip_arguments_from_entry_file: "
+        "without isinstance(clean, Unknown)"
     ): _FOR_MYPY,
     (
-        "loaders.inherited._iter_warnings_for_ukis: not any((path_exists(host, "
+        "loaders.inherited_arguments._iter_warnings_for_ukis: not any((path_exists(host, "
         "f'{folder}/{_IMAGES}') for folder in ESP_OR_BOOT)) -> False"
     ): _SLOWER,
     (

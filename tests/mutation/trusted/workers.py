@@ -2,39 +2,39 @@
 
 MODULES = (
     "workers.pin",
-    "workers.keeping",
+    "workers.keep_boot_sets",
     "workers.take_turn",
     "workers.stage_kexec",
     "workers.standstill",
     "workers.drill",
-    "workers.release_host",
-    "nextboot.waiting",
-    "nextboot.way_back",
-    "core.gate.one_shot",
-    "core.gate.shutdown",
+    "workers.restore_host",
+    "snapshot.waiting_update",
+    "snapshot.rollback_safety",
+    "core.rollout.one_shot",
+    "core.rollout.shutdown",
     "core.trial.execution.pinning",
-    "core.trial.execution.removal",
+    "core.trial.execution.package_removal",
     "core.trial.execution.rollback_check",
 )
 TESTS = (
-    "tests/unit/core/gate/test_one_shot.py",
-    "tests/unit/core/gate/test_shutdown.py",
+    "tests/unit/core/rollout/test_one_shot.py",
+    "tests/unit/core/rollout/test_shutdown.py",
     "tests/unit/core/trial/test_pinning.py",
-    "tests/unit/core/trial/test_removal.py",
+    "tests/unit/core/trial/test_package_removal.py",
     "tests/unit/core/trial/test_rollback_check.py",
-    "tests/unit/nextboot/test_linked_modules.py",
-    "tests/unit/nextboot/test_second_initrd.py",
+    "tests/unit/snapshot/test_linked_modules.py",
+    "tests/unit/snapshot/test_second_initrd.py",
     "tests/unit/workers/test_downgrade.py",
     "tests/unit/workers/test_drill.py",
     "tests/unit/workers/test_drill_hardware.py",
     "tests/unit/workers/test_failed_firmware.py",
     "tests/unit/workers/test_giving_back.py",
-    "tests/unit/workers/test_keeping.py",
+    "tests/unit/workers/test_keep_boot_sets.py",
     "tests/unit/workers/test_lost_partition.py",
     "tests/unit/workers/test_pin.py",
     "tests/unit/workers/test_pin_guards.py",
     "tests/unit/workers/test_probation_workers.py",
-    "tests/unit/workers/test_release_host.py",
+    "tests/unit/workers/test_restore_host.py",
     "tests/unit/workers/test_stage_kexec.py",
     "tests/unit/workers/test_stage_kexec_guards.py",
     "tests/unit/workers/test_standstill.py",
@@ -42,12 +42,12 @@ TESTS = (
     "tests/unit/workers/test_take_turn.py",
     "tests/unit/workers/test_take_turn_guards.py",
     "tests/unit/workers/test_waiting.py",
-    "tests/unit/workers/test_way_back.py",
+    "tests/unit/workers/test_rollback_safety.py",
 )
 _NARROWS = "why_not_fail gives a reason in this case; the test only narrows a type"
 _CHECKED = "missing_file has refused an entry with a missing file; the test only narrows a type"
 EQUIVALENT = {
-    "core.trial.execution.removal.decision_for_reinstall: without good is None": (
+    "core.trial.execution.package_removal.decision_for_reinstall: without good is None": (
         "a pinned trial always has a default; the test only narrows a type"
     ),
     "workers.pin._remove_obsolete_candidate_entry: without kept_candidate_fingerprint(before)": (
@@ -61,16 +61,18 @@ EQUIVALENT = {
         "an entry that was written has been read back"
     ),
     (
-        "workers.keeping.store_menu_entry_files_in_vault: boot_set.fingerprint in "
+        "workers.keep_boot_sets.keep_menu_entry_files: boot_set.fingerprint in "
         "boot_sets.list_kept_fingerprints(host) -> True"
     ): ("verify refuses a boot set that is not kept, and that error is suppressed"),
     (
-        "workers.keeping._locate_or_unpack_kernel_and_initrds: isinstance(path, str) -> True"
+        "workers.keep_boot_sets._locate_or_unpack_kernel_and_initrds: "
+        "isinstance(path, str) -> True"
     ): _CHECKED,
     (
-        "workers.keeping._locate_boot_set_parts_on_host: isinstance(devicetree, str) -> True"
+        "workers.keep_boot_sets._locate_boot_set_parts_on_host: "
+        "isinstance(devicetree, str) -> True"
     ): _CHECKED,
-    "workers.keeping._locate_boot_set_parts_on_host: without entry.devicetree": (
+    "workers.keep_boot_sets._locate_boot_set_parts_on_host: without entry.devicetree": (
         "host_path finds no empty path"
     ),
     (
@@ -78,11 +80,11 @@ EQUIVALENT = {
     ): "it only saves a read",
     "workers.drill.work: without not isinstance(trial, Trial)": _NARROWS,
     "workers.drill.work: without not trial.drill": _NARROWS,
-    "workers.drill.work: without not isinstance(order, Order)": _NARROWS,
-    "nextboot.way_back._is_default_an_intact_known_good: return False -> pass": (
+    "workers.drill.work: without not isinstance(order, DrillOrder)": _NARROWS,
+    "snapshot.rollback_safety._is_default_an_intact_known_good: return False -> pass": (
         "boot_parts reads the same manifest next, and its error leads to the same result"
     ),
-    "nextboot.waiting.is_candidate_waiting: trial.phase is not Phase.ARMED -> False": (
+    "snapshot.waiting_update.is_candidate_waiting: trial.phase is not Phase.ARMED -> False": (
         "it only saves reading three files: still_waits tests the phase too"
     ),
 }

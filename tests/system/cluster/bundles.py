@@ -8,7 +8,7 @@ from tests.system.cluster_node import Node
 from trialboot.features.bundle.bundle_file import Bundle, unpack_bundle
 from trialboot.features.bundle.kept_verdicts import FOLDER, list_kept_verdicts
 from trialboot.features.bundle.replay import replay_bundle, summarize_verdict
-from trialboot.host.door import Host
+from trialboot.host.host import Host
 
 _FILE = "/root/bundle.json.gz"
 

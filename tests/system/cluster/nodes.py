@@ -21,8 +21,8 @@ _PACKAGES: Final = (
     "python3-apt",  # for Ansible, which would fetch it
 )
 FILES: Final = Path(__file__).with_name("root")
-_CONTRACT_SECONDS: Final = 30.0
-"""How long agents must have run before a contract is learned, in place of five minutes."""
+_BASELINE_SECONDS: Final = 30.0
+"""How long agents must have run before a baseline is learned, in place of five minutes."""
 _NOT_ON_OVERLAY: Final = "/var/lib/containerd"
 """The layers of containers are overlays themselves."""
 
@@ -45,8 +45,8 @@ def template(folder: Path) -> Iterator[Path]:
 
 
 def hasten(node: Node) -> None:
-    """Make the trialboot of a node learn its contract sooner."""
-    Installed(node.place).hasten("contract", _CONTRACT_SECONDS)
+    """Make the trialboot of a node learn its baseline sooner."""
+    Installed(node.place).hasten("contract", _BASELINE_SECONDS)
 
 
 def number_of(name: str) -> int:

@@ -101,14 +101,14 @@ class Cluster:
             nodes.hasten(node)
 
     def wait_until_settled(self) -> None:
-        """Wait until all pods are ready, and each node has learned its contract with them."""
+        """Wait until all pods are ready, and each node has learned its baseline with them."""
         self.wait("all pods are ready", self.all_pods_are_ready)
         # The first verification began before the pods were there, and has not learned them.
         since = time.strftime(_TIMESTAMP, time.gmtime())
         pending = set(self.nodes)
 
         def have_learned() -> bool:
-            pending.difference_update([n for n in pending if self._renew_contract(n, since)])
+            pending.difference_update([n for n in pending if self._renew_baseline(n, since)])
             return not pending
 
         self.wait("all have learned their contract", have_learned)
@@ -122,11 +122,11 @@ class Cluster:
             self.booted[name].clear()
         self.wait("all pods are ready", self.all_pods_are_ready)
 
-    def _renew_contract(self, name: str, since: str) -> bool:
-        """Tell whether a node's contract is as new as this; if not, have the node verified."""
+    def _renew_baseline(self, name: str, since: str) -> bool:
+        """Tell whether a node's baseline is as new as this; if not, have the node verified."""
         node = self.nodes[name]
-        contract = json.loads(node.ask("contract", "--json")[1])["contract"]
-        if contract and contract["learned_at"] > since:
+        baseline = json.loads(node.ask("contract", "--json")[1])["contract"]
+        if baseline and baseline["learned_at"] > since:
             return True
         node.machine.run(("systemctl", "start", "--no-block", "trialboot-verify.service"))
         return False

@@ -11,8 +11,8 @@ from tests.system.cluster import faults
 from tests.system.cluster.applications import DEPLOYMENTS, deployment
 from tests.system.cluster.reboots import Kured
 from tests.system.cluster.running import QUICK, Cluster
+from trialboot.core.checks.application_health import START_SECONDS
 from trialboot.core.drain import DRAIN_PATIENCE, LOOK_SOON
-from trialboot.core.verify.cluster.usual_work import START_SECONDS
 
 pytestmark = pytest.mark.long
 

@@ -10,7 +10,7 @@ from tests.system import toys
 from tests.system.cluster import faults
 from tests.system.cluster.reboots import Kured
 from tests.system.cluster.running import QUICK, TRYING, Cluster, is_ready
-from trialboot.core.places import MANAGER
+from trialboot.core.daemon_paths import MANAGER
 
 ON_TRIAL = ("Unknown", "TrialRunning")
 IN_VAIN = 3

@@ -1,4 +1,4 @@
-"""Trials that end in doubt. kured reboots, and nobody types a command."""
+"""Trials that end inconclusively. kured reboots, and nobody types a command."""
 
 import pytest
 
@@ -30,7 +30,9 @@ def test_good_update_reaches_all_nodes_after_passing_fault(cluster: Cluster, kur
     assert cluster.booted["n2"] == cluster.booted["n3"] == [release]
 
 
-def test_bad_update_stays_stopped_after_second_doubt(cluster: Cluster, kured: Kured) -> None:
+def test_bad_update_stays_stopped_after_second_inconclusive_failure(
+    cluster: Cluster, kured: Kured
+) -> None:
     release, old = cluster.new_release(), cluster.known_good("n1")
     cluster.install_on(TRYING, faults.kernel_with(faults.KUBELET_EXITS, release))
     cluster.wait_until_armed(TRYING, release)

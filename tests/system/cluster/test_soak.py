@@ -12,7 +12,7 @@ from tests.system.cluster.applications import DEPLOYMENTS, deployment
 from tests.system.cluster.reboots import Kured
 from tests.system.cluster.running import QUICK, TRYING, Cluster, is_ready
 from tests.system.cluster.silence import frozen, waits_because
-from trialboot.core.verify.cluster.usual_work import START_SECONDS
+from trialboot.core.checks.application_health import START_SECONDS
 
 pytestmark = pytest.mark.long
 

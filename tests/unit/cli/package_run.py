@@ -1,10 +1,10 @@
-"""The state of a host whose outlook a package run may have outdated."""
+"""The state of a host whose next-boot summary a package run may have outdated."""
 
 from typing import Any
 
-from tests.unit.report.states import outlook, state, trial
-from trialboot.core.nextboot.change import Change
-from trialboot.core.words import Phase
+from tests.unit.report.states import next_boot, state, trial
+from trialboot.core.shared_terms import Phase
+from trialboot.core.update.change import Change
 
 PACKAGE_RUN = "a package run is under way (apt)"
 
@@ -13,7 +13,7 @@ def seen(*changes: Change, outdated: str = "") -> dict[str, Any]:
     phase = Phase.ARMED if changes else Phase.STEADY
     return state(
         trial(phase),
-        outlook=outlook(changes=changes),
+        next_boot=next_boot(changes=changes),
         outdated=outdated,
         awaits_package_run=outdated == PACKAGE_RUN,
     )

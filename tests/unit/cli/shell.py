@@ -19,7 +19,7 @@ if TYPE_CHECKING:
     from collections.abc import Sequence
     from pathlib import Path
 
-    from trialboot.host.door import Host
+    from trialboot.host.host import Host
 
 BUS: Final = ("org.trialboot1", "/org/trialboot1", "org.trialboot1.Manager")
 

@@ -13,26 +13,26 @@ import pytest
 
 from tests.fakes.folder import write
 from tests.unit.cli.shell import Screen
-from tests.unit.core.trial.samples import GOOD, WAITING, choice, condemned
-from tests.unit.core.verify.host_states import SERVER, kernel
-from tests.unit.core.verify.nodes import nic
-from tests.unit.core.verify.samples import KERNEL, route
+from tests.unit.core.checks.host_states import SERVER, kernel
+from tests.unit.core.checks.nodes import nic
+from tests.unit.core.checks.samples import KERNEL, route
+from tests.unit.core.trial.samples import GOOD, WAITING, condemned, target
 from tests.unit.report.states import state
-from tests.unit.verify.simulated_node import K3S, WELL, Moment, learned
+from tests.unit.verification.simulated_node import K3S, WELL, Moment, learned
 from trialboot.cli.accept import accept_command
+from trialboot.core.checks.network.pings import Group
+from trialboot.core.daemon_paths import STATE
 from trialboot.core.errors import HostError
-from trialboot.core.places import STATE
 from trialboot.core.trial.events import Retried
 from trialboot.core.trial.machine.step import step
-from trialboot.core.verify.network.pings import Group
-from trialboot.host.door import Host
 from trialboot.host.files import open_fd
+from trialboot.host.host import Host
 from trialboot.records import loss_records
 from trialboot.report.layout import Style, render_blocks
 from trialboot.report.loss_state import losses_to_json
 from trialboot.report.status_screen import build_status_screen
 from trialboot.report.why_screen import build_why_screen
-from trialboot.verify.amendments import PATH
+from trialboot.verification.amendments import PATH
 
 STORAGE = route("10.7.0.0/24", device="eth1", protocol=KERNEL)
 TWO_CARDS = Moment(K3S.plus(links=(nic("eth1", 2),), routes=(STORAGE,)))
@@ -126,7 +126,7 @@ def test_loss_that_only_the_update_has_stays_accepted_until_its_trial(root: Oper
 
 def test_failure_of_another_kernel_stays(root: Operator) -> None:
     root.fail_trial()
-    node, earlier = root.node, replace(condemned(choice("panics")), at="2025-12-01T00:00:00Z")
+    node, earlier = root.node, replace(condemned(target("panics")), at="2025-12-01T00:00:00Z")
     node.trial = replace(node.trial, condemned=(earlier, *node.trial.condemned))
     assert (root.run("accept", CARD), node.trial.condemned) == (0, (earlier,))
 

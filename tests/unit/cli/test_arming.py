@@ -19,9 +19,9 @@ from tests.unit.screens.reader import Terminal, as_nobody
 from trialboot.cli import commands as cli
 from trialboot.cli.arming import set_key_in_config_text
 from trialboot.config import DISARMED, DROP_INS, PATH, MinimumProtection, Mode, parse_config
+from trialboot.core.checks.no_baseline_reason import NoBaselineReason
 from trialboot.core.errors import ConfigError, HostError, LoaderError
 from trialboot.core.trial.state import Decision, Trial
-from trialboot.core.verify.unlearned import Unlearned
 from trialboot.features.doctor.rules.diagnosis import ROWS
 from trialboot.host import records
 from trialboot.records import trial_records, verdict_records
@@ -240,8 +240,8 @@ def test_arm_lists_failure_types_that_host_cannot_recover_from(node: Shell) -> N
     assert node.config().mode is Mode.ARMED
 
 
-def test_arm_reports_when_contract_is_expected_to_be_learned(node: Shell) -> None:
-    young = Unlearned(why="its agents are young", until="12:05 UTC")
+def test_arm_reports_when_baseline_is_expected_to_be_learned(node: Shell) -> None:
+    young = NoBaselineReason(why="its agents are young", until="12:05 UTC")
     records.save(node.host, verdict_records.UNLEARNED, young)
     assert node.run("arm") == 0
     assert "updates wait while this node's baseline is learned until 12:05 UTC" in node.err

@@ -16,27 +16,27 @@ import trialboot.cli
 from tests.host.conftest import run_inside
 from tests.unit.boot_hosts import controlled_fedora, controlled_systemd_boot
 from tests.unit.cli.shell import BUS, Shell
-from tests.unit.core.verify.samples import contract
+from tests.unit.core.checks.samples import baseline
 from tests.unit.features.fleet.rules.nodes import CRASHED
-from tests.unit.report.states import NEW, PROVEN, REFUSED, condemned, outlook, state, told, trial
+from tests.unit.report.states import NEW, PROVEN, REFUSED, condemned, next_boot, state, told, trial
 from tests.unit.workers.debian_host import NEW as NEW_RELEASE
 from tests.unit.workers.debian_host import OLD as OLD_RELEASE
 from tests.unit.workers.debian_host import debian
 from trialboot import __version__
 from trialboot.cli import commands as cli
-from trialboot.cli import standalone
+from trialboot.cli import without_daemon
 from trialboot.core.errors import HostError
-from trialboot.core.nextboot.change import Change
+from trialboot.core.shared_terms import Area, Outcome, Phase
 from trialboot.core.trial.state import Trial
-from trialboot.core.words import Area, Outcome, Phase
+from trialboot.core.update.change import Change
 from trialboot.host import records
-from trialboot.records.contracts import CONTRACTS
+from trialboot.records.baseline_records import BASELINES
 from trialboot.records.shared_records import REACHED
 from trialboot.report.layout import Style, render_blocks
 from trialboot.report.next_screen import build_next_boot_screen
 from trialboot.report.status_screen import build_status_screen
 from trialboot.report.why_screen import build_why_screen
-from trialboot.verify.proof import load_reached_targets
+from trialboot.verification.proof import load_reached_targets
 
 # --- reading ------------------------------------------------------------------------------------
 
@@ -138,7 +138,7 @@ def test_next_command_exits_1_on_changes_only_with_exit_code_option(
 ) -> None:
     changes = tuple(Change(area=Area.INITRD, subject=s, before="a", after="b") for s in rows)
     phase = Phase.ARMED if changes else Phase.STEADY
-    shell.knows(state(trial(phase), outlook=outlook(changes=changes)))
+    shell.knows(state(trial(phase), next_boot=next_boot(changes=changes)))
     assert shell.run("next", *option) == code
 
 
@@ -146,7 +146,7 @@ def test_next_command_exits_1_on_changes_only_with_exit_code_option(
 
 
 def test_each_verdict_has_its_own_exit_code() -> None:
-    assert dict(standalone.OUTCOME_CODES) == {
+    assert dict(without_daemon.OUTCOME_CODES) == {
         Outcome.SOUND: 0,
         Outcome.WORSE: 1,
         Outcome.UNSURE: 2,
@@ -422,8 +422,8 @@ def test_unhandled_exception_exits_70(
     assert capsys.readouterr().err.splitlines()[-1] == r"ZeroDivisionError: a\x1b[31m"
 
 
-def test_forgetting_the_contract_also_forgets_which_targets_were_reached(shell: Shell) -> None:
-    records.save(shell.host, CONTRACTS, (contract(),))
+def test_forgetting_the_baseline_also_forgets_which_targets_were_reached(shell: Shell) -> None:
+    records.save(shell.host, BASELINES, (baseline(),))
     records.save(shell.host, REACHED, ("gateway",))
     assert shell.run("contract", "--forget") == 0
     assert load_reached_targets(shell.host) == ()

@@ -10,7 +10,7 @@ from trialboot.cli.configuration import config_command
 from trialboot.config import DROP_INS, PATH, Config
 from trialboot.core.errors import ConfigError
 from trialboot.core.formats.settings import flatten_settings
-from trialboot.verify.amendments import PATH as CONTRACT
+from trialboot.verification.amendments import PATH as CONTRACT
 
 DROP_IN = f"{DROP_INS}/50-site.toml"
 
@@ -66,7 +66,7 @@ def test_config_check_validates_file_at_any_path(tmp_path, capsys):
         ("/tmp/contract.toml", 'pins = ["x"]', "1: unknown key: pins; write pin"),
     ],
 )
-def test_config_check_recognizes_and_validates_contract_file(tmp_path, capsys, path, text, told):
+def test_config_check_recognizes_and_validates_baseline_file(tmp_path, capsys, path, text, told):
     assert config_command(host_with(tmp_path, {path: text}), check=path, as_json=False) == 78
     assert capsys.readouterr().err.startswith(f"{path}:{told}")
 

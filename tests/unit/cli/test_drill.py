@@ -8,17 +8,17 @@ import pytest
 
 from tests.unit.boot_hosts import protected
 from tests.unit.cli.shell import Shell
-from tests.unit.report.states import GOOD, PROVEN, outlook, state, trial
+from tests.unit.report.states import GOOD, PROVEN, next_boot, state, trial
 from trialboot.core.errors import HostError
 from trialboot.core.facts import BootId, EntryId
+from trialboot.core.shared_terms import Phase
 from trialboot.core.trial.state import Trial
-from trialboot.core.trial.values import Drill, Failure, TimelineEntry
-from trialboot.core.words import Phase
+from trialboot.core.trial.values import Drill, DrillFault, TimelineEntry
 
 AT = "2026-01-01T00:00:00Z"
 STEADY = trial(Phase.STEADY, judged=PROVEN)
-READY = Drill(failure=Failure.PANIC, at=AT, boot=BootId("boot-1"), entry=EntryId("own"))
-WAITS = Drill(failure=Failure.PANIC, at=AT, boot=BootId("boot-1"))
+READY = Drill(failure=DrillFault.PANIC, at=AT, boot=BootId("boot-1"), entry=EntryId("own"))
+WAITS = Drill(failure=DrillFault.PANIC, at=AT, boot=BootId("boot-1"))
 OFF = TimelineEntry(
     at=AT, boot=BootId("boot-1"), text="the drill is called off: the next boot changes"
 )
@@ -46,7 +46,7 @@ class Node(Shell):
 
 
 def armed(made: Trial, **other: Any) -> dict[str, Any]:
-    return state(made, **{"mode": "armed", "outlook": outlook(wanted=GOOD), **other})
+    return state(made, **{"mode": "armed", "next_boot": next_boot(wanted=GOOD), **other})
 
 
 @pytest.fixture

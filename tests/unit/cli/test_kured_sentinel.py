@@ -9,11 +9,11 @@ from tests.unit.cli.shell import Shell
 from tests.unit.report.states import NEW, state, trial
 from trialboot.core.drain import DRAIN_PAUSE, LOOK_LATER
 from trialboot.core.errors import HostError
-from trialboot.core.gate.board import Asked, Permission
 from trialboot.core.packages.change import PackageChange
 from trialboot.core.packages.transaction import Transaction
+from trialboot.core.rollout.board import LastAnswer, Permission
+from trialboot.core.shared_terms import Answer, Phase
 from trialboot.core.timestamp import add_seconds
-from trialboot.core.words import Answer, Phase
 from trialboot.records.package_records import JOURNAL
 from trialboot.workers import render
 
@@ -50,7 +50,7 @@ def test_option_reboots_for_libc_unless_a_trial_will_come(
 ) -> None:
     shell.daemon = state(trial(Phase.STEADY))
     if answer:
-        asked = Asked(
+        asked = LastAnswer(
             at=shell.host.timestamp(),
             permission=Permission(answer=answer, why="no"),
             must_reserve=True,
@@ -81,7 +81,7 @@ def test_sentinel_of_a_large_cluster_offers_a_reboot_only_after_its_own_polls(
 ) -> None:
     at, go = add_seconds(shell.host.timestamp(), -age), Permission(answer=Answer.GO, why="go")
     shell.daemon = state(
-        trial(Phase.ARMED, candidate=NEW), asked=Asked(at=at, permission=go, spacing=3600)
+        trial(Phase.ARMED, candidate=NEW), asked=LastAnswer(at=at, permission=go, spacing=3600)
     )
     shell.daemon["next"]["boots_another"] = True
     assert (shell.run("kured", step), "LookAtBoard" in shell.asked) == (code, polls)
@@ -89,7 +89,7 @@ def test_sentinel_of_a_large_cluster_offers_a_reboot_only_after_its_own_polls(
 
 def test_sentinel_says_no_if_the_poll_for_an_old_yes_does_not_end(shell: Shell) -> None:
     at, go = add_seconds(shell.host.timestamp(), -61), Permission(answer=Answer.GO, why="go")
-    shell.daemon = state(trial(Phase.ARMED, candidate=NEW), asked=Asked(at=at, permission=go))
+    shell.daemon = state(trial(Phase.ARMED, candidate=NEW), asked=LastAnswer(at=at, permission=go))
     shell.daemon["next"]["boots_another"] = True
     assert shell.run("kured", "sentinel") == 1
 

@@ -11,9 +11,9 @@ from tests.unit.cli.shell import Shell
 from tests.unit.report.states import NEW, state, trial
 from trialboot.cli.may_reboot import PAUSE, RESERVE_PATIENCE
 from trialboot.core.errors import HostError
-from trialboot.core.gate.board import Asked, Permission
+from trialboot.core.rollout.board import LastAnswer, Permission
+from trialboot.core.shared_terms import Answer, Phase
 from trialboot.core.trial.queries.waits import WaitKind, WaitReason
-from trialboot.core.words import Answer, Phase
 from trialboot.host import records
 from trialboot.records.request_records import REBOOT_INTENT
 
@@ -99,7 +99,7 @@ class Board(Daemon):
             return ""
         why = "" if self.asked_at == OLD else FIRST
         permission = replace(TURN, answer=Answer.WAIT, why=why) if why else TURN
-        asked = Asked(
+        asked = LastAnswer(
             at=self.asked_at, permission=permission, fingerprint=NEW.boot_set.fingerprint
         )
         armed = trial(Phase.ARMED, candidate=NEW)
@@ -121,7 +121,7 @@ class ControlPlane(Shell):
         super().__init__(root)
         self.reaches_board = reaches_board
         go = Permission(answer=Answer.GO, why="this node tries it first")
-        self.answer = Asked(at=self.host.timestamp(), permission=go, must_reserve=True)
+        self.answer = LastAnswer(at=self.host.timestamp(), permission=go, must_reserve=True)
 
     def _call(self, *words: Any, **_options: Any) -> str:
         if "LookAtBoard" in words and self.reaches_board and self.host.exists(REBOOT_INTENT):
@@ -146,7 +146,7 @@ def test_may_reboot_exits_1_if_reservation_fails(tmp_path: Path) -> None:
 
 def test_may_reboot_exits_3_while_node_waits_for_permission_to_roll_back(shell: Shell) -> None:
     wait = Permission(answer=Answer.WAIT, why="worker-1 is to be rebooted first")
-    asked = Asked(at=shell.host.timestamp(), permission=wait, return_turn=wait)
+    asked = LastAnswer(at=shell.host.timestamp(), permission=wait, return_turn=wait)
     waiting = state(
         trial(Phase.STEADY),
         asked=asked,
@@ -180,12 +180,12 @@ class IdleServer(Shell):
 
     waits = ""
     has_change = False
-    answer: Asked | None = None
+    answer: LastAnswer | None = None
 
     def _call(self, *words: Any, **_options: Any) -> str:
         if "LookAtBoard" in words:
             now, takes = self.host.timestamp(), self.host.exists(REBOOT_INTENT) and not self.waits
-            self.answer = Asked(
+            self.answer = LastAnswer(
                 at=now,
                 permission=TURN,
                 control_plane=True,
@@ -251,7 +251,7 @@ class BesideBrokenNodes(Shell):
         if "LookAtBoard" in words:
             self.asked_at = self.host.timestamp()
         why = "" if self.asked_at == OLD else "the budget is in use by worker-1 (broken)"
-        asked = Asked(at=self.asked_at, permission=TURN, reboot_waits=why)
+        asked = LastAnswer(at=self.asked_at, permission=TURN, reboot_waits=why)
         view = {
             "asked": asked,
             "is_member": True,
@@ -279,6 +279,8 @@ def test_worker_without_update_polls_and_waits_for_broken_nodes(
 def test_healthy_worker_waits_for_the_api_server(
     shell: Shell, mode: str, broken: str, code: int
 ) -> None:
-    away = Asked(at=shell.host.timestamp(), permission=Permission(answer=Answer.AWAY, why="down"))
+    away = LastAnswer(
+        at=shell.host.timestamp(), permission=Permission(answer=Answer.AWAY, why="down")
+    )
     shell.daemon = state(trial(Phase.STEADY, broken=broken), asked=away, is_member=True, mode=mode)
     assert shell.run("may-reboot") == code

@@ -13,12 +13,12 @@ from trialboot.cli.arguments import parse_hold_end as parse_end
 from trialboot.cli.requests import hold_end_timestamp
 from trialboot.core.errors import HostError
 from trialboot.core.facts import BootId
+from trialboot.core.shared_terms import Phase
 from trialboot.core.trial.events import Held
 from trialboot.core.trial.values import Hold
-from trialboot.core.verify.verdict import Verdict
-from trialboot.core.words import Phase
+from trialboot.core.verdict import Verdict
 from trialboot.daemon.requests import convert_request_to_event
-from trialboot.host.door import Host
+from trialboot.host.host import Host
 
 NOW = datetime(2026, 12, 21, 13, 0, 0, tzinfo=timezone.utc)
 HOST = Host(root=Path("/nowhere"), now=lambda: NOW)
@@ -28,7 +28,7 @@ def test_confirmation_needs_yes_option_if_there_is_no_terminal(shell: Shell) -> 
     assert shell.run("hold", "freeze") == 74
     assert shell.asked == []
     assert shell.err == (
-        "No change will be tried on this host until «trialboot release»; it boots what it boots "
+        "No update will be tried on this host until «trialboot release»; it boots what it boots "
         "now.\ntrialboot: nothing was done; --yes skips the question\n"
     )
 

@@ -1,12 +1,12 @@
-"""A verdict is told check by check, and a contract by the lines that its amendments name."""
+"""A verdict is told check by check, and a baseline by the lines that its amendments name."""
 
-from tests.unit.core.verify.samples import contract
+from tests.unit.core.checks.samples import baseline
 from tests.unit.report.shown import lines_of
-from trialboot.cli.verdict_report import format_contract_lines, render_verdict_screen
+from trialboot.cli.verdict_report import format_baseline_lines, render_verdict_screen
+from trialboot.core.baseline.baseline import Amendments
 from trialboot.core.facts import Unknown
-from trialboot.core.verify.learned.contract import Amendments
-from trialboot.core.verify.verdict import Check, CheckAnswer, Verdict
-from trialboot.core.words import Outcome
+from trialboot.core.shared_terms import Outcome
+from trialboot.core.verdict import Check, CheckAnswer, Verdict
 
 ROLES = Check(
     name="roles", answer=CheckAnswer.FAIL, reasons=("cil_x is missing",), notes=("new y",)
@@ -40,11 +40,11 @@ def test_reason_that_belongs_to_no_check_is_shown_above_the_checks() -> None:
     assert lines_of(render_verdict_screen(verdict))[1] == "reason not the same long enough"
 
 
-def test_contract_lines_are_marked_as_pinned_ignored_or_added() -> None:
+def test_baseline_lines_are_marked_as_pinned_ignored_or_added() -> None:
     said = Amendments(
         pin=("role: cgroup:root|*",), ignore=("remote routes: *",), add=("link: wg0",)
     )
-    assert format_contract_lines(contract(), said) == [
+    assert format_baseline_lines(baseline(), said) == [
         "# learned 2026-01-01T00:00:00Z in boot boot-0, kernel 6.1-old",
         "# CNI: no configuration seen",
         "role: cgroup:root|cgroup|inet4_connect|cil_sock4_connect  (pinned)",
@@ -59,23 +59,23 @@ def test_contract_lines_are_marked_as_pinned_ignored_or_added() -> None:
     ]
 
 
-def test_reached_ping_targets_are_listed_in_contract_and_can_be_ignored() -> None:
+def test_reached_ping_targets_are_listed_in_baseline_and_can_be_ignored() -> None:
     reached = ("gateway", "ping api IPv4 connects", "ping dns IPv4 from any pod")
     amendments = Amendments(ignore=("reach: cluster DNS over IPv4",))
-    assert format_contract_lines(contract(), amendments, reached)[-2:] == [
+    assert format_baseline_lines(baseline(), amendments, reached)[-2:] == [
         "reach: API Service over IPv4: connects",
         "reach: cluster DNS over IPv4: from any pod  (ignored)",
     ]
-    lost = format_contract_lines(contract(), amendments, Unknown("torn"))
+    lost = format_baseline_lines(baseline(), amendments, Unknown("torn"))
     assert lost[-1] == "# What answered this node's pings cannot be read: torn."
 
 
-def test_missing_or_unreadable_contract_is_explained() -> None:
-    assert format_contract_lines(None, Amendments())[0].startswith("Nothing was learned yet")
+def test_missing_or_unreadable_baseline_is_explained() -> None:
+    assert format_baseline_lines(None, Amendments())[0].startswith("Nothing was learned yet")
     locked = Unknown("contracts.json: [Errno 13] Permission denied: 'contracts.json'")
-    assert format_contract_lines(locked, Amendments()) == [
+    assert format_baseline_lines(locked, Amendments()) == [
         "Only root may read the baseline: run it with sudo."
     ]
-    told = format_contract_lines(Unknown("contracts.json: not JSON"), Amendments())
+    told = format_baseline_lines(Unknown("contracts.json: not JSON"), Amendments())
     assert told[0] == "The baseline cannot be read: contracts.json: not JSON."
     assert "--forget" in told[1]

@@ -17,15 +17,15 @@ from tests.unit.report.states import (
     PROVEN,
     WAITING,
     awaiting_baseline,
-    outlook,
+    next_boot,
     state,
     trial,
 )
 from tests.unit.screens.reader import Terminal
 from trialboot.cli import commands
 from trialboot.cli.terminal import open_progress_line
+from trialboot.core.shared_terms import Phase
 from trialboot.core.trial.values import Probation
-from trialboot.core.words import Phase
 from trialboot.report.progress import FILE, VerifyProgress, write_verification_progress
 
 ON_TRIAL = state(trial(Phase.TRIAL, running=NEW, candidate=NEW), verifying=True)
@@ -130,7 +130,7 @@ def test_watch_ends_if_no_known_good_comes(
 
 def test_next_waits_until_an_update_on_probation_is_armed(shell: Shell) -> None:
     ending = trial(Phase.STEADY, probation=Probation(blessed=GOOD, since=AT))
-    shell.knows(state(ending, outlook=outlook(next_entry=NEW.entry, once_pending=True)))
+    shell.knows(state(ending, next_boot=next_boot(next_entry=NEW.entry, once_pending=True)))
     shell.becomes = [state(trial(Phase.ARMED, candidate=NEW))]
     assert shell.run("next") == 0
     assert shell.out.startswith("TRIAL: the next boot is 6.1-new, once, as a trial\n")

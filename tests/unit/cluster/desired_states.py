@@ -8,7 +8,7 @@ from tests.fakes.apiserver import ApiServer
 from trialboot.cluster.node import (
     CONDITION,
 )
-from trialboot.core.trial.node import DesiredState, Notice
+from trialboot.core.trial.node_state import DesiredState, Notice
 
 AT = "2026-11-22T12:00:00Z"
 TRIAL = DesiredState(

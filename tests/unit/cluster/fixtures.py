@@ -11,7 +11,7 @@ from tests.fakes.pki import PKI
 from tests.system.kubeserver import KubeServer
 from tests.system.twins import Real, TwinCluster
 from trialboot.cluster.api import Api
-from trialboot.host.door import Host
+from trialboot.host.host import Host
 
 
 @pytest.fixture(scope="session")

@@ -25,7 +25,7 @@ from trialboot.cluster.api import (
 )
 from trialboot.cluster.credential import read_credential
 from trialboot.core.errors import ClusterAwayError, ClusterError, RefusedError
-from trialboot.host.door import Host
+from trialboot.host.host import Host
 
 NODE = "/api/v1/nodes/node-a"
 CA = "/var/lib/kubelet/pki/ca.crt"

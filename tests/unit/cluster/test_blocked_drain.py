@@ -18,7 +18,7 @@ from trialboot.core.drain import DRAIN_PAUSE, Blocker, Drain
 from trialboot.core.errors import ClusterAwayError
 from trialboot.core.timestamp import add_seconds
 from trialboot.features.fleet.rules.cluster_nodes import parse_node
-from trialboot.host.door import Host, utc_now
+from trialboot.host.host import Host, utc_now
 from trialboot.records import node_records
 from trialboot.workers import node
 

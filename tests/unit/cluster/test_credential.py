@@ -19,7 +19,7 @@ from trialboot.cluster.credential import (
 )
 from trialboot.cluster.kubeconfig import Kubeconfig, parse_kubeconfig
 from trialboot.core.errors import ClusterError
-from trialboot.host.door import Host
+from trialboot.host.host import Host
 
 BASE = PurePosixPath("/etc/kubernetes")
 CLUSTER = {"server": "https://10.0.0.1:6443", "certificate-authority": "pki/ca.crt"}

@@ -12,7 +12,7 @@ from tests.fakes.lockserver import LockServer
 from tests.fakes.pki import PKI
 from trialboot.cluster.api import Api
 from trialboot.core.errors import ClusterAwayError, ClusterError
-from trialboot.host.door import Host
+from trialboot.host.host import Host
 
 MAX_SECONDS = 10
 

@@ -8,11 +8,11 @@ import pytest
 from tests.fakes.apiserver import ApiServer
 from tests.fakes.folder import Clock, folder_host, write
 from trialboot.cli.kured import kured_command
-from trialboot.cluster.kured import has_recent_kured_cordon
+from trialboot.cluster.kured_cordon import has_recent_kured_cordon
 from trialboot.config import PATH
 from trialboot.core.errors import HostError
 from trialboot.core.timestamp import Timestamp
-from trialboot.host.door import Host
+from trialboot.host.host import Host
 
 NOW = Timestamp("2026-01-01T12:00:00Z")
 

@@ -21,8 +21,8 @@ from trialboot.cluster.node import (
     resolve_node_name,
 )
 from trialboot.core.errors import ClusterAwayError, ClusterError, RefusedError
-from trialboot.core.trial.node import DesiredState, merge_with_previous_desired_state
-from trialboot.host.door import Host
+from trialboot.core.trial.node_state import DesiredState, merge_with_previous_desired_state
+from trialboot.host.host import Host
 
 pytestmark = pytest.mark.usefixtures("compared")
 

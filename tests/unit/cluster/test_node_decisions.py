@@ -9,7 +9,7 @@ import pytest
 from tests.unit.cluster.desired_states import AT, OURS, PROVEN, TRIAL
 from trialboot.cluster.cordon import OWNERSHIP, decide_cordon_patch
 from trialboot.cluster.node import CONDITION, build_event_name, decide_condition_patch
-from trialboot.core.trial.node import DesiredState
+from trialboot.core.trial.node_state import DesiredState
 
 OLD = OURS.replace(AT, "2026-11-20T12:00:00Z")
 OTHER_REASON = OURS.replace("TrialRunning", "TrialUnsure")

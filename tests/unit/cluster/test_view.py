@@ -19,13 +19,7 @@ from trialboot.cluster.view import (
     with_backends,
 )
 from trialboot.core.errors import ClusterAwayError, ClusterError
-from trialboot.core.verify.sample.cluster_view import (
-    Backend,
-    ClusterView,
-    NodePod,
-    PodContainer,
-    Service,
-)
+from trialboot.core.sample.cluster_view import Backend, ClusterView, NodePod, PodContainer, Service
 
 BOOT = "this-boot"
 

@@ -11,13 +11,13 @@ from tests.fakes.kube_answers import Refused, failure
 from tests.fakes.kube_cluster import Pods
 from tests.unit.cluster.desired_states import NOTICE, PROVEN, TRIAL
 from trialboot.cluster.cordon import OWNERSHIP
-from trialboot.core import places
+from trialboot.core import daemon_paths
 from trialboot.core.errors import ClusterAwayError, ClusterError, RefusedError
 from trialboot.core.facts import ApiServer as Met
 from trialboot.core.trial.execution.reboot_cordon import AFTER_BOOT
-from trialboot.core.trial.queries.downtime import Absence
+from trialboot.core.trial.queries.downtime import Downtime
 from trialboot.host import records
-from trialboot.host.door import Host
+from trialboot.host.host import Host
 from trialboot.records import node_records, request_records, status_records
 from trialboot.records.node_records import PODS
 from trialboot.workers import node
@@ -63,7 +63,7 @@ def test_http_403_marks_api_server_as_reachable(host: Host, server: ApiServer) -
 def test_worker_writes_nothing_if_cordon_is_unchanged(host: Host, server: ApiServer) -> None:
     node_records.save_desired_state(host, replace(TRIAL, notices=(NOTICE,)))
     node.work(host)
-    record = host.path(places.STATE) / "delivered.json"
+    record = host.path(daemon_paths.STATE) / "delivered.json"
     written = record.stat().st_ino
     server.log.clear()
     node.work(host)
@@ -114,7 +114,10 @@ def test_new_event_is_sent_once_even_if_list_of_sent_events_is_full(
         f"ffff{number:04}-bootproven" for number in range(node_records.NOTICES_REMEMBERED)
     )
     node_records.save_delivered_state(
-        host, node_records.Delivered(desired=TRIAL, cordoned=True, foreign=False, notices=earlier)
+        host,
+        node_records.DeliveredNodeState(
+            desired=TRIAL, cordoned=True, foreign=False, notices=earlier
+        ),
     )
     node_records.save_desired_state(
         host, replace(TRIAL, notices=(replace(NOTICE, key="0000-stranded"),))
@@ -200,7 +203,7 @@ def test_node_drained_during_trial_stays_cordoned_with_uncordon_hint(
     assert "the node stays cordoned for whoever drained it" in told
     assert "«kubectl uncordon node-a» ends that" in told
     delivered = node_records.load_delivered_state(host)
-    assert isinstance(delivered, node_records.Delivered)
+    assert isinstance(delivered, node_records.DeliveredNodeState)
     assert (delivered.foreign, delivered.whose[:8]) == (True, "cordoned")
     server.uncordon_as("kubectl-uncordon")
     node.work(host)
@@ -267,7 +270,7 @@ def test_node_stays_cordoned_if_drained_during_reboot(host: Host, server: ApiSer
     """The kubelet ends the pods once it is back, maybe before the first look."""
     host.path("/proc/uptime").write_text("10.00 0.00\n")
     records.save(
-        host, status_records.ABSENCE, Absence(boot="before", since="2026-12-22T12:00:00Z")
+        host, status_records.ABSENCE, Downtime(boot="before", since="2026-12-22T12:00:00Z")
     )
     pods = server.cluster.pods
     pods.now = lambda: "2026-12-22T12:01:00Z"
@@ -342,8 +345,8 @@ def test_node_downtime_is_measured_by_api_server_clock(host: Host, server: ApiSe
         _at(server, minute)
         node_records.save_desired_state(host, replace(desired, boot="next"))
         node.work(host)
-    absence = records.load(host, status_records.ABSENCE, Absence)
-    assert isinstance(absence, Absence)
+    absence = records.load(host, status_records.ABSENCE, Downtime)
+    assert isinstance(absence, Downtime)
     assert (absence.boot, absence.seconds) == ("next", 150.0)
 
 
@@ -378,7 +381,7 @@ def test_missing_credential_is_trouble_only_on_a_node(tmp_path, path: str, text:
     assert plain.exists(node_records.NO_CLUSTER)
     if path == node_records.DELIVERED:
         node_records.DELIVERED.save(
-            plain, node_records.Delivered(desired=TRIAL, cordoned=True, foreign=False)
+            plain, node_records.DeliveredNodeState(desired=TRIAL, cordoned=True, foreign=False)
         )
     else:
         write(plain.root, path, text)

@@ -1,7 +1,7 @@
 """Changes of a boot set that has failed."""
 
-from trialboot.core.differences import Differences
-from trialboot.core.nextboot.change import Change, Kind, make_change
+from trialboot.core.suspects import Differences
+from trialboot.core.update.change import Change, Kind, make_change
 
 BAD_FILE = 'e100 0000:00:03.0 eth0: Firmware "e100/d102e_ucode.bin" has wrong size 500'
 NEW_KERNEL = make_change(Kind.KERNEL_SWITCHED, "release", "6.1", "6.12")

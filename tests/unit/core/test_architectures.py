@@ -5,8 +5,8 @@ from dataclasses import fields, replace
 import pytest
 
 from trialboot.core.architecture import ARCHITECTURES, X86_64, Architecture, lookup_architecture
-from trialboot.core.loaders.efi import LoadOption, Partition
-from trialboot.core.loaders.esp_images import LoaderImage, find_booted_grub_image, is_grub_or_shim
+from trialboot.core.menus.efi import LoadOption, Partition
+from trialboot.core.menus.esp_images import LoaderImage, find_booted_grub_image, is_grub_or_shim
 from trialboot.features.rehearsal.rules.guest import Guest, build_qemu_command
 
 ARM64 = ARCHITECTURES["aarch64"]

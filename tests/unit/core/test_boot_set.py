@@ -4,7 +4,7 @@ from dataclasses import fields, replace
 
 import pytest
 
-from tests.unit.core.verify.samples import boot_set
+from tests.unit.core.checks.samples import boot_set
 from trialboot.core.boot_set import BootSet, combine_initrd_hashes
 from trialboot.core.command_line import (
     find_removed_arguments,
@@ -13,9 +13,9 @@ from trialboot.core.command_line import (
 )
 from trialboot.core.facts import Unknown
 from trialboot.core.file_tree import Tree, hash_file_tree
-from trialboot.core.loaders.kept_boot import KeptBoot
-from trialboot.core.record import parse_record, to_json_value
-from trialboot.core.words import short_fingerprint
+from trialboot.core.menus.kept_boot import KeptBoot
+from trialboot.core.record_codec import parse_record, to_json_value
+from trialboot.core.shared_terms import short_fingerprint
 
 
 @pytest.mark.parametrize("part", [field.name for field in fields(BootSet)])

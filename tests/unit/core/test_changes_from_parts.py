@@ -2,7 +2,7 @@
 
 import pytest
 
-from trialboot.core.differences import Differences, convert_parts_to_changes, name_differences
+from trialboot.core.suspects import Differences, convert_parts_to_changes, name_differences
 
 
 @pytest.mark.parametrize(

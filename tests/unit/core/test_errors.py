@@ -1,9 +1,9 @@
 """What an error tells beside its text."""
 
-from trialboot.core.errors import VaultRoomError
+from trialboot.core.errors import BootStoreFullError
 
 
-def test_error_for_full_vault_carries_path_and_number_of_missing_bytes() -> None:
-    told = VaultRoomError("no room", "/boot/trialboot", 7)
+def test_error_for_full_boot_store_carries_path_and_number_of_missing_bytes() -> None:
+    told = BootStoreFullError("no room", "/boot/trialboot", 7)
     assert (str(told), told.place, told.lacks) == ("no room", "/boot/trialboot", 7)
-    assert (VaultRoomError("no room").place, VaultRoomError("no room").lacks) == ("", 0)
+    assert (BootStoreFullError("no room").place, BootStoreFullError("no room").lacks) == ("", 0)

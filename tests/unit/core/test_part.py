@@ -2,7 +2,7 @@
 
 import pytest
 
-from trialboot.core.part import Part, PartKind, name_kernel_part, parse_part, select_parts
+from trialboot.core.update.part import Part, PartKind, name_kernel_part, parse_part, select_parts
 
 PARTS = {
     "kernel 6.12.9-amd64 #1 SMP Debian": Part(PartKind.KERNEL, "6.12.9-amd64", "#1 SMP Debian"),

@@ -7,6 +7,7 @@ from typing import Any
 
 from tests.fakes.folder import NOON, Clock, folder_host, write
 from trialboot.core.errors import HostError, TrialbootError
+from trialboot.core.record_codec import stored_class_name
 from trialboot.core.timestamp import to_timestamp
 from trialboot.core.trial.state import Trial
 from trialboot.daemon.loop import DueTime
@@ -39,7 +40,7 @@ class Desk:
 
     def begins(self) -> DaemonContext:
         """Start the daemon, as after an upgrade."""
-        view = StateSources(at=to_timestamp(NOON), mode="armed", trial=Trial(), outlook=None)
+        view = StateSources(at=to_timestamp(NOON), mode="armed", trial=Trial(), next_boot=None)
         self.publisher = StatePublisher(self.host, DueTime(self.host), lambda: view)
         bus: Any = self
         self.scheduler = Scheduler(self.host, bus, self.publisher)
@@ -59,7 +60,7 @@ class Desk:
         """Have the worker run, and give how its job has ended."""
         clear_worker_trouble(self.host, self.worker)
         if self.error:
-            trouble = Trouble(kind=type(self.error).__name__, why=str(self.error))
+            trouble = Trouble(kind=stored_class_name(type(self.error)), why=str(self.error))
             records.save(self.host, worker_trouble_record(self.worker), trouble)
             return "failed"
         self.work()

@@ -6,18 +6,18 @@ from pathlib import Path
 from typing import Any
 
 from tests.fakes.folder import Clock, folder_host, write
-from tests.unit.core.trial.outlooks import OUTLOOK
+from tests.unit.core.trial.next_boots import NEXT_BOOT
 from tests.unit.core.trial.samples import AT, HERE, todo_of
 from trialboot.config import PATH
-from trialboot.core import places
+from trialboot.core import daemon_paths
 from trialboot.core.errors import HostError, TrialbootError
 from trialboot.core.facts import Unknown
+from trialboot.core.record_codec import stored_class_name
 from trialboot.core.trial.actions import Action
 from trialboot.core.trial.events import Event
-from trialboot.core.trial.outlook import Outlook
+from trialboot.core.trial.next_boot import NextBoot
 from trialboot.core.trial.state import Decision, Trial
-from trialboot.core.trial.values import Choice
-from trialboot.daemon.judging import VerdictHandler
+from trialboot.core.trial.values import BootTarget
 from trialboot.daemon.loop import DueTime
 from trialboot.daemon.requests import RequestHandler
 from trialboot.daemon.scheduler import DaemonContext, Scheduler, Worker
@@ -25,6 +25,7 @@ from trialboot.daemon.settings import CurrentConfig
 from trialboot.daemon.snapshots import SnapshotScheduler
 from trialboot.daemon.state import StatePublisher
 from trialboot.daemon.trial import TrialRunner
+from trialboot.daemon.verdict_handler import VerdictHandler
 from trialboot.records import package_records, trial_records
 from trialboot.records.worker_trouble import Trouble, worker_trouble_record
 from trialboot.report.state import StateSources
@@ -116,7 +117,7 @@ class Recorder:
         """The last recorded decision at each flush."""
         self.during_flush: Callable[[], object] = lambda: None
 
-    def record_decision(self, decision: Decision, _outlook: Outlook | None) -> None:
+    def record_decision(self, decision: Decision, _next_boot: NextBoot | None) -> None:
         self.decisions.append(decision)
 
     def flush(self) -> str:
@@ -177,7 +178,7 @@ class Rig:
             at=self.host.timestamp(),
             mode=str(self.runner.mode),
             trial=self.trial,
-            outlook=None,
+            next_boot=None,
             verifying=self.judging.worker.run is not None,
         )
 
@@ -193,7 +194,7 @@ class Rig:
 
     def leave_trouble(self, worker: str, error: TrialbootError) -> None:
         """Store why a worker has failed, as its service does."""
-        trouble = Trouble(kind=type(error).__name__, why=str(error), **vars(error))
+        trouble = Trouble(kind=stored_class_name(type(error)), why=str(error), **vars(error))
         worker_trouble_record(worker).save(self.host, trouble)
 
     def configure(self, mode: str) -> None:
@@ -218,12 +219,12 @@ class Rig:
 
     def break_disk(self) -> None:
         """Make the decision unwritable; the one for this boot only can still be written."""
-        decision = self.host.path(f"{places.STATE}/decision.json")
+        decision = self.host.path(f"{daemon_paths.STATE}/decision.json")
         decision.unlink()
         decision.mkdir()
 
     def repair_disk(self) -> None:
-        self.host.path(f"{places.STATE}/decision.json").rmdir()
+        self.host.path(f"{daemon_paths.STATE}/decision.json").rmdir()
 
     def settle(self) -> None:
         """Run what is due, and the scripted workers, until nothing is due within half a second."""
@@ -235,14 +236,14 @@ class Rig:
             self.clock.sleep(seconds)
         raise AssertionError(f"the daemon does not come to rest: {self.bus.started}")
 
-    def process(self, *inputs: Event | Outlook) -> None:
+    def process(self, *inputs: Event | NextBoot) -> None:
         """Have the stored decision finished, and then these decided and performed."""
         self.runner.process_event(*inputs)
         self.settle()
 
-    def identify(self, outlook: Outlook) -> None:
+    def identify(self, next_boot: NextBoot) -> None:
         """Pass on only what a snapshot says of the running boot."""
-        self.runner.handle_snapshot(outlook, is_settled=False)
+        self.runner.handle_snapshot(next_boot, is_settled=False)
         self.settle()
 
     def later(self, seconds: float = 0.0) -> list[str]:
@@ -278,6 +279,8 @@ class Rig:
         return dict(line.split(": ", 1) for line in self.publisher.trouble_lines)
 
 
-def outlook_of(running: Choice | Unknown, wanted: Choice | Unknown, **more: Any) -> Outlook:
+def next_boot_of(
+    running: BootTarget | Unknown, wanted: BootTarget | Unknown, **more: Any
+) -> NextBoot:
     """Return what a snapshot of the rig's boot finds."""
-    return replace(OUTLOOK, taken_at=AT, boot=HERE, running=running, wanted=wanted, **more)
+    return replace(NEXT_BOOT, taken_at=AT, boot=HERE, running=running, wanted=wanted, **more)

@@ -17,13 +17,13 @@ from typing import Any
 
 import pytest
 
-from tests.bus.conftest import ARMED, BOOT, GOOD, NEW, VERIFY, judgement, outlook
+from tests.bus.conftest import ARMED, BOOT, GOOD, NEW, VERIFY, judgement, next_boot
 from tests.fakes.folder import Clock, folder_host, write
 from tests.unit.core.trial.flat import flat_replace, flat_trial
+from trialboot.core.shared_terms import Outcome, Phase
 from trialboot.core.trial.actions import Reboot, SecureRollback
 from trialboot.core.trial.state import Decision
-from trialboot.core.trial.values import Choice
-from trialboot.core.words import Outcome, Phase
+from trialboot.core.trial.values import BootTarget
 from trialboot.records import trial_records
 from trialboot.report.state_file import read_state
 
@@ -93,10 +93,10 @@ class Scene:
     """What is on disk when the daemon starts, what its workers find, and what somebody asks."""
 
     decision: Decision
-    runs: Choice
+    runs: BootTarget
     outcome: Outcome = Outcome.WORSE
     ask: tuple[str, ...] = ("Verify",)
-    wanted: Choice = NEW
+    wanted: BootTarget = NEW
     step: int = 3
     """Each so many-th place is tried."""
 
@@ -132,7 +132,7 @@ class Machine:
 
     def start_unit(self, unit: str) -> str:
         job = f"/{next(self.jobs)}"
-        seen = outlook(self.scene.runs, self.scene.wanted, once=self.scene.runs != NEW)
+        seen = next_boot(self.scene.runs, self.scene.wanted, once=self.scene.runs != NEW)
         left = {"trialboot-snapshot.service": seen, VERIFY: judgement(self.scene.outcome)}
         root, disk.root = disk.root, ""
         for path, text in left.get(unit, {"files": {}})["files"].items():

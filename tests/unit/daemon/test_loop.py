@@ -9,7 +9,7 @@ from pathlib import Path
 import pytest
 
 from trialboot.daemon.loop import LONGEST_BURST, DueTime, Loop
-from trialboot.host.door import Host
+from trialboot.host.host import Host
 
 
 @dataclass

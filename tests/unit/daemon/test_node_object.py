@@ -11,7 +11,7 @@ from trialboot.core.drain import Blocker, Drain
 from trialboot.core.errors import ClusterAwayError, RefusedError
 from trialboot.core.facts import BootId
 from trialboot.core.trial.execution.reboot_cordon import AFTER_BOOT
-from trialboot.core.trial.node import DesiredState
+from trialboot.core.trial.node_state import DesiredState
 from trialboot.core.trial.state import Trial
 from trialboot.daemon.node_object import (
     DAILY,
@@ -47,7 +47,7 @@ class NodeDesk(Desk):
 
     def work(self) -> None:
         desired = node_records.load_desired_state(self.host)
-        delivered = node_records.Delivered(
+        delivered = node_records.DeliveredNodeState(
             desired=desired,
             cordoned=desired.cordoned or self.cordoned,
             foreign=self.cordoned,

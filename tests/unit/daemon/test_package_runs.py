@@ -8,7 +8,7 @@ import pytest
 
 from tests.fakes.folder import folder_host, write
 from tests.fakes.locks import held
-from tests.unit.report.states import outlook
+from tests.unit.report.states import next_boot
 from trialboot.core.errors import StoreError
 from trialboot.core.facts import BootId, Unknown
 from trialboot.core.packages.change import PackageChange
@@ -16,7 +16,7 @@ from trialboot.core.packages.transaction import RunState
 from trialboot.daemon.package_runs import MAX_BYTES, PackageRuns
 from trialboot.host import records
 from trialboot.host.record_repair import read_notes_about_lost_records
-from trialboot.readers.spool import FOLDER
+from trialboot.readers.hook_notes import FOLDER
 from trialboot.records import package_records
 from trialboot.records.package_records import JOURNAL
 
@@ -122,7 +122,7 @@ def test_package_run_without_known_process_ends_after_ten_idle_minutes(place: Pl
     assert is_running(runs)
     place.write("/proc/uptime", "901.00 1.00")
     assert not is_running(runs)
-    ended = runs.reconcile_with_snapshot(outlook(), TIME)
+    ended = runs.reconcile_with_snapshot(next_boot(), TIME)
     assert ended is not None
     assert ended.state is RunState.INTERRUPTED
 
@@ -137,7 +137,7 @@ def test_package_run_of_killed_apt_stays_active_while_dpkg_lock_is_held(place: P
     shutil.rmtree(place.root / f"proc/{APT}")
     with held(write(place.root, DPKG)):
         assert is_running(runs)
-        assert runs.reconcile_with_snapshot(outlook(), TIME) is None
+        assert runs.reconcile_with_snapshot(next_boot(), TIME) is None
         assert runs.active_package_manager == "apt"
     assert not is_running(runs)
     assert runs.journal[-1].why.endswith("is gone and never reported its end")
@@ -160,12 +160,12 @@ def test_snapshot_closes_finished_package_run_and_stores_new_package_list(place:
     place.note(310, "end")
     runs.import_hook_notes()
     place.write(package_records.PACKAGES_SEEN, "newer")
-    ended = runs.reconcile_with_snapshot(outlook(), TIME)
+    ended = runs.reconcile_with_snapshot(next_boot(), TIME)
     assert ended is not None
     assert (ended.state, ended.settled) == (RunState.CLOSED, True)
     assert place.host.read_text(package_records.PACKAGES) == "newer"
     assert not place.host.exists(package_records.PACKAGES_SEEN)
-    assert runs.reconcile_with_snapshot(outlook(), TIME) is None
+    assert runs.reconcile_with_snapshot(next_boot(), TIME) is None
 
 
 NOT_READ = Unknown("the database cannot be read")
@@ -176,10 +176,10 @@ def test_new_package_list_is_stored_only_after_its_changes_are_recorded(place: P
     runs = place.runs()
     records.save(place.host, package_records.PACKAGES, ())
     place.write(package_records.PACKAGES_SEEN, "newer")
-    runs.reconcile_with_snapshot(outlook(packages=NOT_READ), TIME)
+    runs.reconcile_with_snapshot(next_boot(packages=NOT_READ), TIME)
     assert place.host.read_text(package_records.PACKAGES_SEEN) == "newer"
     change = PackageChange(name="a", architecture="all", before="1", after="2")
-    ended = runs.reconcile_with_snapshot(outlook(packages=(change,)), TIME)
+    ended = runs.reconcile_with_snapshot(next_boot(packages=(change,)), TIME)
     assert ended is not None
     assert ended.changes == (change,)
     assert place.host.read_text(package_records.PACKAGES) == "newer"
@@ -190,7 +190,7 @@ def test_first_package_list_becomes_the_baseline(place: Place, before: str | Non
     if before is not None:
         place.write(package_records.PACKAGES, before)
     place.write(package_records.PACKAGES_SEEN, "first")
-    place.runs().reconcile_with_snapshot(outlook(packages=NOT_READ), TIME)
+    place.runs().reconcile_with_snapshot(next_boot(packages=NOT_READ), TIME)
     assert place.host.read_text(package_records.PACKAGES) == "first"
 
 

@@ -16,7 +16,7 @@ from tests.unit.core.trial.samples import (
 )
 from tests.unit.daemon.rig import BACKUP
 from trialboot.config import Mode
-from trialboot.core.errors import HostError, RebootDelayedError, VaultError
+from trialboot.core.errors import BootStoreError, HostError, RebootDelayedError
 from trialboot.core.trial.actions import PinKnownGood, Reboot, SecureRollback
 from trialboot.core.trial.execution.inhibitors import PATIENCE
 from trialboot.core.trial.machine.node_updates import make_node_update_action
@@ -212,9 +212,9 @@ def test_daemon_is_busy_while_it_reports_a_rollback(start) -> None:
     assert (busy, rig.runner.is_busy) == ([True], False)
 
 
-def test_second_vault_failure_in_a_row_is_retried_before_the_node_is_stranded(start) -> None:
+def test_second_boot_store_failure_in_a_row_is_retried_before_the_node_is_stranded(start) -> None:
     rig = start(flat_replace(LEAVING, previous=OTHER.boot_set), *ROLLBACK)
-    rig.pin_errors = [VaultError("it cannot be read")] * 3
+    rig.pin_errors = [BootStoreError("it cannot be read")] * 3
     rig.settle()
     assert rig.bus.reboots == []
     rig.later(TRY_AGAIN)

@@ -16,15 +16,15 @@ from tests.unit.core.trial.samples import (
     WORSE,
     judged,
 )
-from tests.unit.daemon.rig import Rig, outlook_of
-from trialboot.core.trial.execution.observed import Observed, ObservedBoot, Would
-from trialboot.core.trial.queries.behind import Behind, Wait
+from tests.unit.daemon.rig import Rig, next_boot_of
+from trialboot.core.trial.execution.observe_mode import ArmedOutcome, ObservedBoot, ObservedBoots
+from trialboot.core.trial.queries.pending_update import PendingUpdate, Wait
 from trialboot.core.trial.state import Trial
-from trialboot.daemon.behind import BehindClock
+from trialboot.daemon.pending_update import PendingUpdateClock
 from trialboot.records import node_records, status_records
 
-UPDATED = outlook_of(GOOD, NEW)
-BEHIND = Behind(since=AT, release="6.1-new", reason=Wait.FLEET, why="wait")
+UPDATED = next_boot_of(GOOD, NEW)
+BEHIND = PendingUpdate(since=AT, release="6.1-new", reason=Wait.FLEET, why="wait")
 
 
 def test_snapshot_follows_the_pause(start) -> None:
@@ -44,24 +44,24 @@ def test_final_failure_has_no_pause(start) -> None:
 
 def test_behind_clock_survives_restarts_and_ignores_rewording(start) -> None:
     host = start(WAITING).host
-    assert BehindClock(host).update(WAITING, UPDATED, "wait")
-    clock = BehindClock(host)
+    assert PendingUpdateClock(host).update(WAITING, UPDATED, "wait")
+    clock = PendingUpdateClock(host)
     assert not clock.update(WAITING, replace(UPDATED, taken_at="2026-02-01T00:00:00Z"), "soon")
-    assert (status_records.load_behind(host), clock.behind) == (
+    assert (status_records.load_pending_update(host), clock.behind) == (
         BEHIND,
         replace(BEHIND, why="soon"),
     )
-    assert clock.update(BLESSED, outlook_of(NEW, NEW), "")
+    assert clock.update(BLESSED, next_boot_of(NEW, NEW), "")
     assert not host.exists(status_records.BEHIND)
 
 
 def test_behind_clock_runs_in_memory_until_it_can_be_stored(start) -> None:
     host = start(WAITING).host
     host.path(status_records.BEHIND).mkdir()
-    clock = BehindClock(host)
+    clock = PendingUpdateClock(host)
     assert (clock.update(WAITING, UPDATED, "wait"), clock.behind) == (False, BEHIND)
     host.path(status_records.BEHIND).rmdir()
-    assert (clock.update(WAITING, UPDATED, "wait"), status_records.load_behind(host)) == (
+    assert (clock.update(WAITING, UPDATED, "wait"), status_records.load_pending_update(host)) == (
         True,
         BEHIND,
     )
@@ -71,8 +71,8 @@ def observing(start) -> Rig:
     """Return a daemon in observe mode that has found a changed boot."""
     start(FRESH, mode="observe").process(judged(SOUND))
     rig = start(Trial(), mode="observe")
-    rig.runner.outlook = outlook_of(NEW, NEW, good_entry="Linux 6.1-good")
-    rig.identify(rig.runner.outlook)
+    rig.runner.next_boot = next_boot_of(NEW, NEW, good_entry="Linux 6.1-good")
+    rig.identify(rig.runner.next_boot)
     return rig
 
 
@@ -82,13 +82,15 @@ def test_observed_failure_is_stored_and_nothing_is_done(start) -> None:
     boot = ObservedBoot(
         boot=HERE,
         at=AT,
-        choice=NEW,
+        target=NEW,
         good=GOOD.boot_set,
-        result=Would.ROLL_BACK,
+        result=ArmedOutcome.ROLL_BACK,
         why="verdict worse: because worse",
         reasons=WORSE.reasons,
     )
-    stored = Observed(good=GOOD.boot_set, entry="Linux 6.1-good", unproven=HERE, boots=(boot,))
+    stored = ObservedBoots(
+        good=GOOD.boot_set, entry="Linux 6.1-good", unproven=HERE, boots=(boot,)
+    )
     assert status_records.load_observed(rig.host) == stored
     assert (rig.pinned, rig.bus.reboots, node_records.load_desired_state(rig.host)) == (
         [],
@@ -103,12 +105,12 @@ def test_observed_boot_gets_another_verification_after_a_dead_worker(start) -> N
     rig.settle()
     rig.bus.end("verify", "failed")
     rig.settle()
-    assert (rig.trial.judged, rig.runner.observed.boots[-1].result) == (None, Would.PENDING)
+    assert (rig.trial.judged, rig.runner.observed.boots[-1].result) == (None, ArmedOutcome.PENDING)
 
 
 def test_unchanged_observation_is_not_stored_again(start) -> None:
     rig = observing(start)
     status_records.OBSERVED.remove(rig.host)
-    rig.identify(rig.runner.outlook)
-    rig.process(rig.runner.outlook)
+    rig.identify(rig.runner.next_boot)
+    rig.process(rig.runner.next_boot)
     assert not rig.host.exists(status_records.OBSERVED)

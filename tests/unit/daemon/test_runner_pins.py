@@ -22,18 +22,18 @@ from tests.unit.core.trial.samples import (
     judged,
     seen,
 )
-from tests.unit.daemon.rig import outlook_of
+from tests.unit.daemon.rig import next_boot_of
 from trialboot.core.errors import (
+    BootStoreError,
+    BootStoreFullError,
     HostError,
     LoaderError,
     NotGivenBackError,
-    VaultError,
-    VaultRoomError,
 )
+from trialboot.core.shared_terms import Phase
 from trialboot.core.trial.actions import BootOnce, ForgetOnce, Keep, PinKnownGood, Unpin
 from trialboot.core.trial.events import Damaged, DrillWanted, Held
-from trialboot.core.trial.values import Failure
-from trialboot.core.words import Phase
+from trialboot.core.trial.values import DrillFault
 from trialboot.daemon.trial import DELAYED, GIVE_BACK_AGAIN, TRY_AGAIN
 from trialboot.records import drill_order
 
@@ -90,7 +90,7 @@ def test_loader_is_unpinned_in_observe_mode(start) -> None:
 
 def test_nothing_is_armed_if_boot_loader_is_unsupported(start) -> None:
     rig = start(STEADY)
-    rig.runner.outlook = outlook_of(GOOD, NEW, controlled=False)
+    rig.runner.next_boot = next_boot_of(GOOD, NEW, controlled=False)
     rig.process(seen(NEW))
     assert (rig.trial.phase, rig.trial.pinned) == (Phase.STEADY, False)
 
@@ -105,7 +105,7 @@ def test_kexec_script_is_masked_only_when_setting_one_shot(start, todo, masked) 
 
 def test_requested_drill_is_stored_on_disk(start) -> None:
     rig = start(replace(STEADY, judged=SOUND))
-    rig.process(DrillWanted(at=AT, boot=HERE, failure=Failure.PANIC))
+    rig.process(DrillWanted(at=AT, boot=HERE, failure=DrillFault.PANIC))
     assert drill_order.read_drill_order(rig.host, rig.trial) is not None
 
 
@@ -133,7 +133,7 @@ def test_failed_retry_of_pin_worker_requests_no_snapshot(start) -> None:
 
 def test_stale_error_is_not_reported_for_a_killed_pin_worker(start) -> None:
     rig = start(WAITING, *ARMING)
-    rig.leave_trouble("pin", VaultError("of last week"))
+    rig.leave_trouble("pin", BootStoreError("of last week"))
     rig.bus.workers["pin"] = lambda: "timeout"
     rig.process()
     assert rig.troubles["decision"].startswith("trialboot-pin.service ended: timeout")
@@ -226,12 +226,12 @@ def test_events_behind_a_host_error_are_decided_later(start) -> None:
     assert rig.trial.hold
 
 
-# --- the vault
+# --- the boot store
 
 
-def test_candidate_is_withdrawn_if_vault_copy_fails(start) -> None:
+def test_candidate_is_withdrawn_if_boot_store_copy_fails(start) -> None:
     rig = start(WAITING, *ARMING)
-    rig.pin_errors = [VaultError("its initrd has changed")]
+    rig.pin_errors = [BootStoreError("its initrd has changed")]
     rig.process()
     assert (rig.trial.phase, rig.trial.lack) == (Phase.STEADY, None)
     assert rig.pinned == [PIN_AND_TRY, "ForgetOnce"]
@@ -243,47 +243,47 @@ def test_candidate_is_withdrawn_if_vault_copy_fails(start) -> None:
 
 
 @pytest.mark.parametrize("mode", ["armed", "observe"])
-def test_vault_trouble_on_unpinned_host_persists_only_in_armed_mode(start, mode) -> None:
+def test_boot_store_trouble_on_unpinned_host_persists_only_in_armed_mode(start, mode) -> None:
     rig = start(FRESH)
-    rig.pin_errors = [VaultError("its initrd has changed")]
+    rig.pin_errors = [BootStoreError("its initrd has changed")]
     rig.process(judged(SOUND))
     rig.switch_to(mode)
     rig.process(RETRY)
     assert ("vault" in rig.troubles) is (mode == "armed")
 
 
-def test_required_space_is_recorded_if_vault_partition_is_full(start) -> None:
+def test_required_space_is_recorded_if_boot_store_partition_is_full(start) -> None:
     rig, lacks = start(WAITING, *ARMING), 1 << 60
-    rig.pin_errors = [VaultRoomError("no room", "/boot", lacks)]
+    rig.pin_errors = [BootStoreFullError("no room", "/boot", lacks)]
     rig.process()
     assert (rig.trial.lack.place, rig.trial.lack.enough > lacks) == ("/boot", True)
 
 
-def test_reaching_vault_size_limit_is_not_recorded_as_lack_of_disk_space(start) -> None:
+def test_reaching_boot_store_size_limit_is_not_recorded_as_lack_of_disk_space(start) -> None:
     rig = start(WAITING, *ARMING)
-    rig.pin_errors = [VaultRoomError("the vault is at its limit")]
+    rig.pin_errors = [BootStoreFullError("the boot store is at its limit")]
     rig.process()
     assert (rig.trial.phase, rig.trial.lack) == (Phase.STEADY, None)
 
 
 def test_withdrawing_a_candidate_is_retried_after_an_error(start) -> None:
     rig = start(WAITING, *ARMING)
-    rig.pin_errors = [VaultError("its initrd has changed"), REFUSED]
+    rig.pin_errors = [BootStoreError("its initrd has changed"), REFUSED]
     rig.process()
     assert (rig.later(), rig.stored.todo) == (["pin", "pin"], (ForgetOnce(),))
     assert rig.starts_after(TRY_AGAIN, "pin")
 
 
-def test_one_shot_is_retried_after_vault_error_if_no_boot_set_was_being_stored(start) -> None:
+def test_one_shot_is_retried_after_boot_store_error_if_no_boot_set_was_being_stored(start) -> None:
     rig = start(WAITING, BootOnce(NEW.entry))
-    rig.pin_errors = [VaultError("it cannot be tidied")]
+    rig.pin_errors = [BootStoreError("it cannot be tidied")]
     rig.process()
     assert (rig.trial.phase, set(rig.troubles)) == (Phase.ARMED, {"decision"})
 
 
 def test_failed_repair_is_reported_and_leaves_no_pending_action(start) -> None:
     rig = start(STEADY)
-    rig.pin_errors = [VaultError("no copy is left")]
+    rig.pin_errors = [BootStoreError("no copy is left")]
     rig.process(Damaged(at=AT, why=("its kernel is gone",)))
     assert rig.troubles == {"repair": "no copy is left; tried again with the next snapshot"}
     assert rig.stored.todo == ()
@@ -307,7 +307,7 @@ def test_failed_unpin_is_postponed_unless_one_shot_is_pending_in_observe_mode(
 ) -> None:
     rig = start(STEADY, *GIVE_BACK, mode=mode)
     if once_pending is not None:
-        rig.runner.outlook = outlook_of(GOOD, GOOD, once_pending=once_pending)
+        rig.runner.next_boot = next_boot_of(GOOD, GOOD, once_pending=once_pending)
     rig.pin_errors = [error]
     rig.process()
     assert rig.stored.trial.pinned
@@ -333,7 +333,7 @@ def test_postponed_unpin_schedules_snapshot_for_retry(start) -> None:
 def test_unpin_that_fails_again_is_logged_once(start, caplog) -> None:
     rig = postponed_give_back(start, "observe")
     rig.pin_errors = [NotGivenBackError("update-grub fails")]
-    rig.process(outlook_of(GOOD, GOOD))
+    rig.process(next_boot_of(GOOD, GOOD))
     assert sum(line.startswith("boot loader: ") for line in caplog.messages) == 1
 
 
@@ -352,5 +352,5 @@ def test_unpin_error_is_cleared_in_armed_mode_once_wanted_boot_set_is_known(
 ) -> None:
     rig = postponed_give_back(start, mode)
     rig.pin_errors = [NotGivenBackError("update-grub fails")]
-    rig.process(outlook_of(GOOD, wanted))
+    rig.process(next_boot_of(GOOD, wanted))
     assert ("boot loader" in rig.troubles) is stays

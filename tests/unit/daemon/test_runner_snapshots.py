@@ -21,19 +21,19 @@ from tests.unit.core.trial.samples import (
     WAITING,
     condemned,
 )
-from tests.unit.daemon.rig import outlook_of
-from trialboot.core import places
+from tests.unit.daemon.rig import next_boot_of
+from trialboot.core import daemon_paths
 from trialboot.core.errors import HostError
+from trialboot.core.shared_terms import Phase
 from trialboot.core.trial.actions import BootOnce, ForgetOnce
-from trialboot.core.trial.boot_end import BootEnd, Ending, Ends
+from trialboot.core.trial.boot_end import BootEnd, BootEnds, Ending
 from trialboot.core.trial.events import BootPartitionFull, Recalled
-from trialboot.core.trial.machine.drill import Order
+from trialboot.core.trial.machine.drill import DrillOrder
 from trialboot.core.trial.machine.hold_expiry import LOOK_AGAIN
 from trialboot.core.trial.machine.node_updates import make_node_update_action
 from trialboot.core.trial.state import Decision, Trial
-from trialboot.core.trial.values import Drill, Failure, Hold, Probation
-from trialboot.core.update import Update
-from trialboot.core.words import Phase
+from trialboot.core.trial.values import Drill, DrillFault, Hold, Probation
+from trialboot.core.update.update import Update
 from trialboot.daemon.trial import MAX_UNKNOWN_SECONDS
 from trialboot.records import (
     boot_records,
@@ -43,9 +43,9 @@ from trialboot.records import (
     trial_records,
 )
 
-UNCHANGED = outlook_of(GOOD, GOOD)
+UNCHANGED = next_boot_of(GOOD, GOOD)
 DAMAGED = replace(UNCHANGED, damage=("its kernel is gone",))
-UNKNOWN = outlook_of(GOOD, BLIND)
+UNKNOWN = next_boot_of(GOOD, BLIND)
 ON_PROBATION = flat_replace(BLESSED, probation=Probation(blessed=NEW, since=AT))
 
 
@@ -59,15 +59,15 @@ def of_last_boot(trial: Trial) -> Trial:
 def test_booted_candidate_begins_its_trial(start) -> None:
     rig = start(of_last_boot(WAITING))
     assert not rig.runner.is_running_boot_set_known
-    rig.identify(outlook_of(NEW, NEW))
+    rig.identify(next_boot_of(NEW, NEW))
     assert (rig.stored.trial.phase, rig.runner.is_running_boot_set_known) == (Phase.TRIAL, True)
 
 
 def test_snapshot_is_retaken_if_one_shot_was_set_after_boot(start) -> None:
     rig = start(of_last_boot(WAITING), BootOnce(NEW.entry))
-    rig.identify(outlook_of(GOOD, NEW))
+    rig.identify(next_boot_of(GOOD, NEW))
     assert (rig.later(), rig.trial.boot) == (["pin", "snapshot"], LATER)
-    rig.identify(outlook_of(GOOD, NEW, once_pending=True))
+    rig.identify(next_boot_of(GOOD, NEW, once_pending=True))
     assert (rig.trial.phase, rig.trial.condemned) == (Phase.ARMED, ())
 
 
@@ -85,7 +85,7 @@ def test_desired_state_is_renewed_once_the_running_boot_set_is_known(start, runn
     node_records.save_desired_state(
         rig.host, make_node_update_action(rig.trial, AT, "BootProven", "sound").desired
     )
-    rig.identify(outlook_of(running, GOOD))
+    rig.identify(next_boot_of(running, GOOD))
     assert node_records.load_desired_state(rig.host).boot == boot
 
 
@@ -98,7 +98,7 @@ def test_placeholder_record_is_replaced_once_real_record_becomes_readable(start)
 
 def test_record_corrupted_after_startup_leaves_trial_unchanged(start) -> None:
     rig = start(STEADY)
-    for file in rig.host.path(places.STATE).rglob("decision.json"):
+    for file in rig.host.path(daemon_paths.STATE).rglob("decision.json"):
         file.write_text("{")
     rig.identify(UNCHANGED)
     assert rig.trial == STEADY
@@ -107,16 +107,16 @@ def test_record_corrupted_after_startup_leaves_trial_unchanged(start) -> None:
 def test_crash_of_previous_boot_counts_against_probation(start) -> None:
     rig = start(of_last_boot(ON_PROBATION))
     end = BootEnd(boot=LATER, found_in=HERE, at=AT, release="6.1-new", how=Ending.PANIC)
-    boot_records.ENDS.save(rig.host, Ends(boot=HERE, ends=(end,)))
-    rig.identify(outlook_of(NEW, NEW))
+    boot_records.ENDS.save(rig.host, BootEnds(boot=HERE, ends=(end,)))
+    rig.identify(next_boot_of(NEW, NEW))
     assert rig.trial.probation.crashes == 1
     assert rig.runner.policy.probation_seconds == 7 * 86400
 
 
 def test_drill_records_the_boot_in_which_it_cut_off_the_network(start) -> None:
-    wanted = Drill(failure=Failure.NETWORK, at=AT, boot=LATER, entry=GOOD.entry)
+    wanted = Drill(failure=DrillFault.NETWORK, at=AT, boot=LATER, entry=GOOD.entry)
     rig = start(of_last_boot(flat_replace(STEADY, drill=wanted)))
-    drill_order.ORDER.save(rig.host, Order(at=AT, boot=LATER, failed_at=AT, failed=HERE))
+    drill_order.ORDER.save(rig.host, DrillOrder(at=AT, boot=LATER, failed_at=AT, failed=HERE))
     rig.identify(UNCHANGED)
     assert rig.trial.drill.cut_off == HERE
 
@@ -128,9 +128,9 @@ def test_changed_wanted_boot_set_is_armed(start) -> None:
     rig = start(STEADY)
     rig.snapshots.request_after_change()
     rig.later()
-    rig.identify(outlook_of(GOOD, NEW))
+    rig.identify(next_boot_of(GOOD, NEW))
     assert (rig.pinned, rig.snapshots.stale) == ([], True)
-    rig.runner.handle_snapshot(outlook_of(GOOD, NEW), is_settled=True)
+    rig.runner.handle_snapshot(next_boot_of(GOOD, NEW), is_settled=True)
     rig.settle()
     assert (rig.pinned, rig.troubles, rig.snapshots.stale) == ([PIN_AND_TRY], {}, False)
     assert rig.later(MAX_UNKNOWN_SECONDS) == ["pin"]
@@ -139,13 +139,13 @@ def test_changed_wanted_boot_set_is_armed(start) -> None:
 def test_snapshot_retries_an_unfinished_decision_once(start) -> None:
     rig = start(STEADY, ForgetOnce())
     rig.pin_errors = [HostError("grubenv is read-only")] * 2
-    rig.process(outlook_of(GOOD, NEW))
+    rig.process(next_boot_of(GOOD, NEW))
     assert (rig.pinned, rig.trial) == (["ForgetOnce"], STEADY)
 
 
 def test_nothing_is_armed_until_current_boot_is_recorded(start) -> None:
     rig = start(of_last_boot(STEADY))
-    rig.process(outlook_of(GOOD, NEW))
+    rig.process(next_boot_of(GOOD, NEW))
     assert rig.pinned == []
 
 
@@ -177,26 +177,28 @@ def test_no_follow_up_snapshot_if_repair_decision_cannot_be_stored(start) -> Non
 
 
 @pytest.mark.parametrize(
-    ("outlook", "done"), [(UNCHANGED, "Discard other"), (DAMAGED, "Repair good")]
+    ("next_boot", "done"), [(UNCHANGED, "Discard other"), (DAMAGED, "Repair good")]
 )
-def test_boot_partition_space_is_freed_only_if_known_good_is_intact(start, outlook, done) -> None:
+def test_boot_partition_space_is_freed_only_if_known_good_is_intact(
+    start, next_boot, done
+) -> None:
     rig = start(flat_replace(STEADY, previous=OTHER.boot_set))
     crowded = BootPartitionFull(at=AT, fingerprint=OTHER.boot_set.fingerprint, why="3 MiB free")
-    rig.process(replace(outlook, crowded=crowded))
+    rig.process(replace(next_boot, crowded=crowded))
     assert rig.pinned == [done]
 
 
 def test_failed_boot_set_is_rearmed_at_once_if_new_cni_programs_load(start) -> None:
     rig = start(replace(RECOVERED, condemned=(replace(condemned(NEW), programs=("1",)),)))
     update = Update(parts=("kernel",), dependencies=("programs 2",))
-    rig.process(outlook_of(GOOD, replace(NEW, update=update)))
+    rig.process(next_boot_of(GOOD, replace(NEW, update=update)))
     assert rig.pinned == [PIN_AND_TRY]
 
 
 def test_new_change_ends_guard_and_is_armed_in_same_snapshot(start) -> None:
     guarded = replace(ON_PROBATION.probation, guard=NEW.entry)
     rig = start(flat_replace(ON_PROBATION, probation=guarded))
-    rig.process(outlook_of(NEW, OTHER, once=NEW))
+    rig.process(next_boot_of(NEW, OTHER, once=NEW))
     assert rig.pinned == [
         "ForgetOnce, PinKnownGood new",
         "PinKnownGood new, Keep other, BootOnce other",

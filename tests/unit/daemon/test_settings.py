@@ -18,7 +18,7 @@ from trialboot.report.state import StateSources
 
 def test_change_of_mode_is_logged_once(tmp_path: Path, caplog: pytest.LogCaptureFixture) -> None:
     host = folder_host(tmp_path)
-    view = StateSources(at=host.timestamp(), mode="observe", trial=Trial(), outlook=None)
+    view = StateSources(at=host.timestamp(), mode="observe", trial=Trial(), next_boot=None)
     settings = CurrentConfig(host, StatePublisher(host, DueTime(host), lambda: view))
     with caplog.at_level(logging.INFO, "trialboot"):
         for mode in ("observe", "armed", "armed", "observe"):

@@ -7,7 +7,7 @@ from typing import Any
 import pytest
 
 from tests.fakes.folder import folder_host
-from tests.unit.core.trial.outlooks import OUTLOOK
+from tests.unit.core.trial.next_boots import NEXT_BOOT
 from trialboot.core.trial.state import Trial
 from trialboot.daemon.loop import DueTime
 from trialboot.daemon.state import StatePublisher
@@ -20,9 +20,11 @@ from trialboot.report.state_file import read_state
 
 def test_metrics_are_rendered_again_only_for_a_state_that_may_change_them(tmp_path: Path) -> None:
     host, later = folder_host(tmp_path), "2026-01-01T00:10:00Z"
-    first = StateSources(at="2026-01-01T00:00:00Z", mode="armed", trial=Trial(), outlook=OUTLOOK)
-    outlook = replace(OUTLOOK, taken_at=later)
-    same = replace(first, at=later, verifying=True, node_seen_at=later, outlook=outlook)
+    first = StateSources(
+        at="2026-01-01T00:00:00Z", mode="armed", trial=Trial(), next_boot=NEXT_BOOT
+    )
+    next_boot = replace(NEXT_BOOT, taken_at=later)
+    same = replace(first, at=later, verifying=True, node_seen_at=later, next_boot=next_boot)
     views = [first, same, replace(same, trouble=("t",))]
     render, requested, pages = DueTime(host), [], []
     publisher = StatePublisher(host, render, lambda: views.pop(0))
@@ -50,7 +52,7 @@ def test_worker_timeout_or_failure_is_reported_with_its_cause(
         return systemd if words[-1] == "Result" else "/unit"
 
     host = folder_host(tmp_path, call=call)
-    view = StateSources(at="2026-01-01T00:00:00Z", mode="armed", trial=Trial(), outlook=None)
+    view = StateSources(at="2026-01-01T00:00:00Z", mode="armed", trial=Trial(), next_boot=None)
     publisher = StatePublisher(host, DueTime(host), lambda: view)
     assert publisher.add_worker_trouble("snapshot", result, None) == told
     records.save(host, worker_trouble_record("snapshot"), Trouble(kind="x", why="no /boot"))

@@ -8,7 +8,7 @@ from typing import Any, Final
 from trialboot.core.errors import HostError
 from trialboot.daemon.clock import ClockWatch, UnknownBootSetTimer
 from trialboot.host import records
-from trialboot.host.door import Host
+from trialboot.host.host import Host
 from trialboot.records import boot_records
 
 NOON: Final = datetime(2026, 3, 1, 12, tzinfo=timezone.utc)

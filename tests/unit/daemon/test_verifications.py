@@ -5,7 +5,7 @@ from pathlib import Path
 import pytest
 
 from tests.unit.daemon.desk import Desk
-from trialboot.core.trial.execution.judging import SHORTEST_PAUSE
+from trialboot.core.trial.execution.verdict_timing import SHORTEST_PAUSE
 from trialboot.daemon.loop import LONGEST_BURST
 from trialboot.daemon.scheduler import Worker
 from trialboot.daemon.verifications import QUIET_AFTER_NETWORK, VerificationTimes

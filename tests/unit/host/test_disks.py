@@ -5,7 +5,7 @@ from pathlib import Path
 
 import pytest
 
-from trialboot.host.door import Host
+from trialboot.host.host import Host
 from trialboot.host.mounts import Mount, list_underlying_disks
 from trialboot.host.sectors import read_sectors_uncached, write_sectors
 

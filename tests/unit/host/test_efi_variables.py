@@ -11,9 +11,9 @@ from pathlib import Path
 import pytest
 
 from trialboot.core.facts import Unknown
-from trialboot.core.loaders.efi import LoadOption, encode_load_option
+from trialboot.core.menus.efi import LoadOption, encode_load_option
 from trialboot.host import efi_variables
-from trialboot.host.door import Host
+from trialboot.host.host import Host
 
 GUID = "8be4df61-93ca-11d2-aa0d-00e098032b8c"
 

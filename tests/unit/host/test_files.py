@@ -8,7 +8,7 @@ from pathlib import Path
 import pytest
 
 from tests.unit.loaders.host_folder import PowerCutError, power_for
-from trialboot.core.errors import VaultError
+from trialboot.core.errors import BootStoreError
 from trialboot.host.files import (
     lock_for_update,
     make_folder,
@@ -108,13 +108,13 @@ def test_fsync_and_read_errors_include_file_name(
     (tmp_path / "damaged").symlink_to("/proc/self/mem")
     monkeypatch.setattr(os, "fsync", full)
     with (
-        pytest.raises(VaultError, match=rf"^{tmp_path}/new: No space"),
-        reraise_oserror_as(VaultError),
+        pytest.raises(BootStoreError, match=rf"^{tmp_path}/new: No space"),
+        reraise_oserror_as(BootStoreError),
     ):
         write_durably(tmp_path / "new", b"x")
     with (
-        pytest.raises(VaultError, match=rf"^{tmp_path}/damaged: Inp"),
-        reraise_oserror_as(VaultError),
+        pytest.raises(BootStoreError, match=rf"^{tmp_path}/damaged: Inp"),
+        reraise_oserror_as(BootStoreError),
     ):
         file_sha256(tmp_path / "damaged")
 

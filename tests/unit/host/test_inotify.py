@@ -10,9 +10,9 @@ import pytest
 from tests.fakes.folder import folder_host, write
 from trialboot.daemon.snapshots import WATCHED
 from trialboot.host import efi_variables
+from trialboot.host.file_system_journals import write_environment_block
 from trialboot.host.files import write_durably
 from trialboot.host.inotify import FolderWatch
-from trialboot.host.journals import write_environment_block
 
 GRUBENV = "boot/grub/grubenv"
 

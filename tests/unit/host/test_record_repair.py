@@ -8,15 +8,15 @@ import pytest
 
 from tests.fakes.folder import folder_host
 from tests.unit.loaders.host_folder import refused_below
-from trialboot.core import places
+from trialboot.core import daemon_paths
 from trialboot.core.errors import StoreError
 from trialboot.core.facts import Unknown
 from trialboot.features.load_test.object_store import MANIFEST
 from trialboot.features.rehearsal.last_result import RECORD
 from trialboot.host import record_repair, records
-from trialboot.host.door import Host
+from trialboot.host.host import Host
 from trialboot.records import fleet_records, node_records, shared_records, status_records
-from trialboot.records.contracts import CONTRACTS
+from trialboot.records.baseline_records import BASELINES
 
 REACHED: Final = "/var/lib/trialboot/reached.json"
 WORDS: Final = tuple[str, ...]
@@ -45,7 +45,13 @@ def copy_of(host: Host) -> Path:
 
 def test_critical_records_have_backup_copy() -> None:
     assert {
-        *(f"{places.STATE}/decision.json", CONTRACTS, shared_records.REACHED, MANIFEST, RECORD),
+        *(
+            f"{daemon_paths.STATE}/decision.json",
+            BASELINES,
+            shared_records.REACHED,
+            MANIFEST,
+            RECORD,
+        ),
         *(node_records.DESIRED, node_records.DELIVERED, fleet_records.MEMBERSHIP),
     } == records.COPIED
 
@@ -171,11 +177,11 @@ def test_note_about_repaired_record_expires_but_note_about_lost_record_stays(
     host: Host, tmp_path: Path
 ) -> None:
     record_repair.save_note_about_lost_record(host, REACHED, "repaired", is_repaired=True)
-    record_repair.save_note_about_lost_record(host, CONTRACTS, "lost")
+    record_repair.save_note_about_lost_record(host, BASELINES, "lost")
     assert record_repair.read_notes_about_lost_records(host) == ("lost", "repaired")
     up(tmp_path, 100 + record_repair.SHOWN + 1)
     assert record_repair.read_notes_about_lost_records(host) == ("lost",)
-    record_repair.delete_note_about_lost_record(host, CONTRACTS)
+    record_repair.delete_note_about_lost_record(host, BASELINES)
     assert record_repair.read_notes_about_lost_records(host) == ()
 
 

@@ -5,10 +5,10 @@ import socket
 
 import pytest
 
+from trialboot.core.checks.network.active_proof import DefaultGateway, ProbeAddress, ProbeMethod
 from trialboot.core.errors import HostError
-from trialboot.core.verify.network.active_proof import Door, Means, Way
-from trialboot.host import confined
-from trialboot.host.door import Host
+from trialboot.host import child_process
+from trialboot.host.host import Host
 from trialboot.host.sockets import open_socket
 from trialboot.readers.reachability import probe_addresses
 
@@ -24,9 +24,12 @@ def test_unprivileged_ping_raises_error_instead_of_reporting_no_reply() -> None:
     def ask_as_nobody() -> bytes:
         os.setuid(65534)
         probe_addresses(
-            Host(), [Way(means=Means.PING, address="127.0.0.1")], Door(index=0, gateway=""), 1.0
+            Host(),
+            [ProbeAddress(means=ProbeMethod.PING, address="127.0.0.1")],
+            DefaultGateway(index=0, gateway=""),
+            1.0,
         )
         return b"it was called silent"
 
     with pytest.raises(HostError, match=r"no socket of AF_INET: .*not permitted"):
-        confined.call_in_child_process(ask_as_nobody, seconds=10, memory=1 << 32)
+        child_process.call_in_child_process(ask_as_nobody, seconds=10, memory=1 << 32)

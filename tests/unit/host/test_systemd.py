@@ -8,7 +8,7 @@ import pytest
 
 from tests.fakes.folder import folder_host
 from trialboot.core.errors import HostError
-from trialboot.host.door import Host
+from trialboot.host.host import Host
 from trialboot.host.systemd import is_booted_with_systemd, run_oneshot_service, why_unit_failed
 
 UNIT = "trialboot-prove.service"

@@ -2,7 +2,7 @@
 
 from tests.unit.answers import known
 from trialboot.core.facts import Unknown
-from trialboot.core.loaders.menu import resolve_next_boot_entry
+from trialboot.core.menus.menu import resolve_next_boot_entry
 from trialboot.loaders.menu_files import menu_path_to_host_path, read_menu
 
 

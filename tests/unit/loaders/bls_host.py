@@ -2,7 +2,7 @@
 
 from tests.unit.boot_hosts import FEDORA_NEW, FEDORA_OLD, MACHINE
 from tests.unit.loaders.machines import of_fedora
-from trialboot.core.loaders.grub import parse_environment
+from trialboot.core.menus.grub import parse_environment
 
 OLD = f"{MACHINE}-{FEDORA_OLD}"
 NEW = f"{MACHINE}-{FEDORA_NEW}"

@@ -2,8 +2,8 @@
 
 from tests.unit.answers import known
 from tests.unit.loaders.efi_host import DEBIAN, ESP, MOUNTS, UDEV, uefi_node
-from trialboot.core.loaders.efi import TRIAL_ENTRY, LoadOption, Partition, encode_load_option
-from trialboot.core.loaders.grub import format_environment, parse_environment
+from trialboot.core.menus.efi import TRIAL_ENTRY, LoadOption, Partition, encode_load_option
+from trialboot.core.menus.grub import format_environment, parse_environment
 
 OURS = LoadOption(description=TRIAL_ENTRY, partition=ESP, file="/EFI/trialboot/shimx64.efi")
 FOLDER = "boot/efi/EFI/trialboot"

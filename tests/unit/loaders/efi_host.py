@@ -5,7 +5,7 @@ from dataclasses import dataclass
 from pathlib import Path
 
 from tests.unit.loaders.host_folder import SIMPLE, make_node, pinned
-from trialboot.core.loaders.efi import (
+from trialboot.core.menus.efi import (
     LoadOption,
     Partition,
     encode_boot_number,

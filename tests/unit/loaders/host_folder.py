@@ -16,13 +16,13 @@ from tests.fakes.folder import folder_host
 from trialboot.core.boot_set import BootSet
 from trialboot.core.errors import HostError
 from trialboot.core.file_tree import hash_file_tree
-from trialboot.core.loaders.menu import KNOWN_GOOD, resolve_next_boot_entry
-from trialboot.host.door import Host
+from trialboot.core.menus.menu import KNOWN_GOOD, resolve_next_boot_entry
 from trialboot.host.hashes import file_sha256, hash_tree
+from trialboot.host.host import Host
 from trialboot.loaders.grub import Grub
 from trialboot.loaders.menu_files import read_menu
-from trialboot.writers.vault import boot_sets, parts
-from trialboot.writers.vault.boot_sets import BootSetSources
+from trialboot.writers.boot_store import boot_sets, parts
+from trialboot.writers.boot_store.boot_sets import BootSetSources
 
 HERE = Path(__file__).parent
 PLAIN = (HERE / "debian12-grub.cfg").read_text(encoding="utf-8")
@@ -183,7 +183,7 @@ def make_node(root, **mkconfig):
 def kept(node):
     """Keep the old kernel."""
     boot_set = node.boot_set()
-    boot_sets.store_boot_set_in_vault(node.host, boot_set, node.sources())
+    boot_sets.keep_boot_set(node.host, boot_set, node.sources())
     return parts.boot_files(node.host, boot_set.fingerprint)
 
 

@@ -17,16 +17,16 @@ from tests.unit.loaders.host_folder import OLD as OLD_BY_GRUB
 from tests.unit.loaders.host_folder import SIMPLE, make_node
 from trialboot.core.boot_set import BootSet
 from trialboot.core.file_tree import hash_file_tree
-from trialboot.core.loaders.kept_boot import KeptBoot
-from trialboot.core.loaders.menu import KNOWN_GOOD, MenuEntry
-from trialboot.host.door import Host
+from trialboot.core.menus.kept_boot import KeptBoot
+from trialboot.core.menus.menu import KNOWN_GOOD, MenuEntry
 from trialboot.host.hashes import file_sha256, hash_tree
+from trialboot.host.host import Host
 from trialboot.loaders.grub import Grub
 from trialboot.loaders.grub_bls import GrubBls
 from trialboot.loaders.interface import Loader
 from trialboot.loaders.systemd_boot import SystemdBoot
-from trialboot.writers.vault import boot_sets, parts
-from trialboot.writers.vault.boot_sets import BootSetSources
+from trialboot.writers.boot_store import boot_sets, parts
+from trialboot.writers.boot_store.boot_sets import BootSetSources
 
 
 @dataclass(frozen=True)
@@ -46,7 +46,7 @@ class Machine:
 
     def kept(self) -> KeptBoot:
         """Keep the older kernel."""
-        boot_sets.store_boot_set_in_vault(self.host, self.boot_set, self.sources)
+        boot_sets.keep_boot_set(self.host, self.boot_set, self.sources)
         return self.files
 
     @property

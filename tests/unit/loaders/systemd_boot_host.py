@@ -6,7 +6,7 @@ from tests.unit.boot_hosts import (
     NEW,
 )
 from tests.unit.loaders.machines import of_systemd_boot
-from trialboot.core.loaders.systemd_boot import LOADER_VENDOR
+from trialboot.core.menus.systemd_boot import LOADER_VENDOR
 
 NEW_ENTRY = f"{MACHINE}-{NEW}.conf"
 

@@ -6,8 +6,8 @@ import pytest
 
 from tests.fakes.boot_programs import SECTOR, boot_sector, core_image, installed
 from tests.unit.loaders.host_folder import UUID, make_node
-from trialboot.core.loaders.boot_path import MenuDiversion
-from trialboot.core.loaders.menu import Menu
+from trialboot.core.menus.boot_path import MenuDiversion
+from trialboot.core.menus.menu import Menu
 from trialboot.loaders.menu_files import find_overriding_grub_menu, read_menu
 
 OTHER = "99999999-1111-2222-3333-444455556666"

@@ -15,9 +15,9 @@ from tests.unit.loaders.host_folder import refused_below
 from tests.unit.loaders.machines import fedora, systemd_boot
 from tests.unit.loaders.systemd_boot_host import variable
 from trialboot.core.errors import LoaderError
-from trialboot.core.loaders.menu import KNOWN_GOOD
-from trialboot.core.loaders.systemd_boot import ENTRY_PREFERRED, LOADER_VENDOR, OURS
-from trialboot.loaders.inherited import (
+from trialboot.core.menus.menu import KNOWN_GOOD
+from trialboot.core.menus.systemd_boot import ENTRY_PREFERRED, LOADER_VENDOR, OURS
+from trialboot.loaders.inherited_arguments import (
     collect_inherited_argument_warnings,
     strip_inherited_arguments,
 )

@@ -22,20 +22,20 @@ from tests.unit.loaders.host_folder import (
 )
 from trialboot.core.errors import LoaderError
 from trialboot.core.facts import BootId, Unknown
-from trialboot.core.loaders.efi import (
+from trialboot.core.menus.efi import (
     LoadOption,
     encode_boot_number,
     encode_boot_order,
     encode_load_option,
 )
-from trialboot.core.loaders.menu import KNOWN_GOOD
+from trialboot.core.menus.menu import KNOWN_GOOD
+from trialboot.core.shared_terms import Level, Outcome, Phase
 from trialboot.core.trial.actions import PIN_ACTIONS, ForgetOnce, SecureRollback
 from trialboot.core.trial.events import Judgement
 from trialboot.core.trial.machine.step import step
 from trialboot.core.trial.policy import Policy
-from trialboot.core.trial.values import Choice
-from trialboot.core.verify.verdict import Verdict
-from trialboot.core.words import Level, Outcome, Phase
+from trialboot.core.trial.values import BootTarget
+from trialboot.core.verdict import Verdict
 from trialboot.host import efi_variables
 from trialboot.loaders.menu_files import read_menu
 from trialboot.loaders.one_shots.boot_next import BootNext
@@ -80,7 +80,7 @@ def test_one_shot_is_unknown_but_can_be_cleared_while_esp_is_unmounted(tmp_path)
     node, firmware, grub = armed(tmp_path)
     node.write("/proc/self/mountinfo", MOUNTS.replace("/boot/efi", "/srv"))
     (tmp_path / "boot/efi/EFI").rename(tmp_path / "EFI")
-    assert "/boot/efi, which is not mounted: mount it" in grub.state().once_doubt
+    assert "/boot/efi, which is not mounted: mount it" in grub.state().once_uncertainty
     grub.clear_one_shot()
     assert firmware.get("BootNext") is None
     assert reached(node) == KNOWN_GOOD
@@ -128,7 +128,7 @@ def test_trial_entry_added_to_bootorder_by_firmware_is_removed(tmp_path):
 
 def after_a_sound_trial(node):
     """Return the pin worker's request after the newest kernel has proven itself."""
-    new = Choice(entry=SIMPLE, boot_set=node.boot_set("6.12.117-amd64"))
+    new = BootTarget(entry=SIMPLE, boot_set=node.boot_set("6.12.117-amd64"))
     boot, at = BootId("here"), "2026-01-01T00:00:00Z"
     trial = flat_trial(
         phase=Phase.TRIAL,
@@ -335,7 +335,7 @@ def test_error_is_raised_if_firmware_silently_ignores_write_to_efi_variable(tmp_
 @pytest.mark.parametrize("code", [errno.EROFS, errno.ENOSPC, errno.EIO])
 @pytest.mark.parametrize("esp", [True, False], ids=["esp", "no-esp"])
 def test_unwritable_disk_does_not_block_rollback(tmp_path, code, *, esp):
-    """A bad candidate's root went read-only, or it has no vfat: its disk has the way back."""
+    """A bad candidate's root went read-only, or it has no vfat: its disk has the fallback."""
     node, firmware, grub = armed(tmp_path)
     grub_takes(node)
     firmware.start()

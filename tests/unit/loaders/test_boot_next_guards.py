@@ -10,13 +10,13 @@ from tests.unit.loaders.disk import Disk, make_unreadable
 from tests.unit.loaders.efi_host import MOUNTS, boot_next_node, uefi_node
 from tests.unit.loaders.host_folder import OLD
 from trialboot.core.errors import LoaderError
-from trialboot.core.loaders.efi import (
+from trialboot.core.menus.efi import (
     LoadOption,
     encode_boot_number,
     encode_boot_order,
     encode_load_option,
 )
-from trialboot.core.loaders.menu import NOT_STARTED
+from trialboot.core.menus.menu import NOT_STARTED
 from trialboot.loaders.one_shots.boot_next import BootNext
 
 ON_ANOTHER_DISK = LoadOption(description=OURS.description, partition=SECOND, file=OURS.file)

@@ -7,14 +7,14 @@ import pytest
 from tests.unit.loaders import carriers, machines
 from tests.unit.loaders.disk import Disk
 from trialboot.core.errors import LoaderError
-from trialboot.core.loaders.menu import (
+from trialboot.core.menus.menu import (
     CANDIDATE,
     KNOWN_GOOD,
     kept_candidate_fingerprint,
     resolve_wanted_entry,
 )
 from trialboot.loaders.known_good_file import KNOWN_GOOD_FILE
-from trialboot.writers.vault import boot_sets, parts
+from trialboot.writers.boot_store import boot_sets, parts
 
 
 @pytest.fixture(params=[*machines.MAKERS, *carriers.MAKERS])
@@ -27,7 +27,7 @@ def machine(request, tmp_path):
 
 def keep(machine, line="ro candidate"):
     boot_set = replace(machine.boot_set, command_line=line)
-    boot_sets.store_boot_set_in_vault(machine.host, boot_set, machine.sources)
+    boot_sets.keep_boot_set(machine.host, boot_set, machine.sources)
     return parts.boot_files(machine.host, boot_set.fingerprint, CANDIDATE)
 
 

@@ -8,12 +8,12 @@ from tests.unit.answers import known
 from tests.unit.loaders.efi_host import MOUNTS, arm, boot_next_node, uefi_node
 from tests.unit.loaders.host_folder import SIMPLE, kept, reached, refused_below
 from tests.unit.loaders.machines import tree
-from trialboot.core.loaders.grub import format_environment
-from trialboot.core.loaders.menu import BOOT_NEXT, KNOWN_GOOD, OWN_BLOCK, RAID_MEMBER, Carrier
+from trialboot.core.menus.grub import format_environment
+from trialboot.core.menus.menu import BOOT_NEXT, KNOWN_GOOD, OWN_BLOCK, RAID_MEMBER, Carrier
 from trialboot.loaders.one_shots.carriers import choose_carrier, why_one_shot_may_be_lost
-from trialboot.loaders.one_shots.lost import LOST_BY
+from trialboot.loaders.one_shots.failed_carriers import LOST_BY
 from trialboot.loaders.one_shots.trial_block import SET_IN_THIS_BOOT
-from trialboot.writers.vault import boot_sets
+from trialboot.writers.boot_store import boot_sets
 
 ON_ESP, BY_FIRMWARE = Carrier(OWN_BLOCK, "/boot/efi"), Carrier(BOOT_NEXT, "/boot/efi")
 ESP_BLOCK = "boot/efi/trialboot/trial.env"

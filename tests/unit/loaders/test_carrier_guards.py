@@ -16,7 +16,7 @@ from tests.unit.loaders.own_block_host import MOUNTS, PLAIN, raid_node
 from trialboot.core.errors import LoaderError
 from trialboot.core.facts import Unknown
 from trialboot.core.kernel import Kernel
-from trialboot.core.loaders.menu import BOOT_NEXT, OWN_BLOCK, RAID_MEMBER, Carrier, Menu
+from trialboot.core.menus.menu import BOOT_NEXT, OWN_BLOCK, RAID_MEMBER, Carrier, Menu
 from trialboot.loaders.menu_files import read_menu
 from trialboot.loaders.one_shots import carriers, second_block
 from trialboot.loaders.one_shots.boot_next import BootNext
@@ -26,8 +26,8 @@ from trialboot.loaders.one_shots.environment_block import (
     EnvironmentBlock,
     find_env_block_obstacles,
 )
+from trialboot.loaders.one_shots.failed_carriers import read_failed_carriers, record_failed_carrier
 from trialboot.loaders.one_shots.kexec import KexecCarrier, why_kexec_tools_conflict
-from trialboot.loaders.one_shots.lost import read_failed_carriers, record_failed_carrier
 from trialboot.loaders.one_shots.own_block import PartitionCarrier
 from trialboot.loaders.one_shots.raid_member import list_raid_member_carriers
 from trialboot.loaders.one_shots.trial_block import SET_IN_THIS_BOOT

@@ -7,14 +7,14 @@ from tests.unit.loaders.boot_next_host import OURS, SECOND, block, mirrored
 from tests.unit.loaders.efi_host import DEBIAN, arm, uefi_node
 from tests.unit.loaders.host_folder import OLD, SIMPLE, reached
 from trialboot.core.errors import LoaderError
-from trialboot.core.loaders.efi import (
+from trialboot.core.menus.efi import (
     LoadOption,
     encode_boot_number,
     encode_boot_order,
     encode_load_option,
 )
-from trialboot.core.loaders.menu import BOOT_NEXT, KNOWN_GOOD, Carrier
-from trialboot.core.words import Level
+from trialboot.core.menus.menu import BOOT_NEXT, KNOWN_GOOD, Carrier
+from trialboot.core.shared_terms import Level
 from trialboot.loaders.one_shots.boot_next import BootNext
 from trialboot.loaders.one_shots.carriers import choose_carrier
 from trialboot.loaders.one_shots.raid_member import RaidMemberCarrier

@@ -5,8 +5,8 @@ import pytest
 from tests.unit.loaders.carriers import MAKERS
 from tests.unit.loaders.host_folder import OLD, SIMPLE, every_cut, pinned, reached
 from tests.unit.loaders.machines import tree
-from trialboot.core.loaders.menu import KNOWN_GOOD
-from trialboot.writers.vault import boot_sets
+from trialboot.core.menus.menu import KNOWN_GOOD
+from trialboot.writers.boot_store import boot_sets
 
 
 def give_back(node, grub):

@@ -8,16 +8,16 @@ from tests.unit.boot_hosts import image_parts
 from tests.unit.loaders.asked import against
 from tests.unit.loaders.host_folder import every_cut
 from tests.unit.loaders.machines import MAKERS, debian, fedora, systemd_boot, tree
-from trialboot.core.errors import LoaderError, VaultError
-from trialboot.core.loaders.kept_boot import KeptBoot
-from trialboot.core.loaders.menu import KNOWN_GOOD, resolve_wanted_entry
-from trialboot.loaders.choice import loader_for_menu
+from trialboot.core.errors import BootStoreError, LoaderError
+from trialboot.core.menus.kept_boot import KeptBoot
+from trialboot.core.menus.menu import KNOWN_GOOD, resolve_wanted_entry
+from trialboot.loaders.detection import loader_for_menu
 from trialboot.loaders.entries import check_for_truncated_kernel
 from trialboot.loaders.grub import Grub
 from trialboot.loaders.grub_bls import GrubBls
 from trialboot.loaders.known_good_file import KNOWN_GOOD_FILE
 from trialboot.loaders.systemd_boot import SystemdBoot
-from trialboot.writers.vault import boot_sets
+from trialboot.writers.boot_store import boot_sets
 
 every = pytest.mark.parametrize("make", MAKERS)
 
@@ -91,11 +91,11 @@ def test_known_good_file_records_release_and_fingerprint(tmp_path, make):
 
 
 @every
-def test_vault_refuses_to_delete_boot_set_used_by_known_good_entry(tmp_path, make):
+def test_boot_store_refuses_to_delete_boot_set_used_by_known_good_entry(tmp_path, make):
     machine = make(tmp_path)
     machine.install()
     for _ in range(2):
-        with pytest.raises(VaultError, match="known-good entry boots"):
+        with pytest.raises(BootStoreError, match="known-good entry boots"):
             boot_sets.delete_boot_set(machine.host, machine.boot_set.fingerprint)
         machine.host.path(KNOWN_GOOD_FILE).unlink(missing_ok=True)
 
@@ -104,7 +104,7 @@ def test_vault_refuses_to_delete_boot_set_used_by_known_good_entry(tmp_path, mak
 
 
 @every
-def test_install_is_refused_if_boot_set_is_missing_from_vault(tmp_path, make):
+def test_install_is_refused_if_boot_set_is_missing_from_boot_store(tmp_path, make):
     machine = make(tmp_path)
     gone = KeptBoot(boot_set=machine.boot_set, kernel="/boot/trialboot/gone/vmlinuz")
     before = tree(tmp_path)

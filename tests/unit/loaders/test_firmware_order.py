@@ -7,8 +7,8 @@ import pytest
 from tests.unit.loaders.boot_next_host import mirrored
 from tests.unit.loaders.efi_host import DEBIAN, ESP, MOUNTS, NETWORK, Firmware, uefi_node
 from tests.unit.loaders.host_folder import make_node
-from trialboot.core.loaders.boot_path import BootOrder
-from trialboot.core.loaders.efi import (
+from trialboot.core.menus.boot_path import BootOrder
+from trialboot.core.menus.efi import (
     LoadOption,
     encode_boot_number,
     encode_boot_order,

@@ -10,10 +10,10 @@ from hypothesis import strategies as st
 from tests.unit.loaders import asked
 from tests.unit.loaders.host_folder import OLD, SIMPLE, install, make_node, pinned, reached
 from trialboot.core.errors import LoaderError
-from trialboot.core.loaders.grub import parse_environment
-from trialboot.core.loaders.menu import KNOWN_GOOD
+from trialboot.core.menus.grub import parse_environment
+from trialboot.core.menus.menu import KNOWN_GOOD
 from trialboot.loaders.grub import Grub
-from trialboot.writers.vault import boot_sets, layout, parts
+from trialboot.writers.boot_store import boot_sets, layout, parts
 
 
 def tree(root):
@@ -193,7 +193,7 @@ def test_failed_install_keeps_previous_known_good_entry(tmp_path):
     grub = pinned(node)
     old = node.boot_set().fingerprint
     new = node.boot_set("6.12.117-amd64")
-    boot_sets.store_boot_set_in_vault(node.host, new, node.sources("6.12.117-amd64"))
+    boot_sets.keep_boot_set(node.host, new, node.sources("6.12.117-amd64"))
     node.mkconfig.refuse = "grub-mkconfig"
     with pytest.raises(LoaderError):
         grub.install(parts.boot_files(node.host, new.fingerprint))

@@ -9,9 +9,9 @@ from tests.unit.loaders.asked import against, protection_of
 from tests.unit.loaders.bls_host import NEW, OLD, environment, install
 from tests.unit.loaders.machines import of_fedora
 from trialboot.core.errors import LoaderError
-from trialboot.core.loaders.blscfg import parse_entry_fields
-from trialboot.core.loaders.menu import KNOWN_GOOD, resolve_wanted_entry
-from trialboot.core.words import Level
+from trialboot.core.menus.blscfg import parse_entry_fields
+from trialboot.core.menus.menu import KNOWN_GOOD, resolve_wanted_entry
+from trialboot.core.shared_terms import Level
 from trialboot.loaders.grub_bls import GrubBls
 
 ENTRY = "boot/loader/entries/trialboot-known-good.conf"

@@ -18,8 +18,8 @@ from tests.unit.loaders.host_folder import (
 )
 from tests.unit.loaders.own_block_host import on_raid
 from trialboot.core.errors import LoaderError
-from trialboot.core.loaders.menu import KNOWN_GOOD, MenuEntry
-from trialboot.loaders import own_menu
+from trialboot.core.menus.menu import KNOWN_GOOD, MenuEntry
+from trialboot.loaders import host_menu_backup
 from trialboot.loaders.grub import Grub
 from trialboot.loaders.grub_bls import GrubBls
 from trialboot.loaders.grub_cfg import list_possible_menu_locales
@@ -95,7 +95,7 @@ def test_host_menu_backup_is_not_overwritten_by_menu_with_known_good_entry(tmp_p
     install(node)
     node.host.path(KNOWN_GOOD_FILE).unlink()
     install(node)
-    assert node.host.read_text(own_menu.COPY) == PLAIN
+    assert node.host.read_text(host_menu_backup.COPY) == PLAIN
 
 
 def test_one_shot_is_set_even_if_known_good_sh_is_missing(tmp_path):
@@ -210,8 +210,8 @@ EDITED = replace(BARE, initrds=("/microcode", "/initrd"), arguments="nosmt")
 
 
 def test_only_args_and_initrds_missing_from_new_entry_are_listed_as_dropped():
-    assert own_menu.find_dropped_args_and_initrds(EDITED, EDITED) == ()
-    assert own_menu.find_dropped_args_and_initrds(EDITED, BARE) == (
+    assert host_menu_backup.find_dropped_args_and_initrds(EDITED, EDITED) == ()
+    assert host_menu_backup.find_dropped_args_and_initrds(EDITED, BARE) == (
         "/vmlinuz",
         "nosmt",
         "initrd /microcode",
@@ -223,25 +223,33 @@ def test_dropped_args_and_initrds_are_reported_only_if_known_good_uses_them(tmp_
     (tmp_path / "boot/trialboot").mkdir()
     without = node.boot_set()
     good = replace(without, command_line="ro nosmt")
-    own_menu.save_host_menu_backup(
-        node.host, PLAIN, good.fingerprint, own_menu.find_dropped_args_and_initrds(EDITED, BARE)
+    host_menu_backup.save_host_menu_backup(
+        node.host,
+        PLAIN,
+        good.fingerprint,
+        host_menu_backup.find_dropped_args_and_initrds(EDITED, BARE),
     )
-    assert own_menu.read_dropped_args_and_initrds(node.host, BARE, good) == (
+    assert host_menu_backup.read_dropped_args_and_initrds(node.host, BARE, good) == (
         "nosmt",
         "initrd /microcode",
     )
-    assert own_menu.read_dropped_args_and_initrds(node.host, EDITED, good) == ()
+    assert host_menu_backup.read_dropped_args_and_initrds(node.host, EDITED, good) == ()
     assert (
-        own_menu.read_dropped_args_and_initrds(node.host, BARE, replace(good, modules="other"))
+        host_menu_backup.read_dropped_args_and_initrds(
+            node.host, BARE, replace(good, modules="other")
+        )
         == ()
     )
-    own_menu.save_host_menu_backup(
-        node.host, PLAIN, without.fingerprint, own_menu.find_dropped_args_and_initrds(EDITED, BARE)
+    host_menu_backup.save_host_menu_backup(
+        node.host,
+        PLAIN,
+        without.fingerprint,
+        host_menu_backup.find_dropped_args_and_initrds(EDITED, BARE),
     )
-    assert own_menu.read_dropped_args_and_initrds(node.host, BARE, without) == (
+    assert host_menu_backup.read_dropped_args_and_initrds(node.host, BARE, without) == (
         "initrd /microcode",
     )
-    own_menu.save_host_menu_backup(node.host, PLAIN, good.fingerprint, ())
+    host_menu_backup.save_host_menu_backup(node.host, PLAIN, good.fingerprint, ())
     assert not (tmp_path / "boot/trialboot/own-menu.lost").exists()
 
 
@@ -249,12 +257,12 @@ def test_dropped_args_and_initrds_are_reported_only_if_known_good_uses_them(tmp_
 def test_outdated_menu_backup_is_kept_only_if_menu_was_edited_by_hand(tmp_path, made):
     node = make_node(tmp_path)
     (tmp_path / "boot/trialboot").mkdir()
-    assert own_menu.was_host_menu_edited_by_hand(node.host) is False
-    own_menu.save_host_menu_backup(node.host, made, "", ())
-    assert own_menu.choose_menu_content_to_restore(node.host, made) == PLAIN.encode()
+    assert host_menu_backup.was_host_menu_edited_by_hand(node.host) is False
+    host_menu_backup.save_host_menu_backup(node.host, made, "", ())
+    assert host_menu_backup.choose_menu_content_to_restore(node.host, made) == PLAIN.encode()
     node.write(CFG, "a newer menu")
     draft = node.write("/boot/grub/.grub.cfg.before-trialboot.draft", "half")
     for _ in range(2):
-        own_menu.delete_host_menu_backup(node.host)
-        assert node.host.exists(own_menu.COPY) is (made != PLAIN)
+        host_menu_backup.delete_host_menu_backup(node.host)
+        assert node.host.exists(host_menu_backup.COPY) is (made != PLAIN)
     assert not draft.exists()

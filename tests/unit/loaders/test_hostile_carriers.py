@@ -17,7 +17,7 @@ from tests.unit.loaders.efi_host import Firmware, arm, boot_next_node
 from tests.unit.loaders.host_folder import OLD, SIMPLE
 from trialboot.core.errors import LoaderError
 from trialboot.core.facts import Unknown
-from trialboot.core.loaders.menu import Menu
+from trialboot.core.menus.menu import Menu
 from trialboot.loaders.grub import Grub
 from trialboot.loaders.menu_files import read_menu
 from trialboot.readers.efi import describe_efi_boot_next

@@ -6,12 +6,12 @@ import pytest
 
 from tests.unit.answers import known, why_not
 from tests.unit.loaders.machines import MAKERS, debian
-from trialboot.core.errors import LoaderError, VaultError
-from trialboot.core.loaders.menu import KNOWN_GOOD
+from trialboot.core.errors import BootStoreError, LoaderError
+from trialboot.core.menus.menu import KNOWN_GOOD
 from trialboot.host.hashes import file_sha256
+from trialboot.loaders.known_good_entry import find_foreign_edits_to_known_good
 from trialboot.loaders.menu_files import menu_path_to_host_path
-from trialboot.loaders.own_entry import find_foreign_edits_to_known_good
-from trialboot.writers.vault import boot_sets, remains
+from trialboot.writers.boot_store import boot_sets, intact_parts
 
 TREE = "/boot/board.dtb"
 
@@ -28,7 +28,7 @@ def with_tree(machine):
 
 
 @pytest.mark.parametrize("make", MAKERS)
-def test_known_good_entry_loads_device_tree_from_vault(tmp_path, make):
+def test_known_good_entry_loads_device_tree_from_boot_store(tmp_path, make):
     machine = with_tree(make(tmp_path))
     machine.host.path(TREE).unlink()
     kept = machine.files
@@ -50,15 +50,15 @@ def test_damaged_device_tree_is_detected_and_restored_from_host(tmp_path):
     file = host.path(machine.files.devicetree)
     file.unlink()
     file.write_text("damaged")
-    with pytest.raises(VaultError, match=r"devicetree\.dtb is not what"):
+    with pytest.raises(BootStoreError, match=r"devicetree\.dtb is not what"):
         boot_sets.verify_kept_boot_set(host, boot_set.fingerprint)
-    places = (remains.locate_boot_set_parts_in_vault(host, boot_set), machine.sources)
-    found = known(remains.find_intact_copy_of_each_part(host, boot_set, places, {}))
+    places = (intact_parts.locate_kept_boot_set_parts(host, boot_set), machine.sources)
+    found = known(intact_parts.find_intact_copy_of_each_part(host, boot_set, places, {}))
     assert found.devicetree == TREE
-    boot_sets.store_boot_set_in_vault(host, boot_set, found)
+    boot_sets.keep_boot_set(host, boot_set, found)
     boot_sets.verify_kept_boot_set(host, boot_set.fingerprint)
     assert "device tree" in why_not(
-        remains.find_intact_copy_of_each_part(
+        intact_parts.find_intact_copy_of_each_part(
             host, boot_set, [replace(machine.sources, devicetree="/gone")], {}
         )
     )

@@ -11,9 +11,9 @@ from trialboot.config import PATH as CONFIG
 from trialboot.core.errors import LoaderError
 from trialboot.core.facts import BootId
 from trialboot.core.kernel import Kernel
-from trialboot.core.loaders.grub import format_environment, parse_environment
-from trialboot.core.loaders.menu import KEXEC, KNOWN_GOOD, Carrier
-from trialboot.core.words import Level
+from trialboot.core.menus.grub import format_environment, parse_environment
+from trialboot.core.menus.menu import KEXEC, KNOWN_GOOD, Carrier
+from trialboot.core.shared_terms import Level
 from trialboot.loaders.one_shots.kexec import KexecCarrier
 
 TRIAL = "0123456789abcdef"

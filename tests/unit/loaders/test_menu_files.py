@@ -24,13 +24,9 @@ from tests.unit.boot_hosts import (
 )
 from tests.unit.loaders.host_folder import PLAIN
 from trialboot.core.facts import Unknown
-from trialboot.core.loaders.menu import (
-    ResolvedEntry,
-    resolve_next_boot_entry,
-    resolve_wanted_entry,
-)
-from trialboot.core.loaders.systemd_boot import LOADER_VENDOR
-from trialboot.loaders.choice import can_trialboot_write_loader, loader_for_menu
+from trialboot.core.menus.menu import ResolvedEntry, resolve_next_boot_entry, resolve_wanted_entry
+from trialboot.core.menus.systemd_boot import LOADER_VENDOR
+from trialboot.loaders.detection import can_trialboot_write_loader, loader_for_menu
 from trialboot.loaders.menu_files import menu_path_to_host_path, read_menu
 
 FEDORA_LINE = "root=/dev/mapper/fedora-root ro rhgb quiet skew_tick=1"

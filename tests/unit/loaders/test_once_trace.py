@@ -6,8 +6,8 @@ from tests.unit.loaders.boot_next_host import grub_takes
 from tests.unit.loaders.efi_host import arm, boot_next_node
 from tests.unit.loaders.host_folder import SIMPLE, reached
 from tests.unit.loaders.systemd_boot_host import NEW_ENTRY, install
-from trialboot.core.loaders.menu import KNOWN_GOOD, NOT_STARTED, resolve_next_boot_entry
-from trialboot.core.loaders.systemd_boot import LOADER_VENDOR
+from trialboot.core.menus.menu import KNOWN_GOOD, NOT_STARTED, resolve_next_boot_entry
+from trialboot.core.menus.systemd_boot import LOADER_VENDOR
 from trialboot.loaders.menu_files import read_menu
 from trialboot.loaders.one_shots.carriers import why_one_shot_may_be_lost
 

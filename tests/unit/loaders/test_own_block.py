@@ -10,16 +10,16 @@ from tests.unit.loaders.host_folder import OLD, SIMPLE, pinned, reached, refused
 from tests.unit.loaders.own_block_host import MOUNTS, PLAIN, on_raid, raid_node
 from trialboot.core.errors import LoaderError
 from trialboot.core.facts import Unknown
-from trialboot.core.loaders.grub import format_environment, parse_environment
-from trialboot.core.loaders.menu import KNOWN_GOOD, OWN_BLOCK, Carrier, resolve_next_boot_entry
+from trialboot.core.menus.grub import format_environment, parse_environment
+from trialboot.core.menus.menu import KNOWN_GOOD, OWN_BLOCK, Carrier, resolve_next_boot_entry
+from trialboot.core.shared_terms import Level
 from trialboot.core.trial.actions import SecureRollback
-from trialboot.core.words import Level
 from trialboot.loaders.grub import Grub
 from trialboot.loaders.menu_files import read_menu
 from trialboot.loaders.one_shots.carriers import choose_carrier
 from trialboot.loaders.one_shots.own_block import PartitionCarrier
 from trialboot.workers import pin
-from trialboot.writers.vault import parts
+from trialboot.writers.boot_store import parts
 
 TRIAL = "boot/plain/trialboot/trial.env"
 
@@ -166,7 +166,7 @@ def test_one_shot_on_unmounted_carrier_is_unknown_and_cannot_be_cleared(tmp_path
     menu = grub.state()
     told = resolve_next_boot_entry(menu)
     assert isinstance(told, Unknown)
-    assert told.why == menu.once_doubt
+    assert told.why == menu.once_uncertainty
     assert "/boot/plain, which is not mounted: mount it" in told.why
     with pytest.raises(LoaderError, match="which is not mounted: mount it"):
         grub.clear_one_shot()

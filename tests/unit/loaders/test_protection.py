@@ -15,9 +15,9 @@ from tests.unit.loaders.asked import protection_of
 from tests.unit.loaders.host_folder import make_node
 from tests.unit.loaders.machines import fedora
 from trialboot.core.errors import HostError
-from trialboot.core.words import Level
-from trialboot.host.door import Host
-from trialboot.host.journals import checkpoint_file_system_journal
+from trialboot.core.shared_terms import Level
+from trialboot.host.file_system_journals import checkpoint_file_system_journal
+from trialboot.host.host import Host
 from trialboot.loaders.grub import Grub
 from trialboot.loaders.safety_facts import WATCHDOG_IN_INITRD, read_watchdog_timeout
 

@@ -23,9 +23,9 @@ from trialboot.core.formats.small_fat import (
     build_small_fat_image,
     parse_small_fat_image,
 )
-from trialboot.core.loaders.grub import format_environment, parse_environment
-from trialboot.core.loaders.menu import KNOWN_GOOD, RAID_MEMBER, Carrier, resolve_next_boot_entry
-from trialboot.core.words import Level
+from trialboot.core.menus.grub import format_environment, parse_environment
+from trialboot.core.menus.menu import KNOWN_GOOD, RAID_MEMBER, Carrier, resolve_next_boot_entry
+from trialboot.core.shared_terms import Level
 from trialboot.host.raid import ArrayMember, list_underlying_raid_members, write_boot_sectors
 from trialboot.loaders.one_shots.raid_member import list_raid_member_carriers
 

@@ -7,7 +7,7 @@ import pytest
 from tests.fakes.folder import folder_host
 from tests.unit.answers import known
 from trialboot.core.facts import Unknown
-from trialboot.core.loaders.menu import resolve_next_boot_entry
+from trialboot.core.menus.menu import resolve_next_boot_entry
 from trialboot.loaders.menu_files import menu_path_to_host_path, read_menu
 
 ASKS = 'if [ "$next_entry" ]; then set default="$next_entry"; else set default=0; fi\n'
@@ -124,8 +124,8 @@ def on_disk(name, uuid):
     return f"menuentry '{name}' {{\n {find}\n linux /vmlinuz ro\n}}\n"
 
 
-@pytest.mark.parametrize(("own", "doubted"), [("", ["b"]), ("1", ["b"]), ("2", ["a"])])
-def test_entry_of_another_installation_is_marked_uncertain(tmp_path, own, doubted):
+@pytest.mark.parametrize(("own", "uncertain"), [("", ["b"]), ("1", ["b"]), ("2", ["a"])])
+def test_entry_of_another_installation_is_marked_uncertain(tmp_path, own, uncertain):
     host = host_with(tmp_path, grub_cfg=on_disk("a", "1") + on_disk("b", "2"))
     (tmp_path / "proc/self").mkdir(parents=True)
     mounts = "1 0 8:2 / / rw - ext4 /dev/sda2 rw\n"
@@ -134,7 +134,7 @@ def test_entry_of_another_installation_is_marked_uncertain(tmp_path, own, doubte
         (tmp_path / "run/udev/data").mkdir(parents=True)
         (tmp_path / "run/udev/data/b8:2").write_text(f"E:ID_FS_UUID={own}\n", encoding="utf-8")
     menu = read_menu(host)
-    assert [entry.id for entry in menu.entries if entry.doubt] == doubted
+    assert [entry.id for entry in menu.entries if entry.uncertainty] == uncertain
 
 
 @pytest.mark.parametrize(

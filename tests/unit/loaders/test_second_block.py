@@ -17,8 +17,8 @@ from tests.unit.boot_hosts import (
 from tests.unit.loaders.host_folder import OLD, PLAIN, make_node, refused_below
 from trialboot.core.errors import LoaderError
 from trialboot.core.facts import Unknown
-from trialboot.core.loaders.grub import parse_environment
-from trialboot.core.loaders.menu import (
+from trialboot.core.menus.grub import parse_environment
+from trialboot.core.menus.menu import (
     KNOWN_GOOD,
     Menu,
     ResolvedEntry,

@@ -19,21 +19,21 @@ from tests.unit.loaders.asked import against, protection_of
 from tests.unit.loaders.machines import of_systemd_boot
 from tests.unit.loaders.systemd_boot_host import NEW_ENTRY, install, variable
 from trialboot.core.errors import LoaderError
-from trialboot.core.loaders.kept_boot import KeptBoot
-from trialboot.core.loaders.menu import (
+from trialboot.core.menus.kept_boot import KeptBoot
+from trialboot.core.menus.menu import (
     BOOT_WORD,
     KNOWN_GOOD,
     resolve_next_boot_entry,
     resolve_wanted_entry,
 )
-from trialboot.core.loaders.systemd_boot import LOADER_VENDOR, OURS
+from trialboot.core.menus.systemd_boot import LOADER_VENDOR, OURS
+from trialboot.core.shared_terms import Level
 from trialboot.core.trial.actions import Unpin
-from trialboot.core.words import Level
 from trialboot.loaders.menu_files import kept_boot_sets_dir
 from trialboot.loaders.systemd_boot import SystemdBoot
 from trialboot.workers import pin, uninstall
-from trialboot.writers.vault import boot_sets as vault
-from trialboot.writers.vault import layout
+from trialboot.writers.boot_store import boot_sets as boot_store
+from trialboot.writers.boot_store import layout
 
 OLD_ENTRY = f"{MACHINE}-{OLD}.conf"
 NOTE = "boot/trialboot/known-good.sh"
@@ -110,7 +110,7 @@ def test_unpin_fails_while_esp_is_unmounted_and_succeeds_later(tmp_path):
         pin.perform_action(host.host, loader, Unpin(), {})
     elsewhere.rename(esp)
     pin.perform_action(host.host, loader, Unpin(), {})
-    vault.delete_boot_set(host.host, of_systemd_boot(host).boot_set.fingerprint)
+    boot_store.delete_boot_set(host.host, of_systemd_boot(host).boot_set.fingerprint)
     assert {path: path.read_bytes() for path in tmp_path.rglob("*") if path.is_file()} == before
 
 

@@ -10,14 +10,14 @@ import pytest
 from tests.unit.loaders.efi_host import ESP, NETWORK, UDEV, Firmware, add_twin, arm
 from tests.unit.loaders.host_folder import SIMPLE, make_node, reached
 from trialboot.core.facts import Unknown
-from trialboot.core.loaders.efi import (
+from trialboot.core.menus.efi import (
     LoadOption,
     encode_boot_number,
     encode_boot_order,
     encode_load_option,
 )
-from trialboot.core.loaders.grub import format_environment
-from trialboot.core.loaders.menu import KNOWN_GOOD
+from trialboot.core.menus.grub import format_environment
+from trialboot.core.menus.menu import KNOWN_GOOD
 from trialboot.features.doctor.rules.boot import check_efi_boot_order
 from trialboot.loaders.firmware_order import read_firmware_boot_alternatives
 from trialboot.loaders.one_shots.boot_next import BootNext

@@ -13,14 +13,14 @@ from tests.unit.loaders.grub_image import grub_image
 from tests.unit.loaders.host_folder import OLD, PLAIN, UUID
 from tests.unit.screens.reader import as_nobody
 from trialboot.core.facts import Unknown
-from trialboot.core.loaders.boot_path import MenuDiversion
-from trialboot.core.loaders.efi import (
+from trialboot.core.menus.boot_path import MenuDiversion
+from trialboot.core.menus.efi import (
     LoadOption,
     encode_boot_number,
     encode_boot_order,
     encode_load_option,
 )
-from trialboot.core.loaders.menu import Menu
+from trialboot.core.menus.menu import Menu
 from trialboot.loaders.menu_files import find_overriding_grub_menu, read_menu
 
 CFG = "/boot/efi/EFI/debian/grub.cfg"

@@ -10,22 +10,22 @@ from typing import Any, Final
 
 from prometheus_client.parser import text_string_to_metric_families
 
+from tests.unit.core.checks.samples import boot_set
 from tests.unit.core.trial.flat import flat_trial
-from tests.unit.core.verify.samples import boot_set
 from tests.unit.features.fleet.rules.samples import make_entry
-from tests.unit.report.metrics_state import OUTLOOK, state
+from tests.unit.report.metrics_state import NEXT_BOOT, state
 from tests.unit.report.states import AT
+from trialboot.core import verdict as verdicts
 from trialboot.core.facts import BootId, EntryId, ProgramSize, Unknown
-from trialboot.core.gate.board import Asked, Candidate, Permission
 from trialboot.core.packages.transaction import RunState, Transaction
 from trialboot.core.protection import Protection
+from trialboot.core.rollout.board import BoardUpdate, LastAnswer, Permission
+from trialboot.core.shared_terms import Answer, ComparisonResult, Level, Outcome, Phase, ReportKind
 from trialboot.core.timestamp import Timestamp
-from trialboot.core.trial.execution.observed import Observed, ObservedBoot, Would
-from trialboot.core.trial.queries.behind import Behind, Wait
-from trialboot.core.trial.values import Choice, Comparison, Condemned, Probation, Refused
-from trialboot.core.verify import verdict as verdicts
-from trialboot.core.verify.verdict import Check, Verdict
-from trialboot.core.words import Answer, Control, Level, Outcome, Phase, Said
+from trialboot.core.trial.execution.observe_mode import ArmedOutcome, ObservedBoot, ObservedBoots
+from trialboot.core.trial.queries.pending_update import PendingUpdate, Wait
+from trialboot.core.trial.values import BootTarget, Comparison, Failure, Probation, Refused
+from trialboot.core.verdict import Check, Verdict
 from trialboot.report.metrics import render_metrics_page
 
 OLD, NEW = "6.1.0-40-amd64", "6.19.3-amd64"
@@ -38,8 +38,8 @@ def program_of(name: str) -> str | None:
     return shutil.which(name, path=f"{here}{os.pathsep}{os.environ.get('PATH', '')}")
 
 
-def choice(release: str) -> Choice:
-    return Choice(entry=EntryId(release), boot_set=replace(boot_set(release), release=release))
+def target(release: str) -> BootTarget:
+    return BootTarget(entry=EntryId(release), boot_set=replace(boot_set(release), release=release))
 
 
 def verdict(outcome: Outcome) -> Verdict:
@@ -52,9 +52,7 @@ def verdict(outcome: Outcome) -> Verdict:
 
 
 SOUND, WORSE, UNSURE = (verdict(outcome) for outcome in Outcome)
-FAILED: Final = Condemned(
-    fingerprint=choice(NEW).boot_set.fingerprint, release=NEW, why="w", at=AT
-)
+FAILED: Final = Failure(fingerprint=target(NEW).boot_set.fingerprint, release=NEW, why="w", at=AT)
 
 
 def node(
@@ -63,47 +61,47 @@ def node(
     *,
     running: str = OLD,
     known_good: str = OLD,
-    outlook: Mapping[str, Any] | None = None,
+    next_boot: Mapping[str, Any] | None = None,
     trial: Mapping[str, Any] | None = None,
     **view: Any,
 ) -> dict[str, Any]:
-    """Give the state of an armed node; `outlook`, `trial` and `view` change single fields."""
+    """Give the state of an armed node; `next_boot`, `trial` and `view` change single fields."""
     fields: dict[str, Any] = {
         "phase": phase,
         "judged": judged,
-        "known_good": choice(known_good).boot_set,
+        "known_good": target(known_good).boot_set,
         "pinned": True,
-        "running": choice(running),
-        "candidate": None if phase is Phase.STEADY else choice(NEW),
+        "running": target(running),
+        "candidate": None if phase is Phase.STEADY else target(NEW),
         "condemned": (FAILED,) if phase in {Phase.CONDEMNED, *ENDED} else (),
     }
-    view = {"outlook": replace(OUTLOOK, **(outlook or {})), "boot_duration": 95.0, **view}
+    view = {"next_boot": replace(NEXT_BOOT, **(next_boot or {})), "boot_duration": 95.0, **view}
     return state(flat_trial(**{**fields, **(trial or {})}), **view)
 
 
 ENDED: Final = frozenset({Phase.RECOVERED, Phase.STRANDED})
 
 
-def compared(phase: Phase, result: Control) -> dict[str, Any]:
+def compared(phase: Phase, result: ComparisonResult) -> dict[str, Any]:
     """Return the state of a node whose failed trial has this result of its comparison."""
     return node(
         phase, trial={"condemned": (replace(FAILED, comparison=Comparison(result=result)),)}
     )
 
 
-def in_doubt(phase: Phase, result: Control | None = None) -> dict[str, Any]:
+def in_doubt(phase: Phase, result: ComparisonResult | None = None) -> dict[str, Any]:
     """Return the state of a node whose failed trial will be repeated."""
     failed = replace(
         FAILED, in_doubt=True, comparison=Comparison(result=result) if result else None
     )
-    wanted = {"wanted": choice(NEW)}
-    return node(phase, trial={"condemned": (failed,)}, outlook=wanted, second_trial_at=AT)
+    wanted = {"wanted": target(NEW)}
+    return node(phase, trial={"condemned": (failed,)}, next_boot=wanted, second_trial_at=AT)
 
 
 def behind(reason: Wait) -> dict[str, Any]:
     """Return the state of a node that is 13 days behind when promtool's clock is 2:00."""
     since = Timestamp("1969-12-19T02:00:00Z")
-    return node(behind=Behind(since=since, release=NEW, reason=reason, why="w"))
+    return node(behind=PendingUpdate(since=since, release=NEW, reason=reason, why="w"))
 
 
 def returning(judged: Verdict, *, recalled: bool) -> dict[str, Any]:
@@ -113,7 +111,7 @@ def returning(judged: Verdict, *, recalled: bool) -> dict[str, Any]:
 
 
 def protected(level: Level) -> dict[str, Any]:
-    return node(outlook={"protection": Protection(level=level)})
+    return node(next_boot={"protection": Protection(level=level)})
 
 
 def package_run(state_of_run: RunState) -> dict[str, Any]:
@@ -123,9 +121,11 @@ def package_run(state_of_run: RunState) -> dict[str, Any]:
 
 def waits_for_fleet(answer: Answer, *, trying_since: str = "") -> dict[str, Any]:
     """Give an armed node that has this answer; another one may have been trying it at noon."""
-    candidate = Candidate(parts=(f"kernel {NEW}",), like="")
-    tries = make_entry(node="worker-1", said=Said.TRYING, at=trying_since, candidate=candidate)
-    asked = Asked(
+    candidate = BoardUpdate(parts=(f"kernel {NEW}",), like="")
+    tries = make_entry(
+        node="worker-1", said=ReportKind.TRYING, at=trying_since, candidate=candidate
+    )
+    asked = LastAnswer(
         at=NOON,
         permission=Permission(answer=answer, why="w"),
         fingerprint=FAILED.fingerprint,
@@ -139,7 +139,7 @@ NOON: Final = "2026-01-01T12:00:00Z"
 REFUSED: Final = Refused(fingerprint=FAILED.fingerprint, release=NEW, objections=("o",), at=AT)
 HEALTHY: Final = node()
 BESIDE_BROKEN_NODES: Final = node(
-    asked=Asked(at=NOON, permission=Permission(answer=Answer.GO, why=""), reboot_waits="w"),
+    asked=LastAnswer(at=NOON, permission=Permission(answer=Answer.GO, why=""), reboot_waits="w"),
     is_member=True,
 )
 UNTRIED: Final = node(
@@ -155,11 +155,15 @@ UNTRIED: Final = node(
 ARMED: Final = node(Phase.ARMED)
 ON_TRIAL: Final = node(Phase.TRIAL, None, running=NEW)
 JUST_STARTED: Final = state(
-    flat_trial(known_good=choice(OLD).boot_set, pinned=True), trouble=("node: away",), waiting=True
+    flat_trial(known_good=target(OLD).boot_set, pinned=True), trouble=("node: away",), waiting=True
 )
 """What the daemon publishes before its first snapshot: it does not even know what runs."""
 OBSERVED: Final = ObservedBoot(
-    boot=BootId("b"), at=AT, choice=choice(NEW), good=choice(OLD).boot_set, result=Would.ROLL_BACK
+    boot=BootId("b"),
+    at=AT,
+    target=target(NEW),
+    good=target(OLD).boot_set,
+    result=ArmedOutcome.ROLL_BACK,
 )
 STATES: Final[Mapping[str, dict[str, Any]]] = {
     "recovered": node(Phase.RECOVERED),
@@ -167,19 +171,21 @@ STATES: Final[Mapping[str, dict[str, Any]]] = {
         running=NEW,
         known_good=NEW,
         trial={
-            "probation": Probation(blessed=choice(NEW), since=FAILED.at, crashes=1, abrupt_ends=1)
+            "probation": Probation(blessed=target(NEW), since=FAILED.at, crashes=1, abrupt_ends=1)
         },
     ),
-    "unproven": compared(Phase.RECOVERED, Control.OVER),
+    "unproven": compared(Phase.RECOVERED, ComparisonResult.OVER),
     "stranded": node(Phase.STRANDED, WORSE),
     "trial": ON_TRIAL,
     "condemned": node(Phase.CONDEMNED, WORSE, running=NEW),
     "unsure-trial": node(Phase.TRIAL, UNSURE, running=NEW),
     "worse": node(judged=WORSE),
-    "damaged": node(outlook={"damage": ("vmlinuz is gone",)}, trouble=("known-good: not whole",)),
-    "small-boot": node(outlook={"boot_shortfall": 5000}),
+    "damaged": node(
+        next_boot={"damage": ("vmlinuz is gone",)}, trouble=("known-good: not whole",)
+    ),
+    "small-boot": node(next_boot={"boot_shortfall": 5000}),
     "unkept": node(trial={"pinned": False}),
-    "unknown": node(outlook={"wanted": Unknown("no menu")}),
+    "unknown": node(next_boot={"wanted": Unknown("no menu")}),
     "refused": node(trial={"refused": REFUSED}),
     "failed-run": package_run(RunState.FAILED),
     "trouble": node(trouble=("snapshot: no memory",)),
@@ -187,7 +193,7 @@ STATES: Final[Mapping[str, dict[str, Any]]] = {
     "stopped": waits_for_fleet(Answer.FAILED),
     "silent": waits_for_fleet(Answer.WAIT, trying_since="2026-01-01T10:59:00Z"),
     "no-budget": node(
-        asked=Asked(
+        asked=LastAnswer(
             at=NOON,
             permission=Permission(answer=Answer.GO, why="w"),
             lacks_budget=True,
@@ -196,7 +202,7 @@ STATES: Final[Mapping[str, dict[str, Any]]] = {
     ),
     "behind": behind(Wait.HOLD),
     "in-doubt": in_doubt(Phase.RECOVERED),
-    "observing": node(mode="observe", observed=Observed(boots=(OBSERVED,))),
+    "observing": node(mode="observe", observed=ObservedBoots(boots=(OBSERVED,))),
     "untried": UNTRIED,
     "upgraded": node(running=NEW, known_good=NEW),
 }

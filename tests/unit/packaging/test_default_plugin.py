@@ -9,7 +9,7 @@ from tests.programs import require_program
 from tests.unit.boot_hosts import BootHost, controlled_fedora
 from tests.unit.loaders.bls_host import NEW, OLD, environment, install
 from tests.unit.packaging.scripts import DASH, ROOT, SILENT, run
-from trialboot.core.loaders.menu import (
+from trialboot.core.menus.menu import (
     KNOWN_GOOD,
     ResolvedEntry,
     resolve_next_boot_entry,

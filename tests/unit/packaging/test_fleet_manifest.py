@@ -9,7 +9,7 @@ from typing import Any, Final
 import yaml
 
 from trialboot.features.fleet.board_client import NAME, NAMESPACE
-from trialboot.features.fleet.rules.messages import MAX_BYTES, entry_key
+from trialboot.features.fleet.rules.board_format import MAX_BYTES, entry_key
 from trialboot.features.fleet.rules.settings import SHIPPED
 
 MANIFEST: Final = Path(__file__).parents[3] / "packaging/kubernetes/fleet.yaml"

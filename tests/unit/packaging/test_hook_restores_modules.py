@@ -193,7 +193,7 @@ def test_modules_are_restored_at_startup_before_boot_partition_is_mounted(purged
     assert list(purged.spool.iterdir()) == []
 
 
-def test_hook_restores_modules_and_spools_event_even_if_vault_is_unwritable(
+def test_hook_restores_modules_and_spools_event_even_if_boot_store_is_unwritable(
     purged: Place,
 ) -> None:
     """Many hosts have /usr read-only again when the hook runs."""

@@ -7,10 +7,10 @@ import pytest
 from tests.fakes.folder import folder_host, write
 from tests.unit.packaging.scripts import ROOT, SILENT, run
 from trialboot.core.facts import BootId
-from trialboot.core.loaders.menu import KNOWN_GOOD
-from trialboot.core.loaders.systemd_boot import encode_string_variable
-from trialboot.core.trial.queries.marks import Mark
-from trialboot.nextboot.boot_marks import MARKS, read_marks
+from trialboot.core.menus.menu import KNOWN_GOOD
+from trialboot.core.menus.systemd_boot import encode_string_variable
+from trialboot.core.trial.queries.boot_marks import BootMark
+from trialboot.snapshot.boot_marks import MARKS, read_marks
 
 SCRIPT = ROOT / "packaging/boot/leave-mark"
 SELECTED = "sys/firmware/efi/efivars/LoaderEntrySelected-4a67b082-0a4c-41cf-b6c7-440b29bb8c4f"
@@ -31,7 +31,7 @@ def root(tmp_path: Path) -> Path:
     return tmp_path
 
 
-def leave(root: Path) -> tuple[Mark, ...]:
+def leave(root: Path) -> tuple[BootMark, ...]:
     """Run the script on a host below a folder, and return the marks as a later boot reads them."""
     text = SCRIPT.read_text()
     for place in PLACES:

@@ -18,8 +18,8 @@ from trialboot.core.packages.transactions import (
     apply_notes_to_package_journal,
     list_pids_to_check_for_exit,
 )
-from trialboot.host.door import Host
-from trialboot.readers.spool import FOLDER, find_live_pids, read_package_hook_notes
+from trialboot.host.host import Host
+from trialboot.readers.hook_notes import FOLDER, find_live_pids, read_package_hook_notes
 
 EVENTS = ("begin", "end", "dpkg-begin", "dpkg-end")
 CONFIGURATION = 'VERSION 3\nAcquire::http::Proxy=http://user:secret@proxy\nDir="/"\n\n'

@@ -92,7 +92,7 @@ def purge(root: Path, **environment: str) -> tuple[int, str, str]:
     return run(DASH, "-c", text, "script", "purge", DPKG_ROOT=str(root), **environment)
 
 
-def vault(root: Path, menu: str | None) -> None:
+def boot_store(root: Path, menu: str | None) -> None:
     for path in (*KEPT, "var/lib/trialboot/decision.json", "boot/trialboot/known-good.sh"):
         write(root, path)
     if menu is not None:
@@ -101,7 +101,7 @@ def vault(root: Path, menu: str | None) -> None:
 
 @pytest.mark.parametrize("menu", [None, THEIRS, ""])
 def test_purge_removes_all_trialboot_files(tmp_path: Path, menu: str | None) -> None:
-    vault(tmp_path, menu)
+    boot_store(tmp_path, menu)
     for partition in ("boot", "efi", "boot/efi"):
         write(tmp_path, f"{partition}/loader/entries/trialboot-known-good.conf")
         write(tmp_path, f"{partition}/trialboot/aa/linux")
@@ -112,7 +112,7 @@ def test_purge_removes_all_trialboot_files(tmp_path: Path, menu: str | None) -> 
 
 def test_purge_succeeds_despite_unwritable_esp(tmp_path: Path) -> None:
     """As an ESP that is automounted, and whose disk is gone."""
-    vault(tmp_path, None)
+    boot_store(tmp_path, None)
     (tmp_path / "bin").mkdir()
     broken = 'case "$*" in */efi/*) echo "No such device" >&2; exit 1 ;; esac'
     write_program(tmp_path / "bin/rm", f'{broken}\nexec /bin/rm "$@"')
@@ -124,7 +124,7 @@ def test_purge_succeeds_despite_unwritable_esp(tmp_path: Path) -> None:
 
 @pytest.mark.parametrize("menu", [OURS, "directory"])
 def test_purge_keeps_boot_set_if_grub_menu_may_still_use_it(tmp_path: Path, menu: str) -> None:
-    vault(tmp_path, menu)
+    boot_store(tmp_path, menu)
     restored = "lib/modules/1-gone/modules.dep"
     write(tmp_path, "usr/lib/trialboot/kept/aa/modules/1-gone/modules.dep")
     write(tmp_path, "usr/lib/trialboot/kept/aa/modules-restored")
@@ -141,13 +141,13 @@ def test_purge_keeps_boot_set_if_grub_menu_may_still_use_it(tmp_path: Path, menu
 
 
 @pytest.mark.parametrize(("works", "told"), [(True, False), (False, True)])
-def test_grub_menu_is_regenerated_before_vault_is_deleted(
+def test_grub_menu_is_regenerated_before_boot_store_is_deleted(
     tmp_path: Path,
     works: bool,
     told: bool,
 ) -> None:
     """The functions alone, with places of a test and an update-grub of a test."""
-    vault(tmp_path, OURS)
+    boot_store(tmp_path, OURS)
     whole = (ROOT / POSTRM).read_text(encoding="utf-8")
     found = [
         re.search(rf"^{name}\(\) \{{\n.*?^\}}\n", whole, re.MULTILINE | re.DOTALL)

@@ -13,7 +13,7 @@ import pytest
 from tests.fakes.folder import folder_host
 from tests.fakes.spooled import take_notes
 from tests.unit.packaging.scripts import DASH, ROOT, run, write_program
-from trialboot.core.packages.note import HookNote
+from trialboot.core.packages.hook_note import HookNote
 
 OURS = "/usr/lib/trialboot"
 QUESTION = '{"op":"get","domain":"trans_packages","args":{"output":["action","full_nevra"]}}\n'

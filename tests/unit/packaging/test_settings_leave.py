@@ -1,4 +1,4 @@
-"""What doctor has set is taken away with the package, and nothing that somebody else wrote."""
+"""What doctor has set is removed with the package, and nothing that somebody else wrote."""
 
 import re
 from pathlib import Path
@@ -7,7 +7,7 @@ import pytest
 
 from tests.fakes.folder import write
 from tests.unit.packaging.scripts import DASH, ROOT, SILENT, run
-from trialboot.host.door import Host
+from trialboot.host.host import Host
 from trialboot.writers import dropins
 from trialboot.writers.dropins import DROP_INS, DoctorSetting
 

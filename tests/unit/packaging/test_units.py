@@ -13,9 +13,9 @@ import pytest
 
 from tests.fakes.folder import folder_host
 from tests.unit.core.trial import samples as trials
-from tests.unit.report.states import AT, outlook
+from tests.unit.report.states import AT, next_boot
 from trialboot.core.facts import Unknown
-from trialboot.core.gate.board import Membership
+from trialboot.core.rollout.board import BoardMembership
 from trialboot.core.trial.state import Decision, Trial
 from trialboot.host import records
 from trialboot.records.fleet_records import MEMBERSHIP
@@ -198,19 +198,19 @@ def test_member_of_a_board_reports_each_reboot_but_a_rollback(
 ) -> None:
     host = folder_host(tmp_path)
     records.save(host, "/var/lib/trialboot/decision.json", Decision(trial=trial))
-    records.save(host, MEMBERSHIP, Membership(seen=is_member))
+    records.save(host, MEMBERSHIP, BoardMembership(seen=is_member))
     assert _starts_python(tmp_path, "ask") is (is_member and trial is not trials.LEAVING)
 
 
 @pytest.mark.parametrize(
     ("view", "starts"),
     [
-        pytest.param({"outlook": outlook(changes=())}, False, id="no change"),
-        pytest.param({"outlook": outlook()}, True, id="a change"),
-        pytest.param({"outlook": outlook(), "trial": trials.LEAVING}, False, id="a rollback"),
-        pytest.param({"outlook": outlook(changes=()), "outdated": "apt"}, True, id="outdated"),
-        pytest.param({"outlook": outlook(changes=Unknown("no menu"))}, True, id="not known"),
-        pytest.param({"outlook": None}, True, id="no snapshot yet"),
+        pytest.param({"next_boot": next_boot(changes=())}, False, id="no change"),
+        pytest.param({"next_boot": next_boot()}, True, id="a change"),
+        pytest.param({"next_boot": next_boot(), "trial": trials.LEAVING}, False, id="a rollback"),
+        pytest.param({"next_boot": next_boot(changes=()), "outdated": "apt"}, True, id="outdated"),
+        pytest.param({"next_boot": next_boot(changes=Unknown("no menu"))}, True, id="not known"),
+        pytest.param({"next_boot": None}, True, id="no snapshot yet"),
         pytest.param(None, True, id="no daemon"),
     ],
 )
@@ -264,7 +264,7 @@ def test_snapshot_and_pin_units_do_not_hide_kernel_modules(name: str) -> None:
     assert "ProtectKernelModules" not in _options(name)
 
 
-def test_pin_unit_sandbox_keeps_vault_and_package_files_on_same_mount() -> None:
+def test_pin_unit_sandbox_keeps_boot_store_and_package_files_on_same_mount() -> None:
     options = _options("trialboot-pin.service")
     assert "ProtectSystem" not in options
     assert options["ReadWritePaths"] == ["-/sys/firmware/efi/efivars -/etc/apt/apt.conf.d"]

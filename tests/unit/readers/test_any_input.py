@@ -19,28 +19,28 @@ from tests.unit.core.formats.compressed_files import PACKED, cut
 from tests.unit.core.formats.rpm_headers import KERNEL, header
 from tests.unit.readers.cni.nodes import CILIUM
 from tests.unit.readers.cni.samples import BOOT, CALICO
-from tests.unit.readers.equipment.devlink_answers import FOUND, WAITING, ended
-from tests.unit.readers.equipment.devlink_answers import kernel as kernel_of
+from tests.unit.readers.hardware.devlink_answers import FOUND, WAITING, ended
+from tests.unit.readers.hardware.devlink_answers import kernel as kernel_of
 from tests.unit.readers.package_records import RECORD, TEXT, WHOLE
 from trialboot.core.errors import HostError
 from trialboot.core.formats import elf, newc, pe
 from trialboot.core.formats import kernel_image as kernelimage
 from trialboot.core.formats.rpm_header import parse_header
-from trialboot.core.nextboot.kernel_config import parse_relevant_kernel_options
+from trialboot.core.update.kernel_config import parse_relevant_kernel_options
 from trialboot.features.doctor import safeguards
 from trialboot.features.load_test.rules.bpf_object import patch_object_for_libbpf
 from trialboot.features.load_test.rules.iproute2_object import parse_iproute2_object
 from trialboot.host import rtnetlink
-from trialboot.readers import ebpf, evidence, kernel, modules, packages, settings, spool
+from trialboot.readers import ebpf, hook_notes, kernel, modules, packages, reboot_hints, settings
 from trialboot.readers.cni.configuration import parse_cni_configuration
 from trialboot.readers.cni.containers import (
     parse_cgroup_membership,
     parse_container_name_and_image,
 )
 from trialboot.readers.cni.logs import parse_bpf_refusals
-from trialboot.readers.equipment import devices, interfaces
-from trialboot.readers.equipment.devlink import read_devlink_firmware_versions
-from trialboot.readers.network import routes
+from trialboot.readers.hardware import devices, interfaces
+from trialboot.readers.hardware.devlink import read_devlink_firmware_versions
+from trialboot.readers.links_and_routes import routes
 from trialboot.readers.pod_networks import parse_api_service_from_environ
 
 require_program("clang")
@@ -82,7 +82,7 @@ PARSERS: dict[str, tuple[Parse, bytes]] = {
     "a header of rpm": (parse_header, header(*KERNEL)),
     "dpkg's database": (packages.parse_dpkg_status, TEXT.encode()),
     "apt's history": (packages.parse_last_apt_history_record, RECORD.encode()),
-    "a note of a hook": (text(spool.parse_package_hook_note), WHOLE.encode()),
+    "a note of a hook": (text(hook_notes.parse_package_hook_note), WHOLE.encode()),
     "a kernel of x86": (kernelimage.parse_x86_version_banner, kernel_image("6.1")[:0x700]),
     "another kernel": (kernelimage.find_version_banner, plain_image("6.1")[:0x2000]),
     "a packed kernel": (kernelimage.find_compressed_kernel, b"MZ\0\0zimg".ljust(64, b"\0")),
@@ -99,7 +99,7 @@ PARSERS: dict[str, tuple[Parse, bytes]] = {
         text(safeguards.find_grub_scripts_before_ours),
         b"### BEGIN /etc/grub.d/00 ###\n",
     ),
-    "what asks for a reboot": (text(evidence.parse_reboot_required_packages), b"linux-base\n"),
+    "what asks for a reboot": (text(reboot_hints.parse_reboot_required_packages), b"linux-base\n"),
     "options of a kernel": (text(parse_relevant_kernel_options), b"CONFIG_BPF=y\n"),
     "revisions of microcode": (text(devices.parse_microcode_revisions), b"microcode\t: 0x1\n"),
     "versions of a GPU": (

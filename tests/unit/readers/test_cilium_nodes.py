@@ -6,8 +6,8 @@ from pathlib import Path
 import pytest
 
 from tests.fakes.folder import folder_host, write
+from trialboot.core.checks.network.peers import Peer
 from trialboot.core.facts import Unknown
-from trialboot.core.verify.network.peers import Peer
 from trialboot.readers.cilium_nodes import PATH, parse_cilium_nodes_json, read_cilium_nodes
 
 

@@ -3,8 +3,8 @@
 from pathlib import Path
 
 from trialboot.core.facts import Unknown
-from trialboot.core.nextboot.facts import Dkms
-from trialboot.host.door import Host
+from trialboot.core.update.facts import Dkms
+from trialboot.host.host import Host
 from trialboot.readers.dkms import read_dkms_modules
 
 

@@ -19,9 +19,9 @@ from tests.fakes.netlink_messages import (
 )
 from trialboot.core.errors import HostError
 from trialboot.core.facts import Unknown
-from trialboot.core.verify.sample.facts import Attachment
+from trialboot.core.sample.facts import Attachment
 from trialboot.host import bpf
-from trialboot.host.door import Host
+from trialboot.host.host import Host
 from trialboot.readers import ebpf
 
 TCX_INGRESS, TCX_EGRESS, NETKIT_PRIMARY, NETKIT_PEER = 46, 47, 54, 55

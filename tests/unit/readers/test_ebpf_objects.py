@@ -11,9 +11,9 @@ import pytest
 from tests.fakes.bpf_kernel import FakeKernel
 from tests.fakes.folder import write
 from trialboot.core.facts import ProgramSize, Unknown
-from trialboot.core.verify.sample.facts import BpfObjects
+from trialboot.core.sample.facts import BpfObjects
 from trialboot.host import bpf
-from trialboot.host.door import Host
+from trialboot.host.host import Host
 from trialboot.readers.ebpf_objects import MAX_PINS, normalize_pin_path, read_bpf_objects
 
 Read = Callable[[FakeKernel], BpfObjects]

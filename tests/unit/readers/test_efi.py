@@ -6,7 +6,7 @@ from pathlib import Path
 import pytest
 
 from trialboot.core.facts import Unknown
-from trialboot.host.door import Host
+from trialboot.host.host import Host
 from trialboot.readers.efi import describe_efi_boot_next
 
 GUID = "8be4df61-93ca-11d2-aa0d-00e098032b8c"

@@ -9,10 +9,10 @@ import pytest
 from tests.fakes.boot_programs import sbat, sbat_level, uefi_program
 from tests.unit.loaders.efi_host import DEBIAN, Firmware, uefi_node
 from trialboot.core.facts import Unknown
-from trialboot.core.loaders.efi import encode_load_option
-from trialboot.core.loaders.grub_image import hash_grub_core_code_in_efi_image
-from trialboot.core.nextboot.boot_programs import BootPrograms
-from trialboot.host.door import Host
+from trialboot.core.menus.efi import encode_load_option
+from trialboot.core.menus.grub_image import hash_grub_core_code_in_efi_image
+from trialboot.core.update.boot_programs import BootPrograms
+from trialboot.host.host import Host
 from trialboot.readers.boot_programs import has_pe_signature, read_esp_programs
 
 SHIM_VENDOR = "605dab50-e046-4300-abb6-3dd810dd8b23"

@@ -7,9 +7,9 @@ from typing import Any
 import pytest
 
 from tests.fakes.folder import folder_host
-from tests.unit.core.verify.nodes import agent, cni
+from tests.unit.core.checks.nodes import agent, cni
 from tests.unit.readers.cni.nodes import BEGAN, Node
-from trialboot.core.verify.sample.facts import Agent
+from trialboot.core.sample.facts import Agent
 from trialboot.readers.units import parse_last_error, with_exiting_kubelet
 
 FAILED = 'E0101 12:00:00.1   7 run.go:72] "command failed" err="swap is on"'
@@ -39,14 +39,14 @@ def test_newest_of_the_worst_lines_is_quoted(log: str, error: str) -> None:
 
 
 @pytest.mark.parametrize(
-    ("promised", "restarts", "found"), [("kubelet", 3, 1), ("kubelet", 2, 0), ("flanneld", 3, 0)]
+    ("expected", "restarts", "found"), [("kubelet", 3, 1), ("kubelet", 2, 0), ("flanneld", 3, 0)]
 )
 def test_only_a_promised_kubelet_is_looked_for(
-    tmp_path: Path, promised: str, restarts: int, found: int
+    tmp_path: Path, expected: str, restarts: int, found: int
 ) -> None:
     host = folder_host(tmp_path, call=lambda *_: restarts)
     down = agent("kubelet", age=0.0, restarts=3, unit="kubelet.service")
-    assert with_exiting_kubelet(host, cni("a"), [promised]) == cni("a", *[down] * found)
+    assert with_exiting_kubelet(host, cni("a"), [expected]) == cni("a", *[down] * found)
 
 
 def under_rke2(node: Node, exits: int, *running: Agent) -> tuple[Agent, ...]:

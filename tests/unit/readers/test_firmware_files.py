@@ -5,7 +5,7 @@ import lzma
 
 import pytest
 
-from trialboot.host.door import Host
+from trialboot.host.host import Host
 from trialboot.readers.firmware_files import hash_unpacked_firmware
 
 CONTENT = hashlib.sha256(b"abc").hexdigest()

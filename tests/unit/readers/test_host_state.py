@@ -8,14 +8,14 @@ import pytest
 
 from tests.fakes.folder import folder_host
 from trialboot.core.facts import Unknown
-from trialboot.core.verify.sample.host_facts import (
+from trialboot.core.sample.host_facts import (
     BootMount,
     BusDevice,
     HostState,
     MountedFileSystem,
     RaidArray,
 )
-from trialboot.host.door import Host
+from trialboot.host.host import Host
 from trialboot.readers.host_state import read_host_state
 
 ALIAS = "pci:v000010DEd000020B5sv000010DEsd00001533bc03sc02i00"

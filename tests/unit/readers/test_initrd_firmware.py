@@ -15,7 +15,7 @@ from trialboot.core.errors import HostError
 from trialboot.core.facts import Unknown
 from trialboot.core.formats.compressed import find_gap_after_initrd
 from trialboot.core.formats.newc import END, build_archive, pack_member
-from trialboot.core.nextboot.substitution import build_firmware_initrd
+from trialboot.core.update.firmware_substitution import build_firmware_initrd
 from trialboot.host.hashes import hash_tree
 from trialboot.readers.initrd_firmware import read_firmware_files, read_initrd_contents
 

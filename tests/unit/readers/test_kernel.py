@@ -10,7 +10,7 @@ from tests.unit.workers.debian_host import BOOT, OLD, debian
 from trialboot.core.errors import HostError
 from trialboot.core.facts import BootId, Unknown
 from trialboot.core.kernel import Kernel
-from trialboot.host.door import Host
+from trialboot.host.host import Host
 from trialboot.readers.kernel import (
     parse_kernel_build_string,
     parse_running_kernel_info,

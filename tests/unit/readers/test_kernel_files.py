@@ -11,8 +11,8 @@ from tests.fakes.kernel_images import gzip_image, kernel_image, plain_image, zbo
 from tests.fakes.module_files import PACK
 from tests.unit.boot_hosts import image_parts
 from trialboot.core.facts import Unknown
-from trialboot.host.door import Host
 from trialboot.host.hashes import Cache
+from trialboot.host.host import Host
 from trialboot.readers.kernel_files import read_kernel_config_options, read_version_banner
 
 RELEASE = "6.12.117+deb13-arm64"

@@ -22,9 +22,9 @@ from tests.fakes.module_files import (
 from tests.unit.workers.debian_host import OLD
 from trialboot.core.errors import HostError
 from trialboot.core.facts import Unknown
-from trialboot.core.nextboot.facts import Driver, Module, ModuleFile, ModuleTree
-from trialboot.host.door import Host
+from trialboot.core.update.facts import Driver, Module, ModuleFile, ModuleTree
 from trialboot.host.hashes import is_kernel_module_path
+from trialboot.host.host import Host
 from trialboot.host.kmod import MAX_MODULE_BYTES
 from trialboot.readers import modules
 

@@ -21,10 +21,10 @@ from tests.fakes.netlink_messages import (
     refusal,
 )
 from trialboot.core.facts import Unknown
-from trialboot.core.verify.sample import facts
-from trialboot.host.door import Host
-from trialboot.readers.network import read_network
-from trialboot.readers.network.routes import parse_route, parse_rule
+from trialboot.core.sample import facts
+from trialboot.host.host import Host
+from trialboot.readers.links_and_routes import read_network
+from trialboot.readers.links_and_routes.routes import parse_route, parse_rule
 
 NAMES = {1: "lo", 2: "eth0", 3: "br0"}
 Found = dict[int, bytes | int]
@@ -141,7 +141,7 @@ def test_all_link_attributes_are_parsed() -> None:
 
 @pytest.mark.parametrize("size", [0, 4, 6, 16, 20], ids=["none", "ipip", "mac", "ip6tnl", "ipoib"])
 def test_hardware_address_of_any_length_is_read_as_hex(size: int) -> None:
-    """Contracts on disk have this form; pyroute2's own forms differ for all but six bytes."""
+    """Baselines on disk have this form; pyroute2's own forms differ for all but six bytes."""
     raw = bytes(range(0xA0, 0xA0 + size))
     found = read_link(link(2, b"eth0", {1: raw, 54: raw, 4: 1500}))
     (entry,) = read_with(NEIGHBOURS, neighbour({1: ip("10.0.0.9"), 2: raw})).neighbours

@@ -8,7 +8,7 @@ import pytest
 
 from tests.fakes.folder import write
 from trialboot.core.facts import Unknown
-from trialboot.host.door import Host
+from trialboot.host.host import Host
 from trialboot.readers.network_sysctls_and_modules import read_network_modules, read_sysctls
 
 

@@ -8,9 +8,9 @@ import pytest
 
 from tests.unit.privileges import chown
 from tests.unit.readers.operator_programs import NOTIFY, REQUIRED, WANTED, operator_program
+from trialboot.core.checks.operator_checks import CheckLevel
 from trialboot.core.errors import HostError
-from trialboot.core.verify.host.operator_checks import CheckLevel
-from trialboot.host.door import Host
+from trialboot.host.host import Host
 from trialboot.readers.operator_programs import list_check_programs, list_notifier_programs
 
 

@@ -10,8 +10,8 @@ import pytest
 from tests.fakes.folder import write
 from tests.unit.readers.package_records import RECORD, TEXT
 from trialboot.core.facts import Package, Unknown
-from trialboot.core.packages.transaction import Condition, HalfDone, HistoryRecord
-from trialboot.host.door import Host
+from trialboot.core.packages.transaction import HalfDone, HistoryRecord, PackageDatabaseState
+from trialboot.host.host import Host
 from trialboot.readers.packages import (
     HISTORY,
     STATUS,
@@ -73,7 +73,7 @@ def test_empty_dpkg_status_yields_no_packages(text: str) -> None:
 
 def test_dpkg_database_includes_packages_and_dpkg_health_details(tmp_path: Path) -> None:
     host = dpkg(tmp_path)
-    condition = Condition(half_done=HALF_DONE, updates=(), history=None)
+    condition = PackageDatabaseState(half_done=HALF_DONE, updates=(), history=None)
     assert read_dpkg_database(host) == DpkgDatabase(packages=PACKAGES, condition=condition)
 
 
@@ -85,7 +85,7 @@ def test_missing_dpkg_status_makes_packages_unknown(tmp_path: Path) -> None:
 
 
 def test_host_without_dpkg_has_no_unfinished_packages(tmp_path: Path) -> None:
-    assert read_dpkg_database(Host(root=tmp_path)).condition == Condition(
+    assert read_dpkg_database(Host(root=tmp_path)).condition == PackageDatabaseState(
         half_done=(), updates=(), history=None
     )
     assert isinstance(read_dpkg_database(Host(root=tmp_path)).packages, Unknown)

@@ -5,7 +5,7 @@ import struct
 import pytest
 
 from tests.fakes import netlink_messages
-from trialboot.core.verify.network.active_proof import Means, Way
+from trialboot.core.checks.network.active_proof import ProbeAddress, ProbeMethod
 from trialboot.host.rtnetlink import LinkEntry, parse_link
 from trialboot.readers.pod_networks import (
     find_host_ends_of_pod_links,
@@ -152,8 +152,8 @@ def test_pod_ipv6_address_is_first_usable_address_of_its_interface(
     assert parse_first_global_ipv6_address(shown, 0x1F) == address
 
 
-def service(address: str, port: int) -> Way:
-    return Way(means=Means.TCP, address=address, port=port)
+def service(address: str, port: int) -> ProbeAddress:
+    return ProbeAddress(means=ProbeMethod.TCP, address=address, port=port)
 
 
 @pytest.mark.parametrize(
@@ -173,6 +173,6 @@ def service(address: str, port: int) -> Way:
     ],
 )
 def test_kubernetes_service_address_is_read_from_pod_environment(
-    environment: bytes, expected: Way | None
+    environment: bytes, expected: ProbeAddress | None
 ) -> None:
     assert parse_api_service_from_environ(environment) == expected

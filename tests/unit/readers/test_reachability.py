@@ -6,11 +6,11 @@ import time
 
 import pytest
 
-from trialboot.core.verify.network.active_proof import Door, Means, Way
-from trialboot.host.door import Host
+from trialboot.core.checks.network.active_proof import DefaultGateway, ProbeAddress, ProbeMethod
+from trialboot.host.host import Host
 from trialboot.readers.reachability import internet_checksum, probe_addresses
 
-NOWHERE = Door(index=0, gateway="")
+NOWHERE = DefaultGateway(index=0, gateway="")
 
 
 def test_checksum_matches_rfc_1071() -> None:
@@ -22,7 +22,7 @@ def test_accepted_or_refused_tcp_connection_means_target_is_reachable() -> None:
     with socket.create_server(("127.0.0.1", 0)) as server, socket.socket() as unused:
         unused.bind(("127.0.0.1", 0))
         ways = [
-            Way(means=Means.TCP, address="127.0.0.1", port=made.getsockname()[1])
+            ProbeAddress(means=ProbeMethod.TCP, address="127.0.0.1", port=made.getsockname()[1])
             for made in (server, unused)
         ]
         assert probe_addresses(Host(), ways, NOWHERE, 5.0) == dict.fromkeys(ways, "")
@@ -31,7 +31,10 @@ def test_accepted_or_refused_tcp_connection_means_target_is_reachable() -> None:
 def test_probe_fails_immediately_if_service_or_gateway_address_is_unknown() -> None:
     began = time.monotonic()
     results = probe_addresses(
-        Host(), [Way(means=Means.SERVICE), Way(means=Means.GATEWAY)], NOWHERE, 30.0
+        Host(),
+        [ProbeAddress(means=ProbeMethod.SERVICE), ProbeAddress(means=ProbeMethod.GATEWAY)],
+        NOWHERE,
+        30.0,
     )
     assert list(results.values()) == [
         "no process of a pod has its address in its environment",
@@ -43,7 +46,7 @@ def test_probe_fails_immediately_if_service_or_gateway_address_is_unknown() -> N
 @pytest.mark.skipif(os.getuid() != 0, reason="raw sockets need CAP_NET_RAW")
 @pytest.mark.parametrize("address", ["127.0.0.1", "::1"])
 def test_ping_to_loopback_succeeds(address: str) -> None:
-    way = Way(means=Means.PING, address=address)
+    way = ProbeAddress(means=ProbeMethod.PING, address=address)
     if address == "::1" and not os.path.exists("/proc/net/if_inet6"):  # noqa: PTH110  of this machine
         pytest.skip("this kernel has no IPv6")
     assert probe_addresses(Host(), [way], NOWHERE, 5.0) == {way: ""}

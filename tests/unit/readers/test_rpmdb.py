@@ -8,7 +8,7 @@ import pytest
 
 from tests.unit.core.formats import rpm_headers
 from trialboot.core.facts import Package, Unknown
-from trialboot.host.door import Host
+from trialboot.host.host import Host
 from trialboot.readers.rpmdb import (
     PLACES,
     describe_unfinished_transaction,

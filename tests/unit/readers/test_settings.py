@@ -8,8 +8,8 @@ import pytest
 
 from tests.fakes.folder import write
 from trialboot.core.facts import Unknown
-from trialboot.core.nextboot.facts import Setting
-from trialboot.host.door import Host
+from trialboot.core.update.facts import Setting
+from trialboot.host.host import Host
 from trialboot.readers.settings import (
     parse_modprobe_conf,
     parse_modules_load_conf,

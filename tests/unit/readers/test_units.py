@@ -10,9 +10,9 @@ import pytest
 from tests.unit.readers.cni.nodes import Node
 from trialboot.core.errors import HostError
 from trialboot.core.facts import Unknown
-from trialboot.core.verify.sample.cni import REFUSAL
-from trialboot.core.verify.sample.facts import Unit, UnitState
-from trialboot.host.door import Host
+from trialboot.core.sample.cni import REFUSAL
+from trialboot.core.sample.facts import Unit, UnitState
+from trialboot.host.host import Host
 from trialboot.readers.units import (
     count_processes_by_name,
     read_kernel_refusals_from_journal,

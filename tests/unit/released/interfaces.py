@@ -26,66 +26,67 @@ from tests.fakes.folder import folder_host
 from tests.unit.boot_hosts import protected
 from tests.unit.cli.shell import Shell
 from tests.unit.released import samples
-from tests.unit.report.states import outlook, state
+from tests.unit.report.states import next_boot, state
 from trialboot.cli import rehearse as rehearsal
 from trialboot.cli.commands import GROUPS
 from trialboot.cli.parser import build_parser
-from trialboot.cli.standalone import OUTCOME_CODES
+from trialboot.cli.without_daemon import OUTCOME_CODES
 from trialboot.cluster import node
 from trialboot.config import Config
+from trialboot.core.baseline.baseline import Amendments, Baseline
+from trialboot.core.checks.network.active_proof import Proof
+from trialboot.core.checks.no_baseline_reason import NoBaselineReason
+from trialboot.core.checks.operator_checks import CheckLevel
+from trialboot.core.checks.operator_checks import judge_operator_check_exit as judge_result
 from trialboot.core.errors import ClusterAwayError, ClusterError, HostError
 from trialboot.core.facts import ApiServer, Unknown
-from trialboot.core.gate.board import Asked, Gate, Membership, Rules, Waiting
-from trialboot.core.language import Word
-from trialboot.core.nextboot.snapshot import BootedSet, StartedPrograms
-from trialboot.core.nextboot.used_modules import UsedModule
 from trialboot.core.packages.change import Package
 from trialboot.core.packages.transaction import Transaction
-from trialboot.core.record import field_names_by_stored_key as stored_keys
-from trialboot.core.record import stored_class_name as stored_name
-from trialboot.core.trial.boot_end import Ends
+from trialboot.core.python_compat import TextEnum
+from trialboot.core.record_codec import field_names_by_stored_key as stored_keys
+from trialboot.core.record_codec import stored_class_name as stored_name
+from trialboot.core.rollout.board import BoardMembership, Gate, LastAnswer, Rules, WaitingOneShot
+from trialboot.core.sample.cluster_view import ClusterView
+from trialboot.core.shared_terms import Outcome
+from trialboot.core.trial.boot_end import BootEnds
 from trialboot.core.trial.events import Judgement
-from trialboot.core.trial.machine.drill import Order
-from trialboot.core.trial.node import DesiredState
-from trialboot.core.trial.outlook import Outlook
-from trialboot.core.trial.queries.downtime import Absence
-from trialboot.core.trial.queries.marks import Foretold
+from trialboot.core.trial.machine.drill import DrillOrder
+from trialboot.core.trial.next_boot import NextBoot
+from trialboot.core.trial.node_state import DesiredState
+from trialboot.core.trial.queries.boot_marks import PredictedBoot
+from trialboot.core.trial.queries.downtime import Downtime
 from trialboot.core.trial.state import Decision, Trial
-from trialboot.core.verify.host.operator_checks import CheckLevel
-from trialboot.core.verify.host.operator_checks import judge_operator_check_exit as judge_result
-from trialboot.core.verify.learned.contract import Amendments, Contract
-from trialboot.core.verify.network.active_proof import Proof
-from trialboot.core.verify.sample.cluster_view import ClusterView
-from trialboot.core.verify.unlearned import Unlearned
-from trialboot.core.verify.verdict import Verdict
-from trialboot.core.words import Outcome
+from trialboot.core.update.snapshot import BootedSet, StartedPrograms
+from trialboot.core.update.used_modules import UsedModule
+from trialboot.core.verdict import Verdict
 from trialboot.daemon import bus, journal
 from trialboot.features.doctor.screen import diagnosis_to_json as json_of
 from trialboot.features.fleet.kubectl import arguments as plugin
-from trialboot.features.fleet.rules import summary
-from trialboot.features.fleet.rules.messages import entry_key
-from trialboot.features.fleet.rules.messages import serialize_entry as entry_text
-from trialboot.features.fleet.rules.poll import Looked
-from trialboot.features.fleet.rules.reservation import Reservation
+from trialboot.features.fleet.rules import node_summary
+from trialboot.features.fleet.rules.board_format import entry_key
+from trialboot.features.fleet.rules.board_format import serialize_entry as entry_text
+from trialboot.features.fleet.rules.poll import PollState
 from trialboot.features.fleet.rules.soak_checks import SoakBaseline
+from trialboot.features.fleet.rules.turn_reservation import Reservation
 from trialboot.features.history.history_file import HISTORY
 from trialboot.features.history.rules.boots import PastBoot
 from trialboot.features.load_test.rules.result import LoadTest, Manifest
-from trialboot.features.notify.rules.notification import Delivery, Known, NotifiedEvent
+from trialboot.features.notify.rules.notification import Delivery, NotifiedEvent, NotifiedState
 from trialboot.features.notify.rules.notification import notification_to_json as document_of
 from trialboot.features.rehearsal.rules.result import Rehearsal
 from trialboot.host import records
-from trialboot.records.node_records import Delivered, PodsSeen
+from trialboot.records.node_records import DeliveredNodeState, PodsSeen
 from trialboot.records.worker_trouble import Trouble
 from trialboot.report.metrics import render_metrics_page as render
 
 SOURCE: Final = Path(__file__).parents[3]
-PROMISED: Final = Path(__file__).parent / "interfaces.json"
+EXPECTED: Final = Path(__file__).parent / "interfaces.json"
 RECORDS: Final = (
-    Decision, DesiredState, Delivered, Trouble, Contract, Transaction, Package, Outlook, Judgement,
-    BootedSet, Manifest, LoadTest, Proof, PastBoot, Known, Delivery, Order, Rehearsal, ApiServer,
-    Membership, Waiting, Asked, Looked, Absence, Foretold, StartedPrograms, Unlearned, PodsSeen,
-    Ends, Reservation, SoakBaseline, UsedModule, ClusterView,
+    Decision, DesiredState, DeliveredNodeState, Trouble, Baseline, Transaction, Package, NextBoot,
+    Judgement, BootedSet, Manifest, LoadTest, Proof, PastBoot, NotifiedState, Delivery, DrillOrder,
+    Rehearsal, ApiServer, BoardMembership, WaitingOneShot, LastAnswer, PollState, Downtime,
+    PredictedBoot, StartedPrograms, NoBaselineReason, PodsSeen, BootEnds, Reservation,
+    SoakBaseline, UsedModule, ClusterView,
 )  # fmt: skip
 _FREE_LABELS: Final = ("version", "mode", "running", "known_good", "program", "release")
 _JSON: Final = {str: "text", bool: "truth", int: "number", float: "number", type(None): "null"}
@@ -99,7 +100,7 @@ def collect() -> dict[str, list[str]]:
         "state file": _filled(samples.states()),
         "doctor --json": _keys(json_of(samples.DIAGNOSIS)),
         "verify --json": _fields_of(Judgement),
-        "contract --json": _fields_of(Contract),
+        "contract --json": _fields_of(Baseline),
         "JSON of other commands": _commands_json(),
         "configuration": _settings(Config),
         "contract.toml": _settings(Amendments),
@@ -137,7 +138,7 @@ def _command_line(parser: argparse.ArgumentParser, command: str = "") -> Iterato
             yield from (f"{command}{word}" for word in action.choices or (action.dest.upper(),))
         for option in action.option_strings:
             yield f"{command}{option}"
-            yield from (f"{command}{option} {choice}" for choice in action.choices or ())
+            yield from (f"{command}{option} {target}" for target in action.choices or ())
 
 
 def _exit_codes() -> Iterator[str]:
@@ -146,8 +147,8 @@ def _exit_codes() -> Iterator[str]:
     yield f"the API server refuses: {ClusterError.exit_code}"
     yield f"the API server is away: {ClusterAwayError.exit_code}"
     calm, changing, unknown = (
-        state(Trial(), outlook=outlook(changes=changes))
-        for changes in ((), outlook().changes, Unknown("why"))
+        state(Trial(), next_boot=next_boot(changes=changes))
+        for changes in ((), next_boot().changes, Unknown("why"))
     )
     refused = state(Trial(), against_reboot=("why",))
     yield _ends("next", "--exit-code", case="nothing changes", known=calm)
@@ -174,7 +175,7 @@ def _exit_codes() -> Iterator[str]:
     yield _ends("config", "--check", case="no mistake", configuration='mode = "armed"')
     yield _ends("config", "--check", case="a mistake", configuration="x = 1")
     for case, found in samples.REHEARSALS.items():
-        yield f"rehearse, {case}: {rehearsal.code_of(found)}"
+        yield f"rehearse, {case}: {rehearsal.rehearsal_exit_code(found)}"
     yield _ends("no-such-command", case="wrong usage")
 
 
@@ -211,7 +212,7 @@ def _settings(kind: Any, prefix: str = "") -> Iterator[str]:
         hint = hints[field.name]
         if is_dataclass(hint):
             yield from _settings(hint, f"{prefix}{field.name}.")
-        elif isinstance(hint, type) and issubclass(hint, Word):
+        elif isinstance(hint, type) and issubclass(hint, TextEnum):
             yield from (f'{prefix}{field.name} = "{word}"' for word in hint)
         else:
             yield f"{prefix}{field.name}: {_JSON.get(hint, 'list of text')}"
@@ -375,8 +376,13 @@ def _board() -> Iterator[str]:
 
 
 def _node_summary() -> Iterator[str]:
-    yield from (summary.PHASE, summary.KNOWN_GOOD, summary.WAITING, summary.RETRY)
-    yield from (f"{summary.SUMMARY}: {row}" for row in _fields_of(summary.NodeSummary))
+    yield from (
+        node_summary.PHASE,
+        node_summary.KNOWN_GOOD,
+        node_summary.WAITING,
+        node_summary.RETRY,
+    )
+    yield from (f"{node_summary.SUMMARY}: {row}" for row in _fields_of(node_summary.NodeSummary))
 
 
 def _alerts() -> Iterator[str]:
@@ -449,10 +455,10 @@ def main() -> None:
         return
     if bare := never_filled(samples.states()):
         parser.error(f"samples.py has no state with a value for {', '.join(bare)}")
-    promised = json.loads(PROMISED.read_text())
-    names = dict.fromkeys((*promised, *found))
-    rows = {name: {*promised.get(name, ()), *found.get(name, ())} for name in names}
-    PROMISED.write_text(_as_text({name: sorted(each) for name, each in rows.items()}))
+    expected = json.loads(EXPECTED.read_text())
+    names = dict.fromkeys((*expected, *found))
+    rows = {name: {*expected.get(name, ()), *found.get(name, ())} for name in names}
+    EXPECTED.write_text(_as_text({name: sorted(each) for name, each in rows.items()}))
 
 
 def _as_text(found: dict[str, list[str]]) -> str:

@@ -5,7 +5,7 @@ from dataclasses import replace
 from typing import Any, Final
 
 from tests.unit.core.trial.incident import incident
-from tests.unit.report.fleet_states import ASKED, FAILED
+from tests.unit.report.fleet_states import FAILED, LAST_ANSWER
 from tests.unit.report.states import (
     AT,
     GOOD,
@@ -15,37 +15,37 @@ from tests.unit.report.states import (
     WISH,
     condemned,
     full_state,
+    next_boot,
     observed,
-    outlook,
     state,
     trial,
 )
 from trialboot.core.boot_set import Fingerprint
+from trialboot.core.checks.accepted_losses import Acceptance, LastLosses, Losses
 from trialboot.core.drain import Blocker, Drain
 from trialboot.core.facts import BootId, EntryId, ProgramSize, Unknown
-from trialboot.core.gate.entries import (
+from trialboot.core.packages.change import PackageChange
+from trialboot.core.packages.transaction import Transaction
+from trialboot.core.rollout.entries import (
     CONTROL,
-    ControlReport,
+    ComparisonReport,
     Proven,
     RehearsalFailed,
     Requested,
     Stalled,
 )
-from trialboot.core.packages.change import PackageChange
-from trialboot.core.packages.transaction import Transaction
-from trialboot.core.trial.boot_end import BootEnd, Crashes, Ending, Ends
-from trialboot.core.trial.execution.observed import Observed, Would
-from trialboot.core.trial.queries.behind import Behind, Wait
+from trialboot.core.shared_terms import ComparisonResult, Level, Phase
+from trialboot.core.trial.boot_end import BootEnd, BootEnds, Crashes, Ending
+from trialboot.core.trial.execution.observe_mode import ArmedOutcome, ObservedBoots
+from trialboot.core.trial.queries.pending_update import PendingUpdate, Wait
 from trialboot.core.trial.state import Trial
-from trialboot.core.trial.values import Comparison, Drill, Drilled, Failure, Hold, Probation
-from trialboot.core.verify.losses import Acceptance, LastLosses, Losses
-from trialboot.core.words import Control, Level, Phase
+from trialboot.core.trial.values import Comparison, Drill, DrillFault, DrillResult, Hold, Probation
 from trialboot.features.doctor.rules.diagnosis import Diagnosis
 from trialboot.features.doctor.rules.facts import DoctorRow, Severity
 from trialboot.features.history.rules.boots import History
 from trialboot.features.notify.rules.notification import Notification, NotifiedEvent
 from trialboot.features.rehearsal.rules.result import LostProgram, Rehearsal
-from trialboot.records.node_records import Delivered
+from trialboot.records.node_records import DeliveredNodeState
 from trialboot.report.loss_state import losses_to_json
 from trialboot.report.metrics import CHECKS
 
@@ -68,7 +68,7 @@ ENTRIES: Final = (
     replace(FAILED, shared=True, doubts=1, retries=True, local=True, unwell=True),
     FAILED.as_kind(Stalled, boot="b", relapsed=True, doubted=AT),
     FAILED.as_kind(Stalled, boot="b", since=AT, failing=("a",), blamed=("a",)),
-    FAILED.as_kind(ControlReport, candidate=CONTROL, worked=("a",), broken=("b",)),
+    FAILED.as_kind(ComparisonReport, candidate=CONTROL, worked=("a",), broken=("b",)),
     FAILED.as_kind(Requested, volunteers=True, control_plane=True),
     FAILED.as_kind(Proven, idle=True, rechecked=True, days=1),
     FAILED.as_kind(RehearsalFailed),
@@ -82,13 +82,13 @@ def states() -> Iterator[dict[str, Any]]:
     """Give states that together have each key with a value."""
     yield full_state()
     yield busy()
-    drill = Drill(failure=Failure.PANIC, at=AT, boot=BootId("b"), entry=EntryId("e"))
+    drill = Drill(failure=DrillFault.PANIC, at=AT, boot=BootId("b"), entry=EntryId("e"))
     yield state(trial(Phase.STEADY, drill=drill))
     yield troubled()
     yield in_doubt()
     yield with_losses()
     unknown = Unknown("why")
-    yield state(Trial(), outlook=outlook(changes=unknown, wanted=unknown))
+    yield state(Trial(), next_boot=next_boot(changes=unknown, wanted=unknown))
 
 
 def busy() -> dict[str, Any]:
@@ -104,7 +104,7 @@ def busy() -> dict[str, Any]:
         refused=replace(REFUSED, obstacles=("o",)),
         judged=verdict,
         hold=Hold(at=AT, why="w"),
-        drilled=Drilled(failure=Failure.PANIC, at=AT, boot=boot, survived=True, text="t"),
+        drilled=DrillResult(failure=DrillFault.PANIC, at=AT, boot=boot, survived=True, text="t"),
     )
     blocker = Blocker(namespace="n", pod="p", budget="b", why="w")
     kernel = PackageChange(name="linux-image-6.1-new", architecture="amd64", before="", after="1")
@@ -112,8 +112,8 @@ def busy() -> dict[str, Any]:
     return state(
         made,
         transactions=(run,),
-        outlook=outlook(damage=("d",), evidence=("e",), not_seen=("n",), rehearsed="r"),
-        delivered=Delivered(
+        next_boot=next_boot(damage=("d",), evidence=("e",), not_seen=("n",), rehearsed="r"),
+        delivered=DeliveredNodeState(
             desired=replace(WISH, boot=made.boot),
             cordoned=True,
             foreign=False,
@@ -123,14 +123,14 @@ def busy() -> dict[str, Any]:
         against_reboot=("r",),
         boot_duration=1.0,
         away=1.0,
-        asked=ASKED,
+        asked=LAST_ANSWER,
         no_permission="n",
     )
 
 
 def troubled() -> dict[str, Any]:
     """Return the state of a node with a crash on probation, a shared fault and a reservation."""
-    boot, shared = BootId("b"), Comparison(result=Control.ELSEWHERE)
+    boot, shared = BootId("b"), Comparison(result=ComparisonResult.ELSEWHERE)
     made = trial(
         Phase.RECOVERED,
         candidate=NEW,
@@ -144,8 +144,8 @@ def troubled() -> dict[str, Any]:
         made,
         transactions=(run,),
         last_sound_start=AT,
-        ends=Ends(boot=boot, ends=(end,), crashes=(Crashes(release="r", count=1),)),
-        asked=replace(ASKED, reserved_at=AT),
+        ends=BootEnds(boot=boot, ends=(end,), crashes=(Crashes(release="r", count=1),)),
+        asked=replace(LAST_ANSWER, reserved_at=AT),
     )
 
 
@@ -157,10 +157,10 @@ def in_doubt() -> dict[str, Any]:
     return state(
         trial(Phase.RECOVERED, candidate=NEW, condemned=condemned("r")),
         transactions=(run,),
-        outlook=outlook(wanted=NEW),
+        next_boot=next_boot(wanted=NEW),
         second_trial_at=AT,
-        behind=Behind(since=AT, release="r", reason=Wait.DOUBT, why="w"),
-        observed=Observed(good=GOOD.boot_set, boots=(observed(Would.ROLL_BACK, "r"),)),
+        behind=PendingUpdate(since=AT, release="r", reason=Wait.DOUBT, why="w"),
+        observed=ObservedBoots(good=GOOD.boot_set, boots=(observed(ArmedOutcome.ROLL_BACK, "r"),)),
     )
 
 

@@ -17,14 +17,21 @@ import pytest
 
 from tests.unit.features.fleet.rules.samples import NEW, altered, at, board, says
 from tests.vm.released import RELEASES
-from trialboot.core.gate.entries import CONTROL, ControlReport, Entry, Failed, Soaking, Stalled
+from trialboot.core.rollout.entries import (
+    CONTROL,
+    ComparisonReport,
+    Entry,
+    Failed,
+    Soaking,
+    Stalled,
+)
+from trialboot.core.shared_terms import Answer, ReportKind
 from trialboot.core.trial.state import Trial
-from trialboot.core.words import Answer, Said
+from trialboot.features.fleet.rules.board_entry import merge_reports_into_entry as joined
+from trialboot.features.fleet.rules.board_format import parse_board
+from trialboot.features.fleet.rules.board_format import serialize_entry as entry_text
 from trialboot.features.fleet.rules.decision import decide_permission as ask
-from trialboot.features.fleet.rules.messages import parse_board
-from trialboot.features.fleet.rules.messages import serialize_entry as entry_text
-from trialboot.features.fleet.rules.own_entry import merge_reports_into_entry as joined
-from trialboot.features.fleet.rules.quorum import new_quorum_turn
+from trialboot.features.fleet.rules.etcd_quorum import new_quorum_turn
 
 _ASK: Final = """
 import json, sys
@@ -59,7 +66,7 @@ def older(request: pytest.FixtureRequest, tmp_path_factory: pytest.TempPathFacto
     return root / "agent"
 
 
-def knows_doubts(older: Path) -> bool:
+def knows_second_trials(older: Path) -> bool:
     return any(older.glob("trialboot/core/trial/**/doubt.py"))
 
 
@@ -84,13 +91,13 @@ def asks(older: Path, *entries: Entry | None) -> Any:
 
 
 def test_an_older_node_waits_for_who_tries_and_keeps_off_what_failed(older: Path) -> None:
-    failed, proven = says("new", Said.WORSE), says("new", Said.SOUND, 0, "kernel 1")
-    tries_it = joined(says("new", Said.TRYING), says("new", Said.WORSE, 0, "kernel 1"))
+    failed, proven = says("new", ReportKind.WORSE), says("new", ReportKind.SOUND, 0, "kernel 1")
+    tries_it = joined(says("new", ReportKind.TRYING), says("new", ReportKind.WORSE, 0, "kernel 1"))
     silent = "new is (silent|not reporting): it is not back from its trial, and may hang"
     unread, answer, why, _ = asks(older, tries_it)  # after ten hours
     assert (unread, answer) == ([], "wait")
     assert re.fullmatch(silent if is_0_6_or_newer(older) else "new tries it first", why)
-    beside = joined(proven, failed, says("new", Said.NEXT, 0, "kernel 3"))
+    beside = joined(proven, failed, says("new", ReportKind.NEXT, 0, "kernel 3"))
     assert asks(older, beside)[:3] == [[], "failed", "it failed on new"]
 
 
@@ -99,22 +106,26 @@ def test_a_node_of_today_keeps_off_what_failed_on_an_older_one(older: Path) -> N
     read = parse_board({"node.old": text}, "1")
     assert not read.unread
     assert ask(read, "new", NEW, now=at(600)).answer is Answer.FAILED
-    assert read == replace(board(replace(says("old", Said.WORSE, 600), why="w")), size=len(text))
+    assert read == replace(
+        board(replace(says("old", ReportKind.WORSE, 600), why="w")), size=len(text)
+    )
 
 
-def test_an_older_node_keeps_off_a_doubt_of_a_control_plane_node(older: Path) -> None:
-    doubt = altered(says("new", Said.WORSE), doubts=1, retries=True, shared=True)
-    entry = joined(new_quorum_turn("new", Trial(), at(5)), doubt)
-    assert asks(older, entry)[:2] == [[], "wait" if knows_doubts(older) else "failed"]
+def test_an_older_node_keeps_off_an_inconclusive_failure_of_a_control_plane_node(
+    older: Path,
+) -> None:
+    inconclusive = altered(says("new", ReportKind.WORSE), doubts=1, retries=True, shared=True)
+    entry = joined(new_quorum_turn("new", Trial(), at(5)), inconclusive)
+    assert asks(older, entry)[:2] == [[], "wait" if knows_second_trials(older) else "failed"]
 
 
 def test_an_older_node_holds_back_for_faults_that_the_known_good_shares(older: Path) -> None:
-    shared = (altered(says(name, Said.TRYING), shared=True) for name in "ab")
-    assert asks(older, *shared)[:2] == [[], "failed" if knows_doubts(older) else "wait"]
+    shared = (altered(says(name, ReportKind.TRYING), shared=True) for name in "ab")
+    assert asks(older, *shared)[:2] == [[], "failed" if knows_second_trials(older) else "wait"]
 
 
 def test_an_older_node_reads_the_reports_of_a_bad_soak_and_a_second_trial(older: Path) -> None:
-    second = replace(says("new", Said.SOUND), boot="b", doubted=at(0))
+    second = replace(says("new", ReportKind.SOUND), boot="b", doubted=at(0))
     reports = (
         second.as_kind(Stalled, why="pods crash", relapsed=True, days=1),
         second.as_kind(Failed, unwell=True),
@@ -125,8 +136,10 @@ def test_an_older_node_reads_the_reports_of_a_bad_soak_and_a_second_trial(older:
 
 
 def test_an_older_node_ignores_questions_and_answers_about_applications(older: Path) -> None:
-    asking = replace(says("a", Said.SOUND), since=at(0), failing=("d",))
-    answer = ControlReport(node="b", at=at(599), candidate=CONTROL, worked=("d",), broken=("e",))
+    asking = replace(says("a", ReportKind.SOUND), since=at(0), failing=("d",))
+    answer = ComparisonReport(
+        node="b", at=at(599), candidate=CONTROL, worked=("d",), broken=("e",)
+    )
     assert asks(older, asking, answer)[:2] == [[], "go"]
 
 
@@ -141,6 +154,9 @@ print(json.dumps([
     for data, role in json.load(sys.stdin)
 ]))
 """
+_ASK_MANY_TODAY: Final = _ASK_MANY.replace(
+    "core.candidate import Candidate", "core.board_update import BoardUpdate as Candidate"
+).replace("rules.messages", "rules.board_format")
 
 
 def test_healthy_rollout_without_the_new_keys_gets_the_answers_of_0_5_0(tmp_path: Path) -> None:
@@ -149,10 +165,15 @@ def test_healthy_rollout_without_the_new_keys_gets_the_answers_of_0_5_0(tmp_path
     if why := release.why_missing():
         pytest.skip(why)
     release.unpack(tmp_path, "agent")
-    proven, trying = says("", Said.SOUND), says("", Said.TRYING, 590)
+    proven, trying = says("", ReportKind.SOUND), says("", ReportKind.TRYING, 590)
     reports = (
         *(proven, proven, replace(proven, days=1), replace(proven, idle=True)),
-        *(trying, trying, trying.as_kind(Soaking, boot="b"), says("", Said.TRYING, 0, "kernel 1")),
+        *(
+            trying,
+            trying,
+            trying.as_kind(Soaking, boot="b"),
+            says("", ReportKind.TRYING, 0, "kernel 1"),
+        ),
     )
     questions = [
         ({f"node.{n}": entry_text(dice.choice(reports)) for n in range(size)}, dice.random() < 0.3)
@@ -160,11 +181,11 @@ def test_healthy_rollout_without_the_new_keys_gets_the_answers_of_0_5_0(tmp_path
     ]
     old, new = (
         subprocess.check_output(
-            [sys.executable, "-c", _ASK_MANY],
+            [sys.executable, "-c", script],
             env={**os.environ, "PYTHONPATH": str(root / "agent")},
             input=json.dumps(questions).encode(),
         )
-        for root in (tmp_path, Path(__file__).parents[3])
+        for root, script in ((tmp_path, _ASK_MANY), (Path(__file__).parents[3], _ASK_MANY_TODAY))
     )
     assert set(json.loads(old)) == {"go", "wait"}
     assert json.loads(new) == json.loads(old)

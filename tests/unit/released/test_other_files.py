@@ -18,8 +18,8 @@ from tests.unit.loaders.own_block_host import PLAIN, raid_node
 from tests.unit.loaders.systemd_boot_host import variable
 from tests.unit.released.lives import each
 from trialboot.cli import commands as cli
-from trialboot.core.loaders.menu import OWN_BLOCK, Carrier
-from trialboot.core.loaders.systemd_boot import OURS
+from trialboot.core.menus.menu import OWN_BLOCK, Carrier
+from trialboot.core.menus.systemd_boot import OURS
 from trialboot.loaders.boot_files import GRUB_ENVIRONMENT
 from trialboot.loaders.grub import Grub
 from trialboot.loaders.one_shots.environment_block import BEFORE
@@ -27,7 +27,7 @@ from trialboot.loaders.one_shots.environment_block import (
     restore_env_block_from_backup as give_back,
 )
 from trialboot.loaders.systemd_boot import SystemdBoot
-from trialboot.writers.vault import manifest, parts
+from trialboot.writers.boot_store import manifest, parts
 
 
 def _lay(part: Path, root: Path) -> str:

@@ -13,73 +13,73 @@ import pytest
 from tests.fakes.folder import folder_host
 from tests.unit.released.lives import FOLDER, each, name_of
 from tests.vm.released import RELEASES
+from trialboot.core.baseline.baseline import Baseline
+from trialboot.core.checks.accepted_losses import Acceptance, LastLosses
+from trialboot.core.checks.network.active_proof import Proof
 from trialboot.core.facts import ApiServer, Package
-from trialboot.core.gate.board import Asked, Membership, Waiting
-from trialboot.core.nextboot.snapshot import BootedSet, StartedPrograms
-from trialboot.core.nextboot.used_modules import UsedModule
 from trialboot.core.packages.transaction import Transaction
-from trialboot.core.record import to_json_value as plain
+from trialboot.core.record_codec import to_json_value as plain
+from trialboot.core.rollout.board import BoardMembership, LastAnswer, WaitingOneShot
+from trialboot.core.sample.cluster_view import ClusterView
+from trialboot.core.shared_terms import Phase
 from trialboot.core.trial.actions import Keep, PinKnownGood, UpdateNode
-from trialboot.core.trial.boot_end import Ends
+from trialboot.core.trial.boot_end import BootEnds
 from trialboot.core.trial.events import Judgement
-from trialboot.core.trial.execution.observed import Observed
-from trialboot.core.trial.held_firmware import FirmwareFailure
-from trialboot.core.trial.machine.drill import Order
-from trialboot.core.trial.node import DesiredState
-from trialboot.core.trial.outlook import Outlook
-from trialboot.core.trial.queries.behind import Behind
-from trialboot.core.trial.queries.downtime import Absence
-from trialboot.core.trial.queries.marks import Foretold
+from trialboot.core.trial.execution.observe_mode import ObservedBoots
+from trialboot.core.trial.held_back_firmware import FirmwareFailure
+from trialboot.core.trial.machine.drill import DrillOrder
+from trialboot.core.trial.next_boot import NextBoot
+from trialboot.core.trial.node_state import DesiredState
+from trialboot.core.trial.queries.boot_marks import PredictedBoot
+from trialboot.core.trial.queries.downtime import Downtime
+from trialboot.core.trial.queries.pending_update import PendingUpdate
 from trialboot.core.trial.state import Decision
-from trialboot.core.verify.learned.contract import Contract
-from trialboot.core.verify.losses import Acceptance, LastLosses
-from trialboot.core.verify.network.active_proof import Proof
-from trialboot.core.verify.sample.cluster_view import ClusterView
-from trialboot.core.words import Phase
-from trialboot.features.fleet.rules.poll import Looked
-from trialboot.features.fleet.rules.reservation import Reservation
+from trialboot.core.update.snapshot import BootedSet, StartedPrograms
+from trialboot.core.update.used_modules import UsedModule
+from trialboot.features.fleet.rules.poll import PollState
 from trialboot.features.fleet.rules.soak_checks import SoakBaseline
+from trialboot.features.fleet.rules.turn_reservation import Reservation
 from trialboot.features.history.rules.boots import PastBoot
 from trialboot.features.load_test.rules.result import LoadTest, Manifest
-from trialboot.features.notify.rules.notification import Delivery, Known
+from trialboot.features.notify.rules.notification import Delivery, NotifiedState
 from trialboot.features.rehearsal.rules.result import Rehearsal
 from trialboot.host import records
 from trialboot.records import node_records, trial_records
 from trialboot.records.observation_records import UsualErrors
 from trialboot.records.released_failures import BroughtFirmware
 from trialboot.records.worker_trouble import Trouble
-from trialboot.verify.work_store import KnownWork
+from trialboot.verification.workload_store import KnownWorkloads
 
 RECORDS: Final = FOLDER / "0.1.0"
 KINDS: Final[dict[str, Any]] = {
-    "absence": Absence,
+    "absence": Downtime,
     "accepted": tuple[Acceptance, ...],
     "api-server": ApiServer,
-    "behind": Behind,
+    "behind": PendingUpdate,
     "boot-duration": float,
     "brought-firmware": tuple[BroughtFirmware, ...],
     "cluster-services": ClusterView,
     "cluster-size": int,
-    "contracts": tuple[Contract, ...],
+    "contracts": tuple[Baseline, ...],
     "counters": tuple[tuple[str, int], ...],
     "decision": Decision,
-    "delivered": node_records.Delivered,
-    "drill": Order,
-    "ends": Ends,
+    "delivered": node_records.DeliveredNodeState,
+    "drill": DrillOrder,
+    "ends": BootEnds,
     "fleet-firmware": tuple[FirmwareFailure, ...],
-    "foretold": Foretold,
+    "foretold": PredictedBoot,
     "history": tuple[PastBoot, ...],
     "judgement": Judgement,
     "kept-boots": tuple[str, ...],
     "kernel-errors": UsualErrors,
     "load-test": LoadTest,
-    "looked": Looked,
+    "looked": PollState,
     "losses": LastLosses,
     "next-unknown": str,
-    "notified": Known,
+    "notified": NotifiedState,
     "objects": Manifest,
-    "observed": Observed,
-    "outlook": Outlook,
+    "observed": ObservedBoots,
+    "outlook": NextBoot,
     "packages": tuple[Package, ...],
     "proof": Proof,
     "ran": BootedSet,
@@ -91,9 +91,9 @@ KINDS: Final[dict[str, Any]] = {
     "started": StartedPrograms,
     "transactions": tuple[Transaction, ...],
     "used-modules": tuple[UsedModule, ...],
-    "waiting": Waiting,
+    "waiting": WaitingOneShot,
     "wish": DesiredState,
-    "work": KnownWork,
+    "work": KnownWorkloads,
 }
 PHASES: Final = {
     "armed": Phase.ARMED,
@@ -119,7 +119,7 @@ def _kind_of(path: Path) -> Any:
     if path.parent.name == "notices":
         return Delivery
     if path.name in {"fleet.json", "leave"}:
-        return Membership if "lib" in path.parts else Asked
+        return BoardMembership if "lib" in path.parts else LastAnswer
     return Trouble if path.suffix == ".trouble" else KINDS[path.stem]
 
 

@@ -2,18 +2,18 @@
 
 from typing import Any, Final
 
-from tests.unit.report.states import GOOD, change, outlook
+from tests.unit.report.states import GOOD, change, next_boot
 from tests.unit.report.states import state as known
 from trialboot.core.protection import Protection
+from trialboot.core.shared_terms import Area, Level
 from trialboot.core.trial.state import Trial
-from trialboot.core.words import Area, Level
 
 
 def state(trial: Trial | None = None, **other: Any) -> dict[str, Any]:
-    return known(trial or Trial(), **{"outlook": None, "counters": {}, **other})
+    return known(trial or Trial(), **{"next_boot": None, "counters": {}, **other})
 
 
-OUTLOOK: Final = outlook(
+NEXT_BOOT: Final = next_boot(
     *(change(Area.FIRMWARE, name, "x", "y") for name in "abc"),
     wanted=GOOD,
     protection=Protection(level=Level.FULL),

@@ -1,25 +1,16 @@
-"""Trials and outlooks, and the states that the commands show for them."""
+"""Trials and next-boot summaries, and the states that the commands show for them."""
 
 import json
 from dataclasses import replace
 from typing import Any, Final
 
+from tests.unit.core.checks.samples import boot_set
 from tests.unit.core.trial.flat import flat_trial
-from tests.unit.core.verify.samples import boot_set
 from trialboot.core.facts import BootId, EntryId
-from trialboot.core.nextboot.change import Change
 from trialboot.core.packages.transaction import RunState, Transaction
 from trialboot.core.protection import Protection
-from trialboot.core.timeline_tags import read_tag_of_older_text
-from trialboot.core.trial.execution.observed import ObservedBoot, Would
-from trialboot.core.trial.node import DesiredState
-from trialboot.core.trial.outlook import Outlook
-from trialboot.core.trial.queries.waits import WaitKind, WaitReason
-from trialboot.core.trial.state import Trial
-from trialboot.core.trial.values import Choice, Condemned, Refused, TimelineEntry
-from trialboot.core.verify.verdict import Check, CheckAnswer, Verdict
-from trialboot.core.words import (
-    WAITS_FOR_CONTRACT,
+from trialboot.core.shared_terms import (
+    WAITS_FOR_BASELINE,
     Area,
     Level,
     Outcome,
@@ -27,11 +18,20 @@ from trialboot.core.words import (
     Risk,
     short_fingerprint,
 )
+from trialboot.core.timeline_tags import read_tag_of_older_text
+from trialboot.core.trial.execution.observe_mode import ArmedOutcome, ObservedBoot
+from trialboot.core.trial.next_boot import NextBoot
+from trialboot.core.trial.node_state import DesiredState
+from trialboot.core.trial.queries.waits import WaitKind, WaitReason
+from trialboot.core.trial.state import Trial
+from trialboot.core.trial.values import BootTarget, Failure, Refused, TimelineEntry
+from trialboot.core.update.change import Change
+from trialboot.core.verdict import Check, CheckAnswer, Verdict
 from trialboot.report import state as report
 
 AT: Final = "2026-01-01T00:00:00Z"
 GOOD, NEW = (
-    Choice(entry=EntryId(f"entry-{name}"), boot_set=boot_set(name)) for name in ("good", "new")
+    BootTarget(entry=EntryId(f"entry-{name}"), boot_set=boot_set(name)) for name in ("good", "new")
 )
 GOOD_SHOWN: Final = f"{GOOD.boot_set.release} ({short_fingerprint(GOOD.boot_set.fingerprint)})"
 SENTENCE: Final = "The next boot switches the kernel 6.1-good → 6.1-new."
@@ -51,7 +51,7 @@ WISH: Final = DesiredState(
 )
 
 
-def outlook(*rows: Change, **other: Any) -> Outlook:
+def next_boot(*rows: Change, **other: Any) -> NextBoot:
     parts: dict[str, Any] = {
         "taken_at": AT,
         "boot": BootId("boot-1"),
@@ -63,7 +63,7 @@ def outlook(*rows: Change, **other: Any) -> Outlook:
         "sentence": SENTENCE,
         "protection": Protection(level=Level.PANIC_ONLY, reasons=("no watchdog",), notes=("n",)),
     }
-    return Outlook(**{**parts, **other})
+    return NextBoot(**{**parts, **other})
 
 
 def change(  # noqa: PLR0917  the columns of a row have one order
@@ -99,10 +99,10 @@ def told(*texts: str) -> tuple[TimelineEntry, ...]:
     )
 
 
-def condemned(*reasons: str) -> tuple[Condemned, ...]:
+def condemned(*reasons: str) -> tuple[Failure, ...]:
     print_of = NEW.boot_set.fingerprint
     why = "verdict worse: eBPF a is missing"
-    return (Condemned(fingerprint=print_of, release="6.1-new", why=why, at=AT, reasons=reasons),)
+    return (Failure(fingerprint=print_of, release="6.1-new", why=why, at=AT, reasons=reasons),)
 
 
 def view(made: Trial, **other: Any) -> report.StateSources:
@@ -110,7 +110,7 @@ def view(made: Trial, **other: Any) -> report.StateSources:
         "at": AT,
         "mode": "armed",
         "trial": made,
-        "outlook": outlook(),
+        "next_boot": next_boot(),
         "desires_cordon": False,
         "delivered": None,
         "waiting": False,
@@ -151,18 +151,18 @@ UNTIL = "until 12:05 UTC at least"
 WAITING = trial(
     Phase.STEADY,
     refused=replace(
-        REFUSED, objections=(), obstacles=(f"{WAITS_FOR_CONTRACT} {UNTIL}: w",), at=AT
+        REFUSED, objections=(), obstacles=(f"{WAITS_FOR_BASELINE} {UNTIL}: w",), at=AT
     ),
 )
 
 
-def observed(result: Would, *reasons: str, boot: str = "boot-1") -> ObservedBoot:
+def observed(result: ArmedOutcome, *reasons: str, boot: str = "boot-1") -> ObservedBoot:
     """Return a boot of the new kernel in observe mode."""
     return ObservedBoot(
-        boot=BootId(boot), at=AT, choice=NEW, good=GOOD.boot_set, result=result, reasons=reasons
+        boot=BootId(boot), at=AT, target=NEW, good=GOOD.boot_set, result=result, reasons=reasons
     )
 
 
 def awaiting_baseline(made=WAITING, **other):
-    seen = replace(view(WAITING).outlook, baseline_wait=WAITING.refused.obstacles[0])
-    return state(made, outlook=seen, **other)
+    seen = replace(view(WAITING).next_boot, baseline_wait=WAITING.refused.obstacles[0])
+    return state(made, next_boot=seen, **other)

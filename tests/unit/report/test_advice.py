@@ -12,14 +12,14 @@ from tests.unit.report.states import (
     WISH,
     WORSE,
     awaiting_baseline,
-    outlook,
+    next_boot,
     state,
     trial,
 )
-from trialboot.core.update import MAX_VERSIONS
-from trialboot.core.verify.verdict import Check, CheckAnswer, Verdict
-from trialboot.core.words import Phase
-from trialboot.records.node_records import Delivered
+from trialboot.core.shared_terms import Phase
+from trialboot.core.update.update import MAX_VERSIONS
+from trialboot.core.verdict import Check, CheckAnswer, Verdict
+from trialboot.records.node_records import DeliveredNodeState
 from trialboot.report.advice import NothingToDo
 from trialboot.report.layout import Style, render_blocks
 from trialboot.report.older_states import complete_state
@@ -34,7 +34,7 @@ from trialboot.report.situation import most_urgent_situation
 def test_uncordon_is_only_suggested_for_a_node_that_works(
     phase: Phase, verdict: Verdict | None, advised: bool
 ) -> None:
-    cordon = Delivered(desired=WISH, cordoned=True, foreign=True, whose=WHOSE)
+    cordon = DeliveredNodeState(desired=WISH, cordoned=True, foreign=True, whose=WHOSE)
     cell = describe_cordon(state(trial(phase, judged=verdict), delivered=cordon))
     advice = "; 'kubectl uncordon node-a' ends that" * advised
     assert render_blocks([cell], Style()) == [f"cordoned by kubectl-cordon{advice}"]
@@ -57,8 +57,8 @@ def test_state_tells_a_trial_from_any_other_one_shot(
     phase: Phase, no_permission: str, is_trial: bool
 ) -> None:
     made = trial(phase, candidate=None if phase is Phase.STEADY else NEW)
-    seen = outlook(once_pending=True)
-    assert state(made, outlook=seen, no_permission=no_permission)["next"]["trial"] is is_trial
+    seen = next_boot(once_pending=True)
+    assert state(made, next_boot=seen, no_permission=no_permission)["next"]["trial"] is is_trial
 
 
 def test_control_plane_node_is_told_to_ask_before_it_reboots() -> None:
@@ -67,7 +67,7 @@ def test_control_plane_node_is_told_to_ask_before_it_reboots() -> None:
     assert most_urgent_situation(armed).command == "trialboot may-reboot && systemctl reboot"
 
 
-def test_doubt_of_another_node_needs_nobody() -> None:
+def test_inconclusive_failure_of_another_node_needs_nobody() -> None:
     waiting = state(trial(Phase.ARMED, candidate=NEW), is_member=True, no_permission="n1 retries")
     doubts = [{"node": name, "says": "worse", "shared": True, "in_doubt": True} for name in "ab"]
     waiting["fleet"] |= {"answer": "wait", "entries": doubts}

@@ -7,17 +7,17 @@ from tests.unit.cluster.desired_states import PROVEN
 from tests.unit.features.fleet.rules.clusters import BLOCKER
 from tests.unit.report.states import NEW, state, trial
 from trialboot.core.drain import Drain
-from trialboot.core.words import Phase
-from trialboot.records.node_records import Delivered
+from trialboot.core.shared_terms import Phase
+from trialboot.records.node_records import DeliveredNodeState
+from trialboot.report.monitoring_summary import FINE, LOOK, monitoring_exit_code
 from trialboot.report.situation import most_urgent_situation
-from trialboot.report.summary import FINE, LOOK, monitoring_exit_code
 
 ARMED = trial(Phase.ARMED, candidate=NEW)
 
 
 def state_with(drain: Drain, boot: str = ARMED.boot):
     desired = replace(PROVEN, boot=boot)
-    seen = Delivered(desired=desired, cordoned=False, foreign=False, drain=drain)
+    seen = DeliveredNodeState(desired=desired, cordoned=False, foreign=False, drain=drain)
     return state(ARMED, delivered=seen)
 
 

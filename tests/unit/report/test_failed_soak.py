@@ -18,9 +18,9 @@ CHANGED = "changed argument a=1 (new)"
 
 
 def test_argument_is_named_before_the_next_snapshot():
-    assert CHANGED in why(state(after(passes(BAD), FAILED), outlook=None))
+    assert CHANGED in why(state(after(passes(BAD), FAILED), next_boot=None))
 
 
 def test_argument_is_named_when_only_the_failure_is_left():
     back = after(passes(BAD), FAILED, seen(BAD), booted(GOOD, "back"))
-    assert CHANGED in why(state(without_previous(back), outlook=None))
+    assert CHANGED in why(state(without_previous(back), next_boot=None))

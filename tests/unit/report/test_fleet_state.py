@@ -3,13 +3,13 @@
 from dataclasses import replace
 
 from tests.unit.features.fleet.rules.samples import altered, at, says
-from tests.unit.report.fleet_states import ASKED, FAILED
-from trialboot.core.words import Said
+from tests.unit.report.fleet_states import FAILED, LAST_ANSWER
+from trialboot.core.shared_terms import ReportKind
 from trialboot.report.fleet_state import MAX_ENTRIES, fleet_answer_to_json
 
 
 def test_fleet_state_contains_answer_and_lists_worst_nodes_first() -> None:
-    state = fleet_answer_to_json(ASKED)
+    state = fleet_answer_to_json(LAST_ANSWER)
     assert state is not None
     said = [(entry["node"], entry["says"]) for entry in state.pop("entries")]
     assert said == [("worker-9", "worse"), ("worker-2", "trying"), ("worker-1", "sound")]
@@ -38,21 +38,21 @@ def test_fleet_state_contains_answer_and_lists_worst_nodes_first() -> None:
 
 
 def test_large_fleet_has_truncated_entry_list_but_complete_counts() -> None:
-    proofs = tuple(says(f"worker-{number}", Said.SOUND) for number in range(1000, 6000))
-    state = fleet_answer_to_json(replace(ASKED, entries=(*proofs, FAILED)))
+    proofs = tuple(says(f"worker-{number}", ReportKind.SOUND) for number in range(1000, 6000))
+    state = fleet_answer_to_json(replace(LAST_ANSWER, entries=(*proofs, FAILED)))
     assert state is not None
     assert (len(state["entries"]), state["counts"]["sound"]) == (MAX_ENTRIES, 5000)
     assert state["entries"][0]["node"] == "worker-9"
 
 
 def test_start_of_oldest_running_trial_is_reported_even_in_large_fleet() -> None:
-    failed = tuple(says(f"worker-{number}", Said.WORSE) for number in range(100, 130))
-    trying = (says("worker-1", Said.TRYING, 5), says("worker-2", Said.TRYING, 2))
-    state = fleet_answer_to_json(replace(ASKED, entries=(*failed, *trying)))
+    failed = tuple(says(f"worker-{number}", ReportKind.WORSE) for number in range(100, 130))
+    trying = (says("worker-1", ReportKind.TRYING, 5), says("worker-2", ReportKind.TRYING, 2))
+    state = fleet_answer_to_json(replace(LAST_ANSWER, entries=(*failed, *trying)))
     assert state is not None
     assert state["trying_since"] == at(2)
     # On trial itself, the node waits for nobody.
-    own = fleet_answer_to_json(replace(ASKED, fingerprint=None, entries=trying))
+    own = fleet_answer_to_json(replace(LAST_ANSWER, fingerprint=None, entries=trying))
     assert own is not None
     assert own["trying_since"] is None
 
@@ -64,9 +64,9 @@ def test_fleet_member_before_first_poll_has_null_answer() -> None:
 
 
 def test_node_that_has_not_confirmed_by_end_of_its_soak_is_reported_as_silent() -> None:
-    soaking = (altered(says("worker-1", Said.SOUND), soaking=True),)
+    soaking = (altered(says("worker-1", ReportKind.SOUND), soaking=True),)
     states = (
-        fleet_answer_to_json(replace(ASKED, at=at(minute), soak=soak, entries=soaking))
+        fleet_answer_to_json(replace(LAST_ANSWER, at=at(minute), soak=soak, entries=soaking))
         for minute, soak in ((29, 1800.0), (40, 1800.0), (40, 1e12))
     )
     found = [(each["trying_since"], each["entries"][0]["silent"]) for each in states if each]

@@ -6,7 +6,7 @@ from dataclasses import replace
 from tests.unit.report.states import condemned
 from trialboot.core.trial.blame import assign_blame
 from trialboot.core.trial.state import Trial
-from trialboot.core.update import Update
+from trialboot.core.update.update import Update
 from trialboot.report.failure_state import failure_to_json
 
 

@@ -8,23 +8,23 @@ from hypothesis import HealthCheck, given, settings
 from hypothesis import strategies as st
 from prometheus_client.parser import text_string_to_metric_families
 
+from tests.unit.core.checks.samples import boot_set
 from tests.unit.core.trial.flat import flat_trial
-from tests.unit.core.verify.samples import boot_set
 from tests.unit.features.fleet.rules.samples import make_entry
-from tests.unit.report.metrics_state import OUTLOOK, state
+from tests.unit.report.metrics_state import NEXT_BOOT, state
 from tests.unit.report.states import AT, GOOD, WISH
 from trialboot import __version__
 from trialboot.core.facts import BootId, EntryId, Unknown
-from trialboot.core.gate import board
 from trialboot.core.packages.transaction import RunState, Transaction
-from trialboot.core.trial.boot_end import Crashes, Ends
-from trialboot.core.trial.outlook import Outlook
+from trialboot.core.rollout import board
+from trialboot.core.shared_terms import Outcome, Phase, ReportKind
+from trialboot.core.trial.boot_end import BootEnds, Crashes
+from trialboot.core.trial.next_boot import NextBoot
 from trialboot.core.trial.state import Trial
-from trialboot.core.trial.values import Choice, Condemned, Refused
-from trialboot.core.verify.verdict import Check, CheckAnswer, Verdict
-from trialboot.core.words import Outcome, Phase, Said
-from trialboot.records.node_records import Delivered
-from trialboot.report.metrics import MAX_CONDEMNED, render_metrics_page
+from trialboot.core.trial.values import BootTarget, Failure, Refused
+from trialboot.core.verdict import Check, CheckAnswer, Verdict
+from trialboot.records.node_records import DeliveredNodeState
+from trialboot.report.metrics import MAX_FAILURES, render_metrics_page
 from trialboot.report.older_states import complete_state
 
 Samples = dict[tuple[str, tuple[str, ...]], float]
@@ -63,8 +63,8 @@ FULL: Final = state(
             ),
         ),
     ),
-    outlook=OUTLOOK,
-    delivered=Delivered(desired=WISH, cordoned=True, foreign=False),
+    next_boot=NEXT_BOOT,
+    delivered=DeliveredNodeState(desired=WISH, cordoned=True, foreign=False),
     waiting=True,
     trouble=("pin: no room", "node: away"),
     against_reboot=("this boot is on trial",),
@@ -114,15 +114,15 @@ def test_duration_metric_is_omitted_if_unknown_or_missing_from_state(what: str) 
     assert of(samples(state()), name) == of(samples(complete_state(older)), name) == {}
 
 
-def condemned(*releases: str) -> tuple[Condemned, ...]:
+def condemned(*releases: str) -> tuple[Failure, ...]:
     return tuple(
-        Condemned(fingerprint=boot_set(f"{number}").fingerprint, release=release, why="w", at=AT)
+        Failure(fingerprint=boot_set(f"{number}").fingerprint, release=release, why="w", at=AT)
         for number, release in enumerate(releases)
     )
 
 
 def test_boot_set_metric_lists_the_candidate_and_failed_or_refused_kernels() -> None:
-    candidate = Choice(entry=EntryId("c"), boot_set=boot_set("new"))
+    candidate = BootTarget(entry=EntryId("c"), boot_set=boot_set("new"))
     refused = Refused(
         fingerprint=candidate.boot_set.fingerprint, release="6.3", objections=(), at=AT
     )
@@ -144,14 +144,14 @@ def test_boot_set_metric_lists_the_candidate_and_failed_or_refused_kernels() -> 
 def test_boot_set_metric_lists_only_newest_failed_kernels() -> None:
     trial = Trial(condemned=condemned(*(f"6.{minor}" for minor in range(30))))
     found = of(samples(state(trial)), "trialboot_boot_set_info")
-    newest = range(30 - MAX_CONDEMNED, 30)
+    newest = range(30 - MAX_FAILURES, 30)
     assert set(found) == {f"6.{minor}/condemned" for minor in newest}
 
 
 def test_unknown_next_boot_is_flagged_in_metrics_only_on_pinned_host() -> None:
-    seen = replace(OUTLOOK, wanted=Unknown("no menu"), changes=Unknown("no menu"))
+    seen = replace(NEXT_BOOT, wanted=Unknown("no menu"), changes=Unknown("no menu"))
     for pinned in (False, True):
-        found = samples(state(flat_trial(known_good=GOOD.boot_set, pinned=pinned), outlook=seen))
+        found = samples(state(flat_trial(known_good=GOOD.boot_set, pinned=pinned), next_boot=seen))
         assert of(found, "trialboot_next_boot_unknown") == {"": pinned}
 
 
@@ -160,7 +160,9 @@ def test_metrics_show_damaged_known_good_refused_candidate_and_reboot_safety() -
         fingerprint=GOOD.boot_set.fingerprint, release="6.1", objections=("ice",), at=AT
     )
     trial = flat_trial(known_good=GOOD.boot_set, pinned=True, refused=refused)
-    found = samples(state(trial, outlook=replace(OUTLOOK, damage=("/lib/modules/6.1 is gone",))))
+    found = samples(
+        state(trial, next_boot=replace(NEXT_BOOT, damage=("/lib/modules/6.1 is gone",)))
+    )
     assert of(found, "trialboot_known_good_whole") == {"": 0}
     assert of(found, "trialboot_candidate_refused") == {"": 1}
     assert of(found, "trialboot_may_reboot") == {"": 1}
@@ -203,7 +205,7 @@ def test_metric_name_ends_in_total_exactly_if_it_is_a_counter() -> None:
 
 
 def test_crash_metric_is_exported_per_kernel_if_state_file_has_crashes() -> None:
-    crashed = state(ends=Ends(boot=BootId("b"), crashes=(Crashes(release="7.0", count=2),)))
+    crashed = state(ends=BootEnds(boot=BootId("b"), crashes=(Crashes(release="7.0", count=2),)))
     assert of(samples(crashed), "trialboot_crashes_total") == {"7.0": 2}
     older = {key: value for key, value in crashed.items() if key not in {"crashes", "probation"}}
     assert of(samples(complete_state(older)), "trialboot_crashes_total") == {}
@@ -229,18 +231,20 @@ def test_empty_state_omits_only_metrics_that_need_data() -> None:
 @settings(
     max_examples=40, suppress_health_check=[HealthCheck.too_slow, HealthCheck.data_too_large]
 )
-@given(st.from_type(Trial), st.from_type(Outlook))
-def test_metrics_page_parses_for_any_state(trial: Trial, seen: Outlook) -> None:
-    assert sum(of(samples(state(trial, outlook=seen)), "trialboot_phase").values()) == 1
+@given(st.from_type(Trial), st.from_type(NextBoot))
+def test_metrics_page_parses_for_any_state(trial: Trial, seen: NextBoot) -> None:
+    assert sum(of(samples(state(trial, next_boot=seen)), "trialboot_phase").values()) == 1
 
 
 # --- the fleet ----------------------------------------------------------------------------------
 
 
 def asked(answer: board.Answer, *, trying_since: str = "") -> dict[str, Any]:
-    candidate = board.Candidate(parts=("kernel 2",), like="")
-    tries = make_entry(node="worker-1", said=Said.TRYING, at=trying_since, candidate=candidate)
-    last = board.Asked(
+    candidate = board.BoardUpdate(parts=("kernel 2",), like="")
+    tries = make_entry(
+        node="worker-1", said=ReportKind.TRYING, at=trying_since, candidate=candidate
+    )
+    last = board.LastAnswer(
         at="2026-01-01T02:00:00Z",
         permission=board.Permission(answer=answer, why="w"),
         fingerprint=GOOD.boot_set.fingerprint,

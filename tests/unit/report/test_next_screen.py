@@ -14,15 +14,15 @@ from tests.unit.report.states import (
     awaiting_baseline,
     change,
     condemned,
-    outlook,
+    next_boot,
     state,
     trial,
 )
 from trialboot.core.facts import Unknown
-from trialboot.core.nextboot.change import Change, Kind, make_change
 from trialboot.core.protection import Protection
+from trialboot.core.shared_terms import Area, Level, Phase, Risk
 from trialboot.core.trial.state import Trial
-from trialboot.core.words import Area, Level, Phase, Risk
+from trialboot.core.update.change import Change, Kind, make_change
 
 KERNEL = "kernel 6.1-good → 6.1-new"
 KNOWN_GOOD = "the next boot is 6.1-good, the known-good"
@@ -30,12 +30,12 @@ KNOWN_GOOD = "the next boot is 6.1-good, the known-good"
 
 def diff(*rows: Change, verbose: bool = False) -> list[str]:
     """Return the rows below the headline, on a host that pins nothing."""
-    found = state(trial(Phase.TRIAL, pinned=False), outlook=outlook(*rows))
+    found = state(trial(Phase.TRIAL, pinned=False), next_boot=next_boot(*rows))
     return following(found, verbose=verbose)[1:]
 
 
 def test_next_boot_is_unknown_before_the_first_snapshot() -> None:
-    assert following(state(Trial(), outlook=None)) == [
+    assert following(state(Trial(), next_boot=None)) == [
         "UNKNOWN: the next boot is not known",
         "reason trialbootd has not looked yet",
     ]
@@ -58,8 +58,8 @@ def test_next_and_status_screens_show_earlier_failure_of_retried_change() -> Non
 
 
 def test_known_good_is_shown_as_next_boot_if_candidate_is_no_longer_wanted() -> None:
-    calm = outlook(changes=(), sentence="The next boot changes nothing.", wanted=GOOD)
-    found = state(trial(Phase.TRIAL, running=NEW, candidate=NEW), outlook=calm)
+    calm = next_boot(changes=(), sentence="The next boot changes nothing.", wanted=GOOD)
+    found = state(trial(Phase.TRIAL, running=NEW, candidate=NEW), next_boot=calm)
     assert following(found) == [f"ROLLS BACK: {KNOWN_GOOD}"]
     assert found["next"]["boots_another"] is True
 
@@ -79,7 +79,7 @@ def test_headline_says_overridden_if_one_shot_or_kexec_bypasses_default(
         change(Area.LOADER, subject, "none", after, Risk.DANGER),
         change(Area.KERNEL, "release", "6.1-good", "6.1-new"),
     )
-    found = state(trial(Phase.RECOVERED, condemned=condemned()), outlook=outlook(*rows))
+    found = state(trial(Phase.RECOVERED, condemned=condemned()), next_boot=next_boot(*rows))
     lines = following(found)
     assert lines[0] == f"OVERRIDDEN: the next boot is {boots}"
     assert lines[2:4] == ["These changes are held back:", KERNEL]
@@ -88,7 +88,9 @@ def test_headline_says_overridden_if_one_shot_or_kexec_bypasses_default(
 
 def test_damaged_boot_loader_is_shown_while_failed_boot_set_is_running() -> None:
     row = change(Area.LOADER, "grubx64.efi", "whole", "cut short", Risk.DANGER)
-    found = state(trial(Phase.RECOVERED, running=NEW, condemned=condemned()), outlook=outlook(row))
+    found = state(
+        trial(Phase.RECOVERED, running=NEW, condemned=condemned()), next_boot=next_boot(row)
+    )
     lines = following(found)
     assert lines[0] == f"DANGER: {KNOWN_GOOD}"
     assert "loader DANGER grubx64.efi: cut short" in lines
@@ -149,7 +151,7 @@ def test_long_change_list_is_truncated_unless_verbose() -> None:
 
 
 def test_unknown_parts_and_reboot_required_flag_are_listed() -> None:
-    seen = outlook(
+    seen = next_boot(
         changes=Unknown("no menu"),
         sentence="It is not known.",
         running=Unknown("no entry"),
@@ -157,7 +159,7 @@ def test_unknown_parts_and_reboot_required_flag_are_listed() -> None:
         not_seen=("drivers: no libkmod",),
         evidence=("/run/reboot-required is there: linux-base",),
     )
-    assert following(state(trial(Phase.STEADY), outlook=seen)) == [
+    assert following(state(trial(Phase.STEADY), next_boot=seen)) == [
         f"HELD BACK: {KNOWN_GOOD}",
         "reason what this host itself would boot is not known",
         "not known no entry",
@@ -181,32 +183,32 @@ def test_allow_command_is_not_suggested_if_there_is_an_obstacle() -> None:
 
 @pytest.mark.parametrize("made", [trial(Phase.STEADY), trial(Phase.ARMED, candidate=NEW)])
 def test_damaged_known_good_shows_danger_headline(made: Trial) -> None:
-    lines = following(state(made, outlook=outlook(damage=("/lib/modules/6.1-good is gone",))))
+    lines = following(state(made, next_boot=next_boot(damage=("/lib/modules/6.1-good is gone",))))
     assert lines[0].startswith("DANGER: ")
     assert lines[1] == "damage the known-good: /lib/modules/6.1-good is gone"
 
 
 def test_lack_of_panic_argument_in_current_boot_is_not_shown_as_risk_of_trial() -> None:
     reasons = ("panic= is not on the running command line: a panic waits for somebody",)
-    seen = outlook(
+    seen = next_boot(
         protection=Protection(level=Level.USERSPACE_ONLY, reasons=reasons, this_boot_only=reasons)
     )
     armed = trial(Phase.ARMED, candidate=NEW)
     assert "risk no watchdog" in following(state(armed))
-    assert not any("panic" in line for line in following(state(armed, outlook=seen)))
+    assert not any("panic" in line for line in following(state(armed, next_boot=seen)))
 
 
 def test_candidate_with_same_release_as_known_good_is_labelled_changed() -> None:
     rebuilt = replace(NEW, boot_set=replace(NEW.boot_set, release=GOOD.boot_set.release))
     waiting = state(
         trial(Phase.ARMED, candidate=rebuilt),
-        outlook=outlook(wanted=rebuilt, sentence=SENTENCE),
+        next_boot=next_boot(wanted=rebuilt, sentence=SENTENCE),
         no_permission="worker-1 tries it first.",
     )
     assert following(waiting)[1] == "reason the changed 6.1-good waits: worker-1 tries it first"
 
 
-def test_screen_shows_how_long_change_will_wait_for_contract() -> None:
+def test_screen_shows_how_long_change_will_wait_for_baseline() -> None:
     lines = following(awaiting_baseline())
-    assert lines[1] == f"reason 6.1-new waits for a baseline (contract) {UNTIL}: w"
+    assert lines[1] == f"reason 6.1-new waits for a baseline {UNTIL}: w"
     assert not any("cannot try" in line for line in lines)

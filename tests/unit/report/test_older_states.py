@@ -9,8 +9,8 @@ import pytest
 
 from tests.unit.report.states import full_state
 from trialboot.cli.kured_wait import why_kured_must_not_start
-from trialboot.core.nextboot.change import Kind
-from trialboot.core.words import IN_VAIN, NOT_LOOKED_AT
+from trialboot.core.shared_terms import IN_VAIN, NOT_LOOKED_AT
+from trialboot.core.update.change import Kind
 from trialboot.report.older_states import complete_state
 from trialboot.report.state_types import State
 

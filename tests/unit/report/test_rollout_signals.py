@@ -26,7 +26,7 @@ def test_failing_soak_leads_status_and_why_despite_a_sound_verdict():
 
 
 def test_held_firmware_and_accepted_losses_are_counted():
-    state = node(outlook={"held_firmware": ("ice.pkg", "microcode")})
+    state = node(next_boot={"held_firmware": ("ice.pkg", "microcode")})
     state["losses"] = {"accepted": ["link: eth1"]}
     for name, count in (("firmware_held_back", 2), ("accepted_losses", 1)):
         assert (metric(state, name), metric(HEALTHY, name)) == (count, 0)

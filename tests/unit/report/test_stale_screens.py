@@ -5,10 +5,10 @@ from dataclasses import replace
 import pytest
 
 from tests.unit.report import shown
-from tests.unit.report.states import AT, NEW, PROVEN, condemned, outlook, state, told, trial
-from trialboot.core.gate.board import Asked, Permission
-from trialboot.core.trial.boot_end import BootEnd, Ending, Ends
-from trialboot.core.words import NOT_LOOKED_AT, Answer, Phase
+from tests.unit.report.states import AT, NEW, PROVEN, condemned, next_boot, state, told, trial
+from trialboot.core.rollout.board import LastAnswer, Permission
+from trialboot.core.shared_terms import NOT_LOOKED_AT, Answer, Phase
+from trialboot.core.trial.boot_end import BootEnd, BootEnds, Ending
 from trialboot.report.advice import WATCH
 from trialboot.report.situation import most_urgent_situation
 
@@ -23,7 +23,7 @@ def test_snapshot_from_before_a_blessing_shows_no_change_without_a_trial():
 
 
 def test_update_is_not_called_held_back_before_the_board_was_asked():
-    asked = Asked(at=AT, permission=Permission(answer=Answer.GO, why="no change waits here"))
+    asked = LastAnswer(at=AT, permission=Permission(answer=Answer.GO, why="no change waits here"))
     armed = trial(Phase.ARMED, candidate=NEW)
     lines = shown.following(state(armed, asked=asked, is_member=True, no_permission="not asked"))
     assert lines[0] == "WAITING: the next boot is 6.1-new if it is this node's turn"
@@ -34,8 +34,8 @@ def test_update_is_not_called_held_back_before_the_board_was_asked():
 def test_watch_goes_on_until_the_baseline_is_learned(mode):
     sound = trial(Phase.STEADY, judged=PROVEN, pinned=mode == "armed")
     for wait in ("there is none yet", ""):
-        seen = outlook(changes=(), baseline_wait=wait)
-        situation = most_urgent_situation(state(sound, mode=mode, outlook=seen))
+        seen = next_boot(changes=(), baseline_wait=wait)
+        situation = most_urgent_situation(state(sound, mode=mode, next_boot=seen))
         assert (situation.command == WATCH) is bool(wait)
 
 
@@ -44,5 +44,5 @@ def test_only_a_reset_without_a_trace_excuses_a_pending_rollback(how):
     failed = replace(condemned("it went down")[0], recalled=True)
     returning = trial(Phase.STEADY, running=NEW, condemned=(failed,), wants_reboot="w")
     end = BootEnd(boot="0", found_in=returning.boot, at=AT, release="6.1-new", how=how)
-    found = state(returning, ends=Ends(boot=returning.boot, ends=(end,)))
+    found = state(returning, ends=BootEnds(boot=returning.boot, ends=(end,)))
     assert found["returns_after_reset"] is (how is Ending.UNKNOWN)

@@ -18,7 +18,7 @@ from tests.unit.report.states import (
     awaiting_baseline,
     condemned,
     full_state,
-    outlook,
+    next_boot,
     state,
     trial,
 )
@@ -27,12 +27,12 @@ from trialboot.core.errors import HostError
 from trialboot.core.facts import Unknown
 from trialboot.core.packages.transaction import Transaction
 from trialboot.core.protection import Protection
+from trialboot.core.shared_terms import Level, Phase
 from trialboot.core.trial.queries.waits import WaitKind, WaitReason
 from trialboot.core.trial.state import Trial
-from trialboot.core.words import Level, Phase
-from trialboot.host.door import Host
+from trialboot.host.host import Host
 from trialboot.report import screens, state_file
-from trialboot.report.notice import build_login_notice_lines
+from trialboot.report.login_notice import build_login_notice_lines
 
 STAYS: Final = f"The next boot stays on the known-good {GOOD_SHOWN}"
 
@@ -54,7 +54,7 @@ def test_notice_mentions_earlier_failure_of_retried_candidate() -> None:
     assert state(replace(made, forgiven=()))["failed_before"] == ""
 
 
-def test_known_good_not_yet_in_vault_is_reported_as_unpinned() -> None:
+def test_known_good_not_yet_in_boot_store_is_reported_as_unpinned() -> None:
     assert state(trial(Phase.STEADY), being_kept=True)["pinned"] is False
 
 
@@ -68,32 +68,32 @@ def test_login_notice_shows_obstacle_to_trial() -> None:
 
 
 def test_login_notice_is_empty_if_nothing_changes() -> None:
-    calm = outlook(changes=())
-    assert build_login_notice_lines(state(trial(Phase.STEADY), outlook=calm)) == []
-    assert build_login_notice_lines(state(trial(Phase.STEADY), outlook=None)) == []
+    calm = next_boot(changes=())
+    assert build_login_notice_lines(state(trial(Phase.STEADY), next_boot=calm)) == []
+    assert build_login_notice_lines(state(trial(Phase.STEADY), next_boot=None)) == []
 
 
 def test_may_reboot_command_warns_of_reduced_protection_before_a_trial() -> None:
-    armed = state(trial(Phase.ARMED), outlook=outlook(protection=Protection(level=Level.FULL)))
+    armed = state(trial(Phase.ARMED), next_boot=next_boot(protection=Protection(level=Level.FULL)))
     assert screens.format_may_reboot_answer(armed) == ["yes: nothing speaks against a reboot"]
     weak = state(trial(Phase.ARMED))
     assert screens.format_may_reboot_answer(weak)[1:] == ["Protection is panic-only: no watchdog."]
     two = Protection(level=Level.USERSPACE_ONLY, reasons=("no panic=", "no watchdog"))
-    weaker = state(trial(Phase.ARMED), outlook=outlook(protection=two))
+    weaker = state(trial(Phase.ARMED), next_boot=next_boot(protection=two))
     assert screens.format_may_reboot_answer(weaker)[1:] == [
         "Protection is userspace-only: no panic= (and 1 more: trialboot doctor)."
     ]
     assert screens.format_may_reboot_answer(state(trial(Phase.STEADY)))[1:] == []
-    assert screens.format_may_reboot_answer(state(trial(Phase.ARMED), outlook=None))[1:] == []
-    unknown = outlook(changes=Unknown("no menu"), sentence="It is not known.")
-    assert build_login_notice_lines(state(trial(Phase.STEADY), outlook=unknown))[0] == (
+    assert screens.format_may_reboot_answer(state(trial(Phase.ARMED), next_boot=None))[1:] == []
+    unknown = next_boot(changes=Unknown("no menu"), sentence="It is not known.")
+    assert build_login_notice_lines(state(trial(Phase.STEADY), next_boot=unknown))[0] == (
         "trialboot: It is not known."
     )
 
 
 def test_login_notice_has_at_most_five_lines_with_worst_first() -> None:
-    seen = outlook(damage=("a is gone", "b is gone", "c is gone"))
-    found = state(trial(Phase.RECOVERED, refused=REFUSED), outlook=seen)
+    seen = next_boot(damage=("a is gone", "b is gone", "c is gone"))
+    found = state(trial(Phase.RECOVERED, refused=REFUSED), next_boot=seen)
     lines = build_login_notice_lines(found)
     assert len(lines) == 5
     assert (
@@ -134,10 +134,10 @@ def test_transaction_with_unknown_changes_has_null_count() -> None:
 
 
 def test_unknown_value_is_null_and_its_reason_is_listed() -> None:
-    seen = outlook(
+    seen = next_boot(
         next_entry=Unknown("no menu"), wanted=Unknown("why"), protection=Unknown("no mounts")
     )
-    found = state(Trial(), outlook=seen)["next"]
+    found = state(Trial(), next_boot=seen)["next"]
     assert (found["loads"], found["wanted"]) == (None, None)
     assert found["unknown"] == ["why", "no menu"]
     assert found["protection"] == {
@@ -185,7 +185,7 @@ def test_missing_or_invalid_state_file_raises_error_with_hint(
 
 def test_candidate_waiting_for_fleet_is_reported_as_held_back() -> None:
     waiting = state(trial(Phase.ARMED, candidate=NEW), no_permission="worker-1 tries it first")
-    assert waiting["meaning"] == "a change waits until the fleet lets this node try it"
+    assert waiting["meaning"] == "an update waits for this node's turn"
     assert waiting["next"]["held_back"] == "worker-1 tries it first"
     assert waiting["next"]["boots_another"] is False
     free = state(trial(Phase.ARMED, candidate=NEW))
@@ -194,10 +194,10 @@ def test_candidate_waiting_for_fleet_is_reported_as_held_back() -> None:
 
 # --- what waits for the contract -----------------------------------------------------------------
 
-HELD = f"{STAYS}: 6.1-new waits for a baseline (contract) {UNTIL}: w."
+HELD = f"{STAYS}: 6.1-new waits for a baseline {UNTIL}: w."
 
 
-def test_login_notice_shows_how_long_change_will_wait_for_contract() -> None:
+def test_login_notice_shows_how_long_change_will_wait_for_baseline() -> None:
     found = awaiting_baseline()
     assert UNTIL in " ".join(
         " ".join(build_login_notice_lines(found)).replace("trialboot:", "").split()
@@ -205,10 +205,10 @@ def test_login_notice_shows_how_long_change_will_wait_for_contract() -> None:
     assert "cannot try" not in "\n".join(build_login_notice_lines(found))
 
 
-def test_may_reboot_command_shows_how_long_change_will_wait_for_contract() -> None:
+def test_may_reboot_command_shows_how_long_change_will_wait_for_baseline() -> None:
     held_back = WaitReason(WaitKind.OBSTACLE, release="6.1-new")
     assert screens.format_may_reboot_answer(awaiting_baseline(against_reboot=(held_back,))) == [
-        "no: a reboot is safe, but tries no change",
+        "no: a reboot is safe, but tries no update",
         f"  {HELD}",
         "to do: nothing («trialboot status --watch»)",
     ]

@@ -8,7 +8,7 @@ import pytest
 
 from tests.fakes.folder import folder_host, write
 from tests.unit.released import samples
-from trialboot.host.door import Host
+from trialboot.host.host import Host
 from trialboot.report.daemon_down import describe_daemon_down
 from trialboot.report.state_file import (
     MESSAGE_OF_THE_DAY,

@@ -15,22 +15,22 @@ from tests.unit.report.states import (
     WHOSE,
     WISH,
     condemned,
-    outlook,
+    next_boot,
     state,
     trial,
 )
-from trialboot.core.gate.board import Asked, Permission
-from trialboot.core.trial.values import Choice
-from trialboot.core.verify.check_name import CheckName
-from trialboot.core.verify.verdict import Verdict
-from trialboot.core.words import Answer, Outcome, Phase
-from trialboot.records.node_records import Delivered
+from trialboot.core.check_name import CheckName
+from trialboot.core.rollout.board import LastAnswer, Permission
+from trialboot.core.shared_terms import Answer, Outcome, Phase
+from trialboot.core.trial.values import BootTarget
+from trialboot.core.verdict import Verdict
+from trialboot.records.node_records import DeliveredNodeState
 from trialboot.report.layout import Style, render_blocks
 from trialboot.report.older_states import complete_state
 from trialboot.report.progress import VerifyProgress
 from trialboot.report.status_screen import build_status_screen
 
-OURS = Delivered(desired=WISH, cordoned=True, foreign=False)
+OURS = DeliveredNodeState(desired=WISH, cordoned=True, foreign=False)
 ON_TRIAL = state(trial(Phase.TRIAL, running=NEW, candidate=NEW), delivered=OURS)
 
 
@@ -139,14 +139,14 @@ def test_verdict_row_indicates_that_checks_are_running_again() -> None:
 )
 def test_headline_reflects_fleet_answer(answer: Answer, headline: str) -> None:
     permission = Permission(answer=answer, why="w")
-    asked = Asked(at=AT, permission=permission, fingerprint=NEW.boot_set.fingerprint)
+    asked = LastAnswer(at=AT, permission=permission, fingerprint=NEW.boot_set.fingerprint)
     waiting = state(trial(Phase.ARMED, candidate=NEW), no_permission="w", asked=asked)
     assert status(waiting)[0] == headline
 
 
 def test_fleet_answer_about_an_earlier_candidate_is_ignored() -> None:
     permission = Permission(answer=Answer.FAILED, why="w")
-    asked = Asked(at=AT, permission=permission, fingerprint=GOOD.boot_set.fingerprint)
+    asked = LastAnswer(at=AT, permission=permission, fingerprint=GOOD.boot_set.fingerprint)
     waiting = state(trial(Phase.ARMED, candidate=NEW), no_permission="w", asked=asked)
     assert status(waiting)[0] == "WAITING: 6.1-new waits for this node's turn"
 
@@ -233,10 +233,10 @@ def test_status_outside_a_trial_lists_only_pending_checks() -> None:
     ],
 )
 def test_status_warns_if_known_good_entry_was_never_booted(
-    boots: tuple[Choice, ...], rows: list[str]
+    boots: tuple[BootTarget, ...], rows: list[str]
 ) -> None:
-    seen = outlook(kept_boots=tuple(each.boot_set.fingerprint for each in boots))
-    lines = status(state(trial(Phase.STEADY), outlook=seen))
+    seen = next_boot(kept_boots=tuple(each.boot_set.fingerprint for each in boots))
+    lines = status(state(trial(Phase.STEADY), next_boot=seen))
     assert [line for line in lines if line.startswith("rollback")] == rows
 
 

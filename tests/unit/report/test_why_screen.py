@@ -9,13 +9,13 @@ from hypothesis import strategies as st
 from tests.unit.core.changed import FIRMWARE, INITRD, arguments, differing
 from tests.unit.report.shown import following, status, why
 from tests.unit.report.states import NEW, PROVEN, WISH, condemned, state, told, trial
-from trialboot.core.nextboot.change import Change
 from trialboot.core.packages.change import PackageChange
 from trialboot.core.packages.transaction import Transaction
-from trialboot.core.trial.outlook import Outlook
+from trialboot.core.shared_terms import Phase
+from trialboot.core.trial.next_boot import NextBoot
 from trialboot.core.trial.state import Trial
-from trialboot.core.words import Phase
-from trialboot.records.node_records import Delivered
+from trialboot.core.update.change import Change
+from trialboot.records.node_records import DeliveredNodeState
 from trialboot.report.older_states import complete_state
 
 
@@ -62,7 +62,7 @@ def test_manual_bless_is_not_shown_as_passed_trial() -> None:
 
 def test_downtime_and_foreign_cordon_are_shown() -> None:
     made = trial(Phase.STEADY, story=told("blessed"))
-    free = Delivered(desired=WISH, cordoned=False, foreign=False)
+    free = DeliveredNodeState(desired=WISH, cordoned=False, foreign=False)
     kept = replace(free, cordoned=True, foreign=True, whose="cordoned by ann")
     away = "downtime 2:30 minutes, from the reboot to the uncordon"
     assert away in why(state(made, away=150.0, delivered=free))
@@ -79,11 +79,11 @@ def test_long_timeline_shows_only_latest_events_unless_verbose() -> None:
 @settings(
     max_examples=60, suppress_health_check=[HealthCheck.too_slow, HealthCheck.data_too_large]
 )
-@given(st.from_type(Trial), st.from_type(Outlook), st.sampled_from(["observe", "armed"]))
+@given(st.from_type(Trial), st.from_type(NextBoot), st.sampled_from(["observe", "armed"]))
 def test_every_screen_starts_with_uppercase_status_word_in_any_state(
-    made: Trial, seen: Outlook, mode: str
+    made: Trial, seen: NextBoot, mode: str
 ) -> None:
-    found = state(made, outlook=seen, mode=mode)
+    found = state(made, next_boot=seen, mode=mode)
     for screen in (status, following, why):
         for verbose in (False, True):
             assert screen(found, verbose=verbose)[0].partition(":")[0].isupper()
@@ -96,7 +96,7 @@ def why_after(change: Change, *, in_doubt: bool) -> str:
     run = Transaction(key="k", manager="apt", boot="b", opened_at=1, time=failed.at, changes=rows)
     found = state(
         trial(Phase.RECOVERED, condemned=(failed,), story=told("failed: worse")),
-        outlook=None,
+        next_boot=None,
         transactions=(run,),
         failed_differences=differing(change, INITRD),
         second_trial_at=failed.at if in_doubt else "",

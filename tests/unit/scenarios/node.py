@@ -22,15 +22,15 @@ from tests.unit.workers.debian_host import BOOT, NEW, OLD, Debian
 from trialboot.core.formats.newc import build_archive
 from trialboot.core.trial.events import SnapshotTaken
 from trialboot.core.trial.machine.step import step
-from trialboot.core.trial.outlook import Outlook
+from trialboot.core.trial.next_boot import NextBoot
 from trialboot.core.trial.policy import Policy
 from trialboot.core.trial.state import Decision, Trial
-from trialboot.core.trial.values import Choice
+from trialboot.core.trial.values import BootTarget
 from trialboot.host import records
 from trialboot.records import boot_records, trial_records
 from trialboot.workers import snapshot
-from trialboot.writers.vault import boot_sets
-from trialboot.writers.vault.boot_sets import BootSetSources
+from trialboot.writers.boot_store import boot_sets
+from trialboot.writers.boot_store.boot_sets import BootSetSources
 
 LONG_AGO: Final = 1_760_000_000
 """mtime of what the packages brought, Unix seconds: dpkg keeps that of the package."""
@@ -312,12 +312,12 @@ class Node(Debian):
 
     # --- what trialboot did before --------------------------------------------------------------
 
-    def look(self) -> Outlook:
+    def look(self) -> NextBoot:
         """Let the snapshot worker look, as it does at the start of each boot."""
         snapshot.work(self.host)
-        outlook = records.load(self.host, boot_records.OUTLOOK, Outlook)
-        assert isinstance(outlook, Outlook)
-        return outlook
+        next_boot = records.load(self.host, boot_records.NEXT_BOOT, NextBoot)
+        assert isinstance(next_boot, NextBoot)
+        return next_boot
 
     def arm(self) -> None:
         self.write("/etc/trialboot/trialboot.toml", 'mode = "armed"\n')
@@ -326,14 +326,14 @@ class Node(Debian):
         """Arm the node, with what runs kept as its known-good and the loader's default."""
         self.arm()
         running = self.look().running
-        assert isinstance(running, Choice)
+        assert isinstance(running, BootTarget)
         sources = BootSetSources(
             kernel=self.image.format(release),
             initrds=(self.initrd.format(release),),
             firmware="/lib/firmware",
             modules=f"/lib/modules/{release}",
         )
-        boot_sets.store_boot_set_in_vault(self.host, running.boot_set, sources)
+        boot_sets.keep_boot_set(self.host, running.boot_set, sources)
         trial = flat_trial(known_good=running.boot_set, pinned=True, running=running)
         self.remember(trial)
         return trial

@@ -14,15 +14,15 @@ from tests.unit.core.trial.samples import SOUND
 from tests.unit.scenarios.node import NEW
 from tests.unit.scenarios.whole_nodes import armed_for_a_trial, rolled_back_and_still_wanted
 from tests.unit.workers.debian_host import NEXT_BOOT
-from trialboot.cli import standalone
+from trialboot.cli import without_daemon
 from trialboot.core.facts import BootId
-from trialboot.core.gate.board import Membership
-from trialboot.core.loaders.grub import format_environment
-from trialboot.core.loaders.menu import KNOWN_GOOD
+from trialboot.core.menus.grub import format_environment
+from trialboot.core.menus.menu import KNOWN_GOOD
+from trialboot.core.rollout.board import BoardMembership
+from trialboot.core.shared_terms import Phase
 from trialboot.core.trial.events import Booted
 from trialboot.core.trial.machine.step import step
 from trialboot.core.trial.policy import Policy
-from trialboot.core.words import Phase
 from trialboot.host import records
 from trialboot.records import fleet_records, trial_records
 from trialboot.report import state_file
@@ -77,7 +77,7 @@ def play(sentinel, node, reboot):
     lay_program(programs, "trialboot", ON_FILES.replace("NODE", str(node.root)), sys.executable)
     rebooted = []
     for period in range(PERIODS):
-        state = standalone.compute_state_without_daemon(node.host)
+        state = without_daemon.compute_state_without_daemon(node.host)
         state_file.write_state_and_login_message(node.host, state)
         (node.root / "answer.json").write_text(json.dumps(state))
         if run(sentinel, programs) == 0:
@@ -131,6 +131,6 @@ def test_node_waiting_for_fleet_is_not_rebooted_and_does_not_block_kured(sentine
     """Else kured's lock would stay with a node whose turn comes only after others."""
     node = armed_for_a_trial(tmp_path)
     judge_sound(node)
-    records.save(node.host, fleet_records.MEMBERSHIP, Membership(seen=True))
+    records.save(node.host, fleet_records.MEMBERSHIP, BoardMembership(seen=True))
     assert play(sentinel, node, lambda _: None) == []
     assert starts(tmp_path / PROGRAMS)

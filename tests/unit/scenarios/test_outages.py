@@ -4,21 +4,21 @@ from pathlib import Path
 
 import pytest
 
-from tests.unit.core.nextboot.module_trees import compared, tree
+from tests.unit.core.checks.cluster_views import view
 from tests.unit.core.trial import samples
-from tests.unit.core.trial.outlooks import describe_reboot_obstacles
+from tests.unit.core.trial.next_boots import describe_reboot_obstacles
 from tests.unit.core.trial.probations import AT, GUARDED, NEW, OLD, POLICY
-from tests.unit.core.verify.cluster_views import view
+from tests.unit.core.update.module_trees import compared, tree
 from tests.unit.features.fleet.rules.applications import FALL, Pods, apps, broken, seen
 from tests.unit.features.fleet.rules.samples import at
 from tests.unit.scenarios.whole_nodes import armed_node
-from trialboot.core.nextboot.compare import list_objections
-from trialboot.core.nextboot.facts import Module
+from trialboot.core.shared_terms import Phase
 from trialboot.core.timestamp import add_seconds
 from trialboot.core.trial.boot_end import BootEnd, Ending
 from trialboot.core.trial.events import Booted
 from trialboot.core.trial.machine.step import step
-from trialboot.core.words import Phase
+from trialboot.core.update.compare import list_objections
+from trialboot.core.update.facts import Module
 from trialboot.records import boot_records
 
 
@@ -45,10 +45,10 @@ def test_cut_menu_forbids_the_reboot(tmp_path: Path) -> None:
     for text in (menu, f"true; fi\n{menu[menu.rindex('insmod gzio') :]}"):
         node.write("/boot/grub/grub.cfg", text)
         after = node.decide(trial)
-        outlook = boot_records.OUTLOOK.load(node.host)
+        next_boot = boot_records.NEXT_BOOT.load(node.host)
         found.append(
             describe_reboot_obstacles(
-                after, outlook, package_run="", unfinished=False, stale=False
+                after, next_boot, package_run="", unfinished=False, stale=False
             )
         )
     whole, (cut,) = found

@@ -54,10 +54,10 @@ from tests.unit.scenarios.whole_nodes import (
 )
 from tests.unit.workers.debian_host import ARGUMENTS, NEXT_BOOT, menu_of
 from trialboot.cli import commands as cli
-from trialboot.cli import standalone
-from trialboot.core.loaders.efi import encode_boot_number, encode_boot_order, encode_load_option
-from trialboot.core.loaders.grub import format_environment
-from trialboot.core.loaders.systemd_boot import LOADER_VENDOR
+from trialboot.cli import without_daemon
+from trialboot.core.menus.efi import encode_boot_number, encode_boot_order, encode_load_option
+from trialboot.core.menus.grub import format_environment
+from trialboot.core.menus.systemd_boot import LOADER_VENDOR
 from trialboot.report import state_file
 
 HERE: Final = Path(__file__).parent
@@ -674,7 +674,7 @@ def test_trialboot_next_gives_recorded_output_and_matching_exit_code(
     assert not told.err
     said = told.out.replace(str(tmp_path), "")
     compare(HERE / f"{name}.txt", said)
-    assert code == code_of(said)
+    assert code == rehearsal_exit_code(said)
 
 
 def test_rolled_back_node_requests_no_reboot_for_failed_change(tmp_path: Path) -> None:
@@ -689,14 +689,14 @@ def test_rolled_back_node_requests_no_reboot_for_failed_change(tmp_path: Path) -
 
 def asks_for_a_reboot(host: Node) -> bool:
     """Play the recipe for kured of our own manual."""
-    state = standalone.compute_state_without_daemon(host.host)
+    state = without_daemon.compute_state_without_daemon(host.host)
     state_file.write_state_and_login_message(host.host, state)
     there = replace(host.host, call=lambda *_, **__: json.dumps(state))
     changes = cli.main(["next", "--exit-code"], there) == 1
     return changes and cli.main(["may-reboot"], there) == 0
 
 
-def code_of(said: str) -> int:
+def rehearsal_exit_code(said: str) -> int:
     """Give what --exit-code must end with, by the first line."""
     boots = said.splitlines()[0].partition(": the next boot is ")[2]
     if boots == "not known":

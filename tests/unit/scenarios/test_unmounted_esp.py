@@ -11,7 +11,7 @@ import pytest
 
 from tests.unit.daemon.desk import Desk
 from tests.unit.scenarios.node import node
-from trialboot.core.trial.values import Choice
+from trialboot.core.trial.values import BootTarget
 from trialboot.daemon.loop import DueTime, Loop
 from trialboot.daemon.scheduler import Worker
 from trialboot.daemon.snapshots import SnapshotScheduler
@@ -36,11 +36,11 @@ def test_watching_boot_files_causes_no_error_if_esp_cannot_be_mounted(tmp_path: 
 
 
 def test_running_boot_set_is_identified_even_if_esp_cannot_be_mounted(tmp_path: Path) -> None:
-    assert isinstance(node(_Path(tmp_path)).look().running, Choice)
+    assert isinstance(node(_Path(tmp_path)).look().running, BootTarget)
 
 
 @pytest.mark.parametrize("part", ["vmlinuz", "firmware"])
-def test_inaccessible_vault_file_is_not_reported_as_damage(
+def test_inaccessible_boot_store_file_is_not_reported_as_damage(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch, part: str
 ) -> None:
     made = node(_Path(tmp_path))

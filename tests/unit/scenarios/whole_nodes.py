@@ -12,13 +12,13 @@ from tests.unit.core.trial.flat import flat_replace
 from tests.unit.loaders.host_folder import UUID
 from tests.unit.scenarios.node import NEW, OLD, Node, furnish, node
 from tests.unit.workers.debian_host import ARGUMENTS, NEXT_BOOT
-from trialboot.core.loaders.grub import format_environment
-from trialboot.core.loaders.menu import BOOT_WORD, KNOWN_GOOD
-from trialboot.core.loaders.systemd_boot import LOADER_VENDOR
+from trialboot.core.menus.grub import format_environment
+from trialboot.core.menus.menu import BOOT_WORD, KNOWN_GOOD
+from trialboot.core.menus.systemd_boot import LOADER_VENDOR
+from trialboot.core.shared_terms import Phase
 from trialboot.core.trial.state import Trial
-from trialboot.core.trial.values import Choice, Condemned
-from trialboot.core.words import Phase
-from trialboot.readers.equipment.devlink import read_devlink_firmware_versions
+from trialboot.core.trial.values import BootTarget, Failure
+from trialboot.readers.hardware.devlink import read_devlink_firmware_versions
 
 TOP: Final = f"gnulinux-simple-{UUID}"
 
@@ -100,8 +100,8 @@ def rolled_back_and_still_wanted(root: Path) -> Node:
     line = f"BOOT_IMAGE=/trialboot/{good.fingerprint}/vmlinuz {ARGUMENTS}"
     host.boots(OLD, boot=NEXT_BOOT, command_line=f"{line} {BOOT_WORD}={good.fingerprint}")
     wanted = host.look().wanted
-    assert isinstance(wanted, Choice)
-    bad = Condemned(
+    assert isinstance(wanted, BootTarget)
+    bad = Failure(
         fingerprint=wanted.boot_set.fingerprint,
         release=NEW,
         why="checks failed: attachments",

@@ -18,22 +18,24 @@ from tests.unit.features.fleet.rules.samples import altered, make_entry
 from tests.unit.loaders.host_folder import Mkconfig
 from tests.unit.scenarios.node import NEW, OLD, Node, furnish
 from trialboot.config import Config, read_config
+from trialboot.core.checks.settling import Sample
 from trialboot.core.errors import (
+    BootStoreError,
     ConfigError,
     HostError,
     RebootUnderWayError,
     TrialbootError,
-    VaultError,
 )
 from trialboot.core.facts import BootId, Unknown
-from trialboot.core.gate.armed import (
+from trialboot.core.menus.grub import format_environment
+from trialboot.core.packages.transaction import Journal
+from trialboot.core.rollout.armed_update import (
     candidate_if_armed,
     wanted_boot_set_as_fleet_candidate,
     why_no_permission,
 )
-from trialboot.core.gate.board import Asked, Board, Membership, Rules
-from trialboot.core.loaders.grub import format_environment
-from trialboot.core.packages.transaction import Journal
+from trialboot.core.rollout.board import Board, BoardMembership, LastAnswer, Rules
+from trialboot.core.shared_terms import ReportKind
 from trialboot.core.timestamp import NEVER
 from trialboot.core.trial.actions import Action, Keep, Repair
 from trialboot.core.trial.events import (
@@ -44,33 +46,30 @@ from trialboot.core.trial.events import (
     KeepFailed,
     SnapshotTaken,
 )
-from trialboot.core.trial.execution.observed import observe_boot, observe_verdict
-from trialboot.core.trial.machine.doubt import second_trial_at
+from trialboot.core.trial.execution.observe_mode import observe_boot, observe_verdict
 from trialboot.core.trial.machine.requests import why_request_refused
-from trialboot.core.trial.node import DesiredState
-from trialboot.core.trial.outlook import Outlook, make_booted_event
+from trialboot.core.trial.machine.second_trial import second_trial_at
+from trialboot.core.trial.next_boot import NextBoot, make_booted_event
+from trialboot.core.trial.node_state import DesiredState
 from trialboot.core.trial.policy import Policy
-from trialboot.core.trial.queries.behind import Behind, update_behind
 from trialboot.core.trial.queries.may_reboot import reboot_obstacles
+from trialboot.core.trial.queries.pending_update import PendingUpdate, track_pending_update
 from trialboot.core.trial.state import Decision, Trial
-from trialboot.core.verify.judging import Sample
-from trialboot.core.verify.verdict import Check, Verdict
-from trialboot.core.words import Said
-from trialboot.daemon import performing
+from trialboot.core.verdict import Check, Verdict
+from trialboot.daemon import perform_actions
 from trialboot.daemon.history import HistoryRecorder
 from trialboot.daemon.package_runs import PackageRuns
 from trialboot.daemon.requests import convert_request_to_event
 from trialboot.daemon.retries import plan_retry
-from trialboot.features.fleet.rules.evidence import shares_part
-from trialboot.features.fleet.rules.own_entry import ThisNode
+from trialboot.features.fleet.rules.board_entry import ThisNode
 from trialboot.features.fleet.rules.poll import decide_entry_and_permission
+from trialboot.features.fleet.rules.report_evidence import shares_part
 from trialboot.features.history.history_file import (
     read_failed_differences,
     read_last_sound_boot_time_if_needed,
 )
 from trialboot.host import records
-from trialboot.host.door import Host
-from trialboot.nextboot.boot_ends import UPTIMES, record_how_earlier_boots_ended
+from trialboot.host.host import Host
 from trialboot.records import (
     boot_records,
     fleet_records,
@@ -81,7 +80,8 @@ from trialboot.records import (
 )
 from trialboot.report import state_file
 from trialboot.report.state import StateSources, build_state_json
-from trialboot.verify.readings import PendingVerdict
+from trialboot.snapshot.boot_ends import UPTIMES, record_how_earlier_boots_ended
+from trialboot.verification.judge_readings import PendingVerdict
 from trialboot.workers import pin, snapshot, take_turn, verify
 from trialboot.writers import dropins
 
@@ -128,7 +128,7 @@ class Life(Node):
     clock: float = 0.0
     mode: str = "observe"
     boots_so_far: int = 0
-    outlook: Outlook | None = None
+    next_boot: NextBoot | None = None
     decision: Decision = field(default_factory=lambda: Decision(trial=Trial()))
     answers: bool = True
     """Whether the daemon answers on the bus."""
@@ -139,7 +139,7 @@ class Life(Node):
     """Whether systemd has a job that starts the daemon."""
     probation_seconds: float = 0.0
     second_trial: bool = False
-    behind: Behind | None = None
+    behind: PendingUpdate | None = None
     verifying: bool = False
     trouble: tuple[str, ...] = ()
     packages: dict[str, str] = field(
@@ -241,7 +241,7 @@ class Life(Node):
         self.boots(self.release_of(load), boot=boot, command_line=line)
         self.write("/proc/uptime", "25.00 50.00\n")
         self.write("/run/trialboot/second-initrd-ran", "")
-        self.going_down, self.outlook = False, None
+        self.going_down, self.next_boot = False, None
         if crashed:
             record_how_earlier_boots_ended(self.host, self.decision.trial)
         self._look()
@@ -271,16 +271,16 @@ class Life(Node):
 
     def join(self) -> None:
         """Find the rollout board, on which nobody has said anything yet."""
-        records.save(self.host, fleet_records.MEMBERSHIP, Membership(seen=True))
+        records.save(self.host, fleet_records.MEMBERSHIP, BoardMembership(seen=True))
         self.board = Board(rules=Rules(), entries=(), version="1")
 
     def hears(
-        self, node: str, said: Said, *, why: str = "", like: str = "", shared: bool = False
+        self, node: str, said: ReportKind, *, why: str = "", like: str = "", shared: bool = False
     ) -> None:
         """Learn what another node says of the candidate that waits here."""
         assert self.board
-        assert self.outlook
-        candidate = wanted_boot_set_as_fleet_candidate(self.outlook)
+        assert self.next_boot
+        candidate = wanted_boot_set_as_fleet_candidate(self.next_boot)
         assert candidate
         candidate = replace(candidate, like=like or candidate.like)
         entry = make_entry(
@@ -291,19 +291,21 @@ class Life(Node):
         self.clock += 240
         self.publish()
 
-    def asked(self) -> Asked | None:
+    def asked(self) -> LastAnswer | None:
         """Decide by the board as the workers do."""
-        if not self.board or not self.outlook:
+        if not self.board or not self.next_boot:
             return None
         trial, now = self.decision.trial, self.host.timestamp()
         wanted = (
-            wanted_boot_set_as_fleet_candidate(self.outlook) if candidate_if_armed(trial) else None
+            wanted_boot_set_as_fleet_candidate(self.next_boot)
+            if candidate_if_armed(trial)
+            else None
         )
         known = wanted or Unknown("nothing is armed")
         member = ThisNode(node="worker-7", trial=trial, claim=None, wanted=known)
         parts = wanted.parts if wanted else ()
         decided = decide_entry_and_permission(self.board, member, now=now)
-        return Asked(
+        return LastAnswer(
             at=now,
             permission=decided.permission,
             reboot_waits=decided.reboot_waits,
@@ -316,7 +318,7 @@ class Life(Node):
 
     def start_daemon(self) -> None:
         """Start the daemon anew: it reads its record, and looks at the host."""
-        self.decision, self.outlook = trial_records.load_or_recover_decision(self.host), None
+        self.decision, self.next_boot = trial_records.load_or_recover_decision(self.host), None
         self._look()
 
     def write_packages(self) -> None:
@@ -380,9 +382,9 @@ class Life(Node):
 
     def _look(self) -> None:
         snapshot.work(self.host)
-        seen = records.load(self.host, boot_records.OUTLOOK, Outlook)
-        assert isinstance(seen, Outlook)
-        self.outlook = seen
+        seen = records.load(self.host, boot_records.NEXT_BOOT, NextBoot)
+        assert isinstance(seen, NextBoot)
+        self.next_boot = seen
         at = seen.taken_at
         ends = boot_records.load_boot_ends(self.host)
         self.happens(replace(make_booted_event(seen), ends=ends.ends if ends else ()))
@@ -420,11 +422,13 @@ class Life(Node):
         """Decide on an event, perform what follows, and write what people read."""
         policy = self.policy
         try:
-            self.decision = performing.decide_and_perform(self.decision.trial, event, policy, self)
-        except VaultError as error:
+            self.decision = perform_actions.decide_and_perform(
+                self.decision.trial, event, policy, self
+            )
+        except BootStoreError as error:
             self.trouble += (f"vault: {self._inside(error)}",)
             failed = KeepFailed(at=self.host.timestamp(), boot=self.boot, why=str(error))
-            self.decision = performing.decide_and_perform(
+            self.decision = perform_actions.decide_and_perform(
                 self.decision.trial, failed, policy, self
             )
         except TrialbootError as error:
@@ -432,7 +436,7 @@ class Life(Node):
             retry = plan_retry(error)
             self.trouble += (f"{retry.source}: {retry.trouble}",) if retry.trouble else ()
         self._observe(event)
-        HistoryRecorder(self.host, self.boot).record(self.decision.trial, self.outlook)
+        HistoryRecorder(self.host, self.boot).record(self.decision.trial, self.next_boot)
         self.publish()
 
     @property
@@ -450,9 +454,9 @@ class Life(Node):
         observed = before
         if isinstance(event, Judgement):
             observed = observe_verdict(before, trial, event, self.policy)
-        elif isinstance(event, Booted) and self.outlook:
-            observed = observe_boot(before, trial, event, self.outlook.wanted, self.policy)
-            observed = replace(observed, entry=self.outlook.good_entry)
+        elif isinstance(event, Booted) and self.next_boot:
+            observed = observe_boot(before, trial, event, self.next_boot.wanted, self.policy)
+            observed = replace(observed, entry=self.next_boot.good_entry)
         if observed != before:
             status_records.OBSERVED.save(self.host, observed)
 
@@ -469,12 +473,12 @@ class Life(Node):
         delivered, asked = None, self.asked()
         no_permission = why_no_permission(trial, asked, seen=self.board is not None)
         if self.desired:
-            delivered = node_records.Delivered(
+            delivered = node_records.DeliveredNodeState(
                 desired=self.desired, cordoned=self.desired.cordoned, foreign=False
             )
-        if self.outlook:
-            self.behind = update_behind(
-                self.behind, trial, self.outlook, no_permission=no_permission
+        if self.next_boot:
+            self.behind = track_pending_update(
+                self.behind, trial, self.next_boot, no_permission=no_permission
             )
         due = (
             second_trial_at(trial, trial.condemned[-1], self.policy) if trial.condemned else NEVER
@@ -485,13 +489,13 @@ class Life(Node):
                 mode=self.mode,
                 trial=trial,
                 boot_duration=104.0,
-                outlook=self.outlook,
+                next_boot=self.next_boot,
                 desires_cordon=self.desired is not None and self.desired.cordoned,
                 delivered=delivered,
                 trouble=self.trouble,
                 against_reboot=reboot_obstacles(
                     trial,
-                    self.outlook,
+                    self.next_boot,
                     package_run="",
                     unfinished=bool(todo),
                     stale=False,
@@ -536,7 +540,7 @@ class Life(Node):
         assert self.decision.todo[: len(actions)] == tuple(actions)
         try:
             pin.work(self.host)
-        except VaultError as error:
+        except BootStoreError as error:
             if any(isinstance(action, Repair) for action in actions):
                 self.trouble += (
                     f"repairing: {self._inside(error)}; tried again with the next snapshot",

@@ -11,8 +11,8 @@ from tests.unit.screens.life import Life, life
 from tests.unit.screens.verdicts import (
     SOUND,
 )
-from trialboot.core.loaders.grub import format_environment
-from trialboot.core.verify.verdict import Verdict
+from trialboot.core.menus.grub import format_environment
+from trialboot.core.verdict import Verdict
 from trialboot.writers import dropins
 
 

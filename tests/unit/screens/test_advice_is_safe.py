@@ -12,22 +12,22 @@ from typing import Final
 
 import pytest
 
+from tests.unit.core.checks.samples import baseline
 from tests.unit.core.trial.incident import worse
 from tests.unit.core.trial.updates import logged
-from tests.unit.core.verify.samples import contract
 from tests.unit.scenarios.node import ICE, NEW, OLD
 from tests.unit.screens.life import Life
 from tests.unit.screens.steady_nodes import set_up_as_in_the_readme
 from tests.unit.screens.transcripts import run
 from tests.unit.screens.verdicts import SOUND
+from trialboot.core.baseline.baseline import BaselineCni
+from trialboot.core.shared_terms import Phase
 from trialboot.core.trial.events import Retried
-from trialboot.core.verify.learned.contract import CniPromise
-from trialboot.core.verify.verdict import Verdict
-from trialboot.core.words import Phase
+from trialboot.core.verdict import Verdict
 from trialboot.features.bundle.bundle_file import unpack_bundle
 from trialboot.features.bundle.replay import replay_bundle
 from trialboot.host import records
-from trialboot.records.contracts import CONTRACTS
+from trialboot.records.baseline_records import BASELINES
 from trialboot.writers import dropins
 
 BUNDLES: Final = Path(__file__).parents[1] / "features/bundle/recorded/worse"
@@ -73,8 +73,8 @@ class Operator:
 
     def run_cni(self, version: str) -> None:
         images = (("cilium-agent", f"cilium:{version}"),)
-        promise = CniPromise(agents=("cilium-agent",), images=images)
-        records.save(self.node.host, CONTRACTS, (replace(contract(), cni=promise),))
+        item = BaselineCni(agents=("cilium-agent",), images=images)
+        records.save(self.node.host, BASELINES, (replace(baseline(), cni=item),))
 
     def upgrade_cni(self) -> None:
         self.run_cni("v1.20.2")
@@ -130,8 +130,8 @@ def read_advice(node: Life) -> str:
     """Return the advice that all three screens give, and assert that none contradicts itself."""
     screens = [run(node, x, io.StringIO()) for x in ("why", "why --verbose", "status", "next")]
     for screen in screens:
-        is_promised = re.search(r"gets a (new )?trial|once more|tried again|\n  retried ", screen)
-        assert not (is_promised and "dpkg --remove" in screen), screen
+        is_expected = re.search(r"gets a (new )?trial|once more|tried again|\n  retried ", screen)
+        assert not (is_expected and "dpkg --remove" in screen), screen
     found = {re.findall(r"(?m)^(?:Nothing to do|To do).*(?:\nRun: .*)?", x)[0] for x in screens}
     (advice,) = found
     return str(advice)

@@ -17,11 +17,11 @@ from tests.unit.features.doctor.rules.hosts import (
 )
 from tests.unit.recorded import compare
 from tests.unit.report.states import observed
-from trialboot.core.facts import Keepers, Unknown
-from trialboot.core.loaders.menu import GRUB_BLS, SAVED
-from trialboot.core.safety import assess_protection, grubenv_write_obstacles
-from trialboot.core.trial.execution.observed import Would
-from trialboot.core.words import Level
+from trialboot.core.facts import CrashRecorders, Unknown
+from trialboot.core.menus.menu import GRUB_BLS, SAVED
+from trialboot.core.protection_assessment import assess_protection, grubenv_write_obstacles
+from trialboot.core.shared_terms import Level
+from trialboot.core.trial.execution.observe_mode import ArmedOutcome
 from trialboot.features.doctor.rules.diagnosis import diagnose
 from trialboot.features.doctor.rules.facts import BoardStatus, DoctorFacts, Severity
 from trialboot.features.doctor.screen import render_doctor_screen
@@ -38,7 +38,7 @@ FRESH: Final = replace(
     following="ro",
     watchdogs=replace(DOGS, runtime=0.0, early=False, asked_early=False),
     lockups=(("softlockup_panic", 0),),
-    keepers=Keepers(),
+    keepers=CrashRecorders(),
     rehearses=False,
     is_node=True,
     board=BoardStatus(seen=False),
@@ -86,8 +86,8 @@ HOSTS: Final = {
         board=BoardStatus(seen=True),
         networkd=("ManageForeignRoutes", "ManageForeignRoutingPolicyRules"),
         observed=(
-            observed(Would.KEEP),
-            observed(Would.ROLL_BACK, "0 of nvidia.com/gpu are allocatable, 8 before"),
+            observed(ArmedOutcome.KEEP),
+            observed(ArmedOutcome.ROLL_BACK, "0 of nvidia.com/gpu are allocatable, 8 before"),
         ),
     ),
     "armed": ARMED,

@@ -12,8 +12,8 @@ from tests.unit.screens.reader import Terminal
 from tests.unit.screens.steady_nodes import rolled_back, steady_with_a_known_good
 from tests.unit.screens.transcripts import run
 from trialboot.config import Mode, read_mode
-from trialboot.core.words import Said
-from trialboot.report.leaving import read_warning_before_leaving
+from trialboot.core.shared_terms import ReportKind
+from trialboot.report.disarm_warning import read_warning_before_leaving
 from trialboot.workers import uninstall
 
 BROKEN = worse_by("eth0 is down")
@@ -72,5 +72,5 @@ def test_warning_names_a_kernel_that_failed_on_another_node(root: Path) -> None:
     node.upgrade(NEW)
     node.observe_changes()
     assert read_warning_before_leaving(node.host) == []
-    node.hears("worker-1", Said.WORSE, why="eth0 is down")
-    assert f"{NEW}, which the fleet has stopped: " in read_warning_before_leaving(node.host)[0]
+    node.hears("worker-1", ReportKind.WORSE, why="eth0 is down")
+    assert f"{NEW}, whose rollout has stopped: " in read_warning_before_leaving(node.host)[0]

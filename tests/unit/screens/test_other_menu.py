@@ -8,8 +8,8 @@ from tests.unit.loaders.host_folder import UUID
 from tests.unit.scenarios.node import NEW
 from tests.unit.screens.life import Life, life
 from tests.unit.screens.verdicts import SOUND
-from trialboot.core.loaders.efi import encode_boot_number, encode_boot_order, encode_load_option
-from trialboot.core.loaders.menu import KNOWN_GOOD
+from trialboot.core.menus.efi import encode_boot_number, encode_boot_order, encode_load_option
+from trialboot.core.menus.menu import KNOWN_GOOD
 
 CFG = "boot/grub/grub.cfg"
 ON_ESP = "/boot/efi/EFI/debian/grub.cfg"

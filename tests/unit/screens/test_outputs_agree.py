@@ -13,7 +13,7 @@ from tests.unit.screens.reader import as_nobody
 from tests.unit.screens.steady_nodes import observed_update, rolled_back, steady_with_a_known_good
 from tests.unit.screens.transcripts import run
 from tests.unit.screens.verdicts import SOUND
-from trialboot.cli import doctor, drill, rehearse, standalone  # noqa: F401  nobody may not load them
+from trialboot.cli import doctor, drill, rehearse, without_daemon  # noqa: F401  nobody may not load them
 from trialboot.core.trial.events import Held
 from trialboot.report.metrics import render_metrics_page
 
@@ -38,7 +38,7 @@ def test_every_output_leads_with_the_same_cause(root: Path, armed: bool) -> None
     for name, text in outputs.items():
         assert "the kernel refused a program" in text.partition("testcni.service")[0], name
         assert ("would have rolled back" in text) is not armed, name
-    assert "The change came with apt-get dist-upgrade, by ann" in outputs["report"]
+    assert "The update came with apt-get dist-upgrade, by ann" in outputs["report"]
 
 
 def test_doctor_is_not_ready_until_a_broken_node_works_again(root: Path) -> None:
@@ -68,7 +68,7 @@ def test_later_fault_is_not_blamed_on_a_change_that_worked(root: Path) -> None:
     assert OLD not in said
 
 
-def test_metrics_follow_a_doubt_to_its_second_trial(root: Path) -> None:
+def test_metrics_follow_an_inconclusive_failure_to_its_second_trial(root: Path) -> None:
     node = rolled_back(root, worse_by("no other node answers", elsewhere=True))
     names = ("update_pending", "second_trial", "reboot_pending", 'boot_set_info{release="6.12')
     found = samples(node, *names)

@@ -13,19 +13,19 @@ from typing import Final
 
 from tests.fakes.folder import folder_host
 from tests.unit import recorded
-from tests.unit.core.verify.samples import boot_set
-from tests.unit.report.states import outlook, state
+from tests.unit.core.checks.samples import boot_set
+from tests.unit.report.states import next_boot, state
 from trialboot.cli.replay import replay_command
-from trialboot.core.differences import compare_boot_sets
+from trialboot.core.checks.cni_version import describe_cni_version
 from trialboot.core.packages.change import PackageChange
 from trialboot.core.packages.transaction import RunState, Transaction
+from trialboot.core.suspects import compare_boot_sets
 from trialboot.core.trial.events import Booted, Event, Judgement, SnapshotTaken
 from trialboot.core.trial.machine.step import step
 from trialboot.core.trial.policy import Policy
 from trialboot.core.trial.state import Trial
-from trialboot.core.trial.values import Choice, Pinned
-from trialboot.core.update import Update
-from trialboot.core.verify.cni_version import describe_cni_version
+from trialboot.core.trial.values import BootTarget, Pinned
+from trialboot.core.update.update import Update
 from trialboot.features.bundle.bundle_file import Bundle, unpack_bundle
 from trialboot.features.bundle.replay import replay_bundle
 from trialboot.report.layout import Style, render_blocks
@@ -39,8 +39,10 @@ FAILED, PASSED = (
     for name in (FAILED_FILE, "sound/fixed-cilium-on-7.2.json.gz")
 )
 OLD, NEW = "6.12.122+deb12-cloud-amd64", "7.2.13+deb14-cloud-amd64"
-GOOD: Final = Choice(entry="good", boot_set=replace(boot_set("a"), release=OLD, command_line="ro"))
-TRIED: Final = Choice(
+GOOD: Final = BootTarget(
+    entry="good", boot_set=replace(boot_set("a"), release=OLD, command_line="ro")
+)
+TRIED: Final = BootTarget(
     entry="new",
     boot_set=replace(boot_set("a"), release=NEW, kernel="b", command_line="ro panic=10"),
     summary=f"switches the kernel {OLD} → {NEW} and changes the kernel command line",
@@ -63,12 +65,12 @@ APT: Final = Transaction(
 
 
 def images_of(bundle: Bundle) -> tuple[tuple[str, str], ...]:
-    contract = bundle.recording.baseline.known_contract
-    assert contract
-    return contract.cni.images
+    baseline = bundle.recording.expectations.known_baseline
+    assert baseline
+    return baseline.cni.images
 
 
-def wanted_with(bundle: Bundle) -> Choice:
+def wanted_with(bundle: Bundle) -> BootTarget:
     cni = tuple(f"cni {agent} {image}" for agent, image in images_of(bundle))
     update = Update(parts=("argument panic=10", f"kernel {NEW} #1"), dependencies=cni)
     return replace(TRIED, update=update)
@@ -84,7 +86,7 @@ def after(trial: Trial, *events: Event) -> Trial:
     return trial
 
 
-def booted(clock: str, boot: str, running: Choice) -> Booted:
+def booted(clock: str, boot: str, running: BootTarget) -> Booted:
     return Booted(at=at(clock), boot=boot, running=running, once_pending=False)
 
 
@@ -103,13 +105,13 @@ ARMED: Final = after(
 
 
 def why(trial: Trial, bundle: Bundle, *, verbose: bool = False) -> str:
-    seen = outlook(
+    seen = next_boot(
         *compare_boot_sets(GOOD.boot_set, TRIED.boot_set),
         running=GOOD,
         wanted=wanted_with(bundle),
         cni=describe_cni_version(images_of(bundle)),
     )
-    screen = build_why_screen(state(trial, outlook=seen, transactions=(APT,)), verbose=verbose)
+    screen = build_why_screen(state(trial, next_boot=seen, transactions=(APT,)), verbose=verbose)
     return "\n".join(render_blocks(screen.to_blocks(), Style(width=80))) + "\n"
 
 

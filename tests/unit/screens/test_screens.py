@@ -18,9 +18,9 @@ import pytest
 
 from tests.fakes.kernel_images import kernel_image
 from tests.unit import recorded
+from tests.unit.core.checks.samples import baseline
 from tests.unit.core.trial.faults import worse_by
 from tests.unit.core.trial.incident import worse
-from tests.unit.core.verify.samples import contract
 from tests.unit.loaders.host_folder import UUID
 from tests.unit.scenarios.node import NEW, OLD
 from tests.unit.screens.life import Life, Load, life
@@ -43,18 +43,18 @@ from tests.unit.screens.verdicts import (
     with_an_old_library,
     with_cilium,
 )
-from trialboot.cli import arming, configuration, fleet, history, may_reboot, standalone  # noqa: F401  nobody may not load them
+from trialboot.cli import arming, configuration, fleet, history, may_reboot, without_daemon  # noqa: F401  nobody may not load them
 from trialboot.cli import commands as cli
 from trialboot.cli.terminal import print_screen
 from trialboot.cli.verdict_report import render_verdict_screen
+from trialboot.core.shared_terms import Outcome, Phase, ReportKind
 from trialboot.core.timeline_tags import TimelineTag
 from trialboot.core.trial.events import Held, Recalled, Retried
 from trialboot.core.trial.values import MAX_TIMELINE
-from trialboot.core.verify.verdict import Verdict
-from trialboot.core.words import Outcome, Phase, Said
+from trialboot.core.verdict import Verdict
 from trialboot.host import records
 from trialboot.records import fleet_records
-from trialboot.records.contracts import CONTRACTS
+from trialboot.records.baseline_records import BASELINES
 from trialboot.report import why_screen  # noqa: F401  nobody may not load it
 
 HERE: Final = Path(__file__).parent
@@ -262,7 +262,7 @@ def armed_and_first_of_its_fleet(root: Path) -> Life:
 @story
 def armed_while_another_node_tries_it(root: Path) -> Life:
     node = _in_fleet(root)
-    node.hears("worker-1", Said.TRYING)
+    node.hears("worker-1", ReportKind.TRYING)
     return node
 
 
@@ -270,8 +270,10 @@ def armed_while_another_node_tries_it(root: Path) -> Life:
 def armed_after_it_failed_elsewhere(root: Path) -> Life:
     """Another kind of node has proven it, which is no proof for this one."""
     node = _in_fleet(root)
-    node.hears("worker-1", Said.WORSE, why="cilium-agent: the kernel refused a programs programs")
-    node.hears("gpu-12", Said.SOUND, like="3f9c0b1d22ae")
+    node.hears(
+        "worker-1", ReportKind.WORSE, why="cilium-agent: the kernel refused a programs programs"
+    )
+    node.hears("gpu-12", ReportKind.SOUND, like="3f9c0b1d22ae")
     return node
 
 
@@ -439,7 +441,7 @@ def recovered_after_the_control_plane_was_away(root: Path) -> Life:
 def armed_while_another_node_has_a_shared_fault(root: Path) -> Life:
     node = _in_fleet(root)
     why = f"{TimelineTag.SAME_FAULT}: {NO_ROUTES.reasons[0]}"
-    node.hears("worker-1", Said.WORSE, why=why, shared=True)
+    node.hears("worker-1", ReportKind.WORSE, why=why, shared=True)
     return node
 
 
@@ -448,7 +450,10 @@ def armed_while_two_nodes_have_a_fault_from_elsewhere(root: Path) -> Life:
     node = _in_fleet(root)
     for name in ("worker-1", "worker-2"):
         node.hears(
-            name, Said.TRYING, why=f"{TimelineTag.SAME_FAULT}: DNS does not answer", shared=True
+            name,
+            ReportKind.TRYING,
+            why=f"{TimelineTag.SAME_FAULT}: DNS does not answer",
+            shared=True,
         )
     return node
 
@@ -656,7 +661,7 @@ def reader_is_not_root_and_the_daemon_is_down(node: Life) -> str:
 @variant
 def on_a_calm_evening(node: Life) -> str:
     """What does not depend on the phase."""
-    records.save(node.host, CONTRACTS, (contract(),))
+    records.save(node.host, BASELINES, (baseline(),))
     said = "\n".join(run(node, command) for command in ("contract", "config --check"))
     with redirect_stdout(Terminal()) as screen:
         print_screen(render_verdict_screen(worse()))
@@ -840,7 +845,7 @@ CLAIMS: Final[Mapping[str, Callable[[Life, Load, re.Match[str]], bool]]] = {
 
 def test_trialboot_next_shows_same_fleet_answer_with_or_without_the_now_flag(root: Path) -> None:
     node = armed_while_another_node_tries_it(root)
-    records.save(node.host, fleet_records.ASKED, node.asked())
+    records.save(node.host, fleet_records.LAST_ANSWER, node.asked())
     now, daemon = (run(node, command).splitlines()[1:] for command in ("next --now", "next"))
     assert now == daemon
 
@@ -914,7 +919,7 @@ def test_why_screen_still_shows_failure_cause_after_many_later_events(root: Path
 
 def test_verify_as_non_root_returns_unsure_and_suggests_sudo(root: Path) -> None:
     node = steady_with_a_known_good(root)
-    records.save(node.host, CONTRACTS, (contract(),))
+    records.save(node.host, BASELINES, (baseline(),))
     with as_nobody():
         said = run(node, "verify")
     assert said.startswith("$ trialboot verify\nUNSURE\n")

@@ -7,25 +7,25 @@ from pathlib import Path
 from typing import Final
 
 from tests.fakes.folder import folder_host, write
-from tests.unit.core.verify.samples import CONNECT, ETH0, NETDEV, NETWORK, contract
+from tests.unit.core.checks.samples import CONNECT, ETH0, NETDEV, NETWORK, baseline
 from trialboot.config import Config
+from trialboot.core.baseline.baseline import BaselineCni
+from trialboot.core.checks.settling import mark_untested_checks
 from trialboot.core.facts import BootId, Unknown
-from trialboot.core.verify.judging import mark_untested_checks
-from trialboot.core.verify.learned.contract import CniPromise
-from trialboot.core.verify.sample.facts import Agent, Cni, Gateway, Network, Observation
-from trialboot.core.verify.verdict import Verdict
+from trialboot.core.sample.facts import Agent, Cni, Gateway, Network, Observation
+from trialboot.core.verdict import Verdict
 from trialboot.features.load_test import load_test
 from trialboot.features.load_test.rules.result import (
     Accepted,
     KeptObject,
     LoadTest,
     Manifest,
-    Tried,
+    ObjectLoadResult,
 )
 from trialboot.features.load_test.verdict import verify_with_load_test
 from trialboot.host import records
-from trialboot.host.door import Host
-from trialboot.records.contracts import CONTRACTS
+from trialboot.host.host import Host
+from trialboot.records.baseline_records import BASELINES
 
 BOOT: Final = BootId("0b5ff85b-2a12-4b58-8a6e-5f2f8a5d1c11")
 HEALTHY: Final = replace(
@@ -72,8 +72,8 @@ BARE: Final = replace(HEALTHY, attachments=(), rules=(), sysctls=(), links=(ETH0
 
 def with_cilium(host: Host) -> None:
     """Leave what a sound boot with Cilium has taught, and its objects, which were all taken."""
-    learned = replace(contract(HEALTHY), cni=CniPromise(agents=(CILIUM.name,)))
-    records.save(host, CONTRACTS, (learned,))
+    learned = replace(baseline(HEALTHY), cni=BaselineCni(agents=(CILIUM.name,)))
+    records.save(host, BASELINES, (learned,))
     _keep_objects(host, tried=len(OBJECTS))
 
 
@@ -95,7 +95,7 @@ def _keep_objects(host: Host, tried: int) -> None:
     )
     records.save(host, load_test.MANIFEST, manifest)
     found = (
-        Tried(name=name, digest=name, result=result)
+        ObjectLoadResult(name=name, digest=name, result=result)
         for name, result in zip(names, results, strict=True)
     )
     test = LoadTest(boot=BOOT, release="6.12", objects=tuple(found))

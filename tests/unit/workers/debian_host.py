@@ -10,7 +10,7 @@ from typing import Any, Final
 from tests.fakes import module_files
 from tests.fakes.kernel_images import kernel_image, plain_image
 from tests.unit.loaders.host_folder import INITRAMFS, PLAIN
-from trialboot.host.door import Host
+from trialboot.host.host import Host
 
 OLD: Final = "6.1.0-56-amd64"
 NEW: Final = "6.12.117-amd64"

@@ -11,8 +11,8 @@ from trialboot.core.command_line import normalize_command_line
 from trialboot.core.facts import BootId, EntryId
 from trialboot.core.trial.actions import BootOnce, Keep, PinKnownGood
 from trialboot.core.trial.state import Decision, Trial
-from trialboot.core.trial.values import Drill, Failure
-from trialboot.host.door import Host
+from trialboot.core.trial.values import Drill, DrillFault
+from trialboot.host.host import Host
 from trialboot.loaders.grub import Grub
 from trialboot.records import drill_order as order
 from trialboot.records import trial_records
@@ -45,7 +45,7 @@ class Drilled:
         return found.failed_at if found else None
 
 
-def make(root: Path, failure: Failure) -> Drilled:
+def make(root: Path, failure: DrillFault) -> Drilled:
     """Return a host whose running boot is to fail in this way."""
     node = make_node(root)
     good = replace(node.boot_set(), command_line=normalize_command_line(line_of(node, OLD)))

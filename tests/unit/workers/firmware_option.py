@@ -3,7 +3,7 @@
 from pathlib import Path
 
 from tests.unit.loaders.efi_host import Firmware
-from trialboot.core.loaders.efi import encode_boot_number
+from trialboot.core.menus.efi import encode_boot_number
 
 _OPTION = b"\1\0\0\0\4\0" + "U\0".encode("utf-16-le") + b"\x7f\xff\4\0"
 """An active EFI_LOAD_OPTION called «U», with an empty device path."""

@@ -9,17 +9,17 @@ from tests.unit.core.trial.flat import flat_trial
 from tests.unit.loaders.host_folder import OLD, SIMPLE, Node, make_node
 from trialboot.core.boot_set import BootSet
 from trialboot.core.facts import EntryId
-from trialboot.core.gate.board import Asked, Membership, Permission, Waiting
-from trialboot.core.loaders.menu import KNOWN_GOOD, ResolvedEntry, resolve_next_boot_entry
+from trialboot.core.menus.menu import KNOWN_GOOD, ResolvedEntry, resolve_next_boot_entry
+from trialboot.core.rollout.board import BoardMembership, LastAnswer, Permission, WaitingOneShot
+from trialboot.core.shared_terms import Answer, Phase
 from trialboot.core.trial.actions import Action, BootOnce, Keep, PinKnownGood
 from trialboot.core.trial.state import Decision, Trial
-from trialboot.core.trial.values import Choice
-from trialboot.core.words import Answer, Phase
+from trialboot.core.trial.values import BootTarget
 from trialboot.host import records
-from trialboot.host.door import Host
+from trialboot.host.host import Host
 from trialboot.loaders.grub import Grub
-from trialboot.nextboot.detail import HashingContext, read_boot_set
 from trialboot.records import fleet_records, trial_records
+from trialboot.snapshot.boot_set_details import HashingContext, read_boot_set
 from trialboot.workers import pin
 
 REBOOT = "  412 reboot.target start waiting\n"
@@ -46,8 +46,8 @@ class ArmedNode:
         return self.node.mkconfig(argv, **options)
 
     @property
-    def candidate(self) -> Choice:
-        return Choice(entry=EntryId(SIMPLE), boot_set=self.boot_set(SIMPLE))
+    def candidate(self) -> BootTarget:
+        return BootTarget(entry=EntryId(SIMPLE), boot_set=self.boot_set(SIMPLE))
 
     def boot_set(self, entry: str) -> BootSet:
         """Return what an entry would load now."""
@@ -65,7 +65,7 @@ class ArmedNode:
 
     def arm(self, *, seen: bool) -> Trial:
         """Arm the newer kernel as daemon and pin worker do, on a node with a fleet or without."""
-        records.save(self.host, fleet_records.MEMBERSHIP, Membership(seen=seen))
+        records.save(self.host, fleet_records.MEMBERSHIP, BoardMembership(seen=seen))
         good, candidate = self.boot_set(OLD), self.candidate
         todo: tuple[Action, ...] = (
             Keep(good, EntryId(OLD)),
@@ -79,7 +79,7 @@ class ArmedNode:
             pinned=True,
             candidate=candidate,
             boot=self.host.boot_id(),
-            running=Choice(entry=KNOWN_GOOD, boot_set=good),
+            running=BootTarget(entry=KNOWN_GOOD, boot_set=good),
         )
         trial_records.save_decision(self.host, Decision(trial=trial, todo=todo))
         pin.work(self.host)
@@ -87,7 +87,7 @@ class ArmedNode:
         return trial
 
     def waiting(self) -> object:
-        return records.load(self.host, fleet_records.WAITING, Waiting)
+        return records.load(self.host, fleet_records.WAITING, WaitingOneShot)
 
     def is_told(self, permission: Permission) -> None:
         """Leave an answer for this reboot."""
@@ -95,7 +95,7 @@ class ArmedNode:
         records.save(
             self.host,
             fleet_records.PERMISSION,
-            Asked(at="t", permission=permission, fingerprint=fingerprint),
+            LastAnswer(at="t", permission=permission, fingerprint=fingerprint),
         )
 
 

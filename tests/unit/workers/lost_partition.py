@@ -3,13 +3,13 @@
 from tests.unit.loaders.host_folder import SIMPLE, Node
 from trialboot.core.boot_set import BootSet
 from trialboot.core.facts import BootId, EntryId
-from trialboot.core.trial.queries.marks import Foretold
-from trialboot.nextboot.boot_marks import MARKS, save_predicted_boot_entry
+from trialboot.core.trial.queries.boot_marks import PredictedBoot
+from trialboot.snapshot.boot_marks import MARKS, save_predicted_boot_entry
 
 
 def lose_boot_partition(node: Node, good: BootSet) -> None:
     """Record that /boot was a partition, with this known-good. The node has no such mount."""
-    foretold = Foretold(
+    foretold = PredictedBoot(
         boot=BootId("before"),
         entry=EntryId(SIMPLE),
         once=True,

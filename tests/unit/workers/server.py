@@ -6,16 +6,16 @@ from tests.unit.core.trial.samples import SOUND, WORSE
 from tests.unit.loaders.host_folder import Mkconfig
 from tests.unit.scenarios.node import MICROCODE, NEW, OLD, Node, furnish
 from trialboot.core.formats.newc import build_archive
-from trialboot.core.loaders.menu import KNOWN_GOOD, resolve_next_boot_entry
+from trialboot.core.menus.menu import KNOWN_GOOD, resolve_next_boot_entry
+from trialboot.core.shared_terms import Phase
 from trialboot.core.trial.events import Judgement, SnapshotTaken
 from trialboot.core.trial.machine.step import step
-from trialboot.core.trial.outlook import make_booted_event
+from trialboot.core.trial.next_boot import make_booted_event
 from trialboot.core.trial.policy import Policy
-from trialboot.core.words import Phase
 from trialboot.loaders.grub import Grub
 from trialboot.records import trial_records
 from trialboot.workers import pin
-from trialboot.writers.vault import layout, parts
+from trialboot.writers.boot_store import layout, parts
 
 AT = "2026-01-02T12:30:15Z"
 GOOD_ICE = "ice 1.3.30.0"

@@ -7,13 +7,13 @@ from tests.unit.loaders.host_folder import OLD, SIMPLE, Node, make_node
 from trialboot.core.boot_set import BootSet
 from trialboot.core.facts import EntryId
 from trialboot.core.file_tree import hash_file_tree
-from trialboot.core.loaders.menu import Menu, ResolvedEntry, resolve_wanted_entry
+from trialboot.core.menus.menu import Menu, ResolvedEntry, resolve_wanted_entry
+from trialboot.core.shared_terms import Phase
 from trialboot.core.trial.actions import BootOnce, Keep, PinKnownGood
 from trialboot.core.trial.state import Decision
-from trialboot.core.trial.values import Choice
-from trialboot.core.words import Phase
-from trialboot.host.door import Host
+from trialboot.core.trial.values import BootTarget
 from trialboot.host.hashes import file_sha256, hash_tree
+from trialboot.host.host import Host
 from trialboot.loaders.grub import Grub
 from trialboot.loaders.menu_files import menu_path_to_host_path, read_menu
 from trialboot.records import trial_records
@@ -26,7 +26,7 @@ def menu_of(host: Host) -> Menu:
     return menu
 
 
-def older_and_own(host: Host) -> tuple[Choice, EntryId]:
+def older_and_own(host: Host) -> tuple[BootTarget, EntryId]:
     """Return the older kernel of a menu, and the entry that the host would boot by itself."""
     menu = menu_of(host)
     own = resolve_wanted_entry(menu)
@@ -42,7 +42,7 @@ def older_and_own(host: Host) -> tuple[Choice, EntryId]:
         firmware=hash_file_tree(hash_tree(host.path("/lib/firmware"))),
         command_line=older.arguments,
     )
-    return Choice(entry=older.id, boot_set=boot_set), own.entry.id
+    return BootTarget(entry=older.id, boot_set=boot_set), own.entry.id
 
 
 def stand(root: Path) -> Node:
@@ -53,7 +53,7 @@ def stand(root: Path) -> Node:
         phase=Phase.ARMED,
         known_good=good,
         pinned=True,
-        candidate=Choice(entry=EntryId(SIMPLE), boot_set=new),
+        candidate=BootTarget(entry=EntryId(SIMPLE), boot_set=new),
     )
     arm = (Keep(good, EntryId(OLD)), PinKnownGood(good), BootOnce(EntryId(SIMPLE)))
     trial_records.save_decision(node.host, Decision(trial=trial, todo=arm))

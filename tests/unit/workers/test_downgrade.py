@@ -9,9 +9,9 @@ from tests.unit.core.trial.flat import flat_trial
 from tests.unit.loaders.host_folder import OLD, SIMPLE
 from tests.unit.workers.fleet_host import ArmedNode, armed_node
 from trialboot.core.boot_set import Fingerprint
-from trialboot.core.errors import VaultError
+from trialboot.core.errors import BootStoreError
 from trialboot.core.facts import EntryId
-from trialboot.core.loaders.menu import KNOWN_GOOD
+from trialboot.core.menus.menu import KNOWN_GOOD
 from trialboot.core.timestamp import NEVER
 from trialboot.core.trial.state import Decision, Trial, desired_loader
 from trialboot.core.trial.values import Probation
@@ -82,7 +82,7 @@ def test_default_stays_if_the_node_has_fallen_back_on_probation(node: ArmedNode)
 def test_guard_stays_if_the_known_good_cannot_become_the_default(node: ArmedNode) -> None:
     put_on_probation(node)
     node.host.path(f"/boot/trialboot/{node.candidate.boot_set.fingerprint}/vmlinuz").unlink()
-    with pytest.raises(VaultError):
+    with pytest.raises(BootStoreError):
         downgrade.work(node.host)
     assert node.boots() == SIMPLE
 

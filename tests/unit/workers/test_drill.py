@@ -12,16 +12,16 @@ from tests.unit.loaders.host_folder import SIMPLE, refused_below
 from tests.unit.workers.drill_host import AT, GROUPS, make
 from tests.unit.workers.standstill_systemd import line_of
 from trialboot.core.errors import HostError, StoreError
-from trialboot.core.trial.values import Failure
+from trialboot.core.trial.values import DrillFault
 from trialboot.records import drill_order as order
 from trialboot.workers import drill
-from trialboot.writers import failing
+from trialboot.writers import drill_faults
 
 
 def test_panic_drill_is_recorded_before_it_is_triggered_and_runs_only_once(
     tmp_path: Path, capsys: pytest.CaptureFixture[str]
 ) -> None:
-    made = make(tmp_path, Failure.PANIC)
+    made = make(tmp_path, DrillFault.PANIC)
     with pytest.raises(HostError, match="the kernel did not panic"):  # that of a folder
         drill.work(made.host)
     assert made.text("proc/sysrq-trigger") == "c"
@@ -34,7 +34,7 @@ def test_panic_drill_is_recorded_before_it_is_triggered_and_runs_only_once(
 
 
 def test_panic_is_not_triggered_if_drill_cannot_be_recorded(tmp_path: Path) -> None:
-    made = make(tmp_path, Failure.PANIC)
+    made = make(tmp_path, DrillFault.PANIC)
     with (
         refused_below(tmp_path / "var", errno.ENOSPC),
         pytest.raises(StoreError, match="No space"),
@@ -45,25 +45,25 @@ def test_panic_is_not_triggered_if_drill_cannot_be_recorded(tmp_path: Path) -> N
 
 
 def test_hang_drill_freezes_all_top_level_cgroups(tmp_path: Path) -> None:
-    made = make(tmp_path, Failure.HANG)
+    made = make(tmp_path, DrillFault.HANG)
     drill.work(made.host)
     assert {made.text(f"sys/fs/cgroup/{name}/cgroup.freeze") for name in GROUPS} == {"1"}
     assert made.failed_at()
 
 
 def test_hang_drill_freezes_nothing_if_systemd_cannot_be_frozen(tmp_path: Path) -> None:
-    made = make(tmp_path, Failure.HANG)
+    made = make(tmp_path, DrillFault.HANG)
     made.node.write("/sys/fs/cgroup/init.scope/cgroup.events", "populated 1\nfrozen 0\n")
     with pytest.raises(HostError, match="systemd did not stop"):
-        failing.freeze_all_processes(made.host)
+        drill_faults.freeze_all_processes(made.host)
     assert {made.text(f"sys/fs/cgroup/{name}/cgroup.freeze") for name in GROUPS} == {"0"}
     (tmp_path / "sys/fs/cgroup/init.scope/cgroup.freeze").unlink()
     with pytest.raises(HostError, match="cannot freeze"):
-        failing.freeze_all_processes(made.host)
+        drill_faults.freeze_all_processes(made.host)
 
 
 def test_network_drill_unbinds_drivers_of_all_physical_nics(tmp_path: Path) -> None:
-    made = make(tmp_path, Failure.NETWORK)
+    made = make(tmp_path, DrillFault.NETWORK)
     unbind = {"virtio0": "bus/virtio/drivers/virtio_net", "0000:02:00.0": "bus/pci/drivers/igb"}
     for number, (name, driver) in enumerate(unbind.items()):
         made.node.write(f"/sys/{driver}/unbind", "")
@@ -88,7 +88,7 @@ def test_network_drill_unbinds_drivers_of_all_physical_nics(tmp_path: Path) -> N
 def test_network_drill_is_skipped_without_physical_nic(
     tmp_path: Path, capsys: pytest.CaptureFixture[str]
 ) -> None:
-    made = make(tmp_path, Failure.NETWORK)
+    made = make(tmp_path, DrillFault.NETWORK)
     made.node.write("/proc/self/mountinfo", "22 1 8:1 / / rw - ext4 /dev/sda1 rw\n")
     made.node.write("/sys/dev/block/8:1/partition", "1\n")
     drill.work(made.host)
@@ -99,7 +99,7 @@ def test_network_drill_is_skipped_without_physical_nic(
 def test_hang_drill_is_skipped_without_active_systemd_watchdog(
     tmp_path: Path, capsys: pytest.CaptureFixture[str]
 ) -> None:
-    made = make(tmp_path, Failure.HANG)
+    made = make(tmp_path, DrillFault.HANG)
     made.node.write("/sys/class/watchdog/watchdog0/state", "inactive\n")
     drill.work(made.host)
     assert "systemd has started no watchdog in this boot" in capsys.readouterr().out
@@ -110,10 +110,10 @@ def test_hang_drill_is_skipped_without_active_systemd_watchdog(
 
 
 @pytest.mark.parametrize("damage", ["another entry", "the known-good", "its files", "the record"])
-def test_drill_is_skipped_if_wrong_entry_booted_or_vault_or_decision_is_damaged(
+def test_drill_is_skipped_if_wrong_entry_booted_or_boot_store_or_decision_is_damaged(
     tmp_path: Path, capsys: pytest.CaptureFixture[str], damage: str
 ) -> None:
-    made = make(tmp_path, Failure.PANIC)
+    made = make(tmp_path, DrillFault.PANIC)
     node = made.node
     if damage == "another entry":
         node.write("/proc/version", "Linux version 6.12.117-amd64 (x) (gcc) #1 SMP\n")
@@ -133,7 +133,7 @@ def test_drill_is_skipped_if_wrong_entry_booted_or_vault_or_decision_is_damaged(
 
 
 def test_drill_request_file_exists_only_while_drill_is_pending(tmp_path: Path) -> None:
-    made = make(tmp_path, Failure.PANIC)
+    made = make(tmp_path, DrillFault.PANIC)
     path = tmp_path / order.ORDER.lstrip("/")
     failed = json.loads(path.read_text())
     failed["value"]["failed_at"] = AT

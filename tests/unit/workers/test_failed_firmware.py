@@ -15,26 +15,26 @@ from tests.unit.scenarios.node import GPU, ICE, LOADED, NEW, OLD
 from tests.unit.scenarios.whole_nodes import REQUIREMENTS
 from tests.unit.workers.fleet_host import GO
 from tests.unit.workers.server import AT, GOOD_ICE, make_server
-from trialboot.core import places
-from trialboot.core.errors import VaultError
+from trialboot.core import daemon_paths
+from trialboot.core.errors import BootStoreError
 from trialboot.core.formats.newc import build_archive
-from trialboot.core.gate.board import Asked, Membership
-from trialboot.core.loaders.menu import CANDIDATE, KNOWN_GOOD
+from trialboot.core.menus.menu import CANDIDATE, KNOWN_GOOD
+from trialboot.core.rollout.board import BoardMembership, LastAnswer
+from trialboot.core.shared_terms import Phase
 from trialboot.core.trial.events import Retried
-from trialboot.core.trial.held_firmware import FirmwareFailure
-from trialboot.core.words import Phase
+from trialboot.core.trial.held_back_firmware import FirmwareFailure
 from trialboot.loaders.grub import Grub
 from trialboot.readers import initrd, platform
 from trialboot.readers.initrd_firmware import read_firmware_files
 from trialboot.records import fleet_records
 from trialboot.records.fleet_firmware import save_fleet_firmware_failures
 from trialboot.records.released_failures import BROUGHT, BroughtFirmware
-from trialboot.report.leaving import read_warning_before_leaving
+from trialboot.report.disarm_warning import read_warning_before_leaving
 from trialboot.report.next_screen import failed_firmware_rows
 from trialboot.report.state import StateSources, build_state_json
-from trialboot.workers import keeping, take_turn
-from trialboot.writers.vault import layout
-from trialboot.writers.vault.room import measure_firmware
+from trialboot.workers import keep_boot_sets, take_turn
+from trialboot.writers.boot_store import layout
+from trialboot.writers.boot_store.free_space import measure_firmware
 
 pytestmark = REQUIREMENTS
 
@@ -63,7 +63,7 @@ def test_later_kernel_is_kept_without_the_bad_file_until_a_package_mends_it(burn
         burnt.host.path(burnt.kept_initrds()[1]).read_bytes()
     )
     assert burnt.host.read_text(f"/lib/firmware/{ICE}") == "bad"
-    assert not burnt.host.exists(f"{places.STATE}/unpacked")
+    assert not burnt.host.exists(f"{daemon_paths.STATE}/unpacked")
     for _ in range(2):  # the trial, and a boot on probation
         burnt.restart(NEW)
         after = burnt.settle()
@@ -130,7 +130,7 @@ def test_link_gets_its_old_target_back(tmp_path, monkeypatch, can_link):
 
 
 def test_failure_on_another_node_counts_and_the_candidate_waits_for_permission(server):
-    fleet_records.MEMBERSHIP.save(server.host, Membership(seen=True))
+    fleet_records.MEMBERSHIP.save(server.host, BoardMembership(seen=True))
     server.install_firmware({ICE: "bad"})
     failure = FirmwareFailure(parts=server.look().parts, is_proven=True, release="", node="b")
     save_fleet_firmware_failures(server.host, (failure,))
@@ -141,7 +141,7 @@ def test_failure_on_another_node_counts_and_the_candidate_waits_for_permission(s
     assert server.next_entry.id == KNOWN_GOOD
     Grub(server.host).remove_candidate()
     server.settle()
-    asked = Asked(at=AT, permission=GO, fingerprint=seen.wanted.boot_set.fingerprint)
+    asked = LastAnswer(at=AT, permission=GO, fingerprint=seen.wanted.boot_set.fingerprint)
     fleet_records.PERMISSION.save(server.host, asked)
     take_turn.work(server.host)
     assert server.next_entry.id == CANDIDATE
@@ -173,8 +173,8 @@ def test_obstacle_is_reported(burnt, path, why):
 def test_candidate_is_not_kept_if_the_known_good_was_lost_since_the_snapshot(burnt):
     wanted = burnt.look().wanted
     burnt.remove(f"/boot/trialboot/{burnt.trial.known_good.fingerprint}/manifest.json")
-    with pytest.raises(VaultError, match="known-good's firmware cannot be read"):
-        keeping.store_menu_entry_files_in_vault(burnt.host, Grub(burnt.host), wanted, {})
+    with pytest.raises(BootStoreError, match="known-good's firmware cannot be read"):
+        keep_boot_sets.keep_menu_entry_files(burnt.host, Grub(burnt.host), wanted, {})
 
 
 def test_file_of_a_driver_that_takes_a_card_over_is_a_part(server):
@@ -256,8 +256,8 @@ def test_firmware_that_an_older_release_held_back_stays_so_and_leaving_warns(bur
     burnt.remember(replace(burnt.trial, condemned=(replace(failed, blame=None),)))
     seen = burnt.settle()
     assert seen.wanted == wanted
-    state = build_state_json(StateSources(at=AT, mode="armed", trial=burnt.trial, outlook=seen))
-    burnt.write(f"{places.RUN}/state.json", json.dumps(state))
+    state = build_state_json(StateSources(at=AT, mode="armed", trial=burnt.trial, next_boot=seen))
+    burnt.write(f"{daemon_paths.RUN}/state.json", json.dumps(state))
     assert f"will load the installed {ICE}" in read_warning_before_leaving(burnt.host)[0]
 
 

@@ -11,14 +11,14 @@ import pytest
 from tests.fakes.folder import write
 from tests.unit.boot_hosts import FEDORA_OLD
 from tests.unit.loaders.machines import Machine, fedora, systemd_boot
-from trialboot.core.errors import LoaderError, VaultError
+from trialboot.core.errors import BootStoreError, LoaderError
 from trialboot.core.file_tree import hash_file_tree
 from trialboot.core.trial.actions import Repair
 from trialboot.features.doctor.examination import read_host_facts
 from trialboot.features.doctor.rules.diagnosis import arming_obstacles, diagnose
 from trialboot.host.hashes import MODULE_ENDINGS, hash_tree
 from trialboot.workers import pin
-from trialboot.writers.vault import boot_sets, parts
+from trialboot.writers.boot_store import boot_sets, parts
 
 BESIDE = f"/boot/.vmlinuz-{FEDORA_OLD}.hmac"
 MODULES = f"/lib/modules/{FEDORA_OLD}"
@@ -96,7 +96,9 @@ def test_missing_hmac_does_not_block_arming_if_initrd_skips_fips_check(machine: 
     assert fips_refusals(machine) == []
 
 
-def test_broken_host_hmac_does_not_block_arming_once_kernel_is_in_vault(machine: Machine) -> None:
+def test_broken_host_hmac_does_not_block_arming_once_kernel_is_in_boot_store(
+    machine: Machine,
+) -> None:
     with_fips(machine, BESIDE).pin()
     write(machine.host.root, BESIDE, "")
     assert fips_refusals(machine) == []
@@ -104,7 +106,7 @@ def test_broken_host_hmac_does_not_block_arming_once_kernel_is_in_vault(machine:
 
 def test_storing_boot_set_fails_if_required_hmac_is_missing(machine: Machine) -> None:
     write(machine.host.root, CHECKER, "")
-    with pytest.raises(VaultError, match="would halt in FIPS mode"):
+    with pytest.raises(BootStoreError, match="would halt in FIPS mode"):
         with_fips(machine).pin()
     assert boot_sets.list_kept_fingerprints(machine.host) == ()
 
@@ -136,12 +138,12 @@ def test_hmac_file_containing_only_a_hash_is_copied_unchanged(machine: Machine) 
 @pytest.mark.parametrize("text", ["", "é"])
 def test_boot_set_with_a_broken_hmac_is_not_kept(machine: Machine, text: str) -> None:
     write(machine.host.root, BESIDE, text)
-    with pytest.raises(VaultError, match="would halt in FIPS mode"):
+    with pytest.raises(BootStoreError, match="would halt in FIPS mode"):
         with_fips(machine).pin()
     assert boot_sets.list_kept_fingerprints(machine.host) == ()
 
 
-def test_corrupt_hmac_in_vault_is_repaired_without_kernel_package(
+def test_corrupt_hmac_in_boot_store_is_repaired_without_kernel_package(
     machine: Machine,
 ) -> None:
     machine = with_fips(machine, BESIDE, IN_TREE)
@@ -149,18 +151,18 @@ def test_corrupt_hmac_in_vault_is_repaired_without_kernel_package(
     kept_hmac(machine).write_text(f"{'0' * 128}  vmlinuz\n")
     for path in (BESIDE, IN_TREE, machine.sources.kernel):
         machine.host.path(path).unlink()
-    with pytest.raises(VaultError, match=r"\.vmlinuz\.hmac"):
+    with pytest.raises(BootStoreError, match=r"\.vmlinuz\.hmac"):
         boot_sets.verify_kept_boot_set(machine.host, machine.boot_set.fingerprint)
     repair(machine)
     assert initrd_accepts(machine)
 
 
-def test_repair_fails_if_hmac_is_missing_from_vault_and_host(machine: Machine) -> None:
+def test_repair_fails_if_hmac_is_missing_from_boot_store_and_host(machine: Machine) -> None:
     machine = with_fips(machine, BESIDE)
     machine.pin()
     kept_hmac(machine).unlink()
     machine.host.path(BESIDE).unlink()
-    with pytest.raises(VaultError, match="would halt in FIPS mode"):
+    with pytest.raises(BootStoreError, match="would halt in FIPS mode"):
         repair(machine)
 
 
@@ -174,7 +176,7 @@ def test_repair_adds_hmac_to_known_good_kept_by_older_trialboot(machine: Machine
     values = json.loads(manifest.read_text())
     del values["hmac"]
     manifest.write_text(json.dumps(values))
-    with pytest.raises(VaultError, match="would halt in FIPS mode"):
+    with pytest.raises(BootStoreError, match="would halt in FIPS mode"):
         boot_sets.verify_kept_boot_set(machine.host, machine.boot_set.fingerprint)
     repair(machine)
     assert initrd_accepts(machine)

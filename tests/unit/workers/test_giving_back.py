@@ -10,12 +10,12 @@ from tests.unit.core.trial.flat import flat_trial
 from tests.unit.loaders.host_folder import Node, PowerCutError, kept, make_node, power_for
 from trialboot.core.errors import LoaderError, NotGivenBackError
 from trialboot.core.facts import Unknown
-from trialboot.core.loaders.grub import format_environment, parse_environment
-from trialboot.core.loaders.menu import KNOWN_GOOD
+from trialboot.core.menus.grub import format_environment, parse_environment
+from trialboot.core.menus.menu import KNOWN_GOOD
 from trialboot.core.trial.actions import ForgetOnce, Unpin
 from trialboot.core.trial.state import Decision
-from trialboot.host.door import Host
-from trialboot.loaders.choice import find_loader_even_if_menu_unreadable
+from trialboot.host.host import Host
+from trialboot.loaders.detection import find_loader_even_if_menu_unreadable
 from trialboot.loaders.grub import Grub
 from trialboot.loaders.grub_bls import GrubBls
 from trialboot.loaders.menu_files import read_menu

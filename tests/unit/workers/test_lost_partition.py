@@ -12,22 +12,22 @@ from tests.unit.loaders import machines
 from tests.unit.loaders.efi_host import Firmware
 from tests.unit.workers.pinned_node import Node
 from tests.unit.workers.standstill_systemd import REBOOT, Systemd
-from trialboot.core.errors import HostError, LoaderError, VaultError
+from trialboot.core.errors import BootStoreError, HostError, LoaderError
 from trialboot.core.facts import BootId, Unknown
-from trialboot.core.loaders.efi import encode_boot_number
-from trialboot.core.trial.outlook import Outlook
+from trialboot.core.menus.efi import encode_boot_number
+from trialboot.core.shared_terms import Phase
+from trialboot.core.trial.next_boot import NextBoot
 from trialboot.core.trial.state import Decision
-from trialboot.core.words import Phase
 from trialboot.host import records
 from trialboot.loaders.one_shots.efi_variable import set_systemd_boot_variable
-from trialboot.nextboot.boot_marks import MARKS, read_predicted_boot_entry
-from trialboot.nextboot.way_back import (
+from trialboot.records import boot_records, trial_records
+from trialboot.snapshot.boot_marks import MARKS, read_predicted_boot_entry
+from trialboot.snapshot.rollback_safety import (
     find_unmounted_boot_partition,
     list_boot_partition_mount_points,
 )
-from trialboot.records import boot_records, trial_records
 from trialboot.workers import snapshot, standstill, take_turn
-from trialboot.writers.vault import parts
+from trialboot.writers.boot_store import parts
 
 MOUNTS = "/proc/self/mountinfo"
 BOOT = "23 22 8:3 / /boot rw - ext4 /dev/sda3 rw\n"
@@ -79,14 +79,14 @@ def restart(node, boot):
 
 def test_running_candidate_is_identified_without_boot_partition(node):
     snapshot.work(node.host)
-    outlook = records.load(node.host, boot_records.OUTLOOK, Outlook)
-    assert outlook.running == node.new
-    assert outlook.damage == (), "what cannot be seen may be whole"
+    next_boot = records.load(node.host, boot_records.NEXT_BOOT, NextBoot)
+    assert next_boot.running == node.new
+    assert next_boot.damage == (), "what cannot be seen may be whole"
     write(node.root, "proc/cmdline", "BOOT_IMAGE=/vmlinuz ro nomodeset\n")
     (node.root / "var/lib/trialboot/ran.json").unlink()
     (node.root / "run/trialboot/ran.json").unlink()
     snapshot.work(node.host)
-    assert isinstance(records.load(node.host, boot_records.OUTLOOK, Outlook).running, Unknown)
+    assert isinstance(records.load(node.host, boot_records.NEXT_BOOT, NextBoot).running, Unknown)
 
 
 def test_rollback_without_boot_partition_trusts_default_seen_at_last_shutdown(node, capsys):
@@ -116,14 +116,14 @@ def test_shutdown_without_boot_partition_preserves_earlier_boot_prediction(node,
 
 
 def test_pin_and_repair_fail_while_boot_partition_is_unmounted(node):
-    with pytest.raises(VaultError, match="is not mounted in this boot: nothing can be kept"):
+    with pytest.raises(BootStoreError, match="is not mounted in this boot: nothing can be kept"):
         node.do("pin")
     with pytest.raises(LoaderError, match="is not mounted in this boot: the boot loader's"):
         node.do("repair")
     node.do("take back")  # of the one-shot that has booted nothing is left
 
 
-# --- the way back is not certain ----------------------------------------------------------------
+# --- the rollback is not certain ----------------------------------------------------------------
 
 
 def has_come_back(node):

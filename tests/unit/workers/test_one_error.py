@@ -10,9 +10,9 @@ from tests.unit.loaders import carriers, machines
 from tests.unit.loaders.host_folder import failing_once
 from tests.unit.workers.pinned_node import NEW, Node
 from trialboot.core.errors import TrialbootError
-from trialboot.core.loaders.menu import KNOWN_GOOD
+from trialboot.core.menus.menu import KNOWN_GOOD
 from trialboot.records import fleet_records
-from trialboot.writers.vault import boot_sets
+from trialboot.writers.boot_store import boot_sets
 
 KEPT = [
     ("pin", [], KNOWN_GOOD),

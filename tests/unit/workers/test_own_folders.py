@@ -13,10 +13,10 @@ from tests.unit.loaders.kexec_host import ALL_ON_RAID, ALLOWED
 from tests.unit.loaders.own_block_host import raid_node
 from tests.unit.workers.standing import menu_of, older_and_own
 from trialboot.config import PATH as CONFIG
-from trialboot.core.loaders.menu import KNOWN_GOOD, ResolvedEntry, resolve_next_boot_entry
+from trialboot.core.menus.menu import KNOWN_GOOD, ResolvedEntry, resolve_next_boot_entry
 from trialboot.core.trial.actions import BootOnce, ForgetOnce, Keep, PinKnownGood, Unpin
 from trialboot.core.trial.state import Decision, Trial
-from trialboot.host.door import Host
+from trialboot.host.host import Host
 from trialboot.records import trial_records
 from trialboot.workers import pin
 

@@ -1,4 +1,4 @@
-"""The pin worker: what it may do, with a loader that only remembers and a real vault."""
+"""The pin worker: what it may do, with a loader that only remembers and a real boot store."""
 
 import hashlib
 import os
@@ -19,7 +19,7 @@ from tests.unit.boot_hosts import (
     image_parts,
 )
 from tests.unit.core.trial.flat import flat_replace, flat_trial
-from tests.unit.core.trial.outlooks import OUTLOOK
+from tests.unit.core.trial.next_boots import NEXT_BOOT
 from tests.unit.loaders.host_folder import (
     OLD,
     SIMPLE,
@@ -33,14 +33,15 @@ from tests.unit.loaders.host_folder import (
 from tests.unit.workers.fleet_host import armed_node
 from tests.unit.workers.standing import menu_of, older_and_own
 from trialboot.core.boot_set import BootSet, combine_initrd_hashes
-from trialboot.core.errors import LoaderError, StoreError, VaultError, VaultRoomError
+from trialboot.core.errors import BootStoreError, BootStoreFullError, LoaderError, StoreError
 from trialboot.core.facts import BootId, EntryId
 from trialboot.core.file_tree import hash_file_tree
-from trialboot.core.gate.board import Waiting
-from trialboot.core.loaders.grub import format_environment
-from trialboot.core.loaders.kept_boot import KeptBoot
-from trialboot.core.loaders.menu import KNOWN_GOOD, Menu, ResolvedEntry, resolve_next_boot_entry
+from trialboot.core.menus.grub import format_environment
+from trialboot.core.menus.kept_boot import KeptBoot
+from trialboot.core.menus.menu import KNOWN_GOOD, Menu, ResolvedEntry, resolve_next_boot_entry
 from trialboot.core.protection import Protection
+from trialboot.core.rollout.board import WaitingOneShot
+from trialboot.core.shared_terms import Level, Phase
 from trialboot.core.trial.actions import (
     Action,
     BootOnce,
@@ -54,10 +55,9 @@ from trialboot.core.trial.actions import (
     Unpin,
     UpdateNode,
 )
-from trialboot.core.trial.node import DesiredState
+from trialboot.core.trial.node_state import DesiredState
 from trialboot.core.trial.state import Decision, Trial
-from trialboot.core.trial.values import Choice, Condemned, Drill, Failure
-from trialboot.core.words import Level, Phase
+from trialboot.core.trial.values import BootTarget, Drill, DrillFault, Failure
 from trialboot.host import records
 from trialboot.host.hashes import MODULE_ENDINGS, file_sha256, hash_tree
 from trialboot.loaders.grub import Grub
@@ -68,7 +68,7 @@ from trialboot.loaders.systemd_boot import SystemdBoot
 from trialboot.records import boot_records, trial_records
 from trialboot.workers import pin, uninstall
 from trialboot.writers import hash_cache
-from trialboot.writers.vault import boot_sets, layout, own_files, parts
+from trialboot.writers.boot_store import boot_sets, initrd_hard_links, layout, parts
 
 
 @dataclass
@@ -127,32 +127,32 @@ def test_keep_action_stores_boot_set_and_can_be_repeated_without_boot_menu(
         (node.root / "boot/grub/grub.cfg").unlink(missing_ok=True)
 
 
-def test_keep_action_fails_if_existing_vault_copy_is_damaged(node: Node) -> None:
+def test_keep_action_fails_if_existing_boot_store_copy_is_damaged(node: Node) -> None:
     wanted = keep(node)
     perform(node, wanted)
     kept = node.root / "boot/trialboot" / wanted.boot_set.fingerprint / "vmlinuz"
     kept.write_text("damaged")
-    with pytest.raises(VaultError, match="vmlinuz"):
+    with pytest.raises(BootStoreError, match="vmlinuz"):
         perform(node, wanted)
 
 
 def test_keep_action_fails_if_initrd_changed_since_snapshot(node: Node) -> None:
     wanted = keep(node)
     node.write("/boot/initrd.img-6.1.0-56-amd64", "rebuilt")
-    with pytest.raises(VaultError, match=r"initrd\.img is not what the boot set"):
+    with pytest.raises(BootStoreError, match=r"initrd\.img is not what the boot set"):
         perform(node, wanted)
     assert boot_sets.list_kept_fingerprints(node.host) == ()
 
 
 def test_keep_action_fails_with_entry_name_if_menu_entry_is_missing(node: Node) -> None:
-    with pytest.raises(VaultError, match="has no entry «gone» any more: nothing to keep"):
+    with pytest.raises(BootStoreError, match="has no entry «gone» any more: nothing to keep"):
         perform(node, Keep(node.boot_set(), EntryId("gone")))
 
 
 def test_keep_action_fails_if_kernel_file_is_missing(node: Node) -> None:
     wanted = keep(node)
     (node.root / "boot/vmlinuz-6.1.0-56-amd64").unlink()
-    with pytest.raises(VaultError, match="neither below /boot nor below /"):
+    with pytest.raises(BootStoreError, match="neither below /boot nor below /"):
         perform(node, wanted)
 
 
@@ -166,8 +166,8 @@ def test_pin_installs_kept_boot_set_and_makes_it_default(node: Node) -> None:
         ]
 
 
-def test_pin_fails_if_boot_set_is_not_in_vault(node: Node) -> None:
-    with pytest.raises(VaultError, match="is not kept"):
+def test_pin_fails_if_boot_set_is_not_in_boot_store(node: Node) -> None:
+    with pytest.raises(BootStoreError, match="is not kept"):
         perform(node, PinKnownGood(node.boot_set()))
 
 
@@ -178,7 +178,7 @@ def test_pin_and_rollback_reject_damaged_boot_set(
     good = pinned(node)
     cut_short(node.root / "boot/trialboot" / good.fingerprint / "initrd.img")
     loader = Recorder(node)
-    with pytest.raises(VaultError, match=r"initrd\.img"):
+    with pytest.raises(BootStoreError, match=r"initrd\.img"):
         pin.perform_action(node.host, loader, action(good), {})
     assert loader.done == []
 
@@ -257,7 +257,7 @@ def test_keep_action_on_full_disk_fails_cleanly_without_deleting_known_good(
     pin.perform_action(node.host, Grub(node.host), PinKnownGood(good), {})
     full_disk(node, monkeypatch, good.fingerprint)
     with pytest.raises(
-        VaultRoomError, match="the kept files need 1 MiB, /boot has 0 MiB free"
+        BootStoreFullError, match="the kept files need 1 MiB, /boot has 0 MiB free"
     ) as full:
         pin.perform_action(
             node.host, Grub(node.host), Keep(node.boot_set(NEW), EntryId(SIMPLE)), {}
@@ -381,7 +381,7 @@ def keep_with_modules(node: Node) -> Keep:
     return Keep(replace(node.boot_set(), modules=hash_file_tree(tree)), EntryId(OLD))
 
 
-def test_keep_action_stores_module_tree_in_vault(node: Node) -> None:
+def test_keep_action_stores_module_tree_in_boot_store(node: Node) -> None:
     wanted = keep_with_modules(node)
     perform(node, wanted)
     kept = node.root / layout.kept_modules_path(wanted.boot_set).lstrip("/")
@@ -441,14 +441,14 @@ def give_errors(path: Path) -> None:
         ("usr/lib/trialboot/kept/{}/firmware/nic/fw.bin", Path.unlink),
     ],
 )
-def test_repair_replaces_damaged_vault_files_from_host_copies(
+def test_repair_replaces_damaged_boot_store_files_from_host_copies(
     node: Node, name: str, damage: Callable[[Path], None]
 ) -> None:
     wanted = keep_with_modules(node)
     fingerprint = wanted.boot_set.fingerprint
     perform(node, wanted)
     damage(node.root / name.format(fingerprint))
-    with pytest.raises(VaultError):
+    with pytest.raises(BootStoreError):
         boot_sets.verify_kept_boot_set(node.host, fingerprint)
     for _ in range(2):
         assert perform(node, Repair(wanted.boot_set)) == [
@@ -462,7 +462,7 @@ def test_repair_replaces_damaged_vault_files_from_host_copies(
     assert not list(node.root.rglob(".*.draft"))
 
 
-def test_repair_reuses_intact_vault_files_if_host_files_have_changed(
+def test_repair_reuses_intact_boot_store_files_if_host_files_have_changed(
     node: Node,
 ) -> None:
     wanted = keep_with_modules(node)
@@ -478,7 +478,7 @@ def test_repair_reuses_intact_vault_files_if_host_files_have_changed(
     manifest = (kept / "manifest.json").relative_to(node.root).as_posix()
     assert {**after, manifest: before[manifest]} == before
     (kept / "initrd.img").unlink()
-    with pytest.raises(VaultError, match="this host has its initrd no more"):
+    with pytest.raises(BootStoreError, match="this host has its initrd no more"):
         perform(node, Repair(wanted.boot_set))
     assert (kept / "vmlinuz").exists()
 
@@ -492,7 +492,7 @@ def test_failed_repair_lists_all_unrecoverable_parts(node: Node) -> None:
         cut_short(node.root / path)
     cut_short(node.root / TREE / "kernel/toy.ko")
     told = "its kernel, initrd, firmware files, module tree no more"
-    with pytest.raises(VaultError, match=told):
+    with pytest.raises(BootStoreError, match=told):
         perform(node, Repair(wanted.boot_set))
 
 
@@ -531,12 +531,14 @@ def test_repair_changes_nothing_if_no_space_can_be_freed(
     left = kept_files(node, wanted.boot_set)
     full_disk(node, monkeypatch, wanted.boot_set.fingerprint)
     loader = Recorder(node)
-    with pytest.raises(VaultRoomError, match="the kept files need 1 MiB, /boot has 0 MiB free"):
+    with pytest.raises(
+        BootStoreFullError, match="the kept files need 1 MiB, /boot has 0 MiB free"
+    ):
         pin.perform_action(node.host, loader, Repair(wanted.boot_set), {})
     assert (loader.done, kept_files(node, wanted.boot_set)) == ([], left)
 
 
-def test_repair_does_not_restore_modules_from_damaged_vault_copy(node: Node) -> None:
+def test_repair_does_not_restore_modules_from_damaged_boot_store_copy(node: Node) -> None:
     wanted = keep_with_modules(node)
     perform(node, wanted)
     shutil.rmtree(node.root / TREE)
@@ -544,7 +546,7 @@ def test_repair_does_not_restore_modules_from_damaged_vault_copy(node: Node) -> 
     loader = Recorder(node)
     left = kept_files(node, wanted.boot_set)
     told = "module tree is not what .* this host has its module tree no more: «trialboot observe»"
-    with pytest.raises(VaultError, match=told):
+    with pytest.raises(BootStoreError, match=told):
         pin.perform_action(node.host, loader, Repair(wanted.boot_set), {})
     assert loader.done == []
     assert not (node.root / TREE).exists()
@@ -556,7 +558,7 @@ def test_repair_restores_entry_and_default_even_if_modules_are_lost(node: Node) 
     wanted = keep(node)  # as it was kept before modules were
     perform(node, wanted)
     loader = Recorder(node)
-    with pytest.raises(VaultError, match="install its kernel's package again"):
+    with pytest.raises(BootStoreError, match="install its kernel's package again"):
         pin.perform_action(node.host, loader, Repair(wanted.boot_set), {})
     assert ("make_default", KNOWN_GOOD) in loader.done
 
@@ -649,8 +651,8 @@ def test_initrd_of_known_good_is_the_one_copied_if_there_is_room_for_only_one(
     trial = flat_trial(known_good=second, previous=first)
     trial_records.save_decision(node.host, Decision(trial=trial, todo=(ForgetOnce(),)))
     pin.work(node.host)
-    assert own_files.find_hard_linked_initrds(node.host, second.fingerprint) == ()
-    assert len(own_files.find_hard_linked_initrds(node.host, first.fingerprint)) == 1
+    assert initrd_hard_links.find_hard_linked_initrds(node.host, second.fingerprint) == ()
+    assert len(initrd_hard_links.find_hard_linked_initrds(node.host, first.fingerprint)) == 1
 
 
 def test_giving_up_a_boot_set_deletes_it_unless_menu_still_uses_it(node: Node) -> None:
@@ -681,7 +683,7 @@ def repair(node: Node, trial: Trial) -> str:
     """Run the worker on a decision to repair; give its trouble."""
     assert trial.known_good is not None
     trial_records.save_decision(node.host, Decision(trial=trial, todo=(Repair(trial.known_good),)))
-    with pytest.raises(VaultError) as trouble:
+    with pytest.raises(BootStoreError) as trouble:
         pin.work(node.host)
     return str(trouble.value)
 
@@ -706,7 +708,9 @@ def test_host_default_is_restored_if_known_good_kernel_is_unrecoverable(node: No
     boot_sets.verify_kept_boot_set(node.host, good.fingerprint)
 
 
-@pytest.mark.parametrize("drill", [None, Drill(failure=Failure.PANIC, at="t", boot=BootId("b"))])
+@pytest.mark.parametrize(
+    "drill", [None, Drill(failure=DrillFault.PANIC, at="t", boot=BootId("b"))]
+)
 def test_restoring_host_default_clears_one_shot_only_if_set_by_a_drill(
     node: Node, drill: Drill | None
 ) -> None:
@@ -738,7 +742,7 @@ def test_bls_and_systemd_boot_restore_host_default_if_known_good_is_lost(
     trial_records.save_decision(
         host, Decision(trial=flat_trial(known_good=good), todo=(Repair(good),))
     )
-    with pytest.raises(VaultError, match=f"the host's own again, with «{own}»"):
+    with pytest.raises(BootStoreError, match=f"the host's own again, with «{own}»"):
         pin.work(host)
     found = resolve_next_boot_entry(menu_of(host))
     assert isinstance(found, ResolvedEntry)
@@ -754,7 +758,7 @@ def test_host_default_is_restored_only_if_steady_and_known_good_has_not_failed(
     assert "host's own again" not in repair(
         node, flat_trial(known_good=good, pinned=True, phase=phase)
     )
-    failed = Condemned(fingerprint=good.fingerprint, release="6", why="worse", at="t", reasons=())
+    failed = Failure(fingerprint=good.fingerprint, release="6", why="worse", at="t", reasons=())
     repair(node, flat_trial(known_good=good, pinned=True, condemned=(failed,)))
     assert reached(node) == KNOWN_GOOD
 
@@ -814,9 +818,9 @@ def test_foreign_one_shot_set_after_snapshot_is_not_overwritten(
     node: Node, capsys: pytest.CaptureFixture[str], *, seen: bool
 ) -> None:
     """A one-shot that the snapshot has seen was decided on."""
-    once = Choice(entry=EntryId(OLD), boot_set=node.boot_set()) if seen else None
-    records.save(node.host, boot_records.OUTLOOK, replace(OUTLOOK, once=once))
-    wanted = Choice(entry=EntryId(SIMPLE), boot_set=node.boot_set(NEW))
+    once = BootTarget(entry=EntryId(OLD), boot_set=node.boot_set()) if seen else None
+    records.save(node.host, boot_records.NEXT_BOOT, replace(NEXT_BOOT, once=once))
+    wanted = BootTarget(entry=EntryId(SIMPLE), boot_set=node.boot_set(NEW))
     trial = flat_trial(phase=Phase.ARMED, known_good=pinned(node), candidate=wanted)
     EnvironmentBlock(node.host).set(EntryId(OLD))
     trial_records.save_decision(node.host, Decision(trial=trial, todo=(BootOnce(wanted.entry),)))
@@ -837,7 +841,7 @@ def test_arming_in_a_fleet_leaves_candidate_waiting_instead_of_setting_one_shot(
     trial = node.arm(seen=True)
     assert trial.candidate is not None
     fingerprint = trial.candidate.boot_set.fingerprint
-    assert node.waiting() == Waiting(entry=EntryId(SIMPLE), fingerprint=fingerprint)
+    assert node.waiting() == WaitingOneShot(entry=EntryId(SIMPLE), fingerprint=fingerprint)
     assert node.boots() == KNOWN_GOOD
 
 
@@ -888,7 +892,7 @@ def test_undeletable_record_of_waiting_candidate_does_not_block_rollback(
 
 
 @pytest.mark.parametrize("folder", ["/boot/trialboot", "/usr/lib/trialboot/kept"])
-def test_unlistable_vault_does_not_block_clearing_one_shot(node: Node, folder: str) -> None:
+def test_unlistable_boot_store_does_not_block_clearing_one_shot(node: Node, folder: str) -> None:
     trial = flat_trial(known_good=pinned(node), pinned=True)
     Grub(node.host).boot_once(EntryId(SIMPLE))
     trial_records.save_decision(node.host, Decision(trial=trial, todo=(ForgetOnce(),)))
@@ -913,19 +917,19 @@ def test_pin_worker_stops_at_first_action_meant_for_another_worker(node: Node) -
     assert reached(node) == SIMPLE
 
 
-def test_worker_deletes_unreferenced_boot_sets_from_vault(node: Node) -> None:
+def test_worker_deletes_unreferenced_boot_sets_from_boot_store(node: Node) -> None:
     old = keep(node)
-    boot_sets.store_boot_set_in_vault(node.host, old.boot_set, node.sources())
+    boot_sets.keep_boot_set(node.host, old.boot_set, node.sources())
     good, candidate, stranger = (
         replace(node.boot_set("6.12.117-amd64"), modules=name) for name in ("g", "c", "s")
     )
     for boot_set in (good, candidate, stranger):
-        boot_sets.store_boot_set_in_vault(node.host, boot_set, node.sources("6.12.117-amd64"))
+        boot_sets.keep_boot_set(node.host, boot_set, node.sources("6.12.117-amd64"))
     trial = flat_trial(
         phase=Phase.ARMED,
         known_good=good,
         previous=old.boot_set,
-        candidate=Choice(entry=EntryId(SIMPLE), boot_set=candidate),
+        candidate=BootTarget(entry=EntryId(SIMPLE), boot_set=candidate),
     )
     trial_records.save_decision(node.host, Decision(trial=trial, todo=(ForgetOnce(),)))
     pin.work(node.host)
@@ -944,7 +948,7 @@ def test_worker_does_not_modify_decision_record(node: Node) -> None:
 @pytest.mark.parametrize(
     ("record", "why"), [(None, "there is no record of what to do"), ("{", "decision.json")]
 )
-def test_vault_is_not_pruned_if_decision_record_is_missing_or_corrupt(
+def test_boot_store_is_not_pruned_if_decision_record_is_missing_or_corrupt(
     node: Node, record: str | None, why: str
 ) -> None:
     """It may be of a version that this worker does not know: the daemon still runs the other."""
@@ -965,7 +969,7 @@ def test_vault_is_not_pruned_if_decision_record_is_missing_or_corrupt(
 def test_failed_keep_action_stops_worker_before_boot_loader_is_changed(node: Node) -> None:
     other = replace(node.boot_set(), kernel="0" * 64)
     decide(node, Keep(other, EntryId(OLD)), PinKnownGood(other), BootOnce(EntryId(SIMPLE)))
-    with pytest.raises(VaultError):
+    with pytest.raises(BootStoreError):
         pin.work(node.host)
     assert not (node.root / "boot/grub/grubenv").exists()
     assert node.mkconfig.ran == []
@@ -1068,7 +1072,7 @@ def test_uninstall_changes_no_file_on_unarmed_bls_or_systemd_boot_host(
     assert menu_of(host).known_good == ""
 
 
-def test_uki_is_stored_in_vault_as_separate_kernel_and_initrd_files(tmp_path: Path) -> None:
+def test_uki_is_stored_in_boot_store_as_separate_kernel_and_initrd_files(tmp_path: Path) -> None:
     made = controlled_systemd_boot(tmp_path)
     image = image_parts(
         linux=b"kernel", initrd=b"initrd" * 999, cmdline=b"root=UUID=a ro\0", osrel=b"ID=debian\n"
@@ -1094,19 +1098,19 @@ def test_uki_is_stored_in_vault_as_separate_kernel_and_initrd_files(tmp_path: Pa
     ours = next(entry for entry in menu.entries if entry.id == KNOWN_GOOD)
     assert ours.arguments.startswith("root=UUID=a ro trialboot.boot=")
     (kept / "vmlinuz").unlink()
-    with pytest.raises(VaultError, match="install its kernel's package again"):  # the modules
+    with pytest.raises(BootStoreError, match="install its kernel's package again"):  # the modules
         pin.perform_action(made.host, loader, Repair(wanted), {})
     assert (kept / "vmlinuz").read_bytes() == b"kernel"
     assert not (tmp_path / "var/lib/trialboot/unpacked").exists()
     other = replace(wanted, release="7.2")
     secure = f"{EFIVARS}/SecureBoot-8be4df61-93ca-11d2-aa0d-00e098032b8c"
     made.write(secure, b"\6\0\0\0\1")
-    with pytest.raises(VaultError, match="Secure Boot is on"):
+    with pytest.raises(BootStoreError, match="Secure Boot is on"):
         pin.perform_action(made.host, loader, Keep(other, EntryId("a.efi")), {})
     made.write(secure, b"\6\0\0\0\0")
     place.write_bytes(image[:-1024])
     cut = replace(wanted, release="7.1")
-    with pytest.raises(VaultError):
+    with pytest.raises(BootStoreError):
         pin.perform_action(made.host, loader, Keep(cut, EntryId("a.efi")), {})
     assert not (tmp_path / "var/lib/trialboot/unpacked").exists()
 
@@ -1133,7 +1137,7 @@ def test_multiple_initrds_are_kept_and_booted_in_order(node: Node) -> None:
     node.host.path(kept.initrds[0]).unlink()
     perform(node, Keep(boot_set, EntryId(OLD)))
     node.host.path(kept.initrds[1]).unlink()
-    with pytest.raises(VaultError, match="install its kernel's package again"):  # the modules
+    with pytest.raises(BootStoreError, match="install its kernel's package again"):  # the modules
         perform(node, Repair(boot_set))
     boot_sets.verify_kept_boot_set(node.host, boot_set.fingerprint)
     Grub(node.host).install(kept)

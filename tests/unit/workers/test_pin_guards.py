@@ -8,15 +8,15 @@ import pytest
 from tests.fakes.folder import write
 from tests.unit.boot_hosts import controlled_systemd_boot
 from tests.unit.core.trial.flat import flat_trial
-from tests.unit.core.trial.outlooks import OUTLOOK
+from tests.unit.core.trial.next_boots import NEXT_BOOT
 from tests.unit.loaders.host_folder import OLD, SIMPLE, reached, refused_below
 from tests.unit.workers.fleet_host import armed_node
 from tests.unit.workers.lost_partition import lose_boot_partition
 from tests.unit.workers.standing import older_and_own
-from trialboot.core import places
-from trialboot.core.errors import HostError, LoaderError, NotGivenBackError, VaultError
+from trialboot.core import daemon_paths
+from trialboot.core.errors import BootStoreError, HostError, LoaderError, NotGivenBackError
 from trialboot.core.facts import EntryId
-from trialboot.core.loaders.menu import KNOWN_GOOD
+from trialboot.core.menus.menu import KNOWN_GOOD
 from trialboot.core.trial.actions import (
     BootOnce,
     ForgetOnce,
@@ -28,10 +28,10 @@ from trialboot.core.trial.actions import (
 )
 from trialboot.core.trial.state import Decision, Trial
 from trialboot.loaders.grub import Grub
-from trialboot.nextboot.boot_marks import MARKS, list_marked_boot_ids
 from trialboot.records import boot_records, trial_records
+from trialboot.snapshot.boot_marks import MARKS, list_marked_boot_ids
 from trialboot.workers import pin
-from trialboot.writers.vault import parts
+from trialboot.writers.boot_store import parts
 
 
 def run(host, trial, *todo):
@@ -113,7 +113,7 @@ def test_setting_one_shot_deletes_marks_of_earlier_boots(armed, foreign):
     node, trial = armed
     write(node.node.root, f"{MARKS}/earlier.mark", "end\n")
     if foreign:
-        boot_records.OUTLOOK.save(node.host, replace(OUTLOOK, once=None))
+        boot_records.NEXT_BOOT.save(node.host, replace(NEXT_BOOT, once=None))
         Grub(node.host).boot_once(EntryId(OLD))
     run(node.host, trial, BootOnce(EntryId(SIMPLE)))
     assert (list_marked_boot_ids(node.host), node.boots()) == (set(), OLD if foreign else SIMPLE)
@@ -143,7 +143,7 @@ def test_temp_files_of_interrupted_run_are_deleted(armed):
 
 def test_unchanged_hash_cache_is_not_written_again(armed):
     node, trial = armed
-    cache = node.host.path(f"{places.STATE}/content-cache.json")
+    cache = node.host.path(f"{daemon_paths.STATE}/content-cache.json")
     cache.unlink()
     run(node.host, trial, ForgetOnce())
     assert not cache.exists()
@@ -171,7 +171,7 @@ def test_failed_pin_leaves_known_good_as_default(node):
     trial = flat_trial(known_good=good, pinned=True)
     run(node.host, trial, Keep(good, EntryId(OLD)), PinKnownGood(good))
     node.host.path(parts.boot_files(node.host, good.fingerprint).kernel).unlink()
-    with pytest.raises(VaultError):
+    with pytest.raises(BootStoreError):
         run(node.host, trial, PinKnownGood(good))
     assert reached(node) == KNOWN_GOOD
 

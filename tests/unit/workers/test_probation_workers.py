@@ -8,7 +8,7 @@ import pytest
 from tests.unit.core.trial.flat import flat_trial
 from tests.unit.loaders.host_folder import SIMPLE
 from tests.unit.workers.fleet_host import armed_node
-from trialboot.core.loaders.menu import KNOWN_GOOD
+from trialboot.core.menus.menu import KNOWN_GOOD
 from trialboot.core.timestamp import NEVER
 from trialboot.core.trial.state import Decision
 from trialboot.core.trial.values import Probation

@@ -13,12 +13,12 @@ from tests.unit.loaders.host_folder import SIMPLE, Node, PowerCutError, power_fo
 from tests.unit.loaders.kexec_host import BLOCK, raid_alone
 from trialboot.core.errors import HostError, LoaderError
 from trialboot.core.facts import EntryId
-from trialboot.core.loaders.grub import parse_environment
-from trialboot.core.loaders.menu import KNOWN_GOOD
+from trialboot.core.menus.grub import parse_environment
+from trialboot.core.menus.menu import KNOWN_GOOD
+from trialboot.core.shared_terms import Phase
 from trialboot.core.trial.state import Decision
-from trialboot.core.trial.values import Choice
-from trialboot.core.words import Phase
-from trialboot.host.door import Host
+from trialboot.core.trial.values import BootTarget
+from trialboot.host.host import Host
 from trialboot.loaders.one_shots.kexec import KNOWN_BY, KexecCarrier
 from trialboot.records import trial_records
 from trialboot.workers import stage_kexec
@@ -82,7 +82,7 @@ class Down:
 def down(tmp_path: Path) -> Down:
     node, grub = raid_alone(tmp_path)
     good, new = node.boot_set(), node.boot_set(KERNEL)
-    candidate = Choice(entry=EntryId(SIMPLE), boot_set=new)
+    candidate = BootTarget(entry=EntryId(SIMPLE), boot_set=new)
     trial = flat_trial(phase=Phase.ARMED, known_good=good, pinned=True, candidate=candidate)
     trial_records.save_decision(node.host, Decision(trial=trial))
     grub.boot_once(EntryId(SIMPLE))

@@ -8,7 +8,7 @@ from tests.unit.loaders.host_folder import SIMPLE
 from tests.unit.workers.lost_partition import lose_boot_partition
 from tests.unit.workers.standing import stand
 from tests.unit.workers.standstill_systemd import REBOOT, Systemd, line_of
-from trialboot.core import places
+from trialboot.core import daemon_paths
 from trialboot.core.errors import HostError
 from trialboot.loaders.one_shots.kexec import KexecCarrier
 from trialboot.workers import standstill
@@ -65,7 +65,7 @@ def test_unreadable_kexec_token_prevents_the_reboot(stuck, capsys):
 
 def test_no_reboot_if_boot_partition_and_decision_record_are_missing(stuck, capsys):
     lose_boot_partition(stuck, stuck.boot_set())
-    stuck.host.path(f"{places.STATE}/decision.json").unlink()
+    stuck.host.path(f"{daemon_paths.STATE}/decision.json").unlink()
     assert commands(stuck) == []
     assert "there is no record" in capsys.readouterr().out
 

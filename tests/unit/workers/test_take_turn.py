@@ -8,28 +8,28 @@ from tests.unit.core.trial.flat import flat_replace
 from tests.unit.loaders.host_folder import OLD, SIMPLE, PowerCutError, power_for, refused_below
 from tests.unit.workers.fleet_host import GO, WAIT, armed_node
 from tests.unit.workers.standing import stand
-from trialboot.core import places
+from trialboot.core import daemon_paths
 from trialboot.core.errors import HostError, LoaderError
 from trialboot.core.facts import BootId, EntryId
-from trialboot.core.gate.board import Candidate, Claim, Membership, Waiting
-from trialboot.core.loaders.menu import KNOWN_GOOD
+from trialboot.core.menus.menu import KNOWN_GOOD
+from trialboot.core.rollout.board import BoardMembership, BoardUpdate, ClaimedTurn, WaitingOneShot
+from trialboot.core.shared_terms import Phase
 from trialboot.core.timestamp import NEVER
 from trialboot.core.trial.actions import BootOnce
-from trialboot.core.trial.queries.marks import Foretold
+from trialboot.core.trial.queries.boot_marks import PredictedBoot
 from trialboot.core.trial.state import Decision
 from trialboot.core.trial.values import Hold
-from trialboot.core.words import Phase
 from trialboot.host import records
 from trialboot.loaders.grub import Grub
 from trialboot.loaders.one_shots.environment_block import EnvironmentBlock
-from trialboot.nextboot.boot_marks import (
+from trialboot.records import fleet_records, trial_records
+from trialboot.records.boot_mark_records import FORETOLD
+from trialboot.snapshot.boot_marks import (
     MARKS,
     read_predicted_boot_entry,
     save_predicted_boot_entry,
 )
-from trialboot.nextboot.waiting import is_candidate_waiting
-from trialboot.records import fleet_records, trial_records
-from trialboot.records.mark_records import FORETOLD
+from trialboot.snapshot.waiting_update import is_candidate_waiting
 from trialboot.workers import take_turn
 
 IDLE = "trialboot: this reboot boots the known-good 6.1.0-56-amd64, and 6.12.117-amd64 waits: "
@@ -55,7 +55,7 @@ def test_denied_permission_boots_known_good_and_prints_reason(node, capsys):
     node.is_told(WAIT)
     take_turn.work(node.host)
     assert node.boots() == KNOWN_GOOD
-    assert isinstance(node.waiting(), Waiting)
+    assert isinstance(node.waiting(), WaitingOneShot)
     assert capsys.readouterr().out == f"{IDLE}worker-1 tries it first\n"
 
 
@@ -70,11 +70,11 @@ def test_one_shot_set_before_joining_fleet_is_cleared_if_permission_is_denied(tm
     trial = node.arm(seen=False)
     take_turn.work(node.host)
     assert (node.boots(), capsys.readouterr().out) == (SIMPLE, ""), "no fleet, no change"
-    records.save(node.host, fleet_records.MEMBERSHIP, Membership(seen=True))
+    records.save(node.host, fleet_records.MEMBERSHIP, BoardMembership(seen=True))
     node.is_told(WAIT)
     take_turn.work(node.host)
     assert node.boots() == KNOWN_GOOD
-    assert isinstance(node.waiting(), Waiting)
+    assert isinstance(node.waiting(), WaitingOneShot)
     assert is_candidate_waiting(node.host, trial)
 
 
@@ -91,8 +91,8 @@ def test_reboot_right_after_hold_boots_the_known_good(tmp_path, capsys):
 def test_candidate_waits_even_if_that_cannot_be_recorded(tmp_path):
     node = armed_node(tmp_path)
     trial = node.arm(seen=False)
-    records.save(node.host, fleet_records.MEMBERSHIP, Membership(seen=True))
-    node.host.path(f"{places.STATE}/.waiting.json.draft").mkdir()
+    records.save(node.host, fleet_records.MEMBERSHIP, BoardMembership(seen=True))
+    node.host.path(f"{daemon_paths.STATE}/.waiting.json.draft").mkdir()
     take_turn.work(node.host)
     assert (node.boots(), node.waiting()) == (KNOWN_GOOD, None)
     assert is_candidate_waiting(node.host, trial)
@@ -104,7 +104,7 @@ def test_one_shot_not_set_by_trialboot_is_preserved(node, capsys):
         node.is_told(permission)
         take_turn.work(node.host)
         assert node.boots() == OLD
-        assert isinstance(node.waiting(), Waiting)
+        assert isinstance(node.waiting(), WaitingOneShot)
         assert "as somebody has set it, and 6.12.117-amd64 waits" in capsys.readouterr().out
 
 
@@ -152,7 +152,7 @@ def test_nothing_is_changed_or_printed_without_armed_candidate(node, capsys):
 @pytest.mark.parametrize("spoil", ["", "half a record"])
 def test_corrupt_decision_record_leaves_boot_loader_unchanged(node, capsys, spoil):
     node.is_told(GO)
-    record = node.host.path(f"{places.STATE}/decision.json")
+    record = node.host.path(f"{daemon_paths.STATE}/decision.json")
     record.write_text(spoil)
     take_turn.work(node.host)
     assert (node.boots(), capsys.readouterr().out) == (KNOWN_GOOD, "")
@@ -174,7 +174,7 @@ def test_known_good_boots_if_boot_partition_is_full_or_read_only(node, code):
     ):
         take_turn.work(node.host)
     assert node.boots() == KNOWN_GOOD
-    assert isinstance(node.waiting(), Waiting)
+    assert isinstance(node.waiting(), WaitingOneShot)
 
 
 def test_known_good_boots_if_record_of_waiting_candidate_cannot_be_deleted(node):
@@ -199,11 +199,11 @@ def test_power_cut_during_shutdown_never_loses_the_candidate(tmp_path, seen, per
         records.save(
             node.host,
             fleet_records.WAITING,
-            Waiting(entry=EntryId(SIMPLE), fingerprint=fingerprint),
+            WaitingOneShot(entry=EntryId(SIMPLE), fingerprint=fingerprint),
         )
-        candidate = Candidate(parts=("kernel",), like="")
-        claim = Claim(fingerprint=fingerprint, candidate=candidate, at="t")
-    records.save(node.host, fleet_records.MEMBERSHIP, Membership(seen=True, claim=claim))
+        candidate = BoardUpdate(parts=("kernel",), like="")
+        claim = ClaimedTurn(fingerprint=fingerprint, candidate=candidate, at="t")
+    records.save(node.host, fleet_records.MEMBERSHIP, BoardMembership(seen=True, claim=claim))
     node.is_told(permission)
     for cut in range(40):
         if not _is_cut(node, cut):
@@ -260,7 +260,9 @@ def test_expected_boot_entry_is_recorded_at_shutdown(tmp_path):
     good = node.arm(seen=False).known_good.fingerprint
     take_turn.work(node.host)
     foretold = read_predicted_boot_entry(node.host, BootId("next"))
-    expected = Foretold(boot=node.host.boot_id(), entry=EntryId(SIMPLE), once=True, behind=good)
+    expected = PredictedBoot(
+        boot=node.host.boot_id(), entry=EntryId(SIMPLE), once=True, behind=good
+    )
     assert foretold == expected
     assert node.host.exists(MARKS), "the next boot leaves a mark"
 
@@ -285,12 +287,12 @@ def test_booting_another_entry_than_predicted_is_counted_as_a_miss(tmp_path):
     node = armed_node(tmp_path)
     trial = node.arm(seen=False)
     Grub(node.host).clear_one_shot()
-    before = Foretold(boot=BootId("before"), entry=KNOWN_GOOD, once=False)
+    before = PredictedBoot(boot=BootId("before"), entry=KNOWN_GOOD, once=False)
     save_predicted_boot_entry(node.host, before)
     steady = flat_replace(trial, phase=Phase.STEADY, candidate=None, running=node.candidate)
     trial_records.save_decision(node.host, Decision(trial=steady))
     take_turn.work(node.host)
-    expected = Foretold(boot=node.host.boot_id(), entry=KNOWN_GOOD, once=False, missed=1)
+    expected = PredictedBoot(boot=node.host.boot_id(), entry=KNOWN_GOOD, once=False, missed=1)
     assert read_predicted_boot_entry(node.host, BootId("next")) == expected
 
 

@@ -10,17 +10,17 @@ from tests.unit.workers.firmware_option import set_boot_next
 from tests.unit.workers.fleet_host import GO, armed_node
 from trialboot.core.errors import HostError
 from trialboot.core.facts import BootId, EntryId
-from trialboot.core.gate.board import Membership
-from trialboot.core.loaders.menu import KNOWN_GOOD
+from trialboot.core.menus.menu import KNOWN_GOOD
+from trialboot.core.rollout.board import BoardMembership
 from trialboot.core.timestamp import NEVER
 from trialboot.core.trial.actions import Unpin
 from trialboot.core.trial.state import Decision
 from trialboot.core.trial.values import Probation
 from trialboot.loaders.grub import Grub
 from trialboot.loaders.one_shots.environment_block import EnvironmentBlock
-from trialboot.nextboot.boot_marks import MARKS, read_predicted_boot_entry
 from trialboot.records import fleet_records, trial_records
-from trialboot.records.mark_records import FORETOLD
+from trialboot.records.boot_mark_records import FORETOLD
+from trialboot.snapshot.boot_marks import MARKS, read_predicted_boot_entry
 from trialboot.workers import take_turn
 
 
@@ -101,7 +101,7 @@ def test_offline_update_does_not_mark_possibly_running_candidate_as_waiting(node
 
 def test_failure_to_clear_one_shot_raises_error(node):
     node.arm(seen=False)
-    fleet_records.MEMBERSHIP.save(node.host, Membership(seen=True))
+    fleet_records.MEMBERSHIP.save(node.host, BoardMembership(seen=True))
     with (
         refused_below(node.node.root / "boot", 30),
         pytest.raises(HostError, match="may boot without permission"),

@@ -11,16 +11,16 @@ from tests.unit.scenarios.node import GPU, ICE, NEW, OLD
 from tests.unit.scenarios.whole_nodes import REQUIREMENTS
 from tests.unit.workers.server import GOOD_ICE, make_server
 from trialboot.core.formats.newc import build_archive
-from trialboot.core.loaders.menu import CANDIDATE, KNOWN_GOOD
-from trialboot.core.nextboot.change import Kind
+from trialboot.core.menus.menu import CANDIDATE, KNOWN_GOOD
+from trialboot.core.shared_terms import Phase
 from trialboot.core.trial.actions import Repair
 from trialboot.core.trial.state import Decision
-from trialboot.core.words import Phase
+from trialboot.core.update.change import Kind
 from trialboot.host.hashes import file_sha256
 from trialboot.readers.initrd_firmware import read_firmware_files
 from trialboot.records import trial_records
 from trialboot.workers import pin
-from trialboot.writers.vault import manifest, parts
+from trialboot.writers.boot_store import manifest, parts
 
 pytestmark = REQUIREMENTS
 

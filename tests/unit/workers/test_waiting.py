@@ -3,9 +3,9 @@
 import pytest
 
 from tests.fakes.folder import folder_host, write
-from trialboot.core.gate.board import Membership
-from trialboot.nextboot.waiting import needs_fleet_permission
+from trialboot.core.rollout.board import BoardMembership
 from trialboot.records import fleet_records
+from trialboot.snapshot.waiting_update import needs_fleet_permission
 
 
 @pytest.mark.parametrize(
@@ -24,5 +24,5 @@ def test_permission_is_needed_if_fleet_lock_or_rollout_board_is_in_use(
 ):
     host = folder_host(tmp_path)
     write(tmp_path, "/etc/trialboot/trialboot.toml", config)
-    fleet_records.MEMBERSHIP.save(host, Membership(seen=seen))
+    fleet_records.MEMBERSHIP.save(host, BoardMembership(seen=seen))
     assert needs_fleet_permission(host) is asks

@@ -16,11 +16,11 @@ from tests.unit.report.states import state, trial
 from tests.unit.workers.debian_host import BOOT, NEXT_BOOT, OLD, Debian, debian
 from trialboot.core.errors import HostError, StoreError
 from trialboot.core.facts import BootId, Unknown
-from trialboot.core.nextboot.snapshot import Snapshot
+from trialboot.core.shared_terms import Outcome, Phase
 from trialboot.core.trial.events import Judgement
-from trialboot.core.trial.outlook import Outlook
-from trialboot.core.verify.verdict import Verdict
-from trialboot.core.words import Outcome, Phase
+from trialboot.core.trial.next_boot import NextBoot
+from trialboot.core.update.snapshot import Snapshot
+from trialboot.core.verdict import Verdict
 from trialboot.features.load_test.load_test import MANIFEST, RESULT
 from trialboot.features.load_test.rules.result import LoadTest, Manifest
 from trialboot.host import records
@@ -36,12 +36,12 @@ AT = "2026-01-01T00:00:00Z"
 # --- snapshot -----------------------------------------------------------------------------------
 
 
-def test_snapshot_worker_stores_outlook_and_full_snapshot(tmp_path: Path) -> None:
+def test_snapshot_worker_stores_next_boot_and_full_snapshot(tmp_path: Path) -> None:
     host = debian(tmp_path).host
     snapshot.work(host)
-    outlook = records.load(host, boot_records.OUTLOOK, Outlook)
-    assert isinstance(outlook, Outlook)
-    assert outlook.boot == BOOT
+    next_boot = records.load(host, boot_records.NEXT_BOOT, NextBoot)
+    assert isinstance(next_boot, NextBoot)
+    assert next_boot.boot == BOOT
     assert (tmp_path / "run/trialboot/outlook.json").stat().st_mode & 0o777 == 0o600
     taken = records.load(host, SNAPSHOT, Snapshot)
     assert isinstance(taken, Snapshot)
@@ -49,18 +49,18 @@ def test_snapshot_worker_stores_outlook_and_full_snapshot(tmp_path: Path) -> Non
     assert taken.kernel.release == OLD
 
 
-def test_outlook_is_stored_even_if_state_directory_is_unwritable(
+def test_next_boot_is_stored_even_if_state_directory_is_unwritable(
     tmp_path: Path, capsys: pytest.CaptureFixture[str]
 ) -> None:
     host = debian(tmp_path).host
     for name in ("ran", "packages-seen", "snapshot", "content-cache"):
         (tmp_path / f"var/lib/trialboot/.{name}.json.draft").mkdir(parents=True)
     snapshot.work(host)
-    outlook = records.load(host, boot_records.OUTLOOK, Outlook)
-    assert isinstance(outlook, Outlook)
-    assert not isinstance(outlook.running, Unknown)
-    assert isinstance(outlook.packages, Unknown)
-    assert "packages-seen.json cannot be written" in outlook.packages.why
+    next_boot = records.load(host, boot_records.NEXT_BOOT, NextBoot)
+    assert isinstance(next_boot, NextBoot)
+    assert not isinstance(next_boot.running, Unknown)
+    assert isinstance(next_boot.packages, Unknown)
+    assert "packages-seen.json cannot be written" in next_boot.packages.why
     assert "snapshot.json cannot be written" in capsys.readouterr().err
 
 
@@ -69,7 +69,7 @@ def test_snapshot_worker_leaves_corrupt_decision_record_untouched(tmp_path: Path
     place = host.write("/var/lib/trialboot/decision.json", "{")
     snapshot.work(host.host)
     assert place.read_text() == "{"
-    assert isinstance(records.load(host.host, boot_records.OUTLOOK, Outlook), Outlook)
+    assert isinstance(records.load(host.host, boot_records.NEXT_BOOT, NextBoot), NextBoot)
 
 
 def test_snapshot_worker_does_not_modify_boot_files(tmp_path: Path) -> None:
@@ -107,7 +107,7 @@ def test_snapshot_worker_saves_hash_cache_on_sigterm(tmp_path: Path) -> None:
         os.close(writer)  # a signal that comes just before a read does not interrupt it
         assert worker.wait(timeout=60) == 1
     assert hash_cache.load(machine.host)
-    assert records.load(machine.host, boot_records.OUTLOOK, Outlook) is None
+    assert records.load(machine.host, boot_records.NEXT_BOOT, NextBoot) is None
 
 
 # --- render -------------------------------------------------------------------------------------
@@ -281,11 +281,11 @@ if libc.mount(b"none", b"/", None, 0x44000, None) or libc.mount(
     b"none", b"/run", b"tmpfs", 0, None
 ):
     print("no mounts here"); sys.exit(77)
-from trialboot.core.errors import VaultRoomError
+from trialboot.core.errors import BootStoreFullError
 from trialboot.workers import service
 def work(host):
     if sys.argv[1]:
-        raise VaultRoomError(sys.argv[1], "/boot/trialboot", 7)
+        raise BootStoreFullError(sys.argv[1], "/boot/trialboot", 7)
 codes = []
 codes.append(service.run_worker_main("pin", work))
 left = "/run/trialboot/pin.trouble"

@@ -5,7 +5,7 @@ from pathlib import Path
 import pytest
 
 from tests.fakes.folder import folder_host
-from trialboot.host.door import Host
+from trialboot.host.host import Host
 
 
 @pytest.fixture

@@ -1,11 +1,11 @@
-"""Keeps and changes boot sets for the tests of the vault."""
+"""Keeps and changes boot sets for the tests of the boot store."""
 
 from dataclasses import replace
 
 from tests.unit.answers import known
 from trialboot.core.file_tree import hash_file_tree
 from trialboot.host.hashes import MODULE_ENDINGS, hash_tree
-from trialboot.writers.vault import boot_sets, manifest, parts
+from trialboot.writers.boot_store import boot_sets, manifest, parts
 
 RELEASE = "6.1.0-56-amd64"
 TREE = f"/lib/modules/{RELEASE}"
@@ -26,7 +26,7 @@ def keep_with_modules(node):
     (node.host.path(TREE) / "alias").symlink_to("modules.dep")
     tree = hash_tree(node.host.path(TREE), endings=MODULE_ENDINGS)
     boot_set = replace(node.boot_set(), modules=hash_file_tree(tree))
-    boot_sets.store_boot_set_in_vault(node.host, boot_set, replace(node.sources(), modules=TREE))
+    boot_sets.keep_boot_set(node.host, boot_set, replace(node.sources(), modules=TREE))
     return boot_set
 
 

@@ -11,7 +11,7 @@ from hypothesis import strategies as st
 
 from tests.unit.loaders.host_folder import PowerCutError, power_for
 from trialboot.core.errors import HostError
-from trialboot.host.door import Host
+from trialboot.host.host import Host
 from trialboot.writers import apt_protection
 
 FILE = "etc/apt/apt.conf.d/02trialboot-known-good"

@@ -3,7 +3,7 @@
 import pytest
 
 from trialboot.core.errors import HostError
-from trialboot.host.door import Host
+from trialboot.host.host import Host
 from trialboot.writers import dropins
 from trialboot.writers.dropins import DROP_INS, MARK, DoctorSetting
 

@@ -7,11 +7,11 @@ from hypothesis import HealthCheck, given, settings
 from hypothesis import strategies as st
 
 from tests.unit.loaders.host_folder import kept, make_node
-from trialboot.core.errors import StoreError, VaultError
-from trialboot.host.door import Host
+from trialboot.core.errors import BootStoreError, StoreError
 from trialboot.host.hashes import Links, file_cache_key, file_sha256, hash_tree
+from trialboot.host.host import Host
 from trialboot.writers import hash_cache
-from trialboot.writers.vault import boot_sets, parts
+from trialboot.writers.boot_store import boot_sets, parts
 
 FILE = "var/lib/trialboot/content-cache.json"
 
@@ -73,7 +73,7 @@ def test_unwritable_cache_path_raises_store_error(host: Host) -> None:
         hash_cache.save(host, {})
 
 
-def test_vault_verification_ignores_cached_hashes(tmp_path: Path) -> None:
+def test_boot_store_verification_ignores_cached_hashes(tmp_path: Path) -> None:
     """A bad sector changes the content of a file, but not the inode by which it is cached."""
     node = make_node(tmp_path)
     fingerprint = kept(node).boot_set.fingerprint
@@ -81,5 +81,5 @@ def test_vault_verification_ignores_cached_hashes(tmp_path: Path) -> None:
     intact = file_sha256(file)
     file.write_text("bad firmware")
     hash_cache.save(node.host, {file_cache_key(file.stat()): intact})
-    with pytest.raises(VaultError, match="the firmware tree is not what"):
+    with pytest.raises(BootStoreError, match="the firmware tree is not what"):
         boot_sets.verify_kept_boot_set(node.host, fingerprint)

@@ -12,12 +12,18 @@ import pytest
 from tests.unit.file_systems import other_file_system
 from tests.unit.loaders.host_folder import Node, PowerCutError, make_node, power_for
 from trialboot.core.boot_set import BootSet
-from trialboot.core.errors import VaultError
+from trialboot.core.errors import BootStoreError
 from trialboot.core.file_tree import Tree, hash_file_tree
 from trialboot.host.hashes import MODULE_ENDINGS, hash_tree
 from trialboot.host.module_links import resolve_symlinks_leaving_module_tree
-from trialboot.writers.vault import boot_sets, layout, linked_modules, module_trees, remains
-from trialboot.writers.vault.boot_sets import BootSetSources
+from trialboot.writers.boot_store import (
+    boot_sets,
+    intact_parts,
+    layout,
+    linked_modules,
+    module_trees,
+)
+from trialboot.writers.boot_store.boot_sets import BootSetSources
 
 RELEASE, OTHER = "6.1.0-56-amd64", "6.1.0-50-amd64"
 TREE = f"/lib/modules/{RELEASE}"
@@ -84,7 +90,7 @@ def host(tmp_path: Path) -> Host:
 def earlier(host: Host) -> BootSet:
     """A known-good that an earlier release has kept, with the bare link."""
     boot_set = host.earlier()
-    boot_sets.store_boot_set_in_vault(host.node.host, boot_set, host.sources())
+    boot_sets.keep_boot_set(host.node.host, boot_set, host.sources())
     assert host.kept(boot_set).is_symlink()
     path = host.node.root / "boot/trialboot" / boot_set.fingerprint / "manifest.json"
     values = json.loads(path.read_text())
@@ -93,9 +99,11 @@ def earlier(host: Host) -> BootSet:
     return boot_set
 
 
-def test_vault_stores_target_of_symlinked_module_and_omits_dangling_symlink(host: Host) -> None:
+def test_boot_store_stores_target_of_symlinked_module_and_omits_dangling_symlink(
+    host: Host,
+) -> None:
     boot_set = host.boot_set()
-    boot_sets.store_boot_set_in_vault(host.node.host, boot_set, host.sources())
+    boot_sets.keep_boot_set(host.node.host, boot_set, host.sources())
     assert host.kept(boot_set).samefile(host.module)
     assert not host.kept(boot_set).is_symlink()
     assert not host.kept(boot_set, STALE).is_symlink()
@@ -110,20 +118,20 @@ def test_symlinked_module_on_other_filesystem_is_copied(host: Host) -> None:
         host.module.unlink()
         host.module.symlink_to(elsewhere)
         boot_set = host.boot_set()
-        boot_sets.store_boot_set_in_vault(host.node.host, boot_set, host.sources())
+        boot_sets.keep_boot_set(host.node.host, boot_set, host.sources())
     assert host.kept(boot_set).read_text() == "module nic 1"
 
 
 def test_symlinked_module_replaced_since_hashing_is_rejected(host: Host) -> None:
     boot_set = host.boot_set()
     host.replace_module("module nic 2")
-    with pytest.raises(VaultError, match="module tree"):
-        boot_sets.store_boot_set_in_vault(host.node.host, boot_set, host.sources())
+    with pytest.raises(BootStoreError, match="module tree"):
+        boot_sets.keep_boot_set(host.node.host, boot_set, host.sources())
 
 
 def test_restoring_purged_tree_also_restores_symlinked_module(host: Host) -> None:
     boot_set = host.boot_set()
-    boot_sets.store_boot_set_in_vault(host.node.host, boot_set, host.sources())
+    boot_sets.keep_boot_set(host.node.host, boot_set, host.sources())
     shutil.rmtree(host.node.root / "lib/modules")
     (host.node.root / "lib/modules").mkdir()
     told = module_trees.restore_missing_modules(host.node.host, boot_set)
@@ -133,15 +141,15 @@ def test_restoring_purged_tree_also_restores_symlinked_module(host: Host) -> Non
 
 
 @pytest.mark.parametrize("lost", ["the vault's", "the host's"])
-def test_repair_uses_intact_module_tree_from_host_or_vault(host: Host, lost: str) -> None:
+def test_repair_uses_intact_module_tree_from_host_or_boot_store(host: Host, lost: str) -> None:
     boot_set = host.boot_set()
-    boot_sets.store_boot_set_in_vault(host.node.host, boot_set, host.sources())
+    boot_sets.keep_boot_set(host.node.host, boot_set, host.sources())
     if lost == "the vault's":
         host.kept(boot_set).unlink()
     else:
         host.replace_module("module nic 2")
-    places = (remains.locate_boot_set_parts_in_vault(host.node.host, boot_set), host.sources())
-    sources = remains.find_intact_copy_of_each_part(host.node.host, boot_set, places, {})
+    places = (intact_parts.locate_kept_boot_set_parts(host.node.host, boot_set), host.sources())
+    sources = intact_parts.find_intact_copy_of_each_part(host.node.host, boot_set, places, {})
     assert isinstance(sources, BootSetSources)
     assert (sources.modules == TREE) == (lost == "the vault's")
 
@@ -164,7 +172,7 @@ def test_adding_symlinked_module_to_legacy_boot_set_keeps_fingerprint(
 ) -> None:
     assert host.damage(earlier) == f"the kept {NIC} is only a link to a module of another kernel"
     for _ in range(2):
-        linked_modules.add_symlinked_modules_to_vault(host.node.host, earlier, {})
+        linked_modules.add_symlinked_modules_to_boot_store(host.node.host, earlier, {})
         assert host.kept(earlier).samefile(host.module)
         assert host.damage(earlier) == ""
         boot_sets.verify_kept_boot_set(host.node.host, earlier.fingerprint)
@@ -176,34 +184,34 @@ def test_adding_symlinked_module_to_legacy_boot_set_keeps_fingerprint(
     boot_sets.verify_kept_boot_set(host.node.host, earlier.fingerprint)
 
 
-def test_legacy_boot_set_is_repaired_from_vault_or_unchanged_host_module(
+def test_legacy_boot_set_is_repaired_from_boot_store_or_unchanged_host_module(
     host: Host, earlier: BootSet
 ) -> None:
-    linked_modules.add_symlinked_modules_to_vault(host.node.host, earlier, {})
-    vault = remains.locate_boot_set_parts_in_vault(host.node.host, earlier)
+    linked_modules.add_symlinked_modules_to_boot_store(host.node.host, earlier, {})
+    boot_store = intact_parts.locate_kept_boot_set_parts(host.node.host, earlier)
 
     def left(*places: BootSetSources) -> object:
-        return remains.find_intact_copy_of_each_part(host.node.host, earlier, places, {})
+        return intact_parts.find_intact_copy_of_each_part(host.node.host, earlier, places, {})
 
     assert left(host.sources()) == host.sources()
     host.replace_module("module nic 2")
     assert not isinstance(left(host.sources()), BootSetSources)
-    sources = left(host.sources(), vault)
+    sources = left(host.sources(), boot_store)
     assert isinstance(sources, BootSetSources)
-    assert sources.modules == vault.modules
+    assert sources.modules == boot_store.modules
     (host.node.root / "boot/trialboot" / earlier.fingerprint / "vmlinuz").unlink()
-    boot_sets.store_boot_set_in_vault(host.node.host, earlier, sources)
+    boot_sets.keep_boot_set(host.node.host, earlier, sources)
     boot_sets.verify_kept_boot_set(host.node.host, earlier.fingerprint)
     assert host.kept(earlier).read_text() == "module nic 1"
 
 
-def test_verification_fails_if_vault_copy_of_symlinked_module_is_lost(
+def test_verification_fails_if_boot_store_copy_of_symlinked_module_is_lost(
     host: Host, earlier: BootSet
 ) -> None:
-    linked_modules.add_symlinked_modules_to_vault(host.node.host, earlier, {})
+    linked_modules.add_symlinked_modules_to_boot_store(host.node.host, earlier, {})
     host.kept(earlier).unlink()
     assert host.damage(earlier) == "the kept modules have changed since they were kept"
-    with pytest.raises(VaultError, match="module tree"):
+    with pytest.raises(BootStoreError, match="module tree"):
         boot_sets.verify_kept_boot_set(host.node.host, earlier.fingerprint)
 
 
@@ -212,31 +220,31 @@ def test_dangling_symlink_in_legacy_boot_set_is_left_unchanged(
 ) -> None:
     host.module.unlink()
     assert host.damage(earlier) == ""
-    linked_modules.add_symlinked_modules_to_vault(host.node.host, earlier, {})
+    linked_modules.add_symlinked_modules_to_boot_store(host.node.host, earlier, {})
     assert host.kept(earlier).is_symlink()
     boot_sets.verify_kept_boot_set(host.node.host, earlier.fingerprint)
 
 
-def test_symlinked_modules_are_not_added_if_boot_set_or_tree_is_not_in_vault(
+def test_symlinked_modules_are_not_added_if_boot_set_or_tree_is_not_in_boot_store(
     host: Host, earlier: BootSet
 ) -> None:
-    linked_modules.add_symlinked_modules_to_vault(host.node.host, host.boot_set(), {})
+    linked_modules.add_symlinked_modules_to_boot_store(host.node.host, host.boot_set(), {})
     shutil.rmtree(host.kept(earlier, ""))
-    linked_modules.add_symlinked_modules_to_vault(host.node.host, earlier, {})
+    linked_modules.add_symlinked_modules_to_boot_store(host.node.host, earlier, {})
     assert not host.kept(earlier, "").exists()
 
 
 @pytest.mark.parametrize("effects", range(8))
-def test_vault_is_repairable_after_power_cut_while_adding_symlinked_module(
+def test_boot_store_is_repairable_after_power_cut_while_adding_symlinked_module(
     host: Host, earlier: BootSet, effects: int
 ) -> None:
     with suppress(PowerCutError), power_for(effects, host.node.root):
-        linked_modules.add_symlinked_modules_to_vault(host.node.host, earlier, {})
+        linked_modules.add_symlinked_modules_to_boot_store(host.node.host, earlier, {})
     try:
         boot_sets.verify_kept_boot_set(host.node.host, earlier.fingerprint)
-    except VaultError:  # the stale link is gone, the other one is not: kept anew
-        boot_sets.store_boot_set_in_vault(host.node.host, earlier, host.sources())
-    linked_modules.add_symlinked_modules_to_vault(host.node.host, earlier, {})
+    except BootStoreError:  # the stale link is gone, the other one is not: kept anew
+        boot_sets.keep_boot_set(host.node.host, earlier, host.sources())
+    linked_modules.add_symlinked_modules_to_boot_store(host.node.host, earlier, {})
     assert host.damage(earlier) == ""
     assert host.kept(earlier).read_text() == "module nic 1"
     boot_sets.verify_kept_boot_set(host.node.host, earlier.fingerprint)

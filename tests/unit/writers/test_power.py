@@ -8,7 +8,7 @@ import pytest
 
 from tests.fakes.folder import folder_host
 from trialboot.core.errors import HostError
-from trialboot.host.door import Host
+from trialboot.host.host import Host
 from trialboot.writers.power import request_reboot_from_logind
 
 MASKED = [

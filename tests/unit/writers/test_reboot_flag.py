@@ -5,7 +5,7 @@ from pathlib import Path
 import pytest
 
 from trialboot.core.errors import HostError
-from trialboot.host.door import Host
+from trialboot.host.host import Host
 from trialboot.writers.reboot_flag import (
     FLAG,
     PACKAGES,

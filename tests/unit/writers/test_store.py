@@ -14,27 +14,27 @@ from hypothesis import HealthCheck, given, settings
 from hypothesis import strategies as st
 
 from tests.fakes.folder import folder_host
+from tests.unit.core.checks.samples import boot_set
 from tests.unit.core.trial.flat import flat_trial
-from tests.unit.core.verify.samples import boot_set
 from tests.unit.loaders.host_folder import refused_below
-from trialboot.core import places
+from trialboot.core import daemon_paths
 from trialboot.core.boot_set import Fingerprint
+from trialboot.core.checks.accepted_losses import Acceptance, LastLosses, Losses
 from trialboot.core.errors import StoreError
 from trialboot.core.facts import BootId, EntryId, Unknown
-from trialboot.core.gate.board import Candidate, Claim, Membership, Waiting
+from trialboot.core.rollout.board import BoardMembership, BoardUpdate, ClaimedTurn, WaitingOneShot
+from trialboot.core.shared_terms import Outcome, Phase
 from trialboot.core.trial.actions import ForgetOnce, Keep, Reboot, UpdateNode
 from trialboot.core.trial.events import Judgement
-from trialboot.core.trial.execution.observed import Observed
+from trialboot.core.trial.execution.observe_mode import ObservedBoots
 from trialboot.core.trial.machine.step import step
-from trialboot.core.trial.node import DesiredState, Notice
+from trialboot.core.trial.node_state import DesiredState, Notice
 from trialboot.core.trial.policy import Policy
-from trialboot.core.trial.queries.behind import Behind, Wait
+from trialboot.core.trial.queries.pending_update import PendingUpdate, Wait
 from trialboot.core.trial.state import Decision, Trial
-from trialboot.core.verify.losses import Acceptance, LastLosses, Losses
-from trialboot.core.verify.verdict import Verdict
-from trialboot.core.words import Outcome, Phase
+from trialboot.core.verdict import Verdict
 from trialboot.host import records
-from trialboot.host.door import Host
+from trialboot.host.host import Host
 from trialboot.records import (
     boot_records,
     fleet_records,
@@ -43,7 +43,7 @@ from trialboot.records import (
     status_records,
     trial_records,
 )
-from trialboot.records.node_records import Delivered
+from trialboot.records.node_records import DeliveredNodeState
 
 AT: Final = "2026-01-01T00:00:00Z"
 DECISION: Final = "var/lib/trialboot/decision.json"
@@ -65,8 +65,8 @@ def notice(key: str, message: str = "told") -> Notice:
     return Notice(key=key, kind="Warning", reason="TrialFailed", message=message, at=AT)
 
 
-def delivered(desired: DesiredState, *keys: str) -> Delivered:
-    return Delivered(desired=desired, cordoned=True, foreign=False, notices=keys)
+def delivered(desired: DesiredState, *keys: str) -> DeliveredNodeState:
+    return DeliveredNodeState(desired=desired, cordoned=True, foreign=False, notices=keys)
 
 
 FULL: Final = Decision(
@@ -288,7 +288,7 @@ def downgrade(host: Host, present: Trial | None = None) -> None:
     (kernel / "random").mkdir()
     (kernel / "random/boot_id").write_text("boot-2\n")
     records.save(host, OLDER, FULL)
-    why = f"{places.STATE}/decision.json: unknown key: mood; it was set aside as {OLDER}"
+    why = f"{daemon_paths.STATE}/decision.json: unknown key: mood; it was set aside as {OLDER}"
     # It has seen a boot since, and written no copy.
     stands_in = Trial(report_only=why, boot=BootId("boot-2"))
     records.save(host, f"/{DECISION}", Decision(trial=present or stands_in))
@@ -400,7 +400,7 @@ def test_events_can_be_marked_as_sent_before_desired_state_is_delivered(host: Ho
     assert keys(host) == ["b"]
     assert not node_records.is_desired_state_delivered(host)
     found = node_records.load_delivered_state(host)
-    assert isinstance(found, Delivered)
+    assert isinstance(found, DeliveredNodeState)
     assert found.desired == old
 
 
@@ -441,24 +441,24 @@ def test_no_sequence_of_store_operations_loses_or_duplicates_events(
 
 def test_non_utf8_string_is_stored_losslessly(host: Host) -> None:
     odd = b"Debi\xe1n".decode("utf-8", "surrogateescape")
-    records.save(host, boot_records.OUTLOOK, EntryId(odd))
-    raw = (host.root / boot_records.OUTLOOK.lstrip("/")).read_text(encoding="utf-8")
+    records.save(host, boot_records.NEXT_BOOT, EntryId(odd))
+    raw = (host.root / boot_records.NEXT_BOOT.lstrip("/")).read_text(encoding="utf-8")
     assert json.loads(raw)["value"] == odd
 
 
 # --- the fleet, and the one-shot that waits -----------------------------------------------------
 
-CLAIM = Claim(
+CLAIM = ClaimedTurn(
     fingerprint=Fingerprint("f"),
-    candidate=Candidate(parts=("kernel 6.12.1 #1 SMP",), like="3f9c0b1d22ae"),
+    candidate=BoardUpdate(parts=("kernel 6.12.1 #1 SMP",), like="3f9c0b1d22ae"),
     at="2026-01-01T00:00:00Z",
 )
-WAITING = Waiting(entry=EntryId("new"), fingerprint=Fingerprint("f"))
+WAITING = WaitingOneShot(entry=EntryId("new"), fingerprint=Fingerprint("f"))
 
 
 def test_fleet_membership_round_trips(host: Host) -> None:
-    assert fleet_records.load_fleet_membership(host) == Membership()
-    membership = Membership(seen=True, looked_at="t", claim=CLAIM)
+    assert fleet_records.load_fleet_membership(host) == BoardMembership()
+    membership = BoardMembership(seen=True, looked_at="t", claim=CLAIM)
     records.save(host, fleet_records.MEMBERSHIP, membership)
     assert fleet_records.load_fleet_membership(host) == membership
 
@@ -466,18 +466,18 @@ def test_fleet_membership_round_trips(host: Host) -> None:
 def test_unreadable_membership_is_read_from_copy_or_node_is_assumed_a_fleet_member(
     host: Host,
 ) -> None:
-    records.save(host, fleet_records.MEMBERSHIP, Membership(claim=CLAIM))
+    records.save(host, fleet_records.MEMBERSHIP, BoardMembership(claim=CLAIM))
     place = host.path(fleet_records.MEMBERSHIP)
     place.unlink()
-    assert fleet_records.load_fleet_membership(host) == Membership(claim=CLAIM), (
+    assert fleet_records.load_fleet_membership(host) == BoardMembership(claim=CLAIM), (
         "its copy is there"
     )
     place.write_text("half")
-    assert fleet_records.load_fleet_membership(host) == Membership(claim=CLAIM), (
+    assert fleet_records.load_fleet_membership(host) == BoardMembership(claim=CLAIM), (
         "its copy can be read"
     )
-    host.path(f"{places.STATE}/copies/fleet.json").write_text("half")
-    assert fleet_records.load_fleet_membership(host) == Membership(seen=True)
+    host.path(f"{daemon_paths.STATE}/copies/fleet.json").write_text("half")
+    assert fleet_records.load_fleet_membership(host) == BoardMembership(seen=True)
 
 
 def test_remove_ignores_missing_record_and_raises_on_read_only_disk(host: Host) -> None:
@@ -486,15 +486,15 @@ def test_remove_ignores_missing_record_and_raises_on_read_only_disk(host: Host) 
     records.save(host, fleet_records.WAITING, WAITING)
     with refused_below(host.root, 30), pytest.raises(StoreError, match="Read-only file system"):
         records.remove(host, fleet_records.WAITING)
-    assert records.load(host, fleet_records.WAITING, Waiting) == WAITING
+    assert records.load(host, fleet_records.WAITING, WaitingOneShot) == WAITING
     for _ in range(2):
         records.remove(host, fleet_records.WAITING)
-        assert records.load(host, fleet_records.WAITING, Waiting) is None
+        assert records.load(host, fleet_records.WAITING, WaitingOneShot) is None
 
 
 def test_damaged_records_of_losses_accept_and_show_nothing(tmp_path: Path) -> None:
     host = folder_host(tmp_path)
-    host.path(places.STATE).mkdir(parents=True)
+    host.path(daemon_paths.STATE).mkdir(parents=True)
     for record in (loss_records.ACCEPTED, loss_records.LOSSES):
         host.path(record).write_text("{")
     assert (loss_records.load_acceptances(host), loss_records.load_last_losses(host)) == (
@@ -504,15 +504,15 @@ def test_damaged_records_of_losses_accept_and_show_nothing(tmp_path: Path) -> No
 
 
 def test_damaged_record_of_waiting_update_reads_as_none(host: Host) -> None:
-    host.path(places.STATE).mkdir(parents=True, exist_ok=True)
+    host.path(daemon_paths.STATE).mkdir(parents=True, exist_ok=True)
     host.path(status_records.BEHIND).write_text("{")
-    assert status_records.load_behind(host) is None
+    assert status_records.load_pending_update(host) is None
 
 
 def test_record_of_waiting_update_is_read_back(host: Host) -> None:
-    behind = Behind(since=AT, release="7.2.0", reason=Wait.REBOOT, why="waits")
+    behind = PendingUpdate(since=AT, release="7.2.0", reason=Wait.REBOOT, why="waits")
     status_records.BEHIND.save(host, behind)
-    assert status_records.load_behind(host) == behind
+    assert status_records.load_pending_update(host) == behind
 
 
 def test_records_of_losses_are_read_back(host: Host) -> None:
@@ -525,8 +525,8 @@ def test_records_of_losses_are_read_back(host: Host) -> None:
 
 
 def test_observed_boots_are_read_back_unless_their_record_is_damaged(host: Host) -> None:
-    observed = Observed(entry="Linux 6.1", unproven=BootId("boot-1"))
+    observed = ObservedBoots(entry="Linux 6.1", unproven=BootId("boot-1"))
     status_records.OBSERVED.save(host, observed)
     assert status_records.load_observed(host) == observed
     host.path(status_records.OBSERVED).write_text("{")
-    assert status_records.load_observed(host) == Observed()
+    assert status_records.load_observed(host) == ObservedBoots()

@@ -1,12 +1,12 @@
 """What the store's accessors return for a record that is present, missing or damaged."""
 
 from tests.fakes.folder import write
+from tests.unit.core.checks.samples import boot_set
 from tests.unit.core.trial.flat import flat_trial
-from tests.unit.core.verify.samples import boot_set
 from tests.unit.loaders.disk import Disk
-from trialboot.core import places
-from trialboot.core.trial.boot_end import Ends
-from trialboot.core.trial.queries.downtime import Absence
+from trialboot.core import daemon_paths
+from trialboot.core.trial.boot_end import BootEnds
+from trialboot.core.trial.queries.downtime import Downtime
 from trialboot.core.trial.state import Decision, Trial
 from trialboot.host import records
 from trialboot.records import (
@@ -21,15 +21,15 @@ from trialboot.records.worker_trouble import clear_worker_trouble, worker_troubl
 
 
 def test_corrupt_record_of_how_boots_ended_loads_as_none(host):
-    boot_records.ENDS.save(host, Ends(boot="a"))
-    assert boot_records.load_boot_ends(host) == Ends(boot="a")
+    boot_records.ENDS.save(host, BootEnds(boot="a"))
+    assert boot_records.load_boot_ends(host) == BootEnds(boot="a")
     write(host.root, boot_records.ENDS, "half")
     assert boot_records.load_boot_ends(host) is None
 
 
 def test_downtime_is_returned_only_for_matching_boot_id(host):
     assert status_records.load_downtime_seconds(host, "a") is None
-    status_records.ABSENCE.save(host, Absence(boot="a", since=host.timestamp(), seconds=90.0))
+    status_records.ABSENCE.save(host, Downtime(boot="a", since=host.timestamp(), seconds=90.0))
     assert (
         status_records.load_downtime_seconds(host, "a"),
         status_records.load_downtime_seconds(host, "b"),
@@ -41,7 +41,7 @@ def test_downtime_is_returned_only_for_matching_boot_id(host):
 
 def test_missing_decision_gives_empty_trial_and_corrupt_one_gives_report_only_mode(host):
     assert trial_records.read_trial(host) == Trial()
-    write(host.root, f"{places.STATE}/decision.json", "half")
+    write(host.root, f"{daemon_paths.STATE}/decision.json", "half")
     assert "decision.json" in trial_records.read_trial(host).report_only
 
 
@@ -54,7 +54,7 @@ def test_saving_package_list_as_baseline_is_durable_and_idempotent(host, monkeyp
             (),
             None,
         )
-    assert disk.is_synced(host.path(places.STATE))
+    assert disk.is_synced(host.path(daemon_paths.STATE))
 
 
 def test_deleting_trouble_and_judgement_records_is_idempotent(host):

@@ -7,10 +7,10 @@ import os
 import sys
 from pathlib import Path
 
-from trialboot.core.record import to_json_value
+from trialboot.core.record_codec import to_json_value
 from trialboot.features.rehearsal.network_needs import read_network_needs
 from trialboot.host import pid1
-from trialboot.host.door import Host
+from trialboot.host.host import Host
 
 SCRIPT = "/node.sh"
 

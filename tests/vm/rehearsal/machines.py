@@ -14,7 +14,7 @@ from tests.vm import command, packages
 from tests.vm.image import Image
 from tests.vm.rehearsal import first_process
 from tests.vm.rehearsing import kernel_of
-from trialboot.core.record import parse_record
+from trialboot.core.record_codec import parse_record
 from trialboot.features.rehearsal.guest.files import InitramfsBuilder
 from trialboot.features.rehearsal.guest.image import GuestContents, write_initramfs
 from trialboot.features.rehearsal.guest.modules import GuestModules, add_kernel_modules
@@ -27,8 +27,8 @@ from trialboot.features.rehearsal.rules.guest import (
     build_qemu_command,
     parse_guest_report,
 )
-from trialboot.host.door import Host
-from trialboot.host.installed import find_executable
+from trialboot.host.find_program import find_executable
+from trialboot.host.host import Host
 
 _SECONDS = 300
 _PACKAGES = (

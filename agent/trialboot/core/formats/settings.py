@@ -9,7 +9,7 @@ from typing import Any, Final, TypeVar, get_type_hints
 
 from trialboot.core.formats import suggestions
 from trialboot.core.formats.toml_file import Document, Key, Mistake
-from trialboot.core.language import Word
+from trialboot.core.python_compat import TextEnum
 
 _MAX_SECONDS: Final = 31_536_000
 """One year. The limit also rejects inf and nan."""
@@ -111,7 +111,7 @@ def _convert_value(hint: Any, value: Any, name: str) -> Any:
 
 
 def _is_valid_for_type(hint: Any, value: Any) -> bool:
-    if isinstance(hint, type) and issubclass(hint, Word):
+    if isinstance(hint, type) and issubclass(hint, TextEnum):
         return value in list(hint)
     if hint is float:
         return type(value) in {int, float} and 0 <= value <= _MAX_SECONDS
@@ -123,7 +123,7 @@ def _is_valid_for_type(hint: Any, value: Any) -> bool:
 def _describe_expected_value(hint: Any, value: Any, name: str) -> str:
     """Return what a value must be, what it is instead, and what was probably meant."""
     meant: object
-    if isinstance(hint, type) and issubclass(hint, Word):
+    if isinstance(hint, type) and issubclass(hint, TextEnum):
         wanted = " or ".join(f'"{word}"' for word in hint)
         meant = suggestions.find_closest_word_with_same_initial(
             value, [str(word) for word in hint]

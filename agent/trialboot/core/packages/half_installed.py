@@ -4,7 +4,7 @@ from collections.abc import Iterable, Iterator
 from dataclasses import dataclass
 from typing import Final
 
-from trialboot.core.packages.transaction import Condition, HalfDone
+from trialboot.core.packages.transaction import HalfDone, PackageDatabaseState
 
 _MAX_NAMES: Final = 3
 _CUT_SHORT: Final = "half-installed"
@@ -21,7 +21,7 @@ class HalfInstalled:
     """The command that completes their installation."""
 
 
-def list_half_installed_packages(condition: Condition) -> tuple[HalfInstalled, ...]:
+def list_half_installed_packages(condition: PackageDatabaseState) -> tuple[HalfInstalled, ...]:
     """Return what is only half installed: a row for each command that is needed.
 
     A part of the condition that could not be read is ignored.
@@ -29,7 +29,7 @@ def list_half_installed_packages(condition: Condition) -> tuple[HalfInstalled, .
     return tuple(_iter_half_installed_packages(condition))
 
 
-def _iter_half_installed_packages(condition: Condition) -> Iterator[HalfInstalled]:
+def _iter_half_installed_packages(condition: PackageDatabaseState) -> Iterator[HalfInstalled]:
     packages = condition.half_done if isinstance(condition.half_done, tuple) else ()
     cut_short = [each for each in packages if each.state == _CUT_SHORT]
     others = [each for each in packages if each.state != _CUT_SHORT]

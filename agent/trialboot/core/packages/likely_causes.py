@@ -8,6 +8,7 @@ import shlex
 from collections.abc import Sequence
 from typing import Final
 
+from trialboot.core.check_name import CheckName
 from trialboot.core.facts import Unknown
 from trialboot.core.packages.change import (
     RPM_ARCHITECTURES,
@@ -17,8 +18,7 @@ from trialboot.core.packages.change import (
 )
 from trialboot.core.packages.transaction import Journal
 from trialboot.core.timestamp import Timestamp
-from trialboot.core.verify.check_name import CheckName
-from trialboot.core.verify.verdict import CheckAnswer, Verdict
+from trialboot.core.verdict import CheckAnswer, Verdict
 
 MAX_UNDONE: Final = 20
 """If more packages have changed, the command names only those that a node depends on."""

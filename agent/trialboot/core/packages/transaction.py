@@ -1,20 +1,20 @@
 """Defines a package transaction, and describes one in a line."""
 
 from dataclasses import dataclass
-from typing import Final
+from typing import ClassVar, Final
 
 from trialboot.core.facts import BootId, Unknown
-from trialboot.core.language import Word
 from trialboot.core.packages.change import PackageChange
-from trialboot.core.packages.note import NOBODY, Leader
-from trialboot.core.plain_text import shorten
+from trialboot.core.packages.hook_note import NOBODY, PackageRunLeader
+from trialboot.core.python_compat import TextEnum
+from trialboot.core.safe_text import shorten
 from trialboot.core.timestamp import NEVER, Timestamp
 
 NO_REPORT: Final = "not told"
 """The manager of a change without notes."""
 
 
-class RunState(Word):
+class RunState(TextEnum):
     """The states of a transaction."""
 
     OPEN = "open"
@@ -48,8 +48,10 @@ class HistoryRecord:
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
-class Condition:
+class PackageDatabaseState:
     """Whether the package database is consistent. Each part that could not be read is Unknown."""
+
+    STORED_AS: ClassVar[str] = "Condition"
 
     half_done: tuple[HalfDone, ...] | Unknown = ()
     updates: tuple[str, ...] | Unknown = ()
@@ -60,7 +62,7 @@ class Condition:
     """One sentence for each run in dnf's histories that began and never ended."""
 
 
-WHOLE: Final = Condition()
+WHOLE: Final = PackageDatabaseState()
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -82,7 +84,7 @@ class Transaction:
     """Unique in the journal, and never used again."""
     manager: str
     boot: str
-    leader: Leader = NOBODY
+    leader: PackageRunLeader = NOBODY
     opened_at: float
     """Seconds since the kernel of `boot` started."""
     closed_at: float | None = None

@@ -18,7 +18,7 @@ from trialboot.core.packages.change import (
     select_most_relevant_changes,
 )
 from trialboot.core.packages.half_installed import list_half_installed_packages
-from trialboot.core.packages.note import (
+from trialboot.core.packages.hook_note import (
     NOBODY,
     HookNote,
     find_package_manager_process,
@@ -27,14 +27,14 @@ from trialboot.core.packages.note import (
 from trialboot.core.packages.transaction import (
     NO_REPORT,
     ClockReading,
-    Condition,
     HistoryRecord,
     Journal,
+    PackageDatabaseState,
     RunState,
     Transaction,
     count_changed_packages,
 )
-from trialboot.core.plain_text import shorten
+from trialboot.core.safe_text import shorten
 
 QUIET: Final = 60.0
 """Seconds after an end note in which the same leader can resume the same transaction.
@@ -279,7 +279,7 @@ def _why_interrupted(each: Transaction, boot: str, alive: frozenset[int]) -> str
 
 def merge_database_diff_into_journal(
     journal: Journal,
-    condition: Condition,
+    condition: PackageDatabaseState,
     changes: tuple[PackageChange, ...] | Unknown,
     *,
     now: ClockReading,
@@ -349,7 +349,7 @@ def _make_transaction_without_notes(journal: Journal, now: ClockReading) -> Tran
     )
 
 
-def _finalize_transaction(last: Transaction, condition: Condition) -> Transaction:
+def _finalize_transaction(last: Transaction, condition: PackageDatabaseState) -> Transaction:
     """Set the final state of a transaction that is over, with what apt has written about it."""
     record = _find_apt_history_record(last, condition)
     if record is not None:
@@ -376,7 +376,9 @@ _WITH_HISTORY: Final = frozenset(
 )
 
 
-def _find_apt_history_record(last: Transaction, condition: Condition) -> HistoryRecord | None:
+def _find_apt_history_record(
+    last: Transaction, condition: PackageDatabaseState
+) -> HistoryRecord | None:
     """Return apt's last record if it is about this transaction: not older, and not bare dpkg."""
     record = condition.history
     if not isinstance(record, HistoryRecord) or last.manager not in _WITH_HISTORY:

@@ -5,12 +5,12 @@ from typing import ClassVar, TypeAlias
 
 from trialboot.core.boot_set import BootSet
 from trialboot.core.facts import BootId, EntryId
-from trialboot.core.trial.node import DesiredState
+from trialboot.core.trial.node_state import DesiredState
 
 
 @dataclass(frozen=True, slots=True)
 class Keep:
-    """Copy a whole boot set into the vault, and verify it by hash."""
+    """Copy a whole boot set into the boot store, and verify it by hash."""
 
     boot_set: BootSet
     entry: EntryId
@@ -69,7 +69,7 @@ class SecureRollback:
 
 @dataclass(frozen=True, slots=True)
 class Discard:
-    """Delete a boot set that is no longer needed from the vault, to free its space."""
+    """Delete a boot set that is no longer needed from the boot store, to free its space."""
 
     STORED_AS: ClassVar[str] = "GiveUp"
     boot_set: BootSet
@@ -107,4 +107,4 @@ Action: TypeAlias = (
 )
 
 PIN_ACTIONS = (Keep, PinKnownGood, BootOnce, ForgetOnce, Unpin, Repair, SecureRollback, Discard)
-"""Actions that change the boot loader or the vault: only the pin worker performs them."""
+"""Actions that change the boot loader or the boot store: only the pin worker performs them."""

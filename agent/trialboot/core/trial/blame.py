@@ -8,15 +8,20 @@ import re
 from collections.abc import Collection, Iterable, Iterator, Sequence
 from typing import Final
 
-from trialboot.core.cause import KERNEL_REPORTS, is_refused_by_verifier
-from trialboot.core.differences import names_word, select_panic_parts
-from trialboot.core.nextboot.firmware_parts import group_by_content, select_firmware_parts
-from trialboot.core.part import PartKind, select_parts
-from trialboot.core.trial.values import Blame, Choice, Condemned
-from trialboot.core.update import Dependency, FirmwareRequest, Update, find_changed_dependency
-from trialboot.core.verify.check_name import CheckName, Layer, traits_of
-from trialboot.core.verify.firmware_failures import is_missing_file
-from trialboot.core.verify.verdict import CheckAnswer, Verdict
+from trialboot.core.check_name import CheckName, Layer, traits_of
+from trialboot.core.checks.firmware_failures import is_missing_file
+from trialboot.core.failure_cause import KERNEL_REPORTS, is_refused_by_verifier
+from trialboot.core.suspects import mentions_word, select_panic_parts
+from trialboot.core.trial.values import Blame, BootTarget, Failure
+from trialboot.core.update.firmware_parts import group_by_content, select_firmware_parts
+from trialboot.core.update.part import PartKind, select_parts
+from trialboot.core.update.update import (
+    Dependency,
+    FirmwareRequest,
+    Update,
+    find_changed_dependency,
+)
+from trialboot.core.verdict import CheckAnswer, Verdict
 
 _CODE: Final = (
     PartKind.KERNEL,
@@ -31,7 +36,7 @@ _UNUSABLE_INITRD: Final = re.compile(r"Unable to mount root fs|No working init f
 
 
 def assign_blame(
-    failed: Condemned, update: Update, verdict: Verdict | None = None, *, may_split: bool = False
+    failed: Failure, update: Update, verdict: Verdict | None = None, *, may_split: bool = False
 ) -> Blame:
     """Return what the failure of an update is blamed on; `verdict` is what has ended it."""
     errors = list_kernel_errors(failed)
@@ -51,18 +56,18 @@ def assign_blame(
     )
 
 
-def _was_refused_by_verifier(failed: Condemned) -> bool:
+def _was_refused_by_verifier(failed: Failure) -> bool:
     return bool(failed.programs) or is_refused_by_verifier(failed.reasons)
 
 
-def list_kernel_errors(failed: Condemned) -> tuple[str, ...]:
+def list_kernel_errors(failed: Failure) -> tuple[str, ...]:
     """Return the kernel's lines that count against a boot. 0.6.0 has only quoted them."""
     quotes = (each for each in failed.reasons if each.startswith(KERNEL_REPORTS))
     return failed.kernel_errors or tuple(each.removeprefix(KERNEL_REPORTS) for each in quotes)
 
 
 def _find_lines(name: str, lines: Iterable[str]) -> list[str]:
-    return [line for line in lines if names_word(line, name)]
+    return [line for line in lines if mentions_word(line, name)]
 
 
 def _is_missing_from_initrd(request: FirmwareRequest, errors: Iterable[str]) -> bool:
@@ -71,7 +76,7 @@ def _is_missing_from_initrd(request: FirmwareRequest, errors: Iterable[str]) -> 
 
 
 def _select_dependencies(
-    failed: Condemned, present: Sequence[str], verdict: Verdict | None
+    failed: Failure, present: Sequence[str], verdict: Verdict | None
 ) -> Iterator[str]:
     checks = verdict.checks if verdict else ()
     faults = {each.name: each.reasons for each in checks if each.answer is CheckAnswer.FAIL}
@@ -93,7 +98,7 @@ def _select_dependencies(
 # --- what it stops ------------------------------------------------------------------------------
 
 
-def list_suspects(failed: Condemned, others: Iterable[Condemned] = ()) -> frozenset[str]:
+def list_suspects(failed: Failure, others: Iterable[Failure] = ()) -> frozenset[str]:
     """Return the parts that may have caused a failure; none if they are not known.
 
     If some of its parts have failed without the rest, in one of the `others`, that explains it.
@@ -117,35 +122,35 @@ def list_suspects(failed: Condemned, others: Iterable[Condemned] = ()) -> frozen
     return named.difference(blame.cleared) or explained or parts.difference(blame.cleared)
 
 
-def list_suspect_contents(failed: Condemned, suspects: Collection[str]) -> tuple[str, ...]:
+def list_suspect_contents(failed: Failure, suspects: Collection[str]) -> tuple[str, ...]:
     """Return the digests by which some suspects are recognised after they were repacked."""
     return tuple(
         sorted(group_by_content(suspects, failed.blame.plain_names if failed.blame else ()))
     )
 
 
-def find_failure(failures: Sequence[Condemned], choice: Choice) -> Condemned | None:
+def find_failure(failures: Sequence[Failure], target: BootTarget) -> Failure | None:
     """Return the newest of these failures that stops a boot set; None if none does."""
-    return next((each for each in reversed(failures) if applies_to(each, choice)), None)
+    return next((each for each in reversed(failures) if does_failure_stop(each, target)), None)
 
 
-def applies_to(failed: Condemned, choice: Choice) -> bool:
+def does_failure_stop(failed: Failure, target: BootTarget) -> bool:
     """Return whether a failure stops a boot set. An inconclusive one stops only its own update."""
-    if failed.fingerprint == choice.boot_set.fingerprint:
+    if failed.fingerprint == target.boot_set.fingerprint:
         return True
-    if not (failed.blame and choice.update and (suspects := list_suspects(failed))):
+    if not (failed.blame and target.update and (suspects := list_suspects(failed))):
         return False
     if not failed.is_conclusive:
-        return failed.blame.parts == choice.update.parts
-    present = group_by_content(choice.update.parts, choice.update.plain_names)
+        return failed.blame.parts == target.update.parts
+    present = group_by_content(target.update.parts, target.update.plain_names)
     is_repacked = present.keys() >= {*list_suspect_contents(failed, suspects)}
-    return is_repacked or suspects.issubset(choice.update.parts)
+    return is_repacked or suspects.issubset(target.update.parts)
 
 
 # --- when it ends -------------------------------------------------------------------------------
 
 
-def list_dependencies(failed: Condemned, others: Sequence[Condemned] = ()) -> tuple[str, ...]:
+def list_dependencies(failed: Failure, others: Sequence[Failure] = ()) -> tuple[str, ...]:
     """Return what a failure depends on, by its present suspects and the kernel's lines."""
     if failed.blame is None:
         return ()
@@ -163,18 +168,20 @@ def list_dependencies(failed: Condemned, others: Sequence[Condemned] = ()) -> tu
     return tuple(found)
 
 
-def _is_firmware_to_blame(failed: Condemned, others: Iterable[Condemned]) -> bool:
+def _is_firmware_to_blame(failed: Failure, others: Iterable[Failure]) -> bool:
     suspects = list_suspects(failed, others)
     return 0 < len(suspects) == len(select_firmware_parts(suspects))
 
 
-def find_what_ends(failed: Condemned, others: Sequence[Condemned], wanted: Choice) -> str:
+def find_dependency_that_ends_failure(
+    failed: Failure, others: Sequence[Failure], wanted: BootTarget
+) -> str:
     """Return the changed dependency that ends a failure; empty while it stands.
 
     All but the CNI belong to a boot set: the files of a later kernel end no failure of this one.
     """
     present = wanted.update.dependencies if wanted.update else ()
-    if not (applies_to(failed, wanted) or _is_firmware_to_blame(failed, others)):
+    if not (does_failure_stop(failed, wanted) or _is_firmware_to_blame(failed, others)):
         present = Dependency.CNI.select(present)
     return find_changed_dependency(list_dependencies(failed, others), present)
 

@@ -3,17 +3,17 @@
 from collections import Counter
 from collections.abc import Sequence
 from dataclasses import dataclass, replace
-from typing import Final
+from typing import ClassVar, Final
 
 from trialboot.core.facts import BootId
-from trialboot.core.language import Word
+from trialboot.core.python_compat import TextEnum
 from trialboot.core.timestamp import Timestamp
 
 MAX_ENDS: Final = 48
 MAX_DUMPS: Final = 256
 
 
-class Ending(Word):
+class Ending(TextEnum):
     """How a boot ended. They are written to disk by these names: never rename one."""
 
     ORDERLY = "orderly"
@@ -67,8 +67,10 @@ class Crashes:
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
-class Ends:
+class BootEnds:
     """The record of how the last boots ended."""
+
+    STORED_AS: ClassVar[str] = "Ends"
 
     boot: BootId
     """The boot that has read the evidence last."""
@@ -90,7 +92,7 @@ class EndedBoot:
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
-class Dump:
+class CrashLog:
     """A kernel log that pstore or kdump has saved at a crash."""
 
     identity: str
@@ -100,21 +102,23 @@ class Dump:
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
-class Evidence:
+class BootEndEvidence:
     """What a boot finds about the boots before it."""
 
     boots: tuple[EndedBoot, ...] = ()
     """The oldest first."""
-    dumps: tuple[Dump, ...] = ()
+    dumps: tuple[CrashLog, ...] = ()
     """All dumps on this host, the oldest first."""
     by_watchdog: bool = False
     """A watchdog reports that it caused the last reset."""
     after_drill: bool = False
 
 
-def record_boot_ends(before: Ends | None, found: Evidence, boot: BootId, at: Timestamp) -> Ends:
+def record_boot_ends(
+    before: BootEnds | None, found: BootEndEvidence, boot: BootId, at: Timestamp
+) -> BootEnds:
     """Add the boots that have ended to the record. Dumps older than the record count for none."""
-    known = before or Ends(boot=boot, dumps=tuple(dump.identity for dump in found.dumps))
+    known = before or BootEnds(boot=boot, dumps=tuple(dump.identity for dump in found.dumps))
     recorded = {end.boot for end in known.ends}
     new = [
         BootEnd(
@@ -135,7 +139,7 @@ def record_boot_ends(before: Ends | None, found: Evidence, boot: BootId, at: Tim
     new = [replace(end, on_purpose=found.after_drill) for end in new]
     crashes = Counter({each.release: each.count for each in known.crashes})
     crashes.update(end.release for end in new if end.is_crash)
-    return Ends(
+    return BootEnds(
         boot=boot,
         ends=(*known.ends, *new)[-MAX_ENDS:],
         dumps=(*known.dumps, *(dump.identity for dump in dumps))[-MAX_DUMPS:],
@@ -143,13 +147,13 @@ def record_boot_ends(before: Ends | None, found: Evidence, boot: BootId, at: Tim
     )
 
 
-def is_unrecorded_boot(boot: BootId, record: Ends, listed: Sequence[str]) -> bool:
+def is_unrecorded_boot(boot: BootId, record: BootEnds, listed: Sequence[str]) -> bool:
     """Return whether a boot is neither in the record, nor `listed` as having come up."""
     return boot not in {record.boot, *listed, *(end.boot for end in record.ends if end.boot)}
 
 
 def _assign_crash_dumps_to_boot(
-    ends: Sequence[BootEnd], dumps: Sequence[Dump], boot: BootId, at: Timestamp
+    ends: Sequence[BootEnd], dumps: Sequence[CrashLog], boot: BootId, at: Timestamp
 ) -> list[BootEnd]:
     """Lay new dumps to the last abrupt end of their kernel, or to a boot that left no id.
 

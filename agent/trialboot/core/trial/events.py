@@ -8,8 +8,8 @@ from trialboot.core.facts import BootId, Unknown
 from trialboot.core.packages.change import PackageChange
 from trialboot.core.timestamp import NEVER, Timestamp
 from trialboot.core.trial.boot_end import BootEnd
-from trialboot.core.trial.values import Choice, Failure
-from trialboot.core.verify.verdict import Verdict
+from trialboot.core.trial.values import BootTarget, DrillFault
+from trialboot.core.verdict import Verdict
 
 NOT_LOOKED_AT: Final = Unknown("not looked at")
 
@@ -25,10 +25,10 @@ class Booted:
 
     at: Timestamp
     boot: BootId
-    running: Choice | Unknown
+    running: BootTarget | Unknown
     once_pending: bool
     """The boot loader still holds a one-shot."""
-    once: Choice | Unknown | None = NOT_LOOKED_AT
+    once: BootTarget | Unknown | None = NOT_LOOKED_AT
     """What this one-shot boots. If that is not known, the one-shot counts as ours."""
     instead: str = ""
     """Why the known-good was booted although a one-shot for a candidate was consumed.
@@ -59,8 +59,8 @@ class SnapshotTaken:
     """A snapshot has read what the host's own configuration would boot next."""
 
     at: Timestamp
-    wanted: Choice | Unknown
-    once: Choice | Unknown | None = NOT_LOOKED_AT
+    wanted: BootTarget | Unknown
+    once: BootTarget | Unknown | None = NOT_LOOKED_AT
     """What the boot loader's one-shot boots; None if there is no one-shot."""
     clock_is_right: bool = True
     """Whether `at` can be trusted to expire a hold: after a boot the clock may be years ahead."""
@@ -172,7 +172,7 @@ class DrillWanted:
 
     at: Timestamp
     boot: BootId
-    failure: Failure
+    failure: DrillFault
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -188,7 +188,7 @@ class UnknownForLong:
     """The wanted boot set has been unknown for a day."""
 
     at: Timestamp
-    once: Choice | Unknown | None = NOT_LOOKED_AT
+    once: BootTarget | Unknown | None = NOT_LOOKED_AT
     """As in `SnapshotTaken`."""
 
 

@@ -17,5 +17,5 @@ class Policy:
     probation_seconds: float = 0.0
     """For how long after its blessing crashes can still fail a boot set."""
     second_trial: bool = False
-    """A trial that ends in doubt is repeated once, after `pause_seconds`."""
+    """A trial that ends inconclusively is repeated once, after `pause_seconds`."""
     pause_seconds: float = 0.0

@@ -4,7 +4,8 @@ from dataclasses import dataclass, field, replace
 from typing import ClassVar
 
 from trialboot.core.boot_set import BootSet, Fingerprint
-from trialboot.core.cause import sort_cause_first
+from trialboot.core.failure_cause import sort_cause_first
+from trialboot.core.shared_terms import ComparisonResult, Phase
 from trialboot.core.timeline_tags import TimelineTag
 from trialboot.core.timestamp import NEVER, Timestamp
 from trialboot.core.trial.actions import Action
@@ -12,9 +13,9 @@ from trialboot.core.trial.stored_trial import StoredTrial, TrialFields
 from trialboot.core.trial.values import (
     MAX_TIMELINE,
     Armed,
-    Choice,
-    Condemned,
+    BootTarget,
     Drill,
+    Failure,
     LostOneShots,
     Pinned,
     Probation,
@@ -23,8 +24,7 @@ from trialboot.core.trial.values import (
     TimelineEntry,
     Unpinned,
 )
-from trialboot.core.verify.verdict import Verdict
-from trialboot.core.words import Control, Phase
+from trialboot.core.verdict import Verdict
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -43,12 +43,12 @@ class Trial(TrialFields):
         return self.stage.phase
 
     @property
-    def candidate(self) -> Choice | None:
+    def candidate(self) -> BootTarget | None:
         """The boot set that is armed, on trial, or has just failed."""
         return None if isinstance(self.stage, Steady) else self.stage.candidate
 
     @property
-    def replaced(self) -> Choice | None:
+    def replaced(self) -> BootTarget | None:
         """As in `Armed`."""
         return self.stage.replaced if isinstance(self.stage, Armed) else None
 
@@ -80,7 +80,7 @@ class Trial(TrialFields):
 
     @property
     def previous(self) -> BootSet | None:
-        """The known-good before this one; it is still in the vault."""
+        """The known-good before this one; it is still in the boot store."""
         return self.pin.previous
 
     @property
@@ -118,7 +118,7 @@ class LoaderState:
 
     default: BootSet | None = None
     """The kept boot set in our menu entry; None if the default is the host's own."""
-    one_shot: Choice | None = None
+    one_shot: BootTarget | None = None
 
 
 def desired_loader(trial: Trial) -> LoaderState:
@@ -131,9 +131,9 @@ def desired_loader(trial: Trial) -> LoaderState:
                 replace(candidate, update=None) if candidate and candidate.update else candidate,
             )
         case Pinned(good, BootSet() as previous, Probation(guard=entry)), _ if entry:
-            return LoaderState(previous, Choice(entry=entry, boot_set=good))
+            return LoaderState(previous, BootTarget(entry=entry, boot_set=good))
         case Pinned(good), Steady(Drill(entry=entry, cut_off=None)) if entry:
-            return LoaderState(good, Choice(entry=entry, boot_set=good))
+            return LoaderState(good, BootTarget(entry=entry, boot_set=good))
         case Pinned(good), _:
             return LoaderState(good)
         case _:
@@ -145,7 +145,7 @@ def is_network_drill_active(trial: Trial) -> bool:
     return trial.drill is not None and trial.drill.cut_off == trial.boot
 
 
-def is_known_good(trial: Trial, running: Choice) -> bool:
+def is_known_good(trial: Trial, running: BootTarget) -> bool:
     """Return whether the running boot set is the known-good."""
     good = trial.known_good
     return good is not None and running.boot_set.fingerprint == good.fingerprint
@@ -156,7 +156,7 @@ def is_failed_boot_set(trial: Trial, boot_set: BootSet) -> bool:
     return any(c.fingerprint == boot_set.fingerprint for c in trial.condemned)
 
 
-def list_withdrawn_failures(trial: Trial) -> tuple[Condemned, ...]:
+def list_withdrawn_failures(trial: Trial) -> tuple[Failure, ...]:
     """Return the last failures that no longer count."""
     return tuple(each for each in trial.forgiven if not each.in_doubt)
 
@@ -177,23 +177,23 @@ def is_previous_known_good_running(trial: Trial) -> bool:
     return trial.running is not None and trial.running.boot_set == trial.previous
 
 
-def one_shot_for_probation(trial: Trial) -> Choice | None:
+def one_shot_for_probation(trial: Trial) -> BootTarget | None:
     """Return the one-shot that boots a known-good on probation; None if the default boots it."""
     desired = desired_loader(trial)
     return desired.one_shot if desired.default != trial.known_good else None
 
 
-def is_same_entry_or_boot_set(one: Choice, other: Choice) -> bool:
+def is_same_entry_or_boot_set(one: BootTarget, other: BootTarget) -> bool:
     """Return whether entry or boot set are the same: a package run may change an entry's files."""
     return one.entry == other.entry or one.boot_set.fingerprint == other.boot_set.fingerprint
 
 
-def is_own_one_shot(trial: Trial, once: Choice) -> bool:
+def is_own_one_shot(trial: Trial, once: BootTarget) -> bool:
     """Return whether a one-shot is the desired one, or boots the candidate that was replaced."""
     ours = filter(None, (desired_loader(trial).one_shot, trial.replaced))
     if trial.phase is Phase.ARMED:
-        return any(is_same_entry_or_boot_set(once, choice) for choice in ours)
-    return any(once.entry == choice.entry for choice in ours)
+        return any(is_same_entry_or_boot_set(once, target) for target in ours)
+    return any(once.entry == target.entry for target in ours)
 
 
 def is_exempt_from_permission(trial: Trial) -> bool:
@@ -211,25 +211,25 @@ def is_last_failure_a_shared_fault(trial: Trial) -> bool:
     return bool(trial.condemned) and trial.condemned[-1].is_shared
 
 
-def remaining_objections(trial: Trial, wanted: Choice) -> tuple[str, ...]:
+def remaining_objections(trial: Trial, wanted: BootTarget) -> tuple[str, ...]:
     """Return the objections to a boot set that the operator has not overruled."""
     return () if wanted.boot_set.fingerprint in trial.allowed else wanted.objections
 
 
-def trial_obstacles(trial: Trial, wanted: Choice) -> tuple[str, ...]:
+def trial_obstacles(trial: Trial, wanted: BootTarget) -> tuple[str, ...]:
     """Return why this host cannot try a boot set, with evidence from its own boots first."""
     seen = (trial.misled, trial.loses_once) if trial.pinned else ()
     return (*(why for why in seen if why), *wanted.obstacles)
 
 
-def obstacles_and_objections(trial: Trial, wanted: Choice) -> tuple[str, ...]:
+def obstacles_and_objections(trial: Trial, wanted: BootTarget) -> tuple[str, ...]:
     """Return why a boot set is not tried: obstacles first. Empty if it can be tried."""
     return (*trial_obstacles(trial, wanted), *remaining_objections(trial, wanted))
 
 
 def end_trial(trial: Trial, stage: Stage) -> Trial:
     """Move to a stage after the trial. A fault not found on the known-good is the candidate's."""
-    pending = {Control.PENDING, Control.DOUBTED}
+    pending = {ComparisonResult.PENDING, ComparisonResult.DOUBTED}
     failed = (replace(c, comparison=None) if c.control in pending else c for c in trial.condemned)
     return replace(trial, stage=stage, condemned=tuple(failed))
 

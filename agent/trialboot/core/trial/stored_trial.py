@@ -6,15 +6,17 @@ from typing import ClassVar
 
 from trialboot.core.boot_set import BootSet, Fingerprint
 from trialboot.core.facts import BootId
-from trialboot.core.record import parse_record
+from trialboot.core.record_codec import parse_record
+from trialboot.core.shared_terms import Phase, short_fingerprint
 from trialboot.core.timestamp import NEVER, Timestamp
 from trialboot.core.trial.values import (
     NO_BOOT,
     Armed,
-    Choice,
-    Condemned,
+    BootStoreShortage,
+    BootTarget,
     Drill,
-    Drilled,
+    DrillResult,
+    Failure,
     Hold,
     LostOneShots,
     Pinned,
@@ -25,10 +27,8 @@ from trialboot.core.trial.values import (
     Steady,
     TimelineEntry,
     Unpinned,
-    VaultShortage,
 )
-from trialboot.core.verify.verdict import Verdict
-from trialboot.core.words import Phase, short_fingerprint
+from trialboot.core.verdict import Verdict
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -47,12 +47,12 @@ class TrialFields:
     """The last desired state for the Node object was to cordon it."""
     boot: BootId = NO_BOOT
     """The boot of the last `Booted` event."""
-    running: Choice | None = None
+    running: BootTarget | None = None
     """What this boot loaded; None while that is not known."""
-    condemned: tuple[Condemned, ...] = ()
+    condemned: tuple[Failure, ...] = ()
     forgiven_at: Timestamp = NEVER
     """When the operator last ran «retry». Failures reported to the fleet before are withdrawn."""
-    forgiven: tuple[Condemned, ...] = ()
+    forgiven: tuple[Failure, ...] = ()
     """Boot sets that have failed here, and may be tried again."""
     cures: tuple[Cure, ...] = ()
     """Only kept, so that the records of releases up to 0.6.0 open whole."""
@@ -72,11 +72,11 @@ class TrialFields:
     hold: Hold | None = None
     next_unknown: str = ""
     """Why the wanted boot set is unknown; empty if it is known, and in observe mode."""
-    drilled: Drilled | None = None
+    drilled: DrillResult | None = None
     misled: str = ""
     """Evidence from this boot that the boot loader reads another menu; empty without any."""
-    lack: VaultShortage | None = None
-    """The last candidate that did not fit in the vault; None once a candidate is armed."""
+    lack: BootStoreShortage | None = None
+    """The last candidate that did not fit in the boot store; None once a candidate is armed."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -89,8 +89,8 @@ class StoredTrial(TrialFields):
     known_good: BootSet | None = None
     pinned: bool = False
     previous: BootSet | None = None
-    candidate: Choice | None = None
-    replaced: Choice | None = None
+    candidate: BootTarget | None = None
+    replaced: BootTarget | None = None
     alone: Fingerprint | None = None
     drill: Drill | None = None
     once_lost: bool = False

@@ -9,6 +9,7 @@ from typing import Final
 
 from trialboot.core.facts import BootId
 from trialboot.core.packages.change import describe_package_changes
+from trialboot.core.shared_terms import Outcome, Phase
 from trialboot.core.timestamp import NEVER, Timestamp
 from trialboot.core.trial.events import Judgement
 from trialboot.core.trial.state import (
@@ -19,13 +20,12 @@ from trialboot.core.trial.state import (
     summarize_verdict_reasons,
 )
 from trialboot.core.trial.values import AT_REST
-from trialboot.core.verify.verdict import (
+from trialboot.core.verdict import (
     CheckAnswer,
     Verdict,
-    is_cut_off,
+    is_verdict_without_api_server,
     works_without_runtime_setup,
 )
-from trialboot.core.words import Outcome, Phase
 
 EVERY_CHECK: Final = "*"
 """Stands for all checks, once a boot has been sound or the operator has blessed it."""
@@ -42,7 +42,7 @@ def list_passed_checks(trial: Trial) -> tuple[str, ...]:
 
 def is_verdict_awaited(trial: Trial) -> bool:
     """Return whether it is still open if the trial's boot can do a node's work."""
-    is_open = trial.judged is None or is_cut_off(trial.judged)
+    is_open = trial.judged is None or is_verdict_without_api_server(trial.judged)
     return is_open and EVERY_CHECK not in list_passed_checks(trial)
 
 
@@ -62,8 +62,10 @@ def with_verdict(trial: Trial, event: Judgement) -> Trial:
     if verdict.outcome is Outcome.UNSURE or is_test:
         return trial
     if EVERY_CHECK not in trial.passed and _breaks_node(verdict):
-        return replace(trial, broken=f"{summarize_verdict_reasons(verdict)}{name_packages(event)}")
-    return trial if is_cut_off(verdict) else replace(trial, broken="")
+        return replace(
+            trial, broken=f"{summarize_verdict_reasons(verdict)}{name_suspect_packages(event)}"
+        )
+    return trial if is_verdict_without_api_server(verdict) else replace(trial, broken="")
 
 
 def _breaks_node(verdict: Verdict) -> bool:
@@ -71,7 +73,7 @@ def _breaks_node(verdict: Verdict) -> bool:
     return not (is_spared or works_without_runtime_setup(verdict.checks))
 
 
-def name_packages(event: Judgement) -> str:
+def name_suspect_packages(event: Judgement) -> str:
     """Return the packages that may have caused a fault, as the end of a sentence; or empty."""
     changes = describe_package_changes(event.packages)
     return changes and f"; changed since the last good boot: {changes}"

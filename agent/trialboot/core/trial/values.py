@@ -6,11 +6,11 @@ from typing import ClassVar, Final, Literal, TypeAlias
 
 from trialboot.core.boot_set import BootSet, Fingerprint
 from trialboot.core.facts import BootId, EntryId
-from trialboot.core.language import Word
+from trialboot.core.python_compat import TextEnum
+from trialboot.core.shared_terms import SHARED, ComparisonResult, Phase
 from trialboot.core.timeline_tags import TimelineTag, read_tag_of_older_text
 from trialboot.core.timestamp import NEVER, Timestamp
-from trialboot.core.update import FirmwareRequest, PlainNames, Update
-from trialboot.core.words import SHARED, Control, Phase
+from trialboot.core.update.update import FirmwareRequest, PlainNames, Update
 
 MAX_TIMELINE: Final = 24
 MAX_ALLOWED: Final = 8
@@ -22,8 +22,10 @@ AT_REST: Final = frozenset({Phase.STEADY, Phase.ARMED, Phase.RECOVERED})
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
-class Choice:
+class BootTarget:
     """A boot set and the menu entry that loads it."""
+
+    STORED_AS: ClassVar[str] = "Choice"
 
     entry: EntryId
     boot_set: BootSet
@@ -41,7 +43,7 @@ class Choice:
 class Comparison:
     """The state of the comparison between a failed trial and the known-good's boot after it."""
 
-    result: Control
+    result: ComparisonResult
     faults: tuple[str, ...] = ()
     """What was broken under the candidate; kept only until the known-good has a verdict."""
 
@@ -66,8 +68,10 @@ class Blame:
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
-class Condemned:
+class Failure:
     """The record of a failure, for this node, the board and the firmware that is held back."""
+
+    STORED_AS: ClassVar[str] = "Condemned"
 
     fingerprint: Fingerprint
     release: str
@@ -82,7 +86,7 @@ class Condemned:
     recalled: bool = False
     """It was withdrawn after it had passed its trial: by the operator, unless `in_soak`."""
     in_doubt: bool = False
-    """It was a first trial, and ended without proof: a second one decides (see `doubt`)."""
+    """It was a first trial, and ended without proof: a second one decides (see `second_trial`)."""
     blame: Blame | None = None
     """None while it is not known what the boot set changed. Then only that boot set is stopped."""
     kernel_errors: tuple[str, ...] = ()
@@ -108,7 +112,7 @@ class Condemned:
         return self.recalled and bool(self.reasons)
 
     @property
-    def control(self) -> Control | None:
+    def control(self) -> ComparisonResult | None:
         """The result of the comparison with the known-good; None if the change is to blame."""
         return self.comparison.result if self.comparison else None
 
@@ -132,8 +136,8 @@ class Refused:
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
-class VaultShortage:
-    """A candidate that did not fit in the vault. It is not armed again until there is space."""
+class BootStoreShortage:
+    """An update that did not fit in the boot store. It is not armed until there is space."""
 
     STORED_AS: ClassVar[str] = "Lack"
     fingerprint: Fingerprint
@@ -158,7 +162,7 @@ class Hold:
 class Probation:
     """The days after a blessing, in which crashes can still fail the known-good."""
 
-    blessed: Choice
+    blessed: BootTarget
     since: Timestamp
     guard: EntryId | None = None
     """The host's entry that a one-shot boots, while the default is the previous known-good."""
@@ -173,7 +177,7 @@ class Probation:
     """The same two counts, for the same length of time before the blessing."""
 
 
-class Failure(Word):
+class DrillFault(TextEnum):
     """How a drill makes a boot fail. They are written to disk by these names: never rename one."""
 
     PANIC = "panic"
@@ -186,14 +190,14 @@ class Failure(Word):
     @property
     def display_name(self) -> str:
         """The name of the failure in messages, to follow «a»."""
-        return "lost network" if self is Failure.NETWORK else str(self)
+        return "lost network" if self is DrillFault.NETWORK else str(self)
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Drill:
     """A single boot of the known-good, through the host's own entry, that fails on purpose."""
 
-    failure: Failure
+    failure: DrillFault
     at: Timestamp
     boot: BootId
     """The boot in which the operator asked for it."""
@@ -206,10 +210,12 @@ class Drill:
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
-class Drilled:
+class DrillResult:
     """The result of the last drill."""
 
-    failure: Failure
+    STORED_AS: ClassVar[str] = "Drilled"
+
+    failure: DrillFault
     at: Timestamp
     boot: BootId
     """The boot that followed the drill."""
@@ -260,9 +266,9 @@ class Armed:
     """The next boot is a trial."""
 
     phase: ClassVar[Phase] = Phase.ARMED
-    candidate: Choice | None
+    candidate: BootTarget | None
     """None if it could not be kept, but an earlier one-shot may have booted it."""
-    replaced: Choice | None = None
+    replaced: BootTarget | None = None
     """The previously armed candidate. After a power cut it may still have been booted."""
     alone: bool = False
     """A reboot may try the candidate without the fleet's permission."""
@@ -275,7 +281,7 @@ class Started:
     """A candidate is on trial, or has failed."""
 
     phase: Literal[Phase.TRIAL, Phase.CONDEMNED, Phase.RECOVERED, Phase.STRANDED]
-    candidate: Choice | None
+    candidate: BootTarget | None
 
 
 Stage: TypeAlias = Steady | Armed | Started
@@ -286,7 +292,7 @@ Stage: TypeAlias = Steady | Armed | Started
 
 @dataclass(frozen=True, slots=True)
 class Unpinned:
-    """The boot loader is the host's own. The vault may have boot sets from an armed time."""
+    """The boot loader is the host's own. The boot store may have boot sets from an armed time."""
 
     known_good: BootSet | None = None
     previous: BootSet | None = None
@@ -294,7 +300,7 @@ class Unpinned:
 
 @dataclass(frozen=True, slots=True)
 class Pinned:
-    """The known-good is in the vault, and the boot loader boots it."""
+    """The known-good is in the boot store, and the boot loader boots it."""
 
     known_good: BootSet
     previous: BootSet | None = None

@@ -7,24 +7,11 @@ firmware, also where the initrd is stale. So a trial loads exactly what it would
 from collections.abc import Callable, Collection
 from dataclasses import dataclass, field, replace
 
+from trialboot.core.board_update import BoardUpdate
 from trialboot.core.boot_set import BootSet
-from trialboot.core.candidate import Candidate
 from trialboot.core.facts import EntryId, Unknown
 from trialboot.core.file_tree import hash_file_tree
-from trialboot.core.nextboot import firmware_names, firmware_parts, substitution
-from trialboot.core.nextboot.change import Change
-from trialboot.core.nextboot.facts import Module
-from trialboot.core.nextboot.firmware_changes import firmware_changes, list_requests_by_driver
-from trialboot.core.nextboot.initrd_copies import (
-    BootFirmware,
-    find_loaded_firmware,
-    find_stale_paths,
-)
-from trialboot.core.nextboot.parts import describe_update, find_needed_files, name_initrd
-from trialboot.core.nextboot.snapshot import BootDetail
-from trialboot.core.nextboot.substitution import Substitution
-from trialboot.core.part import PartKind, select_parts
-from trialboot.core.trial.held_firmware import (
+from trialboot.core.trial.held_back_firmware import (
     THIS_NODE,
     FirmwareFailure,
     InstalledFirmware,
@@ -34,6 +21,19 @@ from trialboot.core.trial.held_firmware import (
     resolve_recalls,
 )
 from trialboot.core.trial.state import Trial, is_failed_boot_set
+from trialboot.core.update import firmware_names, firmware_parts, firmware_substitution
+from trialboot.core.update.change import Change
+from trialboot.core.update.facts import Module
+from trialboot.core.update.firmware_changes import firmware_changes, list_requests_by_driver
+from trialboot.core.update.firmware_substitution import Substitution
+from trialboot.core.update.initrd_copies import (
+    BootFirmware,
+    find_loaded_firmware,
+    find_stale_paths,
+)
+from trialboot.core.update.part import PartKind, select_parts
+from trialboot.core.update.parts import describe_update, find_needed_files, name_initrd
+from trialboot.core.update.snapshot import BootDetail
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -46,7 +46,7 @@ class FirmwareFacts:
     loaded: tuple[Module, ...] | Unknown
     elsewhere: tuple[FirmwareFailure, ...]
     read_previous: Callable[[], BootFirmware | None]
-    identify: Callable[[BootDetail, BootDetail, tuple[Change, ...]], Candidate | None]
+    identify: Callable[[BootDetail, BootDetail, tuple[Change, ...]], BoardUpdate | None]
     hash_initrds: Callable[[Substitution, BootDetail], str | Unknown]
     """Returns the identity of a plan's initrds, or why this host cannot boot them."""
 
@@ -114,7 +114,7 @@ def _choose(trial: Trial, facts: FirmwareFacts, base: BootDetail) -> tuple[dict[
         needed=frozenset(firmware_names.name_firmware_files(own, needed)),
     )
     if facts.elsewhere and (change := facts.identify(base, own, rows)):
-        installed = replace(installed, on_board=frozenset(change.parts), cohort=change.like)
+        installed = replace(installed, on_board=frozenset(change.parts), node_group=change.like)
     elsewhere = resolve_recalls(facts.elsewhere, sorted(used | installed.on_board))
     failures = (*list_own_failures(trial, update.parts), *elsewhere)
     held = choose_parts_to_hold(failures, installed, facts.good.detail.boot_set, own.boot_set)
@@ -166,11 +166,13 @@ def _make_plan(
     plan = Substitution(entry=facts.entry, source=old.boot_set, files=files)
     if files:
         kept = find_loaded_firmware(source, own, list_requests_by_driver(old, facts.loaded))
-        tree = substitution.substitute_files(own.detail.firmware, kept.detail.firmware, {*files})
+        tree = firmware_substitution.substitute_files(
+            own.detail.firmware, kept.detail.firmware, {*files}
+        )
         own = replace(own, detail=replace(own.detail, firmware=tree))
         plan = replace(
             plan,
-            linked=substitution.find_linked_paths(tree, files),
+            linked=firmware_substitution.find_linked_paths(tree, files),
             from_initrd=tuple(pair for pair in kept.from_initrd.items() if pair[0] in files),
         )
     detail = own.detail

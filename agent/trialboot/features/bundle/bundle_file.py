@@ -14,16 +14,21 @@ from typing import Any, Final
 
 from trialboot import __version__
 from trialboot.config import Config
+from trialboot.core.checks.network.active_proof import Proof
 from trialboot.core.errors import HostError
 from trialboot.core.facts import Unknown
-from trialboot.core.masking import mask_json
-from trialboot.core.record import parse_record, to_json_value
+from trialboot.core.record_codec import parse_record, to_json_value
+from trialboot.core.secret_masking import mask_json
 from trialboot.core.trial.events import Judgement
-from trialboot.core.verify.network.active_proof import Proof
-from trialboot.features.bundle.rules.edits import apply_edits, list_edits
-from trialboot.host.door import Host
-from trialboot.host.reading import read_with_size_limit
-from trialboot.verify.readings import MAX_READINGS, Reading, Recording, share_equal_parts
+from trialboot.features.bundle.rules.json_diff import apply_edits, list_edits
+from trialboot.host.host import Host
+from trialboot.host.limited_reads import read_with_size_limit
+from trialboot.verification.judge_readings import (
+    MAX_READINGS,
+    Reading,
+    Recording,
+    share_equal_parts,
+)
 
 FORMAT: Final = 1
 MAX_BYTES: Final = 2 << 20

@@ -10,8 +10,8 @@ from trialboot.features.bundle.bundle_file import pack_bundle, read_bundle
 from trialboot.features.bundle.kept_verdicts import FOLDER, list_kept_verdicts
 from trialboot.features.bundle.rules.retention import KeptVerdict, choose_for_report
 from trialboot.features.bundle.screen import content_rows, verdict_rows
-from trialboot.host.door import Host
 from trialboot.host.files import reraise_oserror_as
+from trialboot.host.host import Host
 from trialboot.loaders.menu_files import read_menu
 from trialboot.report.layout import Block, Command, Headline, Table, Tone
 from trialboot.report.rows import labeled_rows

@@ -6,21 +6,21 @@ from contextlib import suppress
 from typing import Final
 
 from trialboot.config import Config
+from trialboot.core.daemon_paths import STATE
 from trialboot.core.errors import HostError
-from trialboot.core.places import STATE
 from trialboot.core.trial.events import Judgement
 from trialboot.features.bundle.bundle_file import Bundle, pack_bundle
 from trialboot.features.bundle.rules.retention import (
     KeptVerdict,
     choose_file,
-    list_displaced,
+    list_replaced_bundles,
     parse_file_names,
 )
-from trialboot.host.door import Host
 from trialboot.host.files import sync_folder, write_durably
+from trialboot.host.host import Host
 from trialboot.readers.host_state import parse_key_value_lines
 from trialboot.records.proof_records import PROOF
-from trialboot.verify.readings import Recording
+from trialboot.verification.judge_readings import Recording
 
 FOLDER: Final = f"{STATE}/verdicts"
 _SYSTEM: Final = {
@@ -42,13 +42,13 @@ def list_kept_verdicts(host: Host) -> list[KeptVerdict]:
 
 def keep_verdict(host: Host, config: Config, judgement: Judgement, recording: Recording) -> None:
     """Store a verdict unless it repeats the last one. Raises `OSError` and `HostError`."""
-    kept, baseline = list_kept_verdicts(host), recording.baseline
+    kept, expectations = list_kept_verdicts(host), recording.expectations
     new = choose_file(
         kept,
         judgement.boot,
         judgement.verdict,
-        baseline.before,
-        is_candidate=baseline.is_candidate,
+        expectations.before,
+        is_candidate=expectations.is_candidate,
     )
     if new is None:
         return
@@ -64,7 +64,7 @@ def keep_verdict(host: Host, config: Config, judgement: Judgement, recording: Re
     # By way of one name, so that power cuts cannot leave more and more drafts.
     write_durably(folder / "new", pack_bundle(bundle))
     (folder / "new").replace(folder / new.name)
-    for old in list_displaced(kept, new):
+    for old in list_replaced_bundles(kept, new):
         (folder / old.name).unlink(missing_ok=True)
     sync_folder(folder)
 

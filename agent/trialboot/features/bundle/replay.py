@@ -10,19 +10,19 @@ from functools import partial
 from typing import Any, TypeVar
 
 from trialboot.config import Config
-from trialboot.core.cause import sort_cause_first
+from trialboot.core.baseline.baseline import Amendments, line_matches_any_pattern
+from trialboot.core.check_name import CheckName
+from trialboot.core.checks.network.active_proof import TARGETS
+from trialboot.core.checks.network.pings import Group, subjects_for_ping_groups
+from trialboot.core.checks.preexisting_faults import mark_subjects_as_not_tried
 from trialboot.core.facts import Unknown
-from trialboot.core.trial.machine.doubt import is_doubtful
-from trialboot.core.verify.check_name import CheckName
-from trialboot.core.verify.learned.contract import Amendments, line_matches_any_pattern
-from trialboot.core.verify.network.active_proof import TARGETS
-from trialboot.core.verify.network.pings import Group, subjects_for_ping_groups
-from trialboot.core.verify.old_faults import leave_out
-from trialboot.core.verify.sample.facts import Process, Unit
-from trialboot.core.verify.verdict import NOT_TRIED, Check, Verdict, make_check
-from trialboot.core.words import Outcome
+from trialboot.core.failure_cause import sort_cause_first
+from trialboot.core.sample.facts import Process, Unit
+from trialboot.core.shared_terms import Outcome
+from trialboot.core.trial.machine.second_trial import is_inconclusive_verdict
+from trialboot.core.verdict import NOT_TRIED, Check, Verdict, make_check
 from trialboot.features.bundle.bundle_file import Bundle
-from trialboot.verify.readings import Judge, Reading, finish_verdict
+from trialboot.verification.judge_readings import Judge, Reading, finish_verdict
 
 _Named = TypeVar("_Named", Unit, Process)
 
@@ -32,12 +32,14 @@ def replay_bundle(
 ) -> Verdict:
     """Return the verdict on a bundle's samples, with its own settings or with others."""
     recording, config = bundle.recording, config or bundle.config
-    baseline = replace(recording.baseline, amendments=amendments or recording.baseline.amendments)
+    expectations = replace(
+        recording.expectations, amendments=amendments or recording.expectations.amendments
+    )
     if not config.node.enabled:
-        baseline = replace(baseline, asks_cluster=False)
-    judge = Judge(baseline, config.verify, recording.readings[0].failures)
+        expectations = replace(expectations, asks_cluster=False)
+    judge = Judge(expectations, config.verify, recording.readings[0].failures)
     for number, recorded in enumerate(recording.readings, start=1):
-        reading = _with_settings(recorded, config, baseline.amendments)
+        reading = _with_settings(recorded, config, expectations.amendments)
         if bundle.config.node.enabled and not config.node.enabled:
             reading = replace(reading, seen=replace(reading.seen, cluster=None))
         checks, _ = judge.run_checks(reading, partial(_recorded_features, reading))
@@ -46,7 +48,7 @@ def replay_bundle(
         if verdict and (recording.is_complete or number == len(recording.readings)):
             if verdict.outcome is Outcome.SOUND and not reading.slow:
                 verdict = replace(verdict, checks=(*verdict.checks, *_never_run()))
-            return finish_verdict(verdict, baseline, reading.seen, recording.kernel)
+            return finish_verdict(verdict, expectations, reading.seen, recording.kernel)
     why = f"the samples end before a verdict, at {judge.pending}"
     return Verdict(outcome=Outcome.UNSURE, reasons=(why,), checks=judge.pending.sample.checks)
 
@@ -57,7 +59,7 @@ def summarize_verdict(verdict: Verdict) -> dict[str, Any]:
     return {
         "outcome": str(verdict.outcome),
         "cause": "".join(sort_cause_first(findings)[:1]),
-        "in_doubt": is_doubtful(verdict),
+        "in_doubt": is_inconclusive_verdict(verdict),
     }
 
 
@@ -85,7 +87,10 @@ def _with_settings(reading: Reading, config: Config, amendments: Amendments) -> 
         reading,
         units=_select(reading.units, config.verify.units),
         processes=_select(reading.processes, config.verify.processes),
-        slow=tuple(leave_out(check, off, "the settings leave it out") for check in reading.slow),
+        slow=tuple(
+            mark_subjects_as_not_tried(check, off, "the settings leave it out")
+            for check in reading.slow
+        ),
     )
 
 

@@ -1,9 +1,9 @@
 """Says what a bundle contains."""
 
+from trialboot.core.baseline.baseline import Baseline, baseline_lines_with_subjects
 from trialboot.core.facts import Unknown
-from trialboot.core.nextboot.sentence import format_count
-from trialboot.core.verify.learned.contract import Contract, contract_lines_with_subjects
-from trialboot.core.words import Outcome
+from trialboot.core.shared_terms import Outcome
+from trialboot.core.update.change_summary import format_count
 from trialboot.features.bundle.bundle_file import Bundle
 from trialboot.features.bundle.replay import summarize_verdict
 from trialboot.report.rows import Row, labeled_rows
@@ -23,12 +23,12 @@ def verdict_rows(bundle: Bundle) -> list[Row]:
 def content_rows(bundle: Bundle) -> list[Row]:
     """Return a row for each part of a bundle."""
     recording, menu = bundle.recording, bundle.menu
-    contract, readings, errors = (
-        recording.baseline.contract,
+    baseline, readings, errors = (
+        recording.expectations.baseline,
         recording.readings,
         recording.kernel.errors,
     )
-    lines = [*contract_lines_with_subjects(contract)] if isinstance(contract, Contract) else []
+    lines = [*baseline_lines_with_subjects(baseline)] if isinstance(baseline, Baseline) else []
     log = errors.why if isinstance(errors, Unknown) else format_count(len(errors), "error")
     has_log = errors or bundle.judgement.verdict.outcome is not Outcome.SOUND
     return [

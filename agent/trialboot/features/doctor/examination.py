@@ -7,14 +7,14 @@ from typing import Final, TypeVar
 
 from trialboot.cluster.api import Api
 from trialboot.config import Config, is_armed, read_config
-from trialboot.core import places
+from trialboot.core import daemon_paths
+from trialboot.core.daemon_paths import MANAGER
 from trialboot.core.errors import ClusterError, LoaderError, RefusedError, TrialbootError
 from trialboot.core.facts import Unknown
-from trialboot.core.gate.board import Membership
-from trialboot.core.loaders.menu import GRUB, SYSTEMD_BOOT, Menu, MenuEntry, resolve_wanted_entry
-from trialboot.core.places import MANAGER
+from trialboot.core.menus.menu import GRUB, SYSTEMD_BOOT, Menu, MenuEntry, resolve_wanted_entry
 from trialboot.core.protection import Protection
-from trialboot.core.trial.outlook import Outlook
+from trialboot.core.rollout.board import BoardMembership
+from trialboot.core.trial.next_boot import NextBoot
 from trialboot.core.trial.state import Decision, Trial, desired_loader
 from trialboot.features.doctor import grubby, safeguards
 from trialboot.features.doctor.kernel_updates import read_kernel_packages
@@ -27,21 +27,21 @@ from trialboot.features.doctor.rules.facts import (
     WatchdogFacts,
 )
 from trialboot.features.fleet.board_client import read_board, supports_admission_policies
-from trialboot.features.fleet.rules.messages import format_patch_command
+from trialboot.features.fleet.rules.board_format import format_patch_command
 from trialboot.features.fleet.rules.settings import find_missing_settings
 from trialboot.features.install import local_files
 from trialboot.features.install.environment import current_python_environment
 from trialboot.features.load_test import load_test
 from trialboot.features.load_test.rules.result import LoadTest, Manifest, describe_untried_objects
 from trialboot.features.rehearsal.last_result import has_qemu
-from trialboot.features.rehearsal.outlook import take_snapshot_and_read_outlook
-from trialboot.host.door import Host
+from trialboot.features.rehearsal.next_boot import take_snapshot_and_read_next_boot
+from trialboot.host.host import Host
 from trialboot.host.systemd import is_booted_with_systemd, read_unit_property
 from trialboot.loaders import safety_facts
-from trialboot.loaders.choice import loader_for_menu
+from trialboot.loaders.detection import loader_for_menu
 from trialboot.loaders.entries import require_bootable_entry
 from trialboot.loaders.firmware_order import read_firmware_boot_alternatives
-from trialboot.loaders.found_disks import find_device_with_same_uuid
+from trialboot.loaders.grub_disks import find_device_with_same_uuid
 from trialboot.loaders.interface import Loader
 from trialboot.loaders.menu_files import (
     KEPT_FIRMWARE,
@@ -51,12 +51,15 @@ from trialboot.loaders.menu_files import (
     menu_path_to_host_path,
     read_menu,
 )
-from trialboot.nextboot.contract import read_baseline_wait
 from trialboot.readers.crashes import read_crash_capture_support
 from trialboot.records import fleet_records, loss_records, status_records, trial_records
+from trialboot.snapshot.baseline_wait import read_baseline_wait
 from trialboot.writers import apt_protection, dropins
+from trialboot.writers.boot_store.free_space import (
+    count_bytes_kept_on_boot_partition,
+    measure_firmware,
+)
 from trialboot.writers.dropins import DoctorSetting
-from trialboot.writers.vault.room import count_bytes_kept_on_boot_partition, measure_firmware
 
 _T = TypeVar("_T")
 _UNITS: Final = ("/usr/lib/systemd/system", "/lib/systemd/system", "/etc/systemd/system")
@@ -72,7 +75,7 @@ def read_host_facts(host: Host) -> DoctorFacts:
     config = _read_or_unknown(lambda: read_config(host))
     decision = trial_records.read_decision(host)  # an unreadable record is left in place
     known = decision.trial if isinstance(decision, Decision) else Trial()
-    outlook = _read_or_unknown(lambda: take_snapshot_and_read_outlook(host, known))
+    next_boot = _read_or_unknown(lambda: take_snapshot_and_read_next_boot(host, known))
     wanted = _find_wanted_entry_if_bootable(host, menu)
     controlled = "" if isinstance(menu, Unknown) or isinstance(loader, Unknown) else menu.loader
     reads_grub_cfg = controlled not in {"", SYSTEMD_BOOT}
@@ -101,10 +104,14 @@ def read_host_facts(host: Host) -> DoctorFacts:
         protection=_read_protection(menu, loader),
         kept=decision
         if isinstance(decision, Unknown)
-        else _build_known_good_facts(known, outlook, is_being_kept=is_being_kept),
-        unread_running=_why_unknown(outlook if isinstance(outlook, Unknown) else outlook.running),
-        provisional="" if isinstance(outlook, Unknown) else outlook.provisional,
-        unread_wanted=_why_unknown(outlook if isinstance(outlook, Unknown) else outlook.wanted),
+        else _build_known_good_facts(known, next_boot, is_being_kept=is_being_kept),
+        unread_running=_why_unknown(
+            next_boot if isinstance(next_boot, Unknown) else next_boot.running
+        ),
+        provisional="" if isinstance(next_boot, Unknown) else next_boot.provisional,
+        unread_wanted=_why_unknown(
+            next_boot if isinstance(next_boot, Unknown) else next_boot.wanted
+        ),
         running=_read_or_unknown(lambda: host.read_text("/proc/cmdline").strip()),
         following=wanted if isinstance(wanted, Unknown) else wanted.arguments,
         watchdogs=_read_watchdog_facts(host, wanted),
@@ -112,7 +119,7 @@ def read_host_facts(host: Host) -> DoctorFacts:
         lockups=safeguards.read_lockup_sysctls(host),
         boot=_read_free_space_in_boot(host, wanted),
         firmware=_read_or_unknown(lambda: _read_free_space_for_firmware(host)),
-        root=safeguards.read_free_space(host, places.STATE),
+        root=safeguards.read_free_space(host, daemon_paths.STATE),
         rescue=safeguards.find_missing_rescue_unit_symlinks(host),
         gate=safeguards.is_boot_check_service_enabled(host),
         autoremove=safeguards.read_release_kept_from_autoremove(
@@ -132,7 +139,7 @@ def read_host_facts(host: Host) -> DoctorFacts:
         observed=status_records.load_observed(host).boots,
         daemon=_why_unknown(_read_or_unknown(lambda: host.call(*MANAGER, "Status"))),
         state_age=_read_or_unknown(
-            lambda: max(0.0, now - host.path(places.STATE_FILE).stat().st_mtime)
+            lambda: max(0.0, now - host.path(daemon_paths.STATE_FILE).stat().st_mtime)
         ),
         board=_read_board_status(host, api) if api and not settings.fleet.lock else None,
         rehearses=(
@@ -197,7 +204,7 @@ def _find_wanted_entry_if_bootable(host: Host, menu: Menu | Unknown) -> MenuEntr
 
 
 def _build_known_good_facts(
-    trial: Trial, outlook: Outlook | Unknown, *, is_being_kept: bool
+    trial: Trial, next_boot: NextBoot | Unknown, *, is_being_kept: bool
 ) -> KnownGoodFacts | None:
     good = desired_loader(trial).default or trial.known_good
     if good is None:
@@ -206,8 +213,8 @@ def _build_known_good_facts(
         fingerprint=good.fingerprint,
         release=good.release,
         pinned=trial.pinned,
-        damage=outlook if isinstance(outlook, Unknown) else outlook.damage,
-        entry_has_booted=isinstance(outlook, Unknown) or bool(outlook.kept_boots),
+        damage=next_boot if isinstance(next_boot, Unknown) else next_boot.damage,
+        entry_has_booted=isinstance(next_boot, Unknown) or bool(next_boot.kept_boots),
         is_being_kept=is_being_kept,
     )
 
@@ -278,7 +285,7 @@ def _read_board_status(host: Host, api: Api) -> BoardStatus | Unknown:
             policies = _read_or_unknown(lambda: supports_admission_policies(api))
     except TrialbootError as error:
         membership = fleet_records.MEMBERSHIP.load(host)
-        if isinstance(membership, Membership) and membership.seen:
+        if isinstance(membership, BoardMembership) and membership.seen:
             return BoardStatus(seen=True, trouble=str(error))
         # Without the manifest, nodes also lack the right to read the board.
         is_missing = isinstance(error, RefusedError) and not isinstance(membership, Unknown)

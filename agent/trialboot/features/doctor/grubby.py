@@ -10,8 +10,8 @@ from collections.abc import Callable, Iterable
 from typing import Final
 
 from trialboot.core.errors import HostError
-from trialboot.host.door import Host
 from trialboot.host.files import reraise_oserror_as, write_durably
+from trialboot.host.host import Host
 
 _PROGRAMS: Final = ("/usr/sbin/grubby", "/usr/bin/grubby")
 _LINES: Final = {

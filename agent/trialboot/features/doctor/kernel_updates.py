@@ -6,7 +6,7 @@ from typing import Final
 from trialboot.core.errors import HostError
 from trialboot.core.facts import Package, Unknown
 from trialboot.features.doctor.rules.facts import AptKernels, DnfKernels
-from trialboot.host.door import Host
+from trialboot.host.host import Host
 
 _STATUS: Final = "/var/lib/dpkg/status"
 _DNF_CONF: Final = "/etc/dnf/dnf.conf"

@@ -15,7 +15,7 @@ from trialboot.core.facts import Unknown
 from trialboot.features.doctor.rules.cluster import METRICS_SOCKET
 from trialboot.features.doctor.rules.facts import DiskSpace, GrubConfigFacts, MetricsSocket
 from trialboot.host import efi_variables
-from trialboot.host.door import Host
+from trialboot.host.host import Host
 from trialboot.host.systemd import is_booted_with_systemd, read_unit_property
 from trialboot.loaders.boot_files import GRUB_CFG
 from trialboot.loaders.one_shots.kexec import why_kexec_tools_conflict

@@ -3,11 +3,11 @@
 from collections.abc import Iterable, Mapping, Sequence
 from typing import Any, Final
 
-from trialboot.core.cause import summarize_cause
 from trialboot.core.facts import Unknown
+from trialboot.core.failure_cause import summarize_cause
 from trialboot.core.protection import is_below_minimum_protection
-from trialboot.core.trial.execution.observed import ObservedBoot
-from trialboot.core.words import Level, Outcome
+from trialboot.core.shared_terms import Level, Outcome
+from trialboot.core.trial.execution.observe_mode import ObservedBoot
 from trialboot.features.doctor.rules import recovery
 from trialboot.features.doctor.rules.diagnosis import Diagnosis
 from trialboot.features.doctor.rules.facts import DoctorRow, Severity, note
@@ -176,7 +176,7 @@ def _render_verbose_findings(diagnosis: Diagnosis) -> list[Block]:
 def _render_stopped_boots(boots: Sequence[ObservedBoot], *, lines: int) -> Table:
     rows: list[Row] = []
     for boot in boots:
-        result = WOULD[boot.result]._replace(rest=f" {boot.choice.boot_set.release}")
+        result = WOULD[boot.result]._replace(rest=f" {boot.target.boot_set.release}")
         rows += [(boot.at[:10], result), ("", summarize_cause(boot.reasons or [boot.why]))]
     return Table(rows, most=lines)
 

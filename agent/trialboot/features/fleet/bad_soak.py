@@ -3,13 +3,13 @@
 from trialboot.cluster.api import Api
 from trialboot.cluster.node import create_event
 from trialboot.core.errors import ClusterError
-from trialboot.core.gate.board import Asked
-from trialboot.core.trial.node import Notice
-from trialboot.features.fleet.rules.own_entry import ThisNode
+from trialboot.core.rollout.board import LastAnswer
+from trialboot.core.trial.node_state import Notice
+from trialboot.features.fleet.rules.board_entry import ThisNode
 from trialboot.host.output import print_error
 
 
-def handle_bad_soak(api: Api, this: ThisNode, asked: Asked) -> None:
+def handle_bad_soak(api: Api, this: ThisNode, asked: LastAnswer) -> None:
     """Create the Event, unless it is there. An error is only logged: the next poll tries again."""
     if not asked.soak_trouble:
         return

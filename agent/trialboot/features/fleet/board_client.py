@@ -22,9 +22,9 @@ from trialboot.cluster.api import (
     raise_for_status,
 )
 from trialboot.core.errors import ClusterAwayError, RefusedError
-from trialboot.core.gate.board import Board
-from trialboot.core.gate.entries import Entry
-from trialboot.features.fleet.rules.messages import (
+from trialboot.core.rollout.board import Board
+from trialboot.core.rollout.entries import Entry
+from trialboot.features.fleet.rules.board_format import (
     NAME,
     NAMESPACE,
     entry_key,

@@ -4,9 +4,9 @@ from collections.abc import Iterable, Mapping
 from types import MappingProxyType
 from typing import Final
 
-from trialboot.core.part import Part, PartKind, parse_part
+from trialboot.core.shared_terms import ReportKind
 from trialboot.core.timestamp import format_short_time
-from trialboot.core.words import Said
+from trialboot.core.update.part import Part, PartKind, parse_part
 from trialboot.report.layout import (
     Block,
     Cell,
@@ -21,11 +21,11 @@ from trialboot.report.state_types import BoardEntryJson, FleetJson
 MAX_REPORTS: Final = 10
 _WORDS: Final[Mapping[str, ColoredText]] = MappingProxyType(
     {
-        Said.WORSE: error_text("failed"),
-        Said.REFUSED: error_text("refused"),
-        Said.TRYING: warning_text("trying"),
-        Said.NEXT: warning_text("next"),
-        Said.SOUND: success_text("passed"),
+        ReportKind.WORSE: error_text("failed"),
+        ReportKind.REFUSED: error_text("refused"),
+        ReportKind.TRYING: warning_text("trying"),
+        ReportKind.NEXT: warning_text("next"),
+        ReportKind.SOUND: success_text("passed"),
     }
 )
 _SPECIAL: Final[Mapping[str, ColoredText]] = MappingProxyType(

@@ -11,8 +11,8 @@ from typing import Final
 from trialboot.core.addresses import LockServer, parse_lock_server
 from trialboot.core.errors import ClusterAwayError, HostError
 from trialboot.core.facts import Unknown
-from trialboot.core.gate.board import Permission
-from trialboot.core.words import Answer
+from trialboot.core.rollout.board import Permission
+from trialboot.core.shared_terms import Answer
 from trialboot.features.fleet.rules.fleetlock import (
     HEADERS,
     build_request_body,
@@ -20,7 +20,7 @@ from trialboot.features.fleet.rules.fleetlock import (
     parse_permission,
     why_slot_not_released,
 )
-from trialboot.host.door import Host
+from trialboot.host.host import Host
 
 _TIMEOUT: Final = 5.0
 """The timeout of each wait on the socket: connect, TLS and answer. It also delays the reboot."""

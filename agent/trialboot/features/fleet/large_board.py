@@ -5,9 +5,9 @@ from dataclasses import replace
 from typing import Final
 
 from trialboot.cluster.api import Api
+from trialboot.core.daemon_paths import RUN
 from trialboot.core.errors import ClusterError, HostError, RefusedError, StoreError
-from trialboot.core.gate.board import Board
-from trialboot.core.places import RUN
+from trialboot.core.rollout.board import Board
 from trialboot.core.timestamp import Timestamp, seconds_between
 from trialboot.features.fleet.board_client import (
     LARGE,
@@ -16,10 +16,10 @@ from trialboot.features.fleet.board_client import (
     read_board_version,
     remove_entries,
 )
-from trialboot.features.fleet.rules.evidence import DAY
 from trialboot.features.fleet.rules.pruning import find_obsolete_entries
-from trialboot.host.door import Host
+from trialboot.features.fleet.rules.report_evidence import DAY
 from trialboot.host.files import write_durably
+from trialboot.host.host import Host
 from trialboot.host.output import print_error
 from trialboot.records.fleet_records import CLUSTER_SIZE, PRUNING_REFUSED
 
@@ -43,7 +43,7 @@ def read_board_unless_unchanged(host: Host, api: Api) -> Board | None:
     return board
 
 
-def recall_cluster_size(host: Host, board: Board) -> int:
+def remember_cluster_size(host: Host, board: Board) -> int:
     """Return the number of Nodes, and store it for the polls that do not list them."""
     stored, count = CLUSTER_SIZE.load(host), board.nodes.count
     if count and count != stored:

@@ -7,12 +7,12 @@ from urllib.parse import quote
 from trialboot.cluster.api import AS_TABLE, Api, dicts_or_empty, raise_for_status
 from trialboot.core.errors import ClusterAwayError
 from trialboot.core.facts import Unknown
-from trialboot.core.gate.board import Board, NodeFacts
-from trialboot.core.trial.node import CONTROL_PLANE_ROLES, leaves_room_for_pods
+from trialboot.core.rollout.board import Board, NodeFacts
+from trialboot.core.trial.node_state import CONTROL_PLANE_ROLES, leaves_room_for_pods
+from trialboot.features.fleet.rules.board_entry import ThisNode
 from trialboot.features.fleet.rules.cluster_nodes import parse_node, parse_node_table
-from trialboot.features.fleet.rules.own_entry import ThisNode
+from trialboot.features.fleet.rules.etcd_quorum import is_quorum_turn
 from trialboot.features.fleet.rules.poll import derive_node_facts, must_list_nodes
-from trialboot.features.fleet.rules.quorum import is_quorum_turn
 
 
 def read_node_facts(api: Api, board: Board, this: ThisNode) -> NodeFacts:

@@ -4,7 +4,7 @@ from collections.abc import Mapping
 from typing import Any
 
 from trialboot.cluster.api import Body, dict_or_empty
-from trialboot.features.fleet.rules.summary import (
+from trialboot.features.fleet.rules.node_summary import (
     RETRY,
     SUMMARY,
     NodeSummary,

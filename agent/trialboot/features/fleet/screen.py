@@ -1,6 +1,6 @@
 """Lays out `trialboot fleet`: whether it is this node's turn, and what other nodes report."""
 
-from trialboot.core.words import Answer, Phase
+from trialboot.core.shared_terms import Answer, Phase
 from trialboot.features.fleet.board_reports import (
     format_change,
     render_board_error_rows,
@@ -17,7 +17,7 @@ def render_fleet_screen(state: State, age: str, lock: str = "") -> list[Block]:
     if not fleet:
         return [_render_no_board_headline(state, lock)]
     if not _is_answer_current(state, fleet):
-        text = "the board has not been read since this boot or this change"
+        text = "the board has not been read since this boot or this update"
         return [
             Headline(Tone.WARNING, "NOT KNOWN", text),
             "",
@@ -49,10 +49,10 @@ def render_fleet_screen(state: State, age: str, lock: str = "") -> list[Block]:
 
 def _render_no_board_headline(state: State, lock: str) -> Headline:
     if lock:
-        return Headline(Tone.STRONG, "FLEETLOCK", f"each reboot that tries a change asks {lock}")
+        return Headline(Tone.STRONG, "FLEETLOCK", f"each reboot that tries an update asks {lock}")
     if state["mode"] == "observe":
-        return Headline(Tone.STRONG, "NO BOARD", "this node tries no change in observe mode")
-    return Headline(Tone.STRONG, "NO BOARD", "this node tries its changes without the others")
+        return Headline(Tone.STRONG, "NO BOARD", "this node tries no update in observe mode")
+    return Headline(Tone.STRONG, "NO BOARD", "this node tries its updates without the others")
 
 
 def _is_answer_current(state: State, fleet: FleetJson) -> bool:
@@ -81,7 +81,7 @@ def _render_fleet_headline(state: State, fleet: FleetJson) -> Headline:
         return Headline(Tone.WARNING, "WAITING", f"this node needs a reboot, but {turn}")
     if trouble := fleet["soak_trouble"]:
         return Headline(Tone.BAD, "UNHEALTHY", trouble)
-    return Headline(Tone.STRONG, "IDLE", "no change waits for its turn here")
+    return Headline(Tone.STRONG, "IDLE", "no update waits for its turn here")
 
 
 def _describe_next_boot(state: State) -> str:

@@ -1,24 +1,24 @@
-"""Judges the API server's view of a soaking node against its contract and its past."""
+"""Judges the API server's view of a soaking node against its baseline and its past."""
 
 from typing import Final
 
+from trialboot.core.baseline.baseline import Amendments, Baseline, apply_amendments
 from trialboot.core.boot_set import Fingerprint
+from trialboot.core.daemon_paths import STATE
 from trialboot.core.errors import ConfigError
-from trialboot.core.places import STATE
+from trialboot.core.sample.cluster_view import ClusterView
 from trialboot.core.timestamp import Timestamp
-from trialboot.core.verify.learned.contract import Amendments, Contract, apply_amendments
-from trialboot.core.verify.sample.cluster_view import ClusterView
 from trialboot.features.fleet.rules.soak import SoakObservation
 from trialboot.features.fleet.rules.soak_checks import (
     SoakBaseline,
     add_passed_applications,
     check_workloads_during_soak,
 )
-from trialboot.host.door import Host
+from trialboot.host.host import Host
 from trialboot.host.records import Record
-from trialboot.verify.amendments import read_contract_amendments
-from trialboot.verify.contract_store import load_newest_contract
-from trialboot.verify.work_store import load_known_work, read_boot_time
+from trialboot.verification.amendments import read_baseline_amendments
+from trialboot.verification.baseline_store import load_newest_baseline
+from trialboot.verification.workload_store import load_known_workloads, read_boot_time
 
 _BASELINE: Final = Record(f"{STATE}/soak.json", SoakBaseline)
 
@@ -37,20 +37,20 @@ def judge_soak(
     With `has_soaked`, the applications that work are remembered as having passed.
     """
     try:
-        ignored = read_contract_amendments(host).ignore
+        ignored = read_baseline_amendments(host).ignore
     except ConfigError:  # the verification reports it
         ignored = ()
-    baseline = _load_or_create_baseline(host, fingerprint, ignored)
+    soak_baseline = _load_or_create_baseline(host, fingerprint, ignored)
     seen = check_workloads_during_soak(
         view,
-        baseline,
-        usual=load_known_work(host).before(fingerprint),
+        soak_baseline,
+        usual=load_known_workloads(host).before(fingerprint),
         ignored=ignored,
         soak=soak,
         now=now,
         booted=read_boot_time(host, now),
     )
-    if has_soaked and (after := add_passed_applications(baseline, seen)) != baseline:
+    if has_soaked and (after := add_passed_applications(soak_baseline, seen)) != soak_baseline:
         _BASELINE.save(host, after)
     return seen
 
@@ -58,16 +58,16 @@ def judge_soak(
 def _load_or_create_baseline(
     host: Host, fingerprint: Fingerprint, ignored: tuple[str, ...]
 ) -> SoakBaseline:
-    """Return the stored baseline; the first poll of a soak takes it from the contract."""
+    """Return the stored baseline; the first poll of a soak takes it from the baseline."""
     stored = _BASELINE.load(host)
     if isinstance(stored, SoakBaseline) and stored.fingerprint == fingerprint:
         return stored
-    contract = load_newest_contract(host)
-    if not isinstance(contract, Contract):
+    baseline = load_newest_baseline(host)
+    if not isinstance(baseline, Baseline):
         return SoakBaseline(fingerprint=fingerprint)
-    contract = apply_amendments(contract, Amendments(ignore=ignored))  # an acceptance may end
-    baseline = SoakBaseline(
-        fingerprint=fingerprint, workloads=contract.workloads, resources=contract.resources
+    baseline = apply_amendments(baseline, Amendments(ignore=ignored))  # an acceptance may end
+    soak_baseline = SoakBaseline(
+        fingerprint=fingerprint, workloads=baseline.workloads, resources=baseline.resources
     )
-    _BASELINE.save(host, baseline)
-    return baseline
+    _BASELINE.save(host, soak_baseline)
+    return soak_baseline

@@ -5,19 +5,17 @@ from functools import lru_cache
 from pathlib import Path
 from typing import Final
 
-from trialboot.core.differences import (
-    Differences,
-)
+from trialboot.core.daemon_paths import STATE
 from trialboot.core.facts import Unknown
 from trialboot.core.packages.transaction import Journal
-from trialboot.core.places import STATE
+from trialboot.core.suspects import Differences
 from trialboot.core.timestamp import NEVER, Timestamp
 from trialboot.core.trial.state import Trial
 from trialboot.core.trial.this_boot import find_end_of_suspect_period
-from trialboot.core.trial.values import Condemned
+from trialboot.core.trial.values import Failure
 from trialboot.features.history.rules.boots import History, PastBoot, last_sound_boot_start_time
 from trialboot.features.history.rules.past_trial import find_trial_for_boot_index
-from trialboot.host.door import Host
+from trialboot.host.host import Host
 from trialboot.host.records import Record, load_record_ignoring_backup
 from trialboot.records.package_records import JOURNAL
 
@@ -55,7 +53,7 @@ def read_failed_differences(host: Host, trial: Trial) -> Differences | None:
 
 
 @lru_cache(maxsize=1)  # the daemon asks for each state file
-def _read_differences(file: Path, _version: object, failed: Condemned) -> Differences | None:
+def _read_differences(file: Path, _version: object, failed: Failure) -> Differences | None:
     history = load_record_ignoring_backup(file, HISTORY.kind, HISTORY)
     if not isinstance(history, tuple):
         return None

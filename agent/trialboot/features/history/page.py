@@ -4,18 +4,16 @@ from collections.abc import Iterable, Mapping, Sequence
 from typing import Final
 
 from trialboot import __version__
-from trialboot.core.cause import summarize_cause
-from trialboot.core.differences import (
-    Differences,
-)
-from trialboot.core.origin import find_boot_set_origin
+from trialboot.core.check_name import describe_check
+from trialboot.core.failure_cause import summarize_cause
 from trialboot.core.packages.transaction import Journal
+from trialboot.core.shared_terms import Outcome, Risk, phase_display_name
+from trialboot.core.suspects import Differences
 from trialboot.core.timestamp import Timestamp
-from trialboot.core.trial.execution.observed import ObservedBoot, Would
-from trialboot.core.trial.values import Condemned
-from trialboot.core.verify.check_name import describe_check
-from trialboot.core.verify.verdict import Check, CheckAnswer, Verdict
-from trialboot.core.words import Outcome, Risk, phase_display_name
+from trialboot.core.trial.execution.observe_mode import ArmedOutcome, ObservedBoot
+from trialboot.core.trial.values import Failure
+from trialboot.core.update_origin import find_boot_set_origin
+from trialboot.core.verdict import Check, CheckAnswer, Verdict
 from trialboot.features.history.markup import Element, make_element, serialize_page
 from trialboot.features.history.page_style import STYLE
 from trialboot.features.history.rules.boots import PastBoot
@@ -26,7 +24,7 @@ from trialboot.features.history.rules.past_trial import (
     last_unsound_verdict,
 )
 from trialboot.features.history.timeline import TONES, render_timeline_svg
-from trialboot.report.observed import describe_observed_boot, observed_reasons
+from trialboot.report.observe_mode import describe_observed_boot, observed_reasons
 from trialboot.report.rows import describe_package_run
 from trialboot.report.state import observed_boot_to_json
 
@@ -46,7 +44,7 @@ def render_trial_page(
     runs: Journal = (),
     observed: Sequence[ObservedBoot] = (),
     *,
-    doubts: Sequence[Condemned] = (),
+    doubts: Sequence[Failure] = (),
 ) -> str:
     """Return the page. `node` is the name of the host, and `at` the current time.
 
@@ -58,7 +56,7 @@ def render_trial_page(
         headline = headline.replace(" failed,", " was inconclusive,", 1)
         headline += " The update gets a second trial."
     for each in observed:
-        if each.boot == boot.boot and each.result is not Would.PENDING:
+        if each.boot == boot.boot and each.result is not ArmedOutcome.PENDING:
             found, differences = observed_boot_to_json(each, runs), each.differences
             headline = f"{node} only observes: {describe_observed_boot(found)}."
             reason = summarize_cause(observed_reasons(found)) or reason
@@ -87,7 +85,7 @@ def render_trial_page(
                 *_render_undecided_checks_section(past),
             )
         ),
-        *_render_section("What the candidate changes", _render_candidate_changes(boot)),
+        *_render_section("What the update changes", _render_candidate_changes(boot)),
         *_render_section("Before and after", [_render_boot_comparison_table(trial)]),
         make_element("footer", f"Written {at} by trialboot {__version__}. Times are in UTC."),
     )
@@ -101,7 +99,7 @@ def _render_package_run(differences: Differences, runs: Journal) -> list[Element
         return []
     run = origin.run
     text = describe_package_run(run.command or run.manager, run.user, run.time)
-    return [make_element("p", f"The change came with {text}.")]
+    return [make_element("p", f"The update came with {text}.")]
 
 
 def _render_section(title: str, inside: Sequence[Element]) -> list[Element]:
@@ -174,7 +172,7 @@ def _render_candidate_changes(boot: PastBoot) -> list[Element]:
     if not boot.summary:
         return []
     what = boot.summary.removeprefix(_NEXT)
-    parts = [make_element("p", what if what == boot.summary else f"The candidate {what}")]
+    parts = [make_element("p", what if what == boot.summary else f"The update {what}")]
     for risk, title in _RISKS.items():
         rows = [
             make_element(

@@ -7,8 +7,8 @@ the bars but not the text. Each boot has its own row, so labels cannot overlap.
 from collections.abc import Mapping, Sequence
 from typing import Final, NamedTuple, TypeAlias
 
+from trialboot.core.shared_terms import phase_display_name
 from trialboot.core.trial.values import TimelineEntry
-from trialboot.core.words import phase_display_name
 from trialboot.features.history.markup import Element, make_element
 from trialboot.features.history.rules.boots import End, PastBoot
 from trialboot.features.history.rules.past_trial import PastTrial

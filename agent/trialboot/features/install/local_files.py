@@ -26,8 +26,8 @@ from trialboot.features.install.rules.layout import (
     plan_file_changes,
 )
 from trialboot.features.install.rules.manual_links import relink_page
-from trialboot.host.door import Host
 from trialboot.host.files import sync_folder, write_durably
+from trialboot.host.host import Host
 
 LIST: Final = "/var/lib/trialboot/installed-files"
 REMOVE: Final = "/usr/lib/trialboot/remove-local-files"

@@ -16,8 +16,8 @@ from pathlib import Path
 from typing import Final
 
 from trialboot.core.errors import HostError
-from trialboot.core.verify.sample.cni import PROFILES, CniProfile
-from trialboot.host.door import Host
+from trialboot.core.sample.cni import PROFILES, CniProfile
+from trialboot.host.host import Host
 from trialboot.readers.cni.agent_processes import find_agent_processes
 from trialboot.readers.cni.pods import read_pods_with_logs
 

@@ -5,7 +5,7 @@ from collections.abc import Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass, replace
 
 from trialboot.core.facts import Unknown
-from trialboot.core.verify.sample.cni import PROFILES, bpf_program_owner
+from trialboot.core.sample.cni import PROFILES, bpf_program_owner
 from trialboot.features.load_test import object_store
 from trialboot.features.load_test.cni_objects import CompiledObject, read_compiled_objects
 from trialboot.features.load_test.load_test import (
@@ -31,7 +31,7 @@ from trialboot.features.load_test.rules.result import (
     Manifest,
     RefusedProgram,
 )
-from trialboot.host.door import Host
+from trialboot.host.host import Host
 
 
 @dataclass(frozen=True, slots=True)

@@ -10,12 +10,12 @@ from collections.abc import Callable, Iterable
 from dataclasses import dataclass
 from typing import Final, TypeAlias
 
+from trialboot.core.daemon_paths import RUN
 from trialboot.core.errors import HostError
 from trialboot.core.facts import Unknown
 from trialboot.core.kernel import Kernel
-from trialboot.core.places import RUN
-from trialboot.core.record import parse_record, to_json_value
-from trialboot.core.verify.verdict import Check
+from trialboot.core.record_codec import parse_record, to_json_value
+from trialboot.core.verdict import Check
 from trialboot.features.load_test import libbpf, object_store
 from trialboot.features.load_test.loaded_programs import read_loaded_programs
 from trialboot.features.load_test.probes import run_feature_probes
@@ -24,16 +24,16 @@ from trialboot.features.load_test.rules.result import (
     Accepted,
     LoadTest,
     Manifest,
+    ObjectLoadResult,
     Probe,
     RefusedProgram,
-    Tried,
     judge_load_test,
     why_no_objects_kept,
     why_refusal_would_prove_nothing,
 )
-from trialboot.host import confined
-from trialboot.host.door import Host
+from trialboot.host import child_process
 from trialboot.host.files import reraise_oserror_as
+from trialboot.host.host import Host
 from trialboot.host.records import Record
 from trialboot.readers import kernel
 
@@ -78,14 +78,14 @@ def load_object_in_child_process(
     library = libbpf.load_libbpf()
 
     def load() -> bytes:
-        tried = Tried(
+        tried = ObjectLoadResult(
             name=name, digest="", result=libbpf.try_load_object(content, name, library, only)
         )
         return json.dumps(to_json_value(tried)).encode()
 
     try:
-        answer = confined.call_in_child_process(load, seconds=seconds, memory=_MEMORY)
-        return parse_record(Tried, json.loads(answer)).result
+        answer = child_process.call_in_child_process(load, seconds=seconds, memory=_MEMORY)
+        return parse_record(ObjectLoadResult, json.loads(answer)).result
     except (HostError, ValueError) as error:
         return Unknown(str(error))
 
@@ -114,7 +114,7 @@ def run_load_test(host: Host, *, seconds: float, ask: KernelCalls = THIS_KERNEL)
             host, kept.digest
         )
         result = content if isinstance(content, Unknown) else load(content, kept.name, used)
-        tried.append(Tried(name=kept.name, digest=kept.digest, result=result))
+        tried.append(ObjectLoadResult(name=kept.name, digest=kept.digest, result=result))
     return LoadTest(
         boot=boot, release=running.release, objects=tuple(tried), probes=probes,
         seconds=round(host.monotonic() - began, 3),

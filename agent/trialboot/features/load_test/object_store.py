@@ -5,12 +5,12 @@ from collections.abc import Collection
 from contextlib import suppress
 from typing import Final
 
+from trialboot.core.daemon_paths import STATE
 from trialboot.core.errors import StoreError
 from trialboot.core.facts import Unknown
-from trialboot.core.places import STATE
 from trialboot.features.load_test.rules.result import Manifest
-from trialboot.host.door import Host
 from trialboot.host.files import reraise_oserror_as, write_durably
+from trialboot.host.host import Host
 from trialboot.host.records import Record
 
 FOLDER: Final = f"{STATE}/objects"

@@ -11,14 +11,14 @@ from contextlib import contextmanager
 from types import MappingProxyType
 from typing import Final
 
+from trialboot.core.daemon_paths import RUN
 from trialboot.core.errors import HostError
 from trialboot.core.facts import Unknown
-from trialboot.core.places import RUN
 from trialboot.features.load_test.rules.load_log import verifier_log_tail
 from trialboot.features.load_test.rules.result import Accepted, Probe, RefusedProgram
-from trialboot.host import confined
+from trialboot.host import child_process
 from trialboot.host.bpf import ProgramRefusedError, Syscall, bpf, create_map, load_program
-from trialboot.host.door import Host
+from trialboot.host.host import Host
 
 _SCHED_CLS, _CGROUP_SOCK, _SOCK_ADDR = 3, 9, 18  # BPF_PROG_TYPE_*
 _INET4_CONNECT, _UDP4_SENDMSG = 10, 14  # BPF_CGROUP_*
@@ -136,9 +136,9 @@ def _close_descriptor_on_exit(descriptor: int) -> Iterator[int]:
 def _probe_ip6tables_mark(host: Host) -> Accepted | RefusedProgram | Unknown:
     """Add rules in a new network namespace, which ends with the process that adds them."""
     try:
-        refusal = confined.call_in_child_process(
+        refusal = child_process.call_in_child_process(
             lambda: _why_ip6tables_mark_unsupported(host).encode(),
-            seconds=_MARK_SECONDS, memory=_MARK_MEMORY, namespaces=confined.NEW_NETWORK,
+            seconds=_MARK_SECONDS, memory=_MARK_MEMORY, namespaces=child_process.NEW_NETWORK,
         )  # fmt: skip
     except HostError as error:
         return Unknown(f"ip6tables: {error}")

@@ -5,26 +5,22 @@ from dataclasses import replace
 from typing import Final
 
 from trialboot.config import Config
+from trialboot.core.check_name import CheckName
 from trialboot.core.facts import Unknown
+from trialboot.core.sample.facts import BpfObjects, Observation
+from trialboot.core.shared_terms import Outcome
 from trialboot.core.trial.events import Judgement
-from trialboot.core.verify.check_name import CheckName
-from trialboot.core.verify.sample.facts import BpfObjects, Observation
-from trialboot.core.verify.verdict import Check, CheckAnswer, Verdict
-from trialboot.core.words import Outcome
+from trialboot.core.verdict import Check, CheckAnswer, Verdict
 from trialboot.features.load_test import load_test
 from trialboot.features.load_test.rules.result import (
     Manifest,
     downgrade_harmless_refusal_to_note,
     format_verifier_limit_warning,
 )
-from trialboot.host.door import Host
-from trialboot.verify import verification
-from trialboot.verify.readings import (
-    Baseline,
-    PendingVerdict,
-    Recording,
-)
-from trialboot.verify.sample import take_host_sample
+from trialboot.host.host import Host
+from trialboot.verification import verification
+from trialboot.verification.judge_readings import Expectations, PendingVerdict, Recording
+from trialboot.verification.sample import take_host_sample
 
 MAX_HEADROOM: Final = 3
 """The number of programs whose headroom is part of a verdict."""
@@ -35,7 +31,7 @@ def verify_with_load_test(
     config: Config,
     progress: Callable[[PendingVerdict], None],
     look: verification.Look = take_host_sample,
-    baseline: Baseline | None = None,
+    expectations: Expectations | None = None,
     *,
     record: Callable[[Recording], None] = lambda _: None,
 ) -> tuple[Judgement, Observation]:
@@ -48,7 +44,7 @@ def verify_with_load_test(
         return (load,)
 
     judgement, seen = verification.verify_this_boot(
-        host, config, progress, look, baseline, features=check, record=record
+        host, config, progress, look, expectations, features=check, record=record
     )
     if judgement.verdict.outcome is not Outcome.WORSE:
         return judgement, seen

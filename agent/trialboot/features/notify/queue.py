@@ -9,13 +9,13 @@ from dataclasses import dataclass
 from pathlib import Path
 from typing import Final
 
+from trialboot.core.daemon_paths import STATE
 from trialboot.core.errors import StoreError
 from trialboot.core.facts import Unknown
-from trialboot.core.places import STATE
-from trialboot.features.notify.rules.notification import Delivery, Known
+from trialboot.features.notify.rules.notification import Delivery, NotifiedState
 from trialboot.host import records
-from trialboot.host.door import Host
 from trialboot.host.files import remove_durably, reraise_oserror_as, write_durably
+from trialboot.host.host import Host
 from trialboot.host.records import Record
 
 FOLDER: Final = "/var/lib/trialboot/notices"
@@ -35,7 +35,7 @@ class QueuedDelivery:
     """When it was stored, in seconds since 1970."""
 
 
-KNOWN: Final = Record(f"{STATE}/notified.json", Known)
+KNOWN: Final = Record(f"{STATE}/notified.json", NotifiedState)
 """The state at the last event, so that a decision just before a power cut is reported after it."""
 
 

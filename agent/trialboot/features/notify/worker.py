@@ -6,10 +6,10 @@ for the same event when the daemon next starts this worker; its later events wai
 
 from typing import Final
 
+from trialboot.core.checks.operator_checks import CheckLevel, judge_operator_check_exit
+from trialboot.core.daemon_paths import RUN
 from trialboot.core.errors import HostError
-from trialboot.core.places import RUN
-from trialboot.core.plain_text import to_printable_json
-from trialboot.core.verify.host.operator_checks import CheckLevel, judge_operator_check_exit
+from trialboot.core.safe_text import to_printable_json
 from trialboot.features.notify import queue
 from trialboot.features.notify.rules.notification import (
     Delivery,
@@ -18,8 +18,8 @@ from trialboot.features.notify.rules.notification import (
     format_notification_line,
     notification_to_json,
 )
-from trialboot.host.door import Host
 from trialboot.host.files import write_durably
+from trialboot.host.host import Host
 from trialboot.host.output import print_line
 from trialboot.readers.operator_programs import OperatorProgram, list_notifier_programs
 

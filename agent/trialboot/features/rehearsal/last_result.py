@@ -3,12 +3,12 @@
 from typing import Final
 
 from trialboot.config import read_config
+from trialboot.core.board_update import BoardUpdate
 from trialboot.core.boot_set import Fingerprint
-from trialboot.core.candidate import Candidate
+from trialboot.core.daemon_paths import STATE
 from trialboot.core.errors import ConfigError
-from trialboot.core.nextboot.change import Change, sort_by_risk
-from trialboot.core.places import STATE
-from trialboot.core.words import Said
+from trialboot.core.shared_terms import ReportKind
+from trialboot.core.update.change import Change, sort_by_risk
 from trialboot.features.fleet.stored_state import read_last_fleet_answer
 from trialboot.features.load_test import object_store
 from trialboot.features.load_test.rules.result import Manifest
@@ -19,10 +19,10 @@ from trialboot.features.rehearsal.rules.result import (
     summarize_rehearsal,
     were_programs_and_initrd_accepted,
 )
-from trialboot.host.door import Host
-from trialboot.host.installed import find_executable
+from trialboot.host.find_program import find_executable
+from trialboot.host.host import Host
 from trialboot.host.records import Record
-from trialboot.nextboot.outlook import RehearsedChanges
+from trialboot.snapshot.next_boot import RehearsedChanges
 
 RECORD: Final = Record(f"{STATE}/rehearsal.json", Rehearsal, mode=0o644)
 """The result of the last rehearsal."""
@@ -32,7 +32,7 @@ def add_rehearsal_result_to_changes(
     host: Host,
     wanted: Fingerprint,
     rows: tuple[Change, ...],
-    candidate: Candidate | None,
+    candidate: BoardUpdate | None,
     runs: Fingerprint | None = None,
 ) -> RehearsedChanges:
     """Return the changes that `wanted` brings, with what its rehearsal has shown.
@@ -84,9 +84,9 @@ def has_qemu(host: Host) -> bool:
     return bool(program and find_executable(host, program))
 
 
-def _find_node_that_passed_trial(host: Host, candidate: Candidate | None) -> str:
+def _find_node_that_passed_trial(host: Host, candidate: BoardUpdate | None) -> str:
     """Return a node like this one that has proven the same change; empty if none is known."""
     asked = read_last_fleet_answer(host)
     entries = asked.entries if asked and candidate else ()
-    sound = (entry for entry in entries if entry.said is Said.SOUND)
+    sound = (entry for entry in entries if entry.said is ReportKind.SOUND)
     return next((entry.node for entry in sound if entry.candidate == candidate), "")

@@ -11,8 +11,8 @@ from trialboot.features.rehearsal.rules.network_needs import (
     select_modules_to_load,
 )
 from trialboot.features.rehearsal.saved_network import dump_network_state
-from trialboot.host.door import Host
-from trialboot.host.installed import find_executable
+from trialboot.host.find_program import find_executable
+from trialboot.host.host import Host
 
 _FOLDERS: Final = (
     "/usr/lib64/xtables", "/usr/lib/xtables",

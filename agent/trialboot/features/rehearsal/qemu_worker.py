@@ -5,7 +5,7 @@ from typing import Final
 from trialboot.core.errors import HostError
 from trialboot.features.rehearsal.rules.guest import FOLDER, Guest, build_qemu_command
 from trialboot.host import systemd
-from trialboot.host.door import Host
+from trialboot.host.host import Host
 from trialboot.host.records import Record
 
 _GUEST: Final = Record(f"{FOLDER}/guest.json", Guest)

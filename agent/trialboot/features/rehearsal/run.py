@@ -7,8 +7,8 @@ from typing import Final
 
 from trialboot.core.errors import HostError
 from trialboot.core.facts import Unknown
-from trialboot.core.trial.outlook import Outlook
-from trialboot.core.trial.values import Choice
+from trialboot.core.trial.next_boot import NextBoot
+from trialboot.core.trial.values import BootTarget
 from trialboot.features.load_test import object_store
 from trialboot.features.load_test.rules.result import Manifest
 from trialboot.features.rehearsal.guest.root_disk import MAKER
@@ -26,29 +26,32 @@ from trialboot.features.rehearsal.virtual_machines import (
     Run,
     resolve_kernel_and_initrd_files,
 )
-from trialboot.host.door import Host
 from trialboot.host.files import free_bytes, reraise_oserror_as
-from trialboot.host.installed import find_executable
+from trialboot.host.find_program import find_executable
+from trialboot.host.host import Host
 from trialboot.host.mounts import find_mount_for_path, read_udev_properties
 from trialboot.host.raid import list_underlying_raid_members
 from trialboot.loaders.menu_files import read_menu
-from trialboot.writers.vault.layout import remove_folder
+from trialboot.writers.boot_store.layout import remove_folder
 
 
 def rehearse(
-    host: Host, outlook: Outlook, run: Run, read_needs: Callable[[str], NetworkNeeds]
+    host: Host, next_boot: NextBoot, run: Run, read_needs: Callable[[str], NetworkNeeds]
 ) -> Rehearsal | None:
     """Rehearse the kernel of the next boot; return None if the next boot changes nothing.
 
     Raises `TrialbootError` if it is not known what boots, or if the guest cannot be built.
     """
-    wanted, running = outlook.wanted, outlook.running
+    wanted, running = next_boot.wanted, next_boot.running
     if isinstance(wanted, Unknown):
         raise HostError(f"what the next boot loads is not known: {wanted.why}")
-    if isinstance(running, Choice) and running.boot_set.fingerprint == wanted.boot_set.fingerprint:
+    if (
+        isinstance(running, BootTarget)
+        and running.boot_set.fingerprint == wanted.boot_set.fingerprint
+    ):
         return None
-    if outlook.substitution:  # our entry exists only once it is armed; a guest loads no firmware
-        wanted = replace(wanted, entry=outlook.substitution.entry)
+    if next_boot.substitution:  # our entry exists only once it is armed; a guest loads no firmware
+        wanted = replace(wanted, entry=next_boot.substitution.entry)
     began = host.monotonic()
     manifest = object_store.MANIFEST.load(host)
     kept = manifest if isinstance(manifest, Manifest) else None
@@ -89,8 +92,8 @@ def _run_guests_and_compare(  # noqa: PLR0917  each has a type of its own
     machines: GuestRunner,
     manifest: Manifest | None,
     found: Rehearsal,
-    wanted: Choice,
-    running: Choice | Unknown,
+    wanted: BootTarget,
+    running: BootTarget | Unknown,
 ) -> Rehearsal:
     """Boot the next kernel; if it refuses something, boot the running one, then the next again."""
     menu = read_menu(host)

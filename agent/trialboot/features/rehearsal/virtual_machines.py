@@ -5,11 +5,11 @@ from collections.abc import Callable
 from dataclasses import dataclass, replace
 from typing import Final, TypeAlias
 
-from trialboot.core import places
+from trialboot.core import daemon_paths
 from trialboot.core.errors import HostError
 from trialboot.core.facts import Unknown
-from trialboot.core.loaders.menu import Menu
-from trialboot.core.trial.values import Choice
+from trialboot.core.menus.menu import Menu
+from trialboot.core.trial.values import BootTarget
 from trialboot.features.load_test import object_store
 from trialboot.features.load_test.rules.result import Manifest
 from trialboot.features.rehearsal.guest.image import GuestContents, write_initramfs
@@ -32,11 +32,11 @@ from trialboot.features.rehearsal.rules.initrd_check import (
 )
 from trialboot.features.rehearsal.rules.root_disk import RootDisk
 from trialboot.host import records
-from trialboot.host.door import Host
 from trialboot.host.files import reraise_oserror_as
+from trialboot.host.host import Host
 from trialboot.host.trees import copy_byte_range
-from trialboot.nextboot.detail import entry_file_paths
-from trialboot.nextboot.read_errors import try_read
+from trialboot.snapshot.boot_set_details import entry_file_paths
+from trialboot.snapshot.read_errors import try_read
 
 Run: TypeAlias = Callable[[Guest], None]
 """Runs a guest until it exits, with its output in `FOLDER`. Raises `HostError`."""
@@ -44,7 +44,7 @@ Run: TypeAlias = Callable[[Guest], None]
 _IMAGE: Final = f"{FOLDER}/guest.cpio"
 _INITRD: Final = f"{FOLDER}/initrd"
 _KVM: Final = "/dev/kvm"
-_NO_KVM: Final = f"{places.RUN}/no-kvm"
+_NO_KVM: Final = f"{daemon_paths.RUN}/no-kvm"
 """Exists if, in this boot, a KVM guest has failed even to start its kernel."""
 _TRIES: Final = 3
 _OBJECT_SECONDS: Final = 120.0
@@ -60,19 +60,19 @@ class EntryFiles:
 
 
 def resolve_kernel_and_initrd_files(
-    host: Host, menu: Menu | Unknown, choice: Choice | Unknown
+    host: Host, menu: Menu | Unknown, target: BootTarget | Unknown
 ) -> EntryFiles | Unknown:
     """Return the files of a menu entry. Those of a unified image are unpacked into `FOLDER`.
 
     Raises `HostError`.
     """
-    if isinstance(choice, Unknown):
-        return choice
+    if isinstance(target, Unknown):
+        return target
     if isinstance(menu, Unknown):
         return menu
-    entry = next((each for each in menu.entries if each.id == choice.entry), None)
+    entry = next((each for each in menu.entries if each.id == target.entry), None)
     if entry is None:
-        return Unknown(f"the boot menu has no entry «{choice.entry}»")
+        return Unknown(f"the boot menu has no entry «{target.entry}»")
     files = try_read(lambda: entry_file_paths(host, entry))
     if isinstance(files, Unknown):
         return files
@@ -84,7 +84,7 @@ def resolve_kernel_and_initrd_files(
         with reraise_oserror_as(HostError):
             for file, part in zip(files, entry.image.files.values(), strict=True):
                 copy_byte_range(image, part, host.path(file))
-    return EntryFiles(release=choice.boot_set.release, kernel=files[0], initrds=tuple(files[1:]))
+    return EntryFiles(release=target.boot_set.release, kernel=files[0], initrds=tuple(files[1:]))
 
 
 class GuestRunner:

@@ -19,7 +19,7 @@ from typing import ClassVar, Final
 
 from trialboot.core.errors import LoaderError
 from trialboot.core.facts import EntryId, Unknown
-from trialboot.core.loaders.efi import (
+from trialboot.core.menus.efi import (
     TRIAL_ENTRY,
     TRIAL_FOLDER,
     LoadOption,
@@ -31,8 +31,8 @@ from trialboot.core.loaders.efi import (
     lowest_free_boot_number,
     parse_boot_variable_name,
 )
-from trialboot.core.loaders.esp_images import LoaderImage, find_partition_used_by_firmware
-from trialboot.core.loaders.menu import BOOT_NEXT, NOT_STARTED
+from trialboot.core.menus.esp_images import LoaderImage, find_partition_used_by_firmware
+from trialboot.core.menus.menu import BOOT_NEXT, NOT_STARTED
 from trialboot.host import efi_variables
 from trialboot.host.files import make_folder, sync_folder, write_durably
 from trialboot.host.mounts import Mount, find_mount_for_path
@@ -49,7 +49,7 @@ from trialboot.loaders.firmware_entries import (
     read_boot_order_numbers,
     read_load_options,
 )
-from trialboot.loaders.found_disks import find_device_with_same_uuid
+from trialboot.loaders.grub_disks import find_device_with_same_uuid
 from trialboot.loaders.one_shots.own_block import why_partition_not_writable
 from trialboot.loaders.one_shots.trial_block import ONCE, TrialEnvCarrier
 
@@ -141,7 +141,8 @@ class BootNext(TrialEnvCarrier):
         mounted ESP; the entry must then name another one.
         """
         ours = self._read_boot_next_option_if_ours()
-        # With twin ESPs a doubt counts as set: an overlooked one-shot boots without permission.
+        # With twin ESPs an uncertain one counts as set: an overlooked one-shot boots without
+        # permission.
         if ours is None or self._entry_points_to_other_esp(ours, in_doubt=self.is_esp_on_raid):
             return {}
         values = self.read()

@@ -8,19 +8,14 @@ from typing import Final, TypeAlias
 
 from trialboot.core.errors import LoaderError
 from trialboot.core.facts import EntryId, Unknown
-from trialboot.core.loaders.menu import (
-    RAID_MEMBER,
-    SYSTEMD_BOOT,
-    Carrier,
-    Menu,
-)
-from trialboot.host.door import Host
+from trialboot.core.menus.menu import RAID_MEMBER, SYSTEMD_BOOT, Carrier, Menu
+from trialboot.host.host import Host
 from trialboot.loaders.boot_files import read_mounts_or_empty
 from trialboot.loaders.one_shots import efi_variable
 from trialboot.loaders.one_shots.boot_next import BootNext
 from trialboot.loaders.one_shots.environment_block import EnvironmentBlock
+from trialboot.loaders.one_shots.failed_carriers import read_failed_carriers, record_failed_carrier
 from trialboot.loaders.one_shots.kexec import KexecCarrier
-from trialboot.loaders.one_shots.lost import read_failed_carriers, record_failed_carrier
 from trialboot.loaders.one_shots.own_block import PartitionCarrier
 from trialboot.loaders.one_shots.raid_member import list_raid_member_carriers
 from trialboot.loaders.one_shots.trial_block import SET_IN_THIS_BOOT, TrialEnvCarrier

@@ -9,9 +9,9 @@ from typing import Final
 
 from trialboot.core.errors import LoaderError
 from trialboot.core.facts import EntryId
-from trialboot.core.loaders.systemd_boot import LOADER_VENDOR, encode_string_variable
+from trialboot.core.menus.systemd_boot import LOADER_VENDOR, encode_string_variable
 from trialboot.host import efi_variables
-from trialboot.host.door import Host
+from trialboot.host.host import Host
 from trialboot.loaders.errors import naming
 
 ONE_SHOT: Final = "LoaderEntryOneShot"

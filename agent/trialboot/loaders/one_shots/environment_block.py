@@ -7,7 +7,7 @@ from typing import Final
 
 from trialboot.core.errors import HostError, LoaderError
 from trialboot.core.facts import EntryId, Unknown
-from trialboot.core.loaders.grub_environment import (
+from trialboot.core.menus.grub_environment import (
     EnvironmentBackup,
     edit_environment,
     format_environment_backup,
@@ -16,16 +16,19 @@ from trialboot.core.loaders.grub_environment import (
     parse_variables_or_empty,
     restore_host_environment,
 )
-from trialboot.core.loaders.saved_entry import with_one_shot, without_any_one_shot
-from trialboot.core.safety import ENVIRONMENT_BLOCK, grubenv_write_obstacles
-from trialboot.host.door import Host
+from trialboot.core.menus.saved_entry import with_one_shot, without_any_one_shot
+from trialboot.core.protection_assessment import ENVIRONMENT_BLOCK, grubenv_write_obstacles
+from trialboot.host.file_system_journals import (
+    checkpoint_file_system_journal,
+    write_environment_block,
+)
 from trialboot.host.files import (
     remove_durably,
     remove_leftover_temp_file,
     sync_folder,
     write_durably,
 )
-from trialboot.host.journals import checkpoint_file_system_journal, write_environment_block
+from trialboot.host.host import Host
 from trialboot.host.mounts import find_mount_for_path, read_block_device_type
 from trialboot.loaders.boot_files import (
     BLOCK_LIMIT,

@@ -17,8 +17,8 @@ from trialboot.core.command_line import get_argument_value
 from trialboot.core.errors import ConfigError, HostError, LoaderError
 from trialboot.core.facts import Unknown
 from trialboot.core.kernel import Kernel
-from trialboot.core.loaders.menu import KEXEC, KEXEC_WORD
-from trialboot.host.door import Host
+from trialboot.core.menus.menu import KEXEC, KEXEC_WORD
+from trialboot.host.host import Host
 from trialboot.host.mounts import find_mount_for_path
 from trialboot.loaders.boot_files import GRUB_FOLDER
 from trialboot.loaders.one_shots.trial_block import ONCE, TrialEnvCarrier

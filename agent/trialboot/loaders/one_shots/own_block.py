@@ -6,8 +6,8 @@ from typing import ClassVar, Final
 
 from trialboot.core.errors import LoaderError
 from trialboot.core.facts import Unknown
-from trialboot.core.loaders.menu import OWN_BLOCK
-from trialboot.host.door import Host
+from trialboot.core.menus.menu import OWN_BLOCK
+from trialboot.host.host import Host
 from trialboot.host.mounts import (
     Mount,
     find_mount_for_path,
@@ -15,7 +15,7 @@ from trialboot.host.mounts import (
     read_udev_properties,
 )
 from trialboot.loaders.errors import raise_if_unknown
-from trialboot.loaders.found_disks import find_device_with_same_uuid
+from trialboot.loaders.grub_disks import find_device_with_same_uuid
 from trialboot.loaders.one_shots.trial_block import TrialEnvCarrier
 
 _WRITABLE: Final = frozenset({"vfat", "ext2", "ext3", "ext4"})

@@ -11,10 +11,10 @@ from typing import ClassVar, Final
 
 from trialboot.core.facts import Unknown
 from trialboot.core.formats.small_fat import SmallFat, build_small_fat_image, parse_small_fat_image
-from trialboot.core.loaders.grub import format_environment
-from trialboot.core.loaders.grub_environment import parse_variables_or_empty
-from trialboot.core.loaders.menu import RAID_MEMBER
-from trialboot.host.door import Host
+from trialboot.core.menus.grub import format_environment
+from trialboot.core.menus.grub_environment import parse_variables_or_empty
+from trialboot.core.menus.menu import RAID_MEMBER
+from trialboot.host.host import Host
 from trialboot.host.mounts import find_mount_for_path, read_disk_block_size, read_udev_properties
 from trialboot.host.raid import (
     BOOT_SECTORS,

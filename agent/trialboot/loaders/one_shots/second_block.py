@@ -13,15 +13,15 @@ from typing import Final
 
 from trialboot.core.errors import LoaderError
 from trialboot.core.facts import Unknown
-from trialboot.core.loaders.grub import Script
-from trialboot.core.loaders.grub_environment import (
+from trialboot.core.menus.grub import Script
+from trialboot.core.menus.grub_environment import (
     SECOND_BLOCK,
     block_list_to_byte_range,
     edit_environment,
     parse_variables_or_empty,
 )
-from trialboot.core.loaders.saved_entry import ONCE
-from trialboot.host.door import Host
+from trialboot.core.menus.saved_entry import ONCE
+from trialboot.host.host import Host
 from trialboot.host.mounts import find_mount_for_path
 from trialboot.host.sectors import read_sectors, write_sectors
 from trialboot.loaders.errors import naming

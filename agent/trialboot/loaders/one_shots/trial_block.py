@@ -11,11 +11,11 @@ from typing import ClassVar, Final
 
 from trialboot.core.errors import LoaderError
 from trialboot.core.facts import EntryId, Unknown
-from trialboot.core.loaders.grub import format_environment
-from trialboot.core.loaders.menu import Carrier
-from trialboot.host.door import Host
+from trialboot.core.menus.grub import format_environment
+from trialboot.core.menus.menu import Carrier
+from trialboot.host.file_system_journals import checkpoint_file_system_journal
 from trialboot.host.files import make_folder, remove_folder_if_empty, sync_folder, write_durably
-from trialboot.host.journals import checkpoint_file_system_journal
+from trialboot.host.host import Host
 from trialboot.loaders.boot_files import read_mounts_or_empty, read_trialboot_env_block
 from trialboot.loaders.errors import naming, raise_if_unknown
 

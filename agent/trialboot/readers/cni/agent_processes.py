@@ -7,8 +7,8 @@ own in 3.33. The name of a process counts too, for services and for containers w
 from collections.abc import Iterator, Mapping
 from dataclasses import dataclass, replace
 
-from trialboot.core.verify.sample.cni import AGENT_OF, AGENTS, NAMESPACES
-from trialboot.host.door import Host
+from trialboot.core.sample.cni import AGENT_OF, AGENTS, NAMESPACES
+from trialboot.host.host import Host
 from trialboot.host.processes import (
     RunningProcess,
     find_live_processes_by_name,

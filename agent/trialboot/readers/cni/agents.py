@@ -4,12 +4,12 @@ from collections.abc import Iterator
 from dataclasses import replace
 from typing import Final
 
+from trialboot.core.checks.network.running_agents import LOOPING_SECONDS
 from trialboot.core.errors import HostError
 from trialboot.core.facts import Unknown
-from trialboot.core.verify.network.running import LOOPING_SECONDS
-from trialboot.core.verify.sample.cni import AGENT_OF, HOLDS_FELIX
-from trialboot.core.verify.sample.facts import Agent
-from trialboot.host.door import Host
+from trialboot.core.sample.cni import AGENT_OF, HOLDS_FELIX
+from trialboot.core.sample.facts import Agent
+from trialboot.host.host import Host
 from trialboot.host.systemd import read_unit_property
 from trialboot.readers.cni import pods
 from trialboot.readers.cni.agent_processes import find_agent_processes, list_agent_containers

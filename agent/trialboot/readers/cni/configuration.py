@@ -19,9 +19,9 @@ from itertools import islice
 from typing import Any, Final
 
 from trialboot.core.facts import Unknown
-from trialboot.core.verify.sample.facts import CniConfiguration
-from trialboot.host.door import Host
-from trialboot.host.reading import read_with_size_limit, sanitize_line
+from trialboot.core.sample.facts import CniConfiguration
+from trialboot.host.host import Host
+from trialboot.host.limited_reads import read_with_size_limit, sanitize_line
 
 _K3S: Final = "/var/lib/rancher/k3s/agent/etc/cni/net.d"
 _K3S_RUNTIME: Final = "/var/lib/rancher/k3s/agent/etc/containerd/config.toml"

@@ -1,7 +1,7 @@
 """Reads all facts about the CNI for one sample of the network."""
 
-from trialboot.core.verify.sample.facts import Cni
-from trialboot.host.door import Host
+from trialboot.core.sample.facts import Cni
+from trialboot.host.host import Host
 from trialboot.readers.cni.agents import read_agents
 from trialboot.readers.cni.configuration import read_cni_configuration
 from trialboot.readers.cni.pods import count_pods_on_pod_network

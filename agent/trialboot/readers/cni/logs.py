@@ -9,17 +9,17 @@ from datetime import datetime
 from pathlib import Path
 from typing import Final, NamedTuple
 
-from trialboot.core.verify.network.running import LOOPING_SECONDS
-from trialboot.core.verify.sample.cni import REFUSAL
-from trialboot.core.verify.sample.exit_errors import FELIX_EXIT, FELIX_WAITS, find_exit_error
-from trialboot.core.verify.sample.refusals import (
+from trialboot.core.checks.network.running_agents import LOOPING_SECONDS
+from trialboot.core.sample.cni import REFUSAL
+from trialboot.core.sample.exit_errors import FELIX_EXIT, FELIX_WAITS, find_exit_error
+from trialboot.core.sample.refusals import (
     RefusalStreak,
     extract_refusal_quote,
     find_refusal_streaks,
     select_refusal_quotes,
 )
-from trialboot.host.door import Host
-from trialboot.host.reading import read_tail, sanitize_line
+from trialboot.host.host import Host
+from trialboot.host.limited_reads import read_tail, sanitize_line
 from trialboot.readers.cni.pods import BootTimeSpan, ContainerLog
 
 _NEWEST: Final = 2

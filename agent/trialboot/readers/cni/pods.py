@@ -15,8 +15,8 @@ from itertools import islice
 from typing import Final
 
 from trialboot.core.facts import Unknown
-from trialboot.host.door import Host
-from trialboot.host.reading import read_with_size_limit
+from trialboot.host.host import Host
+from trialboot.host.limited_reads import read_with_size_limit
 
 _LOGS: Final = "/var/log/pods"
 _POD_FOLDERS: Final = (

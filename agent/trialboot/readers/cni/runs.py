@@ -5,8 +5,8 @@ from dataclasses import replace
 
 from trialboot.core.errors import HostError
 from trialboot.core.facts import Unknown
-from trialboot.core.verify.sample.cluster_view import ClusterView, NodePod, PodContainer
-from trialboot.host.door import Host
+from trialboot.core.sample.cluster_view import ClusterView, NodePod, PodContainer
+from trialboot.host.host import Host
 from trialboot.host.processes import RunningProcess, find_live_processes_matching, read_cpu_seconds
 from trialboot.readers.cni import pods
 from trialboot.readers.cni.containers import CgroupMembership, read_cgroup_membership

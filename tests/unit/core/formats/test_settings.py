@@ -10,10 +10,10 @@ from trialboot.core.formats.settings import (
     read_settings,
 )
 from trialboot.core.formats.toml_file import parse_document
-from trialboot.core.language import Word
+from trialboot.core.python_compat import TextEnum
 
 
-class Colour(Word):
+class Colour(TextEnum):
     RED = "red"
     LIGHT_BLUE = "light-blue"
 

@@ -4,7 +4,7 @@ import pytest
 
 from trialboot.core.facts import Unknown
 from trialboot.core.packages.half_installed import list_half_installed_packages
-from trialboot.core.packages.transaction import WHOLE, Condition, HalfDone
+from trialboot.core.packages.transaction import WHOLE, HalfDone, PackageDatabaseState
 
 
 def left(**states: str) -> tuple[HalfDone, ...]:
@@ -23,9 +23,9 @@ CUT_OFF = "dnf's transaction 7 has not ended"
     ("condition", "said"),
     [
         (WHOLE, []),
-        (Condition(half_done=left(a="unpacked")), [("a is unpacked", CONFIGURE)]),
+        (PackageDatabaseState(half_done=left(a="unpacked")), [("a is unpacked", CONFIGURE)]),
         (
-            Condition(half_done=left(**dict.fromkeys("abcde", "half-configured"))),
+            PackageDatabaseState(half_done=left(**dict.fromkeys("abcde", "half-configured"))),
             [
                 (
                     "a is half-configured, b is half-configured, c is half-configured and 2 more",
@@ -34,14 +34,14 @@ CUT_OFF = "dnf's transaction 7 has not ended"
             ],
         ),
         (
-            Condition(half_done=left(a="half-installed", b="triggers-pending")),
+            PackageDatabaseState(half_done=left(a="half-installed", b="triggers-pending")),
             [
                 ("b is triggers-pending", CONFIGURE),
                 ("a is half-installed", "apt-get install --reinstall a"),
             ],
         ),
         (
-            Condition(half_done=left(**dict.fromkeys("abcd", "half-installed"))),
+            PackageDatabaseState(half_done=left(**dict.fromkeys("abcd", "half-installed"))),
             [
                 (
                     "a is half-installed, b is half-installed, c is half-installed and 1 more",
@@ -50,18 +50,23 @@ CUT_OFF = "dnf's transaction 7 has not ended"
             ],
         ),
         (
-            Condition(updates=("0001",)),
+            PackageDatabaseState(updates=("0001",)),
             [(STOPPED, CONFIGURE)],
         ),
         (
-            Condition(half_done=left(a="half-installed"), updates=("0001",)),
+            PackageDatabaseState(half_done=left(a="half-installed"), updates=("0001",)),
             [(STOPPED, CONFIGURE), ("a is half-installed", "apt-get install --reinstall a")],
         ),
-        (Condition(unfinished=(CUT_OFF,)), [(CUT_OFF, "dnf reinstall PACKAGE")]),
-        (Condition(half_done=Unknown("no"), updates=Unknown("no"), unfinished=Unknown("no")), []),
+        (PackageDatabaseState(unfinished=(CUT_OFF,)), [(CUT_OFF, "dnf reinstall PACKAGE")]),
+        (
+            PackageDatabaseState(
+                half_done=Unknown("no"), updates=Unknown("no"), unfinished=Unknown("no")
+            ),
+            [],
+        ),
     ],
 )
 def test_repair_commands_are_listed_with_affected_packages(
-    condition: Condition, said: list[tuple[str, str]]
+    condition: PackageDatabaseState, said: list[tuple[str, str]]
 ) -> None:
     assert [(row.what, row.command) for row in list_half_installed_packages(condition)] == said

@@ -6,8 +6,8 @@ from trialboot.core.facts import Unknown
 from trialboot.core.packages.change import PackageChange, describe_package_changes
 from trialboot.core.packages.likely_causes import build_undo_command, list_changed_packages
 from trialboot.core.packages.transaction import Transaction
-from trialboot.core.verify.verdict import Check, CheckAnswer, Verdict
-from trialboot.core.words import Outcome
+from trialboot.core.shared_terms import Outcome
+from trialboot.core.verdict import Check, CheckAnswer, Verdict
 
 APT = "apt-get install --allow-downgrades"
 

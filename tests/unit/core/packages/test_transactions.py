@@ -11,15 +11,15 @@ from hypothesis.stateful import RuleBasedStateMachine, initialize, invariant, pr
 
 from trialboot.core.facts import BootId, Unknown
 from trialboot.core.packages.change import PackageChange
-from trialboot.core.packages.note import NOBODY, HookNote, Leader
+from trialboot.core.packages.hook_note import NOBODY, HookNote, PackageRunLeader
 from trialboot.core.packages.transaction import (
     NO_REPORT,
     WHOLE,
     ClockReading,
-    Condition,
     HalfDone,
     HistoryRecord,
     Journal,
+    PackageDatabaseState,
     RunState,
     Transaction,
     count_changed_packages,
@@ -36,7 +36,7 @@ from trialboot.core.packages.transactions import (
     list_pids_to_check_for_exit,
     merge_database_diff_into_journal,
 )
-from trialboot.core.record import parse_record, to_json_value
+from trialboot.core.record_codec import parse_record, to_json_value
 
 BOOT = BootId("11111111-aaaa")
 OLDER = BootId("00000000-bbbb")
@@ -48,10 +48,10 @@ PLAN = "linux-image-6.1 1 amd64 same < 2 amd64 same /var/cache/l.deb"
 LEFT_OVER = "old 1 amd64 same < 1 amd64 same **CONFIGURE**"
 
 
-def chain(pid: int, name: str) -> tuple[Leader, ...]:
+def chain(pid: int, name: str) -> tuple[PackageRunLeader, ...]:
     """Give the ancestors of a hook as apt has them: a shell, a fork, itself, and who called it."""
     return tuple(
-        Leader(pid=each, name=called)
+        PackageRunLeader(pid=each, name=called)
         for each, called in ((pid + 2, "sh"), (pid + 1, name), (pid, name), (7, "bash"))
     )
 
@@ -86,7 +86,7 @@ def taken(
 def settled(
     journal: Journal,
     changes: tuple[PackageChange, ...] | Unknown = (),
-    condition: Condition = WHOLE,
+    condition: PackageDatabaseState = WHOLE,
     alive: frozenset[int] = frozenset(),
     *,
     locked: bool = False,
@@ -118,7 +118,7 @@ def test_begin_note_opens_transaction_and_end_note_closes_it() -> None:
         key="11111111-10.00-100-1",
         manager="apt",
         boot=BOOT,
-        leader=Leader(pid=100, name="apt-get"),
+        leader=PackageRunLeader(pid=100, name="apt-get"),
         opened_at=10,
         time=BEGUN,
         planned=("linux-image-6.1",),
@@ -443,61 +443,65 @@ def history(**more: str) -> HistoryRecord:
 INTERRUPTED = "dpkg was interrupted while updating its database"
 POSTFIX = HalfDone(name="postfix", architecture="amd64", state="half-configured")
 
-CONDITIONS: dict[str, tuple[Condition, RunState, str]] = {
-    "whole": (Condition(history=history()), RunState.CLOSED, ""),
+CONDITIONS: dict[str, tuple[PackageDatabaseState, RunState, str]] = {
+    "whole": (PackageDatabaseState(history=history()), RunState.CLOSED, ""),
     "a package half done": (
-        Condition(half_done=(POSTFIX,), history=history()),
+        PackageDatabaseState(half_done=(POSTFIX,), history=history()),
         RunState.FAILED,
         "postfix is half-configured",
     ),
     "many packages half done": (
-        Condition(half_done=(POSTFIX,) * 5),
+        PackageDatabaseState(half_done=(POSTFIX,) * 5),
         RunState.FAILED,
         ", ".join(["postfix is half-configured"] * 3) + " and 2 more",
     ),
     "dpkg's records left in the middle": (
-        Condition(updates=("0001",)),
+        PackageDatabaseState(updates=("0001",)),
         RunState.FAILED,
         INTERRUPTED,
     ),
     "a package half done, and dpkg's records left in the middle": (
-        Condition(half_done=(POSTFIX,), updates=("0001",), history=history(error="x")),
+        PackageDatabaseState(half_done=(POSTFIX,), updates=("0001",), history=history(error="x")),
         RunState.FAILED,
         f"postfix is half-configured; {INTERRUPTED}; apt says: x",
     ),
     "apt wrote down an error": (
-        Condition(history=history(error="Sub-process dpkg exited unexpectedly")),
+        PackageDatabaseState(history=history(error="Sub-process dpkg exited unexpectedly")),
         RunState.FAILED,
         "apt says: Sub-process dpkg exited unexpectedly",
     ),
     "apt wrote down no end": (
-        Condition(half_done=(POSTFIX,), history=history(end="")),
+        PackageDatabaseState(half_done=(POSTFIX,), history=history(end="")),
         RunState.INTERRUPTED,
         "apt never logged its end",
     ),
     "an error of an earlier run": (
-        Condition(history=history(start="2026-11-25T11:59:59Z", error="x")),
+        PackageDatabaseState(history=history(start="2026-11-25T11:59:59Z", error="x")),
         RunState.CLOSED,
         "",
     ),
-    "a history that cannot be read": (Condition(history=Unknown("no")), RunState.CLOSED, ""),
+    "a history that cannot be read": (
+        PackageDatabaseState(history=Unknown("no")),
+        RunState.CLOSED,
+        "",
+    ),
     "a database that cannot be read": (
-        Condition(half_done=Unknown("status: no"), updates=Unknown("updates: no")),
+        PackageDatabaseState(half_done=Unknown("status: no"), updates=Unknown("updates: no")),
         RunState.CLOSED,
         "whether it completed is not known: status: no; updates: no",
     ),
     "dnf says that it was not ended": (
-        Condition(unfinished=("dnf: transaction 3 was not ended",)),
+        PackageDatabaseState(unfinished=("dnf: transaction 3 was not ended",)),
         RunState.FAILED,
         "dnf: transaction 3 was not ended",
     ),
     "what dnf says is unknown, the rest broken": (
-        Condition(unfinished=Unknown("history: no"), updates=("0001",)),
+        PackageDatabaseState(unfinished=Unknown("history: no"), updates=("0001",)),
         RunState.FAILED,
         INTERRUPTED,
     ),
     "one half unknown, the other broken": (
-        Condition(half_done=Unknown("status: no"), updates=("0001",)),
+        PackageDatabaseState(half_done=Unknown("status: no"), updates=("0001",)),
         RunState.FAILED,
         INTERRUPTED,
     ),
@@ -506,7 +510,7 @@ CONDITIONS: dict[str, tuple[Condition, RunState, str]] = {
 
 @pytest.mark.parametrize(("condition", "state", "why"), CONDITIONS.values(), ids=CONDITIONS)
 def test_package_database_health_determines_final_transaction_state(
-    condition: Condition, state: RunState, why: str
+    condition: PackageDatabaseState, state: RunState, why: str
 ) -> None:
     (one,) = settled(taken(*RUN), (), condition)
     assert (one.state, one.why) == (state, why)
@@ -514,16 +518,20 @@ def test_package_database_health_determines_final_transaction_state(
 
 def test_apt_history_is_ignored_for_direct_dpkg_run() -> None:
     run = (note("dpkg-begin", 1, name="dpkg"), note("dpkg-end", 2, name="dpkg"))
-    (one,) = settled(taken(*run), (), Condition(history=history(error="apt's")))
+    (one,) = settled(taken(*run), (), PackageDatabaseState(history=history(error="apt's")))
     assert one.state is RunState.CLOSED
 
 
 @pytest.mark.parametrize("told", [{"user": "ann", "command": "mine"}, {}])
 def test_user_and_command_from_apt_history_override_hook_note(told: dict[str, Any]) -> None:
     record = history(command="apt-get install x", user="ann (1000)")
-    (one,) = settled(taken(note("begin", 1, **told), RUN[1]), (), Condition(history=record))
+    (one,) = settled(
+        taken(note("begin", 1, **told), RUN[1]), (), PackageDatabaseState(history=record)
+    )
     assert (one.command, one.user) == ("apt-get install x", "ann (1000)")
-    (bare,) = settled(taken(note("begin", 1, **told), RUN[1]), (), Condition(history=history()))
+    (bare,) = settled(
+        taken(note("begin", 1, **told), RUN[1]), (), PackageDatabaseState(history=history())
+    )
     assert (bare.command, bare.user) == (told.get("command", ""), told.get("user", ""))
 
 
@@ -531,7 +539,7 @@ def test_user_and_command_from_apt_history_override_hook_note(told: dict[str, An
 def test_interrupted_run_stays_interrupted_despite_half_configured_package(
     first: HookNote,
 ) -> None:
-    (one,) = settled(taken(first), (change("a"),), Condition(half_done=(POSTFIX,)))
+    (one,) = settled(taken(first), (change("a"),), PackageDatabaseState(half_done=(POSTFIX,)))
     assert one.state is RunState.INTERRUPTED
     assert one.changes == (change("a"),)
 
@@ -732,7 +740,7 @@ class Hosts(RuleBasedStateMachine):
         self.told += 1
         versions = (str(self.told), str(self.told + 1))
         changes = tuple(change(name, *versions) for name in sorted(names))
-        condition = Condition(updates=("0001",) if broken else ())
+        condition = PackageDatabaseState(updates=("0001",) if broken else ())
         now = ClockReading(boot=self.boot, uptime=self.clock, time=NOW.time)
         alive = frozenset(self.runs)
         known: dict[str, Any] = {"now": now, "alive": alive, "locked": self.locked}

@@ -3,23 +3,23 @@
 from dataclasses import dataclass, field, replace
 from typing import Final, TypeAlias
 
-from tests.unit.core.verify.samples import boot_set
+from tests.unit.core.checks.samples import boot_set
+from trialboot.core.check_name import CheckName
 from trialboot.core.facts import BootId, EntryId
+from trialboot.core.shared_terms import Outcome
 from trialboot.core.trial.actions import Action, UpdateNode
 from trialboot.core.trial.events import Blessed, Booted, Event, Judgement, SnapshotTaken
 from trialboot.core.trial.machine.step import step
-from trialboot.core.trial.node import DesiredState
+from trialboot.core.trial.node_state import DesiredState
 from trialboot.core.trial.policy import Policy
 from trialboot.core.trial.state import Trial
-from trialboot.core.trial.values import Choice
-from trialboot.core.verify.check_name import CheckName
-from trialboot.core.verify.verdict import Finding, Verdict, make_check
-from trialboot.core.words import Outcome
+from trialboot.core.trial.values import BootTarget
+from trialboot.core.verdict import Finding, Verdict, make_check
 from trialboot.features.history.rules.boots import History, RunningBoot, update_history
 from trialboot.features.notify.rules.events import derive_notifications, has_unresolved_problem
-from trialboot.features.notify.rules.notification import Known, Notification
+from trialboot.features.notify.rules.notification import Notification, NotifiedState
 
-Step: TypeAlias = Choice | Verdict | Policy | Event
+Step: TypeAlias = BootTarget | Verdict | Policy | Event
 """A boot set boots, a verdict arrives, the policy changes, or any other event happens."""
 
 
@@ -30,7 +30,7 @@ def worse_by(*faults: str, elsewhere: bool = False) -> Verdict:
     return Verdict(outcome=Outcome.WORSE, reasons=faults, checks=(check,), elsewhere=elsewhere)
 
 
-GOOD, NEW = (Choice(entry=EntryId(name), boot_set=boot_set(name)) for name in ("good", "new"))
+GOOD, NEW = (BootTarget(entry=EntryId(name), boot_set=boot_set(name)) for name in ("good", "new"))
 SOUND: Final = Verdict(outcome=Outcome.SOUND, reasons=("all is well",))
 UNSURE: Final = Verdict(outcome=Outcome.UNSURE, reasons=("unread",))
 NO_CARD: Final = worse_by("no card")
@@ -64,9 +64,12 @@ def play(*steps: Step) -> Played:
         if isinstance(now, Policy):
             policy = now
             continue
-        started = at if isinstance(now, Choice) else started
+        started = at if isinstance(now, BootTarget) else started
         decision = step(node.trial, _event_of(now, BootId(started), at), policy)
-        before, after = Known(trial=node.trial, alarmed=alarmed), Known(trial=decision.trial)
+        before, after = (
+            NotifiedState(trial=node.trial, alarmed=alarmed),
+            NotifiedState(trial=decision.trial),
+        )
         sent = derive_notifications(before, after, at)
         alarmed = has_unresolved_problem(before, after, sent)
         node.trial = decision.trial
@@ -74,15 +77,15 @@ def play(*steps: Step) -> Played:
         node.sent += sent
         release = node.trial.running.boot_set.release if node.trial.running else ""
         boot = RunningBoot(
-            at=at, started=started, release=release, seconds=None, version="", outlook=None
+            at=at, started=started, release=release, seconds=None, version="", next_boot=None
         )
         node.history = update_history(node.history, node.trial, boot)
     return node
 
 
-def _event_of(now: Choice | Verdict | Event, boot: BootId, at: str) -> Event:
+def _event_of(now: BootTarget | Verdict | Event, boot: BootId, at: str) -> Event:
     match now:
-        case Choice():
+        case BootTarget():
             return Booted(at=at, boot=boot, running=now, once_pending=False)
         case Verdict():
             return Judgement(at=at, boot=boot, verdict=now)

@@ -1,8 +1,8 @@
 """Extends the model of a host by firmware and microcode that a trial leaves behind.
 
 FIRST is the host's own entry: a new kernel with a bad file or bad microcode. SECOND is that kernel
-with the known-good's version, which exists only in the vault and boots by our second entry. The
-product's rules choose between them. Every other law holds in these worlds too.
+with the known-good's version, which exists only in the boot store and boots by our second entry.
+The product's rules choose between them. Every other law holds in these worlds too.
 """
 
 from collections.abc import Iterator
@@ -15,21 +15,21 @@ from tests.unit.core.trial.model import Model, Step
 from tests.unit.core.trial.model_menu import menu_of
 from tests.unit.core.trial.world import FIRST, GOOD, SECOND, SETS, Family, Nature, Stage, World
 from trialboot.core.facts import EntryId
-from trialboot.core.loaders.menu import CANDIDATE, CANDIDATE_WORD, MenuEntry
-from trialboot.core.nextboot.parts import list_requests_by_path
-from trialboot.core.trial import held_firmware
+from trialboot.core.menus.menu import CANDIDATE, CANDIDATE_WORD, MenuEntry
+from trialboot.core.shared_terms import Outcome, Phase
+from trialboot.core.trial import held_back_firmware
 from trialboot.core.trial.actions import Action, BootOnce, Unpin
 from trialboot.core.trial.events import Event, Judgement
 from trialboot.core.trial.execution import pinning
-from trialboot.core.trial.held_firmware import FirmwareFailure, InstalledFirmware
+from trialboot.core.trial.held_back_firmware import FirmwareFailure, InstalledFirmware
 from trialboot.core.trial.machine.failures import with_missing_blame
 from trialboot.core.trial.state import Trial, is_failed_boot_set
-from trialboot.core.update import Update
-from trialboot.core.words import Outcome, Phase
+from trialboot.core.update.parts import list_requests_by_path
+from trialboot.core.update.update import Update
 
 PARTS: Final = {Nature.WORSE: "firmware nic.bin 1", Nature.HUNG: "microcode cpu 0x2"}
 """A bad file breaks the network, and the kernel names it. Bad microcode hangs without a word."""
-FAMILIES: Final = (Family.LIFE, Family.DISK, Family.LOADER, Family.VAULT, Family.FORGETS)
+FAMILIES: Final = (Family.LIFE, Family.DISK, Family.LOADER, Family.BOOT_STORE, Family.FORGETS)
 _ENTRY: Final = MenuEntry(
     id=CANDIDATE, title="", place=(9,), arguments=f"{CANDIDATE_WORD}={SETS[SECOND].fingerprint}"
 )
@@ -80,7 +80,7 @@ class FirmwareModel(Model):
         yield f"the board {told} a failure of the firmware", flipped
 
     def _by_hand(self, world: World) -> Iterator[Step]:
-        is_there = world.second_entry and SECOND in world.vault
+        is_there = world.second_entry and SECOND in world.boot_store
         return (step for step in super()._by_hand(world) if is_there or step[1].running != SECOND)
 
     def tell(self, world: World, words: str, event: Event) -> list[Step]:
@@ -104,9 +104,14 @@ class FirmwareModel(Model):
         update = Update(parts=(part, "kernel"), requests=list_requests_by_path([part]))
         trial = with_missing_blame(trial, {own.fingerprint: update})
         other = FirmwareFailure(parts=(part,), is_proven=True, release="", node="another")
-        failures = [*held_firmware.list_own_failures(trial, update.parts), *[other] * elsewhere]
+        failures = [
+            *held_back_firmware.list_own_failures(trial, update.parts),
+            *[other] * elsewhere,
+        ]
         installed = InstalledFirmware(changed=frozenset([part]), used=frozenset([part]))
-        return bool(held_firmware.choose_parts_to_hold(failures, installed, trial.known_good, own))
+        return bool(
+            held_back_firmware.choose_parts_to_hold(failures, installed, trial.known_good, own)
+        )
 
     def _pinned(self, world: World, action: Action) -> World:
         if isinstance(action, BootOnce) and pinning.kept_candidate_to_install(self.trial(world)):
@@ -124,7 +129,7 @@ class FirmwareModel(Model):
 
     def check_state(self, world: World) -> None:
         super().check_state(world)
-        is_there = world.second_entry and SECOND in world.vault
+        is_there = world.second_entry and SECOND in world.boot_store
         is_due = world.once == CANDIDATE and world.stage is Stage.OPEN
         self.demand(is_there or not is_due, "unbootable: a one-shot leads to a missing entry")
 

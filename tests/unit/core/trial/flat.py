@@ -2,7 +2,7 @@
 
 from dataclasses import replace
 
-from trialboot.core.record import convert
+from trialboot.core.record_codec import convert
 from trialboot.core.trial.state import Trial
 from trialboot.core.trial.stored_trial import StoredTrial
 

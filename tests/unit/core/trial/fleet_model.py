@@ -9,25 +9,35 @@ from tests.unit.core.trial.model import Model, Step
 from tests.unit.core.trial.model_menu import NAMES, menu_of
 from tests.unit.core.trial.world import AT, ORDINARY, SETS, Ability, Family, Nature, World
 from trialboot.core.facts import EntryId
-from trialboot.core.gate.armed import armed_candidate_if_pinned, is_awaiting_permission
-from trialboot.core.gate.board import Asked, Candidate, Claim, Membership, Permission, Waiting
-from trialboot.core.gate.one_shot import (
+from trialboot.core.rollout.armed_update import armed_candidate_if_pinned, is_awaiting_permission
+from trialboot.core.rollout.board import (
+    BoardMembership,
+    BoardUpdate,
+    ClaimedTurn,
+    LastAnswer,
+    Permission,
+    WaitingOneShot,
+)
+from trialboot.core.rollout.one_shot import (
     make_waiting_record,
     should_keep_waiting_record,
     waiting_record_instead_of_one_shot,
 )
-from trialboot.core.gate.shutdown import must_restore_default, why_default_may_boot_something_else
-from trialboot.core.gate.turn import (
+from trialboot.core.rollout.shutdown import (
+    must_restore_default,
+    why_default_may_boot_something_else,
+)
+from trialboot.core.rollout.turn import (
     OneShotAction,
     ShutdownFacts,
     decide_candidate_at_shutdown,
     is_one_shot_for_candidate,
 )
+from trialboot.core.shared_terms import Answer, Phase
 from trialboot.core.trial.actions import Action, BootOnce, ForgetOnce
 from trialboot.core.trial.events import FALLBACK, Booted, Event, RolledBack
 from trialboot.core.trial.state import Decision, Trial
-from trialboot.core.trial.values import Choice
-from trialboot.core.words import Answer, Phase
+from trialboot.core.trial.values import BootTarget
 
 FAMILIES = (
     Family.LIFE,
@@ -41,7 +51,9 @@ FAMILIES = (
 GO = Permission(answer=Answer.GO, why="its turn")
 WAIT = Permission(answer=Answer.WAIT, why="another one tries it first")
 CLAIMS = {
-    name: Claim(fingerprint=kept.fingerprint, candidate=Candidate(parts=(name,), like=""), at=AT)
+    name: ClaimedTurn(
+        fingerprint=kept.fingerprint, candidate=BoardUpdate(parts=(name,), like=""), at=AT
+    )
     for name, kept in SETS.items()
 }
 
@@ -114,7 +126,7 @@ class FleetModel(Model):
         found: list[Step] = []
         answer = None
         if candidate and world.armed and self.waits(world):
-            answer = Asked(
+            answer = LastAnswer(
                 at=AT,
                 permission=GO if permission else WAIT,
                 fingerprint=candidate.boot_set.fingerprint,
@@ -138,7 +150,11 @@ class FleetModel(Model):
         return found
 
     def _going_down(
-        self, world: World, decision: Decision, candidate: Choice | None, answer: Asked | None
+        self,
+        world: World,
+        decision: Decision,
+        candidate: BootTarget | None,
+        answer: LastAnswer | None,
     ) -> ShutdownFacts:
         entry = candidate.entry if candidate else EntryId("")
         _, against_default = self._defaults(world.stored, world.default, armed=world.armed)
@@ -155,7 +171,7 @@ class FleetModel(Model):
             else SETS["good"].fingerprint,
         )
 
-    def _take(self, world: World, told: str, candidate: Choice) -> list[Step]:
+    def _take(self, world: World, told: str, candidate: BootTarget) -> list[Step]:
         if world.loader is Ability.NOTHING:
             return [(f"{told}; the loader takes no write", self._down(world, None))]
         same = self.loads(world, candidate.entry) == candidate.boot_set.kernel
@@ -168,7 +184,7 @@ class FleetModel(Model):
             (told, self.start(taken)),
         ]
 
-    def _take_back(self, world: World, told: str, candidate: Choice) -> list[Step]:
+    def _take_back(self, world: World, told: str, candidate: BootTarget) -> list[Step]:
         name = NAMES[make_waiting_record(candidate).fingerprint]
         waiting = world if world.full else world._replace(waiting=name)
         found = [(f"{told}; it waits on disk, then power cut", self.start(waiting))]
@@ -176,7 +192,7 @@ class FleetModel(Model):
             return [*found, (f"{told}; the loader takes no write", self.start(waiting))]
         return [*found, (told, self._down(waiting._replace(once=None, stray=False), None))]
 
-    def _down(self, world: World, answer: Asked | None) -> World:
+    def _down(self, world: World, answer: LastAnswer | None) -> World:
         """Start again after a reboot without permission, or one that had nothing to ask."""
         asked = answer is not None and answer.permission.is_granted
         ours = world.once is not None and is_one_shot_for_candidate(self.trial(world), world.once)
@@ -190,15 +206,15 @@ class FleetModel(Model):
         waiting = None
         if world.waiting:
             fingerprint = SETS[world.waiting].fingerprint
-            waiting = Waiting(entry=EntryId(world.waiting), fingerprint=fingerprint)
+            waiting = WaitingOneShot(entry=EntryId(world.waiting), fingerprint=fingerprint)
         claim = CLAIMS[world.claim] if world.claim else None
-        membership = Membership(seen=world.seen, claim=claim)
+        membership = BoardMembership(seen=world.seen, claim=claim)
         return is_awaiting_permission(self.trial(world), waiting, membership, asks=world.seen)
 
     def is_pending(self, world: World) -> bool:
         return world.once is not None or self.waits(world)
 
-    def once(self, world: World) -> Choice | None:
+    def once(self, world: World) -> BootTarget | None:
         found = super().once(world)
         return found or (self.trial(world).candidate if self.waits(world) else None)
 

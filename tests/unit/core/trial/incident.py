@@ -11,14 +11,14 @@ from typing import Any, Final
 from tests.fakes.folder import folder_host
 from tests.unit.released.lives import FOLDER
 from trialboot.core.facts import BootId
+from trialboot.core.shared_terms import Outcome
 from trialboot.core.trial.events import Booted, Event, Judgement, SnapshotTaken
 from trialboot.core.trial.machine.step import step
-from trialboot.core.trial.outlook import Outlook
+from trialboot.core.trial.next_boot import NextBoot
 from trialboot.core.trial.policy import Policy
 from trialboot.core.trial.state import Decision, Trial
-from trialboot.core.trial.values import Choice
-from trialboot.core.verify.verdict import Check, CheckAnswer, Verdict
-from trialboot.core.words import Outcome
+from trialboot.core.trial.values import BootTarget
+from trialboot.core.verdict import Check, CheckAnswer, Verdict
 from trialboot.features.history.rules.boots import History, RunningBoot, update_history
 from trialboot.host import records
 
@@ -50,7 +50,7 @@ def recorded(name: str, kind: Any) -> Any:
 
 
 TRIAL: Final[Trial] = recorded("decision", Decision).trial
-OUTLOOK: Final[Outlook] = recorded("outlook", Outlook)
+NEXT_BOOT: Final[NextBoot] = recorded("outlook", NextBoot)
 
 
 def worse() -> Verdict:
@@ -74,7 +74,7 @@ class Node:
         self.history: History = ()
         self.boot, self.started, self.release = BootId(""), "", ""
         self.seconds: float | None = None
-        self.outlook: Outlook | None = None
+        self.next_boot: NextBoot | None = None
         self.policy = Policy(armed=True)
 
     def tell(self, event: Event) -> None:
@@ -88,11 +88,11 @@ class Node:
             release=self.release,
             seconds=self.seconds,
             version="0.2.0",
-            outlook=self.outlook,
+            next_boot=self.next_boot,
         )
         self.history = update_history(self.history, self.trial, now)
 
-    def start(self, boot: BootId, running: Choice, at: str) -> None:
+    def start(self, boot: BootId, running: BootTarget, at: str) -> None:
         """Boot a boot set; the daemon learns of it 25 seconds later."""
         began = datetime.fromisoformat(at.replace("Z", "+00:00")) - timedelta(seconds=25)
         self.boot, self.started = boot, began.strftime("%Y-%m-%dT%H:%M:%SZ")
@@ -105,15 +105,15 @@ class Node:
 
 
 def incident() -> Node:
-    """Play it: the known-good, the upgrade, the trial that fails, and the way back."""
+    """Play it: the known-good, the upgrade, the trial that fails, and the rollback."""
     node = Node()
     good, bad = TRIAL.running, TRIAL.candidate
     assert good is not None
     assert bad is not None
-    wanted = replace(bad, summary=OUTLOOK.sentence)
+    wanted = replace(bad, summary=NEXT_BOOT.sentence)
     node.start(GOOD_BOOT, good, "2026-12-21T03:49:02Z")
     node.judge(SOUND, "2026-12-21T03:50:20Z", 104.2)
-    node.outlook = replace(OUTLOOK, wanted=wanted)
+    node.next_boot = replace(NEXT_BOOT, wanted=wanted)
     node.tell(SnapshotTaken(at="2026-12-21T03:53:25Z", wanted=wanted))
     node.start(BAD_BOOT, bad, "2026-12-21T03:57:13Z")
     node.judge(worse(), "2026-12-21T03:58:33Z", 111.7)

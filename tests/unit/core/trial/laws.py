@@ -34,6 +34,7 @@ from tests.unit.core.trial.world import (
     gives_back,
 )
 from trialboot.core.facts import EntryId, Unknown
+from trialboot.core.shared_terms import Outcome, Phase
 from trialboot.core.trial.actions import (
     BootOnce,
     Discard,
@@ -66,15 +67,14 @@ from trialboot.core.trial.state import (
     is_exempt_from_permission,
     one_shot_for_probation,
 )
-from trialboot.core.trial.values import AT_REST, Choice
-from trialboot.core.update import Update
-from trialboot.core.words import Outcome, Phase
+from trialboot.core.trial.values import AT_REST, BootTarget
+from trialboot.core.update.update import Update
 
 LATE: Final = tuple(Judgement(at=AT, boot=BEFORE, verdict=v) for v in VERDICTS.values())
 
 
 def _has_rehearsal(event: SnapshotTaken) -> bool:
-    update = event.wanted.update if isinstance(event.wanted, Choice) else None
+    update = event.wanted.update if isinstance(event.wanted, BootTarget) else None
     return bool(update and update.dependencies)
 
 
@@ -120,7 +120,7 @@ class Laws:
         if world.lost and name == world.running:
             return Nature.WORSE
         found = {GOOD: Nature.SOUND, FIRST: world.first, SECOND: world.second}[name]
-        # Without a contract nobody can tell whether the network of a trial is whole.
+        # Without a baseline nobody can tell whether the network of a trial is whole.
         is_unjudged = world.unlearned and world.by is Start.ONCE and name == world.running
         return Nature.UNSURE if is_unjudged and found in JUDGED else found
 
@@ -137,13 +137,13 @@ class Laws:
     def booted(self, world: World) -> Booted:
         """Tell what the readers find: a boot set whose files were overwritten is not known."""
         name = world.running or GOOD
-        kept = name in world.vault
-        running: Choice | Unknown
+        kept = name in world.boot_store
+        running: BootTarget | Unknown
         is_unseen = self.is_lost(world) and world.behind is None
         if is_unseen or (not kept and self.loads(world, self.entry(world, name)) != name):
             running = Unknown("its files are gone")
         else:
-            running = Choice(entry=self.entry(world, name), boot_set=SETS[name])
+            running = BootTarget(entry=self.entry(world, name), boot_set=SETS[name])
         return Booted(
             at=AT,
             boot=NOW,
@@ -160,7 +160,7 @@ class Laws:
     def seen(self, world: World) -> SnapshotTaken:
         if self.is_lost(world):
             return SnapshotTaken(at=AT, wanted=Unknown("it is not mounted"), once=self.once(world))
-        wanted = Choice(
+        wanted = BootTarget(
             entry=self.entry(world, world.wanted),
             boot_set=SETS[world.wanted],
             objections=LACKS if self.lacks(world) else (),
@@ -169,12 +169,12 @@ class Laws:
         )
         return SnapshotTaken(at=AT, wanted=wanted, once=self.once(world))
 
-    def once(self, world: World) -> Choice | Unknown | None:
+    def once(self, world: World) -> BootTarget | Unknown | None:
         if self.is_lost(world):
             return Unknown("it is not mounted")
         if world.once is None:
             return None
-        return Choice(entry=world.once, boot_set=SETS[self.loads(world, world.once)])
+        return BootTarget(entry=world.once, boot_set=SETS[self.loads(world, world.once)])
 
     def is_pending(self, world: World) -> bool:
         """Tell whether some reboot will try what is armed."""
@@ -232,18 +232,20 @@ class Laws:
             self._check_cordon(world, before, decision)
         if (
             isinstance(event, SnapshotTaken)
-            and isinstance(event.wanted, Choice)
+            and isinstance(event.wanted, BootTarget)
             and before.running
         ):
             armed = after.phase is Phase.ARMED
-            self.demand(not (after.hold and armed), "armed although the operator holds changes")
+            self.demand(not (after.hold and armed), "armed although the operator holds updates")
         self._check_somebodys(world, event, decision)
         self._check_todo(world, event, decision)
         self._check_repair(world, before, decision)
         self._check_given_up(decision)
 
-    def _check_doubt(self, world: World, event: Event, before: Trial, after: Trial) -> None:
-        """Check that proof is final, and that a doubt is not."""
+    def _check_inconclusive_failure(
+        self, world: World, event: Event, before: Trial, after: Trial
+    ) -> None:
+        """Check that proof is final, and that an inconclusive failure is not."""
         known = {failed.fingerprint for failed in before.condemned}
         doubts = {failed.fingerprint for failed in after.condemned if failed.in_doubt}
         match event:
@@ -251,7 +253,7 @@ class Laws:
                 self.demand(doubts <= known, "the operator's word is doubted")
             case Judgement(verdict=verdict) if verdict == VERDICTS[Outcome.WORSE]:
                 self.demand(doubts <= known, "proof is doubted")
-            case SnapshotTaken(wanted=Choice(boot_set=wanted)) if event.at == AFTER_PAUSE:
+            case SnapshotTaken(wanted=BootTarget(boot_set=wanted)) if event.at == AFTER_PAUSE:
                 is_free = before.phase in AT_REST and before.running and not before.probation
                 waits = is_free and before.pinned and wanted.fingerprint in doubts
                 self.demand(not (waits and self.acts(world)), "a doubt gets no second trial")
@@ -303,7 +305,7 @@ class Laws:
             return
         blamed = after.condemned != before.condemned and not isinstance(event, Retried)
         self.demand(not blamed, "condemned because of a drill")
-        known = isinstance(event, Booted) and isinstance(event.running, Choice)
+        known = isinstance(event, Booted) and isinstance(event.running, BootTarget)
         begun = before.drill.boot == NOW
         begun = begun or (after.drill is not None and after.drill.cut_off == NOW)
         self.demand(not known or begun or not after.drill, "loop: a drill that does not end")
@@ -313,7 +315,7 @@ class Laws:
 
     def _check_tried(self, world: World, event: Event, decision: Decision) -> None:
         before, after = self.trial(world), decision.trial
-        self._check_doubt(world, event, before, after)
+        self._check_inconclusive_failure(world, event, before, after)
         failed = (before.phase, after.phase) == (Phase.ARMED, Phase.CONDEMNED)
         if failed and not isinstance(event, RolledBack) and after.known_good == before.known_good:
             tried = world.once is None or world.stray or world.instead == FALLBACK
@@ -345,7 +347,7 @@ class Laws:
         """Have what somebody else boots once left alone, and never taken for ours."""
         before, after = self.trial(world), decision.trial
         match event:
-            case SnapshotTaken(once=Choice()) if self.is_somebodys(world):
+            case SnapshotTaken(once=BootTarget()) if self.is_somebodys(world):
                 touched = any(isinstance(a, BootOnce | ForgetOnce) for a in decision.todo)
                 self.demand(not touched, "somebody's one-shot is taken back or overwritten")
                 armed = after.phase is Phase.ARMED and before.running is not None
@@ -354,7 +356,7 @@ class Laws:
             case Judgement(verdict=verdict) if verdict.outcome is Outcome.SOUND:
                 forgot = ForgetOnce() in decision.todo
                 self.demand(not forgot, "a sound verdict takes a one-shot back that still waits")
-            case Booted(running=Choice() as runs) if self.is_somebodys(world):
+            case Booted(running=BootTarget() as runs) if self.is_somebodys(world):
                 past = runs.boot_set == before.known_good and before.candidate is not None
                 waits = after.phase is Phase.ARMED and before.boot != NOW and self.acts(world)
                 self.demand(not (past and waits), "loop: somebody's one-shot is taken for ours")
@@ -365,8 +367,8 @@ class Laws:
             return False
         trial, led = self.trial(world), self.loads(world, world.once)
         armed = (trial.candidate, trial.replaced) if trial.phase is Phase.ARMED else ()
-        ours = [choice for choice in armed if choice is not None]
-        entries = {self.entry(world, world.wanted), *(choice.entry for choice in ours)}
+        ours = [target for target in armed if target is not None]
+        entries = {self.entry(world, world.wanted), *(target.entry for target in ours)}
         names = {world.wanted, self.known_good(world), *(c.boot_set.kernel for c in ours)}
         marked = {mark.fingerprint for mark in trial.condemned}
         theirs = world.once not in entries and led not in names
@@ -403,7 +405,7 @@ class Laws:
 
     def _check_todo(self, world: World, event: Event, decision: Decision) -> None:
         before = self.trial(world)
-        kept, after = world.vault, decision.trial
+        kept, after = world.boot_store, decision.trial
         touched = False
         for action in decision.todo:
             match action:
@@ -434,7 +436,7 @@ class Laws:
 
     def _check_repair(self, world: World, before: Trial, decision: Decision) -> None:
         repaired = [action.boot_set for action in decision.todo if isinstance(action, Repair)]
-        other = world.default is None or world.family is Family.VAULT  # until the next look
+        other = world.default is None or world.family is Family.BOOT_STORE  # until the next look
         there = set(SETS) if other or world.lags else {world.default}
         good = all(b == desired_loader(before).default and b.kernel in there for b in repaired)
         self.demand(good, "what is repaired is not the pinned known-good")
@@ -489,10 +491,10 @@ class Laws:
                 world.default is not None and world.default == self.known_good(world),
                 "unbootable: a one-shot is set while the default is not the known-good",
             )
-        kept = world.default is None or world.default in world.vault
+        kept = world.default is None or world.default in world.boot_store
         self.demand(kept, "unbootable: the default is not on disk")
         if world.stage is Stage.OPEN and not world.drifted:
-            named = self.default(world) == world.default or world.family is Family.VAULT
+            named = self.default(world) == world.default or world.family is Family.BOOT_STORE
             self.demand(named or world.lags, "lost: the record does not name what is pinned")
             # A full disk takes no desired state: then the verdict goes first.
             told = trial.cordon == world.cordoned or world.family in {Family.DISK, Family.LOST}

@@ -47,14 +47,15 @@ from tests.unit.core.trial.world import (
 )
 from trialboot.cluster import cordon
 from trialboot.core.errors import (
+    BootStoreError,
     LoaderError,
     NotGivenBackError,
     StoreError,
     TrialbootError,
-    VaultError,
 )
 from trialboot.core.facts import EntryId, Unknown
-from trialboot.core.gate.one_shot import may_clean_up_consumed_one_shot
+from trialboot.core.rollout.one_shot import may_clean_up_consumed_one_shot
+from trialboot.core.shared_terms import Outcome, Phase
 from trialboot.core.trial.actions import (
     PIN_ACTIONS,
     Action,
@@ -86,19 +87,19 @@ from trialboot.core.trial.events import (
     RolledBack,
     SnapshotTaken,
 )
+from trialboot.core.trial.execution.action_order import (
+    event_if_it_preempts_decision,
+    is_boot_store_failure,
+    may_execute_unsaved_decision,
+    must_store_decision_again,
+    next_action_batch,
+    skip_failed_action_if_allowed,
+)
 from trialboot.core.trial.execution.mode import (
     RebootGate,
     decide_whether_to_reboot,
     keep_one_shot_deletion_if_skipped,
     may_run_pin_worker,
-)
-from trialboot.core.trial.execution.order import (
-    event_if_it_preempts_decision,
-    is_vault_failure,
-    may_execute_unsaved_decision,
-    must_store_decision_again,
-    next_action_batch,
-    skip_failed_action_if_allowed,
 )
 from trialboot.core.trial.execution.pinning import (
     boot_sets_to_keep,
@@ -108,13 +109,15 @@ from trialboot.core.trial.execution.pinning import (
 from trialboot.core.trial.execution.rollback_check import why_reboot_may_not_load_known_good
 from trialboot.core.trial.machine.probation import INCIDENTS
 from trialboot.core.trial.machine.step import IllegalMoveError
-from trialboot.core.trial.node import DesiredState
-from trialboot.core.trial.queries.marks import Foretold, why_default_unconfirmed_at_shutdown
+from trialboot.core.trial.node_state import DesiredState
+from trialboot.core.trial.queries.boot_marks import (
+    PredictedBoot,
+    why_default_unconfirmed_at_shutdown,
+)
 from trialboot.core.trial.state import Decision, Trial
-from trialboot.core.trial.values import Choice, Failure
-from trialboot.core.update import Update
-from trialboot.core.verify.verdict import Verdict
-from trialboot.core.words import Outcome, Phase
+from trialboot.core.trial.values import BootTarget, DrillFault
+from trialboot.core.update.update import Update
+from trialboot.core.verdict import Verdict
 
 Step = tuple[str, World]
 _DRILL = "a drill"
@@ -128,7 +131,7 @@ class Model(Laws):
     def __init__(self) -> None:
         super().__init__()
         self._boots = cache(self._started_as_grub_does)
-        self._needed = cache(self._needed_in_vault)
+        self._needed = cache(self._needed_in_boot_store)
         self._skipped = cache(self._skipped_by_daemon)
         self._why_no_rollback = cache(
             lambda default, once, good: why_reboot_may_not_load_known_good(
@@ -207,7 +210,7 @@ class Model(Laws):
             yield from self._second_life(world)
 
     def _second_trial(self, world: World) -> Iterator[Step]:
-        """Yield the landmarks of a second trial, if the first has ended in doubt."""
+        """Yield the landmarks of a second trial, if the first has ended inconclusively."""
         if world.family not in {Family.DOUBT, Family.DISK}:
             return
         for _, armed in self._pause_ends(world)[-1:]:
@@ -299,7 +302,7 @@ class Model(Laws):
                 for ability in set(Ability) - {world.loader}:
                     told = f"the loader takes {ability.value} now"
                     yield told, world._replace(loader=ability)
-            case Family.VAULT:
+            case Family.BOOT_STORE:
                 yield from self._damages(world)
             case Family.OTHERS:
                 yield from self._others(world)
@@ -398,7 +401,7 @@ class Model(Laws):
             failed=False,
             rebooted=world.rebooted - {_DRILL},
         )
-        failure = Failure.NETWORK if world.family is Family.CUT_OFF else Failure.PANIC
+        failure = DrillFault.NETWORK if world.family is Family.CUT_OFF else DrillFault.PANIC
         event = DrillWanted(at=AT, boot=NOW, failure=failure)
         if self.shelf.step(judged_world, event)[0].trial == judged:
             return [("no drill can be made", world)]
@@ -415,7 +418,7 @@ class Model(Laws):
         """Tell that the wanted kernel takes the CNI's programs, which may be a mistake."""
         name, event = world.wanted, self.seen(world)
         update = Update(parts=(name,), dependencies=(f"programs {world.cni}",))
-        assert isinstance(event.wanted, Choice)
+        assert isinstance(event.wanted, BootTarget)
         event = replace(event, wanted=replace(event.wanted, update=update))
         helps = len(self.shelf.step(world, event)[0].trial.condemned) < len(
             self.trial(world).condemned
@@ -427,7 +430,7 @@ class Model(Laws):
     def _desired_states(self, world: World) -> Iterator[Step]:
         """Let the operator have a word of their own. Who rolls back has this node in hand."""
         held, freed = Held(at=AT, why="not now"), Released(at=AT)
-        yield from self.tell(world, "the operator holds changes", held)
+        yield from self.tell(world, "the operator holds updates", held)
         yield from self.tell(world, "the operator releases them", freed)
         yield from self.tell(world, "the operator says go-alone", GO_ALONE)
         by = Start.HAND if world.by is Start.ONCE else world.by
@@ -440,7 +443,7 @@ class Model(Laws):
 
     @staticmethod
     def _damages(world: World) -> Iterator[Step]:
-        for name in sorted(world.vault - world.damaged):
+        for name in sorted(world.boot_store - world.damaged):
             told = f"the kept files of {name} are damaged"
             yield told, world._replace(damaged=world.damaged | {name})
 
@@ -691,8 +694,8 @@ class Model(Laws):
         todo = self.shelf.decisions[world.stored].todo
         found: list[Step] = []
         if why := self._refusal(world, todo[0]):
-            decision, refusal = self.shelf.decisions[world.stored], VaultError(why)
-            if skip_failed_action_if_allowed(decision, refusal) or not is_vault_failure(
+            decision, refusal = self.shelf.decisions[world.stored], BootStoreError(why)
+            if skip_failed_action_if_allowed(decision, refusal) or not is_boot_store_failure(
                 decision, refusal
             ):
                 return self._failed(world, words, then, refusal, spare=spare)
@@ -757,7 +760,7 @@ class Model(Laws):
         done, needed = self._do(world, action), self._needed(world.stored)
         return done if needed is None else self._forgotten(done, needed)
 
-    def _needed_in_vault(self, stored: int) -> frozenset[str] | None:
+    def _needed_in_boot_store(self, stored: int) -> frozenset[str] | None:
         """Return the boot sets that stay, if the next action is the pin worker's last one."""
         decision = self.shelf.decisions[stored]
         if len(next_pin_worker_batch(decision)) != 1:
@@ -765,19 +768,21 @@ class Model(Laws):
         return frozenset(NAMES[each] for each in boot_sets_to_keep(decision.trial))
 
     def _refusal(self, world: World, action: Action) -> str:
-        """Say why the vault may refuse an action: it must where the files are gone."""
-        if self.is_lost(world) and isinstance(unmounted_partition_error(action, LOST), VaultError):
+        """Say why the boot store may refuse an action: it must where the files are gone."""
+        if self.is_lost(world) and isinstance(
+            unmounted_partition_error(action, LOST), BootStoreError
+        ):
             return GONE
         match action:
             case Keep(boot_set=boot_set, entry=entry) if (
-                boot_set.kernel not in world.vault - world.damaged
+                boot_set.kernel not in world.boot_store - world.damaged
             ):
                 return NO_ROOM if self.loads(world, entry) == boot_set.kernel else GONE
             case PinKnownGood(boot_set=boot_set) if (
                 boot_set.kernel != world.default and not self._is_leaving(world)
             ):
                 return MAYBE
-            case Repair(boot_set=b) if b.kernel not in world.vault:  # its `Keep` was skipped
+            case Repair(boot_set=b) if b.kernel not in world.boot_store:  # its `Keep` was skipped
                 return "" if self.loads(world, self.entry(world, b.kernel)) == b.kernel else GONE
             case PinKnownGood(boot_set=b) | Repair(boot_set=b) | SecureRollback(boot_set=b):
                 return DAMAGED if b.kernel in world.damaged else ""
@@ -785,7 +790,7 @@ class Model(Laws):
                 return ""
 
     def _is_leaving(self, world: World) -> bool:
-        """Return whether a `SecureRollback` follows: the vault then refuses both, or neither."""
+        """Return whether a `SecureRollback` follows: the boot store refuses both, or neither."""
         return any(isinstance(a, SecureRollback) for a in self.shelf.decisions[world.stored].todo)
 
     def _unreached(self, world: World, action: Action) -> TrialbootError | None:
@@ -795,7 +800,7 @@ class Model(Laws):
         if refusal := unmounted_partition_error(action, LOST):
             return refusal
         behind = world.behind and SETS[world.behind].fingerprint
-        foretold = Foretold(boot=BEFORE, entry=EntryId(FIRST), once=True, behind=behind)
+        foretold = PredictedBoot(boot=BEFORE, entry=EntryId(FIRST), once=True, behind=behind)
         why = why_default_unconfirmed_at_shutdown(
             foretold, self.trial(world).known_good, NOW, world.marked
         )
@@ -825,7 +830,7 @@ class Model(Laws):
         return default, world.once if world.loader is Ability.NOTHING else None
 
     def _unkept(self, world: World, words: str, then: Stage) -> list[Step]:
-        """Let the vault refuse: what the machine says to it replaces what was to be done."""
+        """Let the boot store refuse: what the machine says to it replaces what was to be done."""
         event = KeepFailed(at=AT, boot=NOW, why="refused")
         decision, stored = self.shelf.step(world, event)
         self._check(world, event, decision)
@@ -839,11 +844,13 @@ class Model(Laws):
         return self.perform(self._stored(world, stored), words, then)
 
     def _forgotten(self, world: World, needed: frozenset[str]) -> World:
-        """Drop all other boot sets from the vault, as the pin worker does last."""
-        vault = world.vault & (needed | {world.default})  # the vault looks at the entry, too
+        """Drop all other boot sets from the boot store, as the pin worker does last."""
+        boot_store = world.boot_store & (
+            needed | {world.default}
+        )  # the boot store looks at the entry, too
         whole = world.default is None or world.default in needed or bool(world.damaged)
         self.demand(whole or world.lags, "lost: the record does not name the loader's default")
-        return world._replace(vault=vault, damaged=world.damaged & vault)
+        return world._replace(boot_store=boot_store, damaged=world.damaged & boot_store)
 
     def _saved(self, world: World, done: int) -> World:
         """Store what is left, as the daemon does after each action."""
@@ -874,12 +881,14 @@ class Model(Laws):
         match action:
             case Keep(boot_set=boot_set):
                 name = boot_set.kernel
-                after = world._replace(vault=world.vault | {name}, damaged=world.damaged - {name})
+                after = world._replace(
+                    boot_store=world.boot_store | {name}, damaged=world.damaged - {name}
+                )
             case PinKnownGood(boot_set=boot_set) | Repair(boot_set=boot_set):
                 after = world._replace(default=boot_set.kernel, drifted=False, lags=False)
-                # A repair keeps the host's files if the vault has none.
+                # A repair keeps the host's files if the boot store has none.
                 kept = {boot_set.kernel} if isinstance(action, Repair) else set()
-                after = after._replace(vault=world.vault | kept)
+                after = after._replace(boot_store=world.boot_store | kept)
             case SecureRollback(boot_set=boot_set):
                 default, once = self._secured(world, boot_set.kernel)
                 after = world._replace(default=default, drifted=False, once=once, stray=False)
@@ -903,8 +912,8 @@ class Model(Laws):
             case Unpin():
                 after = world._replace(default=None, lags=False)
             case Discard(boot_set=boot_set):
-                left = world.vault - ({boot_set.kernel} - {world.default})
-                after = world._replace(vault=left, damaged=world.damaged & left)
+                left = world.boot_store - ({boot_set.kernel} - {world.default})
+                after = world._replace(boot_store=left, damaged=world.damaged & left)
             case _:
                 raise AssertionError(f"{action} is not the pin worker's")
         return after
@@ -921,7 +930,7 @@ class Model(Laws):
         good = self.known_good(world)
         checked = world.default is not None and world.default == good and world.once is None
         checked |= self.is_lost(world) and world.drifted  # nobody can know
-        whole = world.drifted or world.default in world.vault - world.damaged
+        whole = world.drifted or world.default in world.boot_store - world.damaged
         self.demand(checked and whole, "unbootable: a reboot into what was not checked")
         return world._replace(rebooted=world.rebooted | {name})
 

@@ -5,7 +5,7 @@ from typing import Final
 
 from tests.unit.core.trial.world import SETS, TOP
 from trialboot.core.facts import EntryId
-from trialboot.core.loaders.menu import BOOT_WORD, KNOWN_GOOD, Menu, MenuEntry
+from trialboot.core.menus.menu import BOOT_WORD, KNOWN_GOOD, Menu, MenuEntry
 
 NAMES: Final = {boot_set.fingerprint: name for name, boot_set in SETS.items()}
 _HOST_ENTRIES: Final = tuple(

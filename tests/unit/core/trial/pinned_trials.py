@@ -7,10 +7,10 @@ from tests.unit.core.trial.stalled_trial import GOOD, MENU, NEW, OLD, OTHER
 from trialboot.core.facts import BootId
 from trialboot.core.timestamp import NEVER
 from trialboot.core.trial.actions import Reboot
-from trialboot.core.trial.values import Choice, Drill, Failure, Probation
+from trialboot.core.trial.values import BootTarget, Drill, DrillFault, Probation
 
-CANDIDATE = Choice(entry=OTHER.id, boot_set=NEW)
-OLDER = Choice(entry=OLD.id, boot_set=GOOD)
+CANDIDATE = BootTarget(entry=OTHER.id, boot_set=NEW)
+OLDER = BootTarget(entry=OLD.id, boot_set=GOOD)
 STEADY = flat_trial(known_good=GOOD, pinned=True)
 GUARDED = flat_trial(
     known_good=NEW,
@@ -19,11 +19,11 @@ GUARDED = flat_trial(
     probation=Probation(blessed=CANDIDATE, since=NEVER, guard=OTHER.id),
 )
 DRILLING = flat_replace(
-    STEADY, drill=Drill(failure=Failure.PANIC, at=NEVER, boot=BootId("b"), entry=OLD.id)
+    STEADY, drill=Drill(failure=DrillFault.PANIC, at=NEVER, boot=BootId("b"), entry=OLD.id)
 )
 REBOOT = Reboot("worse", BootId("b"))
 
 ONCE_NEW = replace(MENU, once=OTHER.id)
 ONCE_OLD = replace(MENU, once=OLD.id)
-ONCE_UNKNOWN = replace(ONCE_OLD, once_doubt="the block cannot be read")
+ONCE_UNKNOWN = replace(ONCE_OLD, once_uncertainty="the block cannot be read")
 OTHER_DEFAULT = replace(MENU, saved=OTHER.id)

@@ -3,8 +3,8 @@
 from dataclasses import replace
 from typing import Any
 
+from tests.unit.core.checks.samples import boot_set
 from tests.unit.core.trial.flat import flat_replace, flat_trial
-from tests.unit.core.verify.samples import boot_set
 from trialboot.core.facts import BootId, EntryId, Unknown
 from trialboot.core.timestamp import Timestamp, add_seconds
 from trialboot.core.trial import events
@@ -12,11 +12,13 @@ from trialboot.core.trial.boot_end import BootEnd, Ending
 from trialboot.core.trial.machine.step import step
 from trialboot.core.trial.policy import Policy
 from trialboot.core.trial.state import Decision, Trial
-from trialboot.core.trial.values import Choice, Drill, Failure, Probation
+from trialboot.core.trial.values import BootTarget, Drill, DrillFault, Probation
 
 EARLIER, AT, LATER = (Timestamp(f"2026-01-{day}T00:00:00Z") for day in ("09", "10", "20"))
 POLICY = Policy(armed=True, probation_seconds=7 * 86400.0)
-OLD, NEW, NEXT = (Choice(entry=EntryId(n), boot_set=boot_set(n)) for n in ("old", "new", "next"))
+OLD, NEW, NEXT = (
+    BootTarget(entry=EntryId(n), boot_set=boot_set(n)) for n in ("old", "new", "next")
+)
 BOOT = BootId("b")
 BLESSED = flat_trial(
     boot=BOOT,
@@ -38,16 +40,16 @@ RESET = BootEnd(
     release=NEW.boot_set.release,
     how=Ending.UNKNOWN,
 )
-DRILL = Drill(failure=Failure.PANIC, at=AT, boot=BOOT)
+DRILL = Drill(failure=DrillFault.PANIC, at=AT, boot=BOOT)
 
 
 def seen(
-    wanted: Choice | Unknown = NEW, once: Choice | None = NEW, **more: Any
+    wanted: BootTarget | Unknown = NEW, once: BootTarget | None = NEW, **more: Any
 ) -> events.SnapshotTaken:
     return replace(events.SnapshotTaken(at=AT, wanted=wanted, once=once), **more)
 
 
-def ended(trial: Trial, how: Ending, runs: Choice | Unknown = NEW, **more: Any) -> Decision:
+def ended(trial: Trial, how: Ending, runs: BootTarget | Unknown = NEW, **more: Any) -> Decision:
     """End the running boot in this way, and return the decision on the next one."""
     assert trial.running
     boot = BootId(f"{trial.boot}+")

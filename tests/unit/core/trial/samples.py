@@ -3,10 +3,11 @@
 from dataclasses import replace
 from typing import NamedTuple
 
+from tests.unit.core.checks.samples import boot_set
 from tests.unit.core.trial.flat import flat_replace, flat_trial
-from tests.unit.core.verify.samples import boot_set
 from trialboot.config import Config, Mode
 from trialboot.core.facts import BootId, EntryId, Unknown
+from trialboot.core.shared_terms import Outcome, Phase
 from trialboot.core.trial.actions import (
     Action,
     BootOnce,
@@ -34,9 +35,8 @@ from trialboot.core.trial.events import (
 from trialboot.core.trial.machine.step import step
 from trialboot.core.trial.policy import Policy
 from trialboot.core.trial.state import Decision, Trial
-from trialboot.core.trial.values import Choice, Condemned, Refused
-from trialboot.core.verify.verdict import Verdict
-from trialboot.core.words import Outcome, Phase
+from trialboot.core.trial.values import BootTarget, Failure, Refused
+from trialboot.core.verdict import Verdict
 
 AT = "2026-01-01T00:00:00Z"
 HERE, LATER = BootId("boot-here-now"), BootId("boot-later-on")
@@ -45,8 +45,8 @@ DEFAULTS = Config(mode=Mode.ARMED).policy
 BLIND = Unknown("no permission")
 
 
-def choice(name: str, entry: str = "", summary: str = "", *objections: str) -> Choice:
-    return Choice(
+def target(name: str, entry: str = "", summary: str = "", *objections: str) -> BootTarget:
+    return BootTarget(
         entry=EntryId(entry or name),
         boot_set=boot_set(name),
         summary=summary,
@@ -54,15 +54,15 @@ def choice(name: str, entry: str = "", summary: str = "", *objections: str) -> C
     )
 
 
-GOOD, NEW, OTHER, THIRD = choice("good"), choice("new"), choice("other"), choice("third")
-LACKING = choice("new", "", "", "ice is missing")
+GOOD, NEW, OTHER, THIRD = target("good"), target("new"), target("other"), target("third")
+LACKING = target("new", "", "", "ice is missing")
 SOUND, WORSE, UNSURE = (
     Verdict(outcome=outcome, reasons=(f"because {outcome}",)) for outcome in Outcome
 )
 
 
-def condemned(what: Choice) -> Condemned:
-    return Condemned(
+def condemned(what: BootTarget) -> Failure:
+    return Failure(
         fingerprint=what.boot_set.fingerprint, release=what.boot_set.release, why="bad", at=AT
     )
 
@@ -88,16 +88,22 @@ REFUSED = Refused(
 
 
 def booted(
-    running: Choice | Unknown, boot: BootId = LATER, *, pending: bool = False, instead: str = ""
+    running: BootTarget | Unknown,
+    boot: BootId = LATER,
+    *,
+    pending: bool = False,
+    instead: str = "",
 ) -> Booted:
     return Booted(at=AT, boot=boot, running=running, once_pending=pending, instead=instead)
 
 
-def end_of(ran: Choice, how: Ending) -> BootEnd:
+def end_of(ran: BootTarget, how: Ending) -> BootEnd:
     return BootEnd(boot=HERE, found_in=LATER, at=AT, release=ran.boot_set.release, how=how)
 
 
-def seen(wanted: Choice | Unknown, once: Choice | Unknown | None = NOT_LOOKED_AT) -> SnapshotTaken:
+def seen(
+    wanted: BootTarget | Unknown, once: BootTarget | Unknown | None = NOT_LOOKED_AT
+) -> SnapshotTaken:
     return SnapshotTaken(at=AT, wanted=wanted, once=once)
 
 
@@ -161,5 +167,5 @@ ON_TRIAL = Decision(trial=TRYING)
 BLESSING = step(TRYING, judged(SOUND), ARMED)
 
 
-def with_other_firmware(same_kernel: Choice) -> Choice:
+def with_other_firmware(same_kernel: BootTarget) -> BootTarget:
     return replace(same_kernel, boot_set=replace(same_kernel.boot_set, firmware="other"))

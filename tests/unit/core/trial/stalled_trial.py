@@ -1,11 +1,11 @@
 """A trial that stands still, with its boot sets and its menu."""
 
+from tests.unit.core.checks.samples import boot_set
 from tests.unit.core.trial.flat import flat_trial
-from tests.unit.core.verify.samples import boot_set
 from trialboot.core.facts import EntryId
-from trialboot.core.loaders.menu import KNOWN_GOOD, Menu, MenuEntry
-from trialboot.core.trial.values import Choice
-from trialboot.core.words import Phase
+from trialboot.core.menus.menu import KNOWN_GOOD, Menu, MenuEntry
+from trialboot.core.shared_terms import Phase
+from trialboot.core.trial.values import BootTarget
 
 GOOD, NEW = boot_set("old"), boot_set("new")
 OWN = MenuEntry(
@@ -21,5 +21,5 @@ TRIAL = flat_trial(
     phase=Phase.ARMED,
     known_good=GOOD,
     pinned=True,
-    candidate=Choice(entry=EntryId("new"), boot_set=NEW),
+    candidate=BootTarget(entry=EntryId("new"), boot_set=NEW),
 )

@@ -4,7 +4,7 @@ from dataclasses import replace
 
 import pytest
 
-from tests.unit.core.trial.outlooks import OUTLOOK
+from tests.unit.core.trial.next_boots import NEXT_BOOT
 from tests.unit.core.trial.samples import (
     AT,
     DEFAULTS,
@@ -32,18 +32,18 @@ from tests.unit.core.trial.updates import (
     started,
     update,
 )
-from trialboot.core.cause import KERNEL_REPORTS
+from trialboot.core.failure_cause import KERNEL_REPORTS
+from trialboot.core.shared_terms import Phase
 from trialboot.core.timestamp import add_seconds
 from trialboot.core.trial.blame import find_failure, list_suspects
 from trialboot.core.trial.boot_end import Ending
 from trialboot.core.trial.events import Recalled, Retried, RolledBack
-from trialboot.core.trial.machine.doubt import open_doubts
-from trialboot.core.trial.machine.failures import is_rest_of_last_failure
+from trialboot.core.trial.machine.failures import is_last_failure_without_firmware
+from trialboot.core.trial.machine.second_trial import open_inconclusive_failures
 from trialboot.core.trial.machine.step import step
 from trialboot.core.trial.queries.next_reboot import why_change_held_back
 from trialboot.core.trial.values import Pinned
-from trialboot.core.update import MAX_VERSIONS, FirmwareRequest
-from trialboot.core.words import Phase
+from trialboot.core.update.update import MAX_VERSIONS, FirmwareRequest
 
 BAD, ABSENT = 'ice: "ice.pkg" has wrong size', "ice: load for ice.pkg failed with error -2"
 NEW, ALL = update(KERNEL), update(KERNEL, NIC, GPU, CPU)
@@ -163,14 +163,14 @@ def test_update_is_not_split_after_a_hang_a_persons_word_or_against_the_settings
     assert [each.condemned[0].blame.may_split for each in failures] == [False] * 5
 
 
-def test_unrelated_files_give_a_doubt_no_third_trial():
+def test_unrelated_files_give_an_inconclusive_failure_no_third_trial():
     trial, rebuilt = rolled_back(NEW, IN_DOUBT), update(KERNEL, initrd=2)
     assert not is_tried(trial, rebuilt)
     assert is_tried(trial, ALL)
     trial = after(trial, replace(seen(rebuilt), at=add_seconds(AT, 86400)))
-    assert not open_doubts(after(trial, seen(update(KERNEL, cni=2))))
+    assert not open_inconclusive_failures(after(trial, seen(update(KERNEL, cni=2))))
     trial = rolled_back(rebuilt, IN_DOUBT, trial)
-    assert (trial.condemned[0].in_doubt, open_doubts(trial)) == (False, ())
+    assert (trial.condemned[0].in_doubt, open_inconclusive_failures(trial)) == (False, ())
 
 
 @pytest.mark.parametrize("rests_on_log", [True, False])
@@ -208,8 +208,8 @@ def test_another_cni_ends_neither_a_failed_soak_nor_a_recall(in_soak):
 
 
 def test_later_kernel_is_not_said_to_have_failed_for_an_argument():
-    outlook = replace(OUTLOOK, wanted=update(KERNEL, "argument a"))
-    why = why_change_held_back(rolled_back(update("argument a")), outlook)
+    next_boot = replace(NEXT_BOOT, wanted=update(KERNEL, "argument a"))
+    why = why_change_held_back(rolled_back(update("argument a")), next_boot)
     assert why.endswith("would boot with what has failed here: argument a")
 
 
@@ -222,24 +222,24 @@ def test_story_keeps_a_failure_until_the_rest_of_its_update_boots():
     failed = rolled_back(update(KERNEL, NIC))
     rest = of_failed_release(NEW, failed)
     armed = after(failed, replace(seen(rest), at=add_seconds(AT, 60)))
-    assert is_rest_of_last_failure(armed, rest)
+    assert is_last_failure_without_firmware(armed, rest)
     assert armed.story[:-1] == failed.story
     on_trial = after(armed, replace(booted(rest), at=add_seconds(AT, 120)))
     assert on_trial.story[:-1] == armed.story[-1:]
     for story in (on_trial.story, failed.story + on_trial.story):
-        assert not is_rest_of_last_failure(replace(on_trial, story=story), rest)
+        assert not is_last_failure_without_firmware(replace(on_trial, story=story), rest)
 
 
 def test_fix_and_known_good_are_not_the_rest_of_a_failed_update():
     failed = rolled_back(update(KERNEL, NIC))
     fixed = of_failed_release(update(KERNEL, f"{NIC}2"), failed)
     undone = replace(GOOD, update=NEW.update)
-    assert not any(is_rest_of_last_failure(failed, x) for x in (NEW, fixed, undone, GOOD))
+    assert not any(is_last_failure_without_firmware(failed, x) for x in (NEW, fixed, undone, GOOD))
     assert len(after(failed, seen(fixed)).story) == 1
     rest = of_failed_release(NEW, failed)
-    assert not is_rest_of_last_failure(failed, replace(rest, update=None))
-    assert not is_rest_of_last_failure(replace(failed, story=()), rest)
-    assert not is_rest_of_last_failure(replace(failed, pin=Pinned(rest.boot_set)), rest)
+    assert not is_last_failure_without_firmware(failed, replace(rest, update=None))
+    assert not is_last_failure_without_firmware(replace(failed, story=()), rest)
+    assert not is_last_failure_without_firmware(replace(failed, pin=Pinned(rest.boot_set)), rest)
 
 
 def test_story_without_the_last_failure_stays_whole_when_a_trial_boots():

@@ -8,20 +8,20 @@ from trialboot.core.facts import BootId
 from trialboot.core.formats.panic_log import MAX_LINES, crashed_kernel_release, extract_panic_lines
 from trialboot.core.timestamp import NEVER
 from trialboot.core.trial.boot_end import (
+    BootEndEvidence,
+    BootEnds,
     Crashes,
-    Dump,
+    CrashLog,
     EndedBoot,
     Ending,
-    Ends,
-    Evidence,
     is_unrecorded_boot,
     record_boot_ends,
 )
 
 CUT = EndedBoot(boot=BootId("cut"), release="7.0", shut_down=False)
 DOWN = EndedBoot(boot=BootId("down"), release="7.0", shut_down=True)
-DUMP = Dump(identity="d", release="7.0", lines=("Kernel panic",))
-EMPTY = Ends(boot=BootId("first"))
+DUMP = CrashLog(identity="d", release="7.0", lines=("Kernel panic",))
+EMPTY = BootEnds(boot=BootId("first"))
 LOG = """\
 <6>[    1.0] eth0: link is up
 <1>[  300.1] BUG: unable to handle page fault for address: ffff888012345678
@@ -32,11 +32,11 @@ LOG = """\
 """
 
 
-def found(before: Ends | None = EMPTY, **evidence: Any) -> Ends:
-    return record_boot_ends(before, Evidence(**evidence), BootId("now"), NEVER)
+def found(before: BootEnds | None = EMPTY, **evidence: Any) -> BootEnds:
+    return record_boot_ends(before, BootEndEvidence(**evidence), BootId("now"), NEVER)
 
 
-def hows(ends: Ends) -> list[str]:
+def hows(ends: BootEnds) -> list[str]:
     return [f"{end.boot} {end.how}" for end in ends.ends]
 
 
@@ -46,7 +46,10 @@ def test_abrupt_end_without_evidence_is_not_counted_as_crash() -> None:
 
 
 def test_multiple_dumps_of_one_panic_are_counted_once() -> None:
-    evidence = {"boots": (CUT, DOWN), "dumps": (DUMP, Dump(identity="e", release="", lines=()))}
+    evidence = {
+        "boots": (CUT, DOWN),
+        "dumps": (DUMP, CrashLog(identity="e", release="", lines=())),
+    }
     ends = found(**evidence)
     assert hows(ends) == ["cut panic", "down orderly"]
     assert (ends.ends[0].lines, ends.crashes) == (DUMP.lines, (Crashes(release="7.0", count=1),))
@@ -58,7 +61,7 @@ def test_crash_dump_present_at_first_scan_is_not_counted_as_new_panic() -> None:
 
 
 def test_panic_dump_matching_no_known_boot_is_recorded_separately() -> None:
-    ends = found(boots=(CUT,), dumps=(Dump(identity="e", release="7.1", lines=()),))
+    ends = found(boots=(CUT,), dumps=(CrashLog(identity="e", release="7.1", lines=()),))
     assert (hows(ends), ends.ends[1].release) == (["cut unknown", " panic"], "7.1")
 
 
@@ -88,7 +91,9 @@ def test_panic_line_is_kept_when_excerpt_hits_line_limit() -> None:
 
 
 def test_boot_is_unrecorded_if_nothing_names_it() -> None:
-    record = record_boot_ends(EMPTY, Evidence(boots=(DOWN,), dumps=(DUMP,)), BootId("last"), NEVER)
+    record = record_boot_ends(
+        EMPTY, BootEndEvidence(boots=(DOWN,), dumps=(DUMP,)), BootId("last"), NEVER
+    )
     boots = map(BootId, ("down", "last", "up", "other", ""))
     assert [boot for boot in boots if is_unrecorded_boot(boot, record, ["up"])] == ["other", ""]
 
@@ -98,12 +103,12 @@ def test_watchdog_is_blamed_for_the_last_of_several_ends() -> None:
         EndedBoot(boot="a", release="6.1", shut_down=True),
         EndedBoot(boot="b", release="6.2", shut_down=False),
     )
-    record = record_boot_ends(None, Evidence(boots=boots, by_watchdog=True), "c", NEVER)
+    record = record_boot_ends(None, BootEndEvidence(boots=boots, by_watchdog=True), "c", NEVER)
     assert [(end.boot, end.how) for end in record.ends] == [
         ("a", Ending.ORDERLY),
         ("b", Ending.WATCHDOG),
     ]
-    assert record_boot_ends(record, Evidence(by_watchdog=True), "c", NEVER) == record
+    assert record_boot_ends(record, BootEndEvidence(by_watchdog=True), "c", NEVER) == record
 
 
 @pytest.mark.parametrize(("release", "blamed"), [("6.1", "a"), ("", "b"), ("7.0", "")])
@@ -113,8 +118,10 @@ def test_split_log_is_one_panic_of_the_kernel_that_any_part_names(release, blame
         EndedBoot(boot="b", release="6.2", shut_down=False),
     )
     dumps = (
-        Dump(identity="1", release=release, lines=("BUG", "Call Trace")),
-        Dump(identity="2", release="", lines=("rest",)),
+        CrashLog(identity="1", release=release, lines=("BUG", "Call Trace")),
+        CrashLog(identity="2", release="", lines=("rest",)),
     )
-    record = record_boot_ends(Ends(boot="b"), Evidence(boots=boots, dumps=dumps), "c", NEVER)
+    record = record_boot_ends(
+        BootEnds(boot="b"), BootEndEvidence(boots=boots, dumps=dumps), "c", NEVER
+    )
     assert [(end.boot, end.cause) for end in record.ends if end.is_crash] == [(blamed, "BUG")]

@@ -4,7 +4,7 @@ from dataclasses import replace
 
 import pytest
 
-from tests.unit.core.trial.outlooks import OUTLOOK, describe_reboot_obstacles
+from tests.unit.core.trial.next_boots import NEXT_BOOT, describe_reboot_obstacles
 from tests.unit.core.trial.samples import (
     AT,
     BACK,
@@ -28,10 +28,11 @@ from tests.unit.core.trial.samples import (
 )
 from trialboot.config import parse_config
 from trialboot.core.packages.change import PackageChange
+from trialboot.core.shared_terms import ComparisonResult
 from trialboot.core.trial.events import Blessed
 from trialboot.core.trial.execution.reboot_cordon import desired_state_after_boot
 from trialboot.core.trial.machine.step import step
-from trialboot.core.trial.node import leaves_room_for_pods
+from trialboot.core.trial.node_state import leaves_room_for_pods
 from trialboot.core.trial.this_boot import (
     EVERY_CHECK,
     find_end_of_suspect_period,
@@ -39,8 +40,7 @@ from trialboot.core.trial.this_boot import (
     list_passed_checks,
 )
 from trialboot.core.trial.values import Comparison
-from trialboot.core.verify.verdict import Check, CheckAnswer
-from trialboot.core.words import Control
+from trialboot.core.verdict import Check, CheckAnswer
 
 NOW = "2026-02-02T00:00:00Z"
 RUNC = PackageChange(name="runc", architecture="amd64", before="1.3.1", after="1.3.2")
@@ -219,9 +219,9 @@ def test_blessed_boot_is_not_cordoned_by_its_next_verdict(trial):
     assert not after(blessed, judged(WORSE)).cordon
 
 
-def obstacles(trial, outlook=OUTLOOK, **more):
+def obstacles(trial, next_boot=NEXT_BOOT, **more):
     return describe_reboot_obstacles(
-        trial, outlook, package_run="", unfinished=False, stale=False, **more
+        trial, next_boot, package_run="", unfinished=False, stale=False, **more
     )
 
 
@@ -240,7 +240,7 @@ def test_broken_peers_are_one_reason_against_a_reboot():
     assert sum("full" in reason for reason in reasons) == 1
 
 
-SHARED = (replace(RECOVERED.condemned[0], comparison=Comparison(result=Control.OVER)),)
+SHARED = (replace(RECOVERED.condemned[0], comparison=Comparison(result=ComparisonResult.OVER)),)
 
 
 @pytest.mark.parametrize(

@@ -5,7 +5,7 @@ from dataclasses import replace
 import pytest
 
 from tests.unit.core.trial.flat import flat_replace
-from tests.unit.core.trial.outlooks import OUTLOOK
+from tests.unit.core.trial.next_boots import NEXT_BOOT
 from tests.unit.core.trial.samples import (
     ARMED,
     AT,
@@ -36,19 +36,20 @@ from tests.unit.core.trial.samples import (
     WAITING,
     WORSE,
     booted,
-    choice,
     condemned,
     judged,
     outcome,
     seen,
+    target,
 )
-from trialboot.core.record import parse_record, to_json_value
+from trialboot.core.record_codec import parse_record, to_json_value
+from trialboot.core.shared_terms import ComparisonResult, Phase
 from trialboot.core.timeline_tags import TimelineTag
 from trialboot.core.timestamp import add_seconds
 from trialboot.core.trial.events import FALLBACK, Blessed, GoesAlone, RolledBack
-from trialboot.core.trial.machine.doubt import second_trial_at
+from trialboot.core.trial.machine.second_trial import second_trial_at
 from trialboot.core.trial.machine.step import step
-from trialboot.core.trial.outlook import make_booted_event
+from trialboot.core.trial.next_boot import make_booted_event
 from trialboot.core.trial.state import (
     Decision,
     Trial,
@@ -67,7 +68,6 @@ from trialboot.core.trial.values import (
     Steady,
     Unpinned,
 )
-from trialboot.core.words import Control, Phase
 
 OLD_FAILURE = replace(condemned(OTHER), why="long ago")
 EXEMPT = replace(WAITING, stage=Armed(NEW, alone=True))
@@ -89,7 +89,7 @@ def test_comparison_with_known_good_concerns_only_the_last_failure():
         DOUBT,
         why=why,
         reasons=("because worse", "a later line"),
-        comparison=Comparison(result=Control.ELSEWHERE),
+        comparison=Comparison(result=ComparisonResult.ELSEWHERE),
     )
     assert trial.condemned == (OLD_FAILURE, shared)
     assert (last_failure_reason(trial), is_last_failure_a_shared_fault(trial)) == (why, True)
@@ -98,7 +98,7 @@ def test_comparison_with_known_good_concerns_only_the_last_failure():
 
 def test_exemption_from_the_fleet_lasts_while_its_boot_set_waits():
     assert after(EXEMPT, booted(GOOD, pending=True)).stage == EXEMPT.stage
-    renamed = choice("new", "renamed")
+    renamed = target("new", "renamed")
     assert after(EXEMPT, seen(renamed)).stage == Armed(renamed, NEW, alone=True, since=AT)
 
 
@@ -144,7 +144,7 @@ def test_boot_forgets_the_verdict_and_the_menu_of_the_last_one(running):
 
 def test_failed_boot_set_gets_no_trial_through_the_entry_of_the_candidate():
     waiting = replace(WAITING, condemned=(OLD_FAILURE,))
-    assert after(waiting, booted(choice("other", "new"))).stage == Steady()
+    assert after(waiting, booted(target("other", "new"))).stage == Steady()
 
 
 def test_one_shot_for_failed_boot_set_is_deleted_before_it_is_known_what_runs():
@@ -205,5 +205,5 @@ def test_stored_trial_is_read_back_whole(trial):
 
 
 def test_boot_learns_of_a_one_shot_that_somebody_has_set():
-    event = make_booted_event(replace(OUTLOOK, once_pending=True, once=OTHER))
+    event = make_booted_event(replace(NEXT_BOOT, once_pending=True, once=OTHER))
     assert after(WAITING, event).stage == Started(Phase.CONDEMNED, NEW)

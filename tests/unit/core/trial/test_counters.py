@@ -28,7 +28,7 @@ def performed(decision: Decision) -> Decision:
     return replace(decision, todo=())
 
 
-def test_candidate_stored_in_vault_is_counted_as_blessed() -> None:
+def test_candidate_stored_in_boot_store_is_counted_as_blessed() -> None:
     assert counter_to_increment(ON_TRIAL, performed(BLESSING)) == "blessed"
 
 

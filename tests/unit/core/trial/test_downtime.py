@@ -4,8 +4,8 @@ from dataclasses import replace
 
 import pytest
 
-from trialboot.core.trial.node import DesiredState
-from trialboot.core.trial.queries.downtime import Absence, update_downtime
+from trialboot.core.trial.node_state import DesiredState
+from trialboot.core.trial.queries.downtime import Downtime, update_downtime
 
 LEFT = "2026-12-22T12:00:00Z"
 AHEAD = DesiredState(
@@ -13,7 +13,7 @@ AHEAD = DesiredState(
 )
 TRIAL = replace(AHEAD, reason="TrialRunning", boot="new")
 PROVEN = replace(TRIAL, cordoned=False, reason="BootProven", condition="True")
-AWAY = Absence(boot="old", since=LEFT, earlier=30.0)
+AWAY = Downtime(boot="old", since=LEFT, earlier=30.0)
 
 
 def after(before, desired, minute, *, cordoned=None):

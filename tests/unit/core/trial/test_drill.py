@@ -6,7 +6,7 @@ import pytest
 
 from tests.unit.core.trial import stalled_trial as standstill
 from tests.unit.core.trial.flat import flat_replace
-from tests.unit.core.trial.outlooks import describe_reboot_obstacles
+from tests.unit.core.trial.next_boots import describe_reboot_obstacles
 from tests.unit.core.trial.samples import (
     ARMED,
     AT,
@@ -31,8 +31,9 @@ from tests.unit.core.trial.samples import (
 )
 from trialboot.core.facts import BootId, EntryId, Unknown
 from trialboot.core.kernel import Kernel
-from trialboot.core.loaders.menu import BOOT_WORD, KNOWN_GOOD, SYSTEMD_BOOT, Menu
-from trialboot.core.safety import hardware_watchdog_obstacles
+from trialboot.core.menus.menu import BOOT_WORD, KNOWN_GOOD, SYSTEMD_BOOT, Menu
+from trialboot.core.protection_assessment import hardware_watchdog_obstacles
+from trialboot.core.shared_terms import Phase
 from trialboot.core.trial.events import Booted, DrillCalledOff, DrillWanted, Event, RolledBack
 from trialboot.core.trial.execution.drill_boot import (
     DrillBootFacts,
@@ -40,21 +41,20 @@ from trialboot.core.trial.execution.drill_boot import (
     drill_recovery_obstacles,
     why_failure_must_not_be_injected,
 )
-from trialboot.core.trial.execution.loader_release import without_completed_actions
-from trialboot.core.trial.machine.drill import Order
+from trialboot.core.trial.execution.loader_handback import without_completed_actions
+from trialboot.core.trial.machine.drill import DrillOrder
 from trialboot.core.trial.machine.requests import why_request_refused
 from trialboot.core.trial.machine.step import step
 from trialboot.core.trial.policy import Policy
 from trialboot.core.trial.state import Decision, Trial
-from trialboot.core.trial.values import Choice, Drill, Failure, Hold
-from trialboot.core.words import Phase
+from trialboot.core.trial.values import BootTarget, Drill, DrillFault, Hold
 
 OWN = replace(GOOD, entry=EntryId("own"))
 KEPT = replace(GOOD, entry=KNOWN_GOOD)
 RESTING = replace(STEADY, judged=SOUND)
-PANIC = DrillWanted(at=AT, boot=HERE, failure=Failure.PANIC)
-ASKED = step(RESTING, PANIC, ARMED).trial
-READY = step(ASKED, seen(OWN, None), ARMED).trial
+PANIC = DrillWanted(at=AT, boot=HERE, failure=DrillFault.PANIC)
+LAST_ANSWER = step(RESTING, PANIC, ARMED).trial
+READY = step(LAST_ANSWER, seen(OWN, None), ARMED).trial
 
 
 def decided(trial: Trial, event: Event, policy: Policy = ARMED) -> tuple[Decision, str]:
@@ -63,12 +63,12 @@ def decided(trial: Trial, event: Event, policy: Policy = ARMED) -> tuple[Decisio
     return decision, todo_of(decision)
 
 
-def back(running: Choice, failed_at: str = "", at: str = "2026-01-01T00:02:23Z") -> Booted:
+def back(running: BootTarget, failed_at: str = "", at: str = "2026-01-01T00:02:23Z") -> Booted:
     return replace(booted(running), failed_at=failed_at, at=at)
 
 
 def test_drill_points_one_shot_at_hosts_own_menu_entry() -> None:
-    decision, todo = decided(ASKED, seen(OWN, None))
+    decision, todo = decided(LAST_ANSWER, seen(OWN, None))
     assert todo == "PinKnownGood good, BootOnce own"
     assert decision.trial.phase is Phase.STEADY
     for once in (OWN, Unknown("unread")):
@@ -96,7 +96,7 @@ def test_drill_points_one_shot_at_hosts_own_menu_entry() -> None:
     ],
 )
 def test_next_boot_ends_drill_and_records_outcome(
-    running: Choice, failed_at: str, text: str, *, survived: bool
+    running: BootTarget, failed_at: str, text: str, *, survived: bool
 ) -> None:
     decision, todo = decided(READY, back(running, failed_at))
     assert todo == "ForgetOnce spent, cordon"
@@ -118,7 +118,7 @@ def test_drill_stays_pending_until_next_boot() -> None:
 # --- a boot without a network -------------------------------------------------------------------
 
 LOST = flat_replace(
-    READY, drill=Drill(failure=Failure.NETWORK, at=AT, boot=HERE, entry=EntryId("own"))
+    READY, drill=Drill(failure=DrillFault.NETWORK, at=AT, boot=HERE, entry=EntryId("own"))
 )
 CUT = replace(booted(OWN), failed_at=AT, failed=booted(OWN).boot)
 CUT_OFF = step(LOST, CUT, ARMED).trial
@@ -162,7 +162,7 @@ def test_network_drill_fails_if_outage_is_not_detected() -> None:
         assert not after.trial.drilled.survived
 
 
-def test_network_drill_reboots_if_cancelled_or_vault_fails_and_refuses_rollback() -> None:
+def test_network_drill_reboots_if_cancelled_or_boot_store_fails_and_refuses_rollback() -> None:
     damaged = replace(UNKEPT, boot=CUT.boot)
     assert decided(CUT_OFF, damaged)[1] == f"Repair good, {LEAVES}"
     off = DrillCalledOff(at=AT, why="enough")
@@ -209,7 +209,7 @@ def test_hold_or_obstacle_prevents_drill_one_shot() -> None:
     decision, todo = decided(held, seen(OWN, OWN))
     assert (decision.trial.drill, todo) == (None, "ForgetOnce")
     stuck = replace(OWN, obstacles=("no one-shot reaches it",))
-    assert decided(ASKED, seen(stuck, None))[1] == "", "the boot loader has none yet"
+    assert decided(LAST_ANSWER, seen(stuck, None))[1] == "", "the boot loader has none yet"
 
 
 def test_rollback_cancels_pending_drill() -> None:
@@ -228,7 +228,7 @@ def test_rollback_cancels_pending_drill() -> None:
         (flat_replace(RESTING, pinned=False), ARMED, "there is no known-good yet"),
         (WAITING, ARMED, "this host is in phase armed, not steady"),
         (replace(RESTING, running=OTHER), ARMED, "what runs is not the known-good"),
-        (replace(RESTING, hold=Hold(at=AT, why="")), ARMED, "the operator holds all changes"),
+        (replace(RESTING, hold=Hold(at=AT, why="")), ARMED, "the operator holds all updates"),
         (replace(RESTING, judged=WORSE), ARMED, "this boot has no sound verdict"),
         (replace(RESTING, judged=None), ARMED, "this boot has no sound verdict"),
     ],
@@ -266,7 +266,7 @@ OWN_ENTRY = replace(
     standstill.OWN, kernel="/vmlinuz", arguments=f"{BOOT_WORD}={GOOD.boot_set.fingerprint}"
 )
 MENU = Menu(loader=SYSTEMD_BOOT, entries=(OWN_ENTRY,), default_spec=KNOWN_GOOD)
-ORDER = Order(at=AT, boot=HERE)
+ORDER = DrillOrder(at=AT, boot=HERE)
 NOW = DrillBootFacts(
     armed=True, trial=READY, order=ORDER, kernel=KERNEL, reset=RESETS, menu=MENU, boot_next=""
 )
@@ -310,29 +310,29 @@ def test_failure_is_not_injected_unless_all_preconditions_hold(
 
 
 def test_hang_drill_requires_watchdog_armed_by_systemd() -> None:
-    assert drill_recovery_obstacles(Failure.HANG, RESETS) == ()
+    assert drill_recovery_obstacles(DrillFault.HANG, RESETS) == ()
     off = replace(RESETS, watchdog_seconds=0.0)
-    assert drill_recovery_obstacles(Failure.PANIC, off) == ()
-    assert drill_recovery_obstacles(Failure.HANG, off) == (
+    assert drill_recovery_obstacles(DrillFault.PANIC, off) == ()
+    assert drill_recovery_obstacles(DrillFault.HANG, off) == (
         "RuntimeWatchdogSec of systemd is off: no watchdog runs",
     )
     none = replace(RESETS, watchdogs=())
-    assert drill_recovery_obstacles(Failure.HANG, none) == hardware_watchdog_obstacles(())
+    assert drill_recovery_obstacles(DrillFault.HANG, none) == hardware_watchdog_obstacles(())
 
 
 def test_network_drill_requires_local_root_filesystem() -> None:
-    assert drill_recovery_obstacles(Failure.NETWORK, RESETS) == ()
+    assert drill_recovery_obstacles(DrillFault.NETWORK, RESETS) == ()
     for remote, why in (
         ("nfs", "the root lies on the network: nfs"),
         (Unknown("unread"), "whether the root lies on the network is not known: unread"),
     ):
-        assert drill_recovery_obstacles(Failure.NETWORK, replace(RESETS, remote_root=remote)) == (
-            why,
-        )
+        assert drill_recovery_obstacles(
+            DrillFault.NETWORK, replace(RESETS, remote_root=remote)
+        ) == (why,)
 
 
 def test_second_drill_is_refused_while_first_is_pending() -> None:
-    again = DrillWanted(at=AT, boot=READY.boot, failure=Failure.HANG)
+    again = DrillWanted(at=AT, boot=READY.boot, failure=DrillFault.HANG)
     assert "waits for its boot already" in why_request_refused(READY, again, ARMED)
     assert decided(READY, again) == (Decision(trial=READY), "")
 

@@ -21,11 +21,11 @@ from tests.unit.core.trial.samples import (
     booted,
 )
 from trialboot.core.errors import (
+    BootStoreError,
+    BootStoreFullError,
     HostError,
     NotGivenBackError,
     StoreError,
-    VaultError,
-    VaultRoomError,
 )
 from trialboot.core.trial.actions import (
     BootOnce,
@@ -39,10 +39,10 @@ from trialboot.core.trial.actions import (
     Unpin,
 )
 from trialboot.core.trial.events import DrillCalledOff
-from trialboot.core.trial.execution.order import (
+from trialboot.core.trial.execution.action_order import (
     Batch,
     event_if_it_preempts_decision,
-    is_vault_failure,
+    is_boot_store_failure,
     may_execute_unsaved_decision,
     may_retry_failed_unpin_later,
     must_store_decision_again,
@@ -51,7 +51,7 @@ from trialboot.core.trial.execution.order import (
 )
 from trialboot.core.trial.machine.node_updates import make_node_update_action
 from trialboot.core.trial.state import Decision
-from trialboot.core.trial.values import Drill, Failure
+from trialboot.core.trial.values import Drill, DrillFault
 
 KEEP, ONCE, FORGET = Keep(NEW.boot_set, NEW.entry), BootOnce(NEW.entry), ForgetOnce()
 PIN, REPAIR, SECURE, GIVE_UP = (
@@ -126,7 +126,7 @@ def test_unfinished_arming_is_preempted_only_when_candidate_boots(trial, event, 
 
 def test_unfinished_drill_setup_is_preempted_only_by_cancellation() -> None:
     off = DrillCalledOff(at=AT, why="the loader takes no write")
-    drill = Drill(failure=Failure.PANIC, at=AT, boot=HERE, entry=GOOD.entry)
+    drill = Drill(failure=DrillFault.PANIC, at=AT, boot=HERE, entry=GOOD.entry)
     unfinished = Decision(trial=flat_replace(STEADY, drill=drill), todo=(BootOnce(GOOD.entry),))
     assert event_if_it_preempts_decision(unfinished, off, ARMED) == off
     assert event_if_it_preempts_decision(unfinished, RETRY, ARMED) is None
@@ -151,17 +151,17 @@ def test_failed_unpin_is_postponed_unless_one_shot_is_pending_in_observe_mode(
 @pytest.mark.parametrize(
     ("todo", "error", "expected"),
     [
-        ((KEEP, ONCE), VaultError("changed"), True),
-        ((PIN,), VaultRoomError("no room"), True),
-        ((SECURE, REBOOT), VaultError("damaged"), True),
-        ((FORGET, ONCE), VaultError("damaged"), False),
+        ((KEEP, ONCE), BootStoreError("changed"), True),
+        ((PIN,), BootStoreFullError("no room"), True),
+        ((SECURE, REBOOT), BootStoreError("damaged"), True),
+        ((FORGET, ONCE), BootStoreError("damaged"), False),
         ((KEEP, ONCE), FAILED, False),
     ],
 )
-def test_only_vault_error_while_storing_boot_set_becomes_keep_failed_event(
+def test_only_boot_store_error_while_storing_boot_set_becomes_keep_failed_event(
     todo, error, expected
 ) -> None:
-    assert is_vault_failure(Decision(trial=WAITING, todo=todo), error) is expected
+    assert is_boot_store_failure(Decision(trial=WAITING, todo=todo), error) is expected
 
 
 @pytest.mark.parametrize(

@@ -18,24 +18,24 @@ from tests.unit.core.trial.fleet_model import FleetModel
 from tests.unit.core.trial.probation_model import ProbationModel
 from tests.unit.core.trial.world import Family
 from trialboot.cluster import cordon
-from trialboot.core import update
-from trialboot.core.gate import armed, turn
-from trialboot.core.record import parse_record, to_json_value
+from trialboot.core.record_codec import parse_record, to_json_value
+from trialboot.core.rollout import armed_update, turn
 from trialboot.core.trial.actions import SecureRollback
 from trialboot.core.trial.machine import (
     arming,
     booting,
-    doubt,
     drill,
-    ending,
     failures,
-    guard,
     loader_plan,
     probation,
+    probation_guard,
+    second_trial,
     step,
+    trial_end,
 )
-from trialboot.core.trial.queries import marks
+from trialboot.core.trial.queries import boot_marks
 from trialboot.core.trial.state import Decision
+from trialboot.core.update import update
 
 pytestmark = pytest.mark.deep
 
@@ -83,21 +83,21 @@ LAW: Final = (
     step,
     booting,
     arming,
-    doubt,
+    second_trial,
     failures,
     update,
     drill,
-    ending,
-    marks,
-    armed,
+    trial_end,
+    boot_marks,
+    armed_update,
     turn,
     cordon,
-    guard,
+    probation_guard,
     loader_plan,
     probation,
 )
 MUTANTS: Final = {mutant.name: mutant for module in LAW for mutant in mutants_of(module)}
-CONDEMNED_ONCE: Final = "isinstance(once, Choice) and find_failure(trial.condemned, once)"
+CONDEMNED_ONCE: Final = "isinstance(once, BootTarget) and find_failure(trial.condemned, once)"
 WRONG: Final = {
     Family.LIFE: {
         "a human's choice of the known-good condemns the candidate": (
@@ -126,13 +126,15 @@ WRONG: Final = {
         "what this host cannot try is tried": (
             "arming._on_snapshot_at_rest: obstacles_and_objections(trial, wanted) -> False"
         ),
-        "a verdict on another boot counts": "ending.on_verdict: event.boot != trial.boot -> False",
+        "a verdict on another boot counts": (
+            "trial_end.on_verdict: event.boot != trial.boot -> False"
+        ),
         "the generation before the known-good is given up while a trial is on": (
-            "ending.on_boot_partition_full: not policy.armed or trial.phase not in AT_REST or "
+            "trial_end.on_boot_partition_full: not policy.armed or trial.phase not in AT_REST or "
             "before is None -> not policy.armed or before is None"
         ),
         "what runs, or the record still names, is given up": (
-            "ending.on_boot_partition_full: before.fingerprint != event.fingerprint or before "
+            "trial_end.on_boot_partition_full: before.fingerprint != event.fingerprint or before "
             "in needed -> before.fingerprint != event.fingerprint"
         ),
         "a candidate on trial that went down goes on": (
@@ -166,7 +168,7 @@ WRONG: Final = {
         ),
         "somebody's one-shot is taken for ours": (
             "booting._is_own_one_shot_pending: event.once_pending and (not isinstance(once, "
-            "Choice) or is_own_one_shot(trial, once)) -> event.once_pending"
+            "BootTarget) or is_own_one_shot(trial, once)) -> event.once_pending"
         ),
     },
     Family.WISHES: {
@@ -208,7 +210,7 @@ WRONG: Final = {
     },
     Family.CUT_OFF: {
         "no verdict ends a boot without a network": (
-            "ending.on_verdict: is_network_drill_active(trial) -> False"
+            "trial_end.on_verdict: is_network_drill_active(trial) -> False"
         ),
         "calling the drill off leaves it without a network": (
             "drill.on_cancel_requested: is_network_drill_active(trial) -> False"
@@ -232,33 +234,33 @@ WRONG: Final = {
     },
     Family.OUTAGE: {
         "a fault that the known-good shares is laid to the change": (
-            "ending._on_worse_verdict_after_rollback: candidates and candidates <= own -> False"
+            "trial_end._on_worse_verdict_after_rollback: candidates and candidates <= own -> False"
         ),
         "a change with a fault of its own is excused by a shared one": (
-            "ending._on_worse_verdict_after_rollback: candidates and candidates <= own -> True"
+            "trial_end._on_worse_verdict_after_rollback: candidates and candidates <= own -> True"
         ),
         "a fault of the cluster strands the node": (
-            "ending._on_worse_verdict_after_rollback: not verdict.elsewhere -> True"
+            "trial_end._on_worse_verdict_after_rollback: not verdict.elsewhere -> True"
         ),
         "a node that is broken on both boots gets pods": (
-            "ending._on_worse_verdict_after_rollback: not verdict.elsewhere -> False"
+            "trial_end._on_worse_verdict_after_rollback: not verdict.elsewhere -> False"
         ),
     },
     Family.DOUBT: {
         "each doubt is the first": (
-            "doubt.limit_trials: replace(failed, in_doubt=False) if is_second else failed -> "
-            "failed"
+            "second_trial.limit_second_trials: replace(failed, in_doubt=False) "
+            "if is_second else failed -> failed"
         ),
         "no pause ever ends": (
-            "doubt.end_pause_if_due: failed is None or not failed.in_doubt -> True"
+            "second_trial.end_pause_if_due: failed is None or not failed.in_doubt -> True"
         ),
     },
     Family.LOST: {
         "each boot relies on what the last shutdown saw, and not only the first": (
-            "marks.why_default_unconfirmed_at_shutdown: set(marked) != {boot} -> False"
+            "boot_marks.why_default_unconfirmed_at_shutdown: set(marked) != {boot} -> False"
         ),
         "no boot relies on it, and a bad candidate stays": (
-            "marks.why_default_unconfirmed_at_shutdown: set(marked) != {boot} -> True"
+            "boot_marks.why_default_unconfirmed_at_shutdown: set(marked) != {boot} -> True"
         ),
     },
 }
@@ -302,7 +304,7 @@ def _broken(family: Family = Family.LIFE) -> dict[str, list[str]]:
 
 ON_PROBATION: Final = {
     "unbootable: the loader's default does not come up": (
-        "guard.end_guard_or_probation: is_previous_known_good_running(trial) -> False"
+        "probation_guard.end_guard_or_probation: is_previous_known_good_running(trial) -> False"
     ),
     "lost: the record does not name what is pinned": (
         "loader_plan._plan: (BootOnce(once.entry), *move) -> (BootOnce(once.entry),)"
@@ -347,11 +349,11 @@ REBOOTED: Final = {
             "needed else OneShotAction.STAY -> OneShotAction.STAY"
         ),
         "a candidate is condemned because a file is lost": (
-            "armed.is_awaiting_permission: return asks and (claim is None or claim.fingerprint "
-            "!= fingerprint) -> return ()"
+            "armed_update.is_awaiting_permission: return asks and (claim is None or "
+            "claim.fingerprint != fingerprint) -> return ()"
         ),
         "a candidate that never came up is tried again": (
-            "armed.is_awaiting_permission: asks and (claim is None or claim.fingerprint != "
+            "armed_update.is_awaiting_permission: asks and (claim is None or claim.fingerprint != "
             "fingerprint) -> asks"
         ),
         "what is only half decided is tried": (

@@ -3,22 +3,22 @@
 from dataclasses import replace
 from typing import Final
 
+from tests.unit.core.checks.samples import boot_set
 from tests.unit.core.trial.flat import flat_replace
-from tests.unit.core.verify.samples import boot_set
 from trialboot.core.facts import BootId, EntryId, Unknown
 from trialboot.core.trial.events import Booted
 from trialboot.core.trial.machine.step import step
 from trialboot.core.trial.policy import Policy
 from trialboot.core.trial.state import Trial
-from trialboot.core.trial.values import Choice
+from trialboot.core.trial.values import BootTarget
 
 BOOT: Final = BootId("b")
-RAN: Final = Choice(entry=EntryId("old"), boot_set=boot_set())
+RAN: Final = BootTarget(entry=EntryId("old"), boot_set=boot_set())
 PRESENT: Final = replace(RAN, boot_set=replace(RAN.boot_set, firmware="updated"))
 FIRST: Final = Trial(boot=BOOT, running=RAN)
 
 
-def running_after(trial: Trial, running: Choice | Unknown) -> Choice | None:
+def running_after(trial: Trial, running: BootTarget | Unknown) -> BootTarget | None:
     event = Booted(at="2026-01-02T12:30:15Z", boot=BOOT, running=running, once_pending=False)
     return step(trial, event, Policy(armed=True)).trial.running
 

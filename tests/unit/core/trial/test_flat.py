@@ -4,7 +4,7 @@ import pytest
 
 from tests.unit.core.trial.flat import flat_replace, flat_trial
 from tests.unit.core.trial.samples import GOOD, NEW
-from trialboot.core.words import Phase
+from trialboot.core.shared_terms import Phase
 
 
 @pytest.mark.parametrize(

@@ -8,11 +8,11 @@ import pytest
 from tests.unit.core.trial.flat import flat_replace, flat_trial
 from tests.unit.core.trial.stalled_trial import GOOD, MENU, NEW, OTHER, TRIAL
 from trialboot.core.facts import EntryId, Unknown
-from trialboot.core.loaders.menu import KEXEC, OWN_BLOCK, Carrier
+from trialboot.core.menus.menu import KEXEC, OWN_BLOCK, Carrier
+from trialboot.core.shared_terms import Phase
 from trialboot.core.timestamp import NEVER
 from trialboot.core.trial.execution.kexec_staging import KexecFacts, select_kexec_entry
-from trialboot.core.trial.values import Choice, Probation
-from trialboot.core.words import Phase
+from trialboot.core.trial.values import BootTarget, Probation
 
 ASKING = replace(MENU, once="new", carrier=Carrier(KEXEC, "/boot/grub"))
 NOW = KexecFacts(
@@ -68,13 +68,17 @@ def test_guarded_known_good_on_probation_is_selected_for_kexec() -> None:
         ({"boot_next": "Boot0003 «x»"}, "«Boot0003 «x»» is to be booted once more"),
         ({"boot_next": Unknown("EFI variables: EIO")}, "EFI variables: EIO"),
         (
-            {"trial": flat_replace(TRIAL, candidate=Choice(entry=EntryId("x"), boot_set=GOOD))},
+            {
+                "trial": flat_replace(
+                    TRIAL, candidate=BootTarget(entry=EntryId("x"), boot_set=GOOD)
+                )
+            },
             "«new» is to be booted once, and «x» is armed",
         ),
         (
             {
                 "menu": replace(
-                    ASKING, entries=(MENU.entries[0], replace(OTHER, doubt="no kernel"))
+                    ASKING, entries=(MENU.entries[0], replace(OTHER, uncertainty="no kernel"))
                 )
             },
             "one-shot «new» leads to «new»: no kernel",

@@ -7,6 +7,7 @@ import pytest
 from hypothesis import HealthCheck, given, settings
 from hypothesis import strategies as st
 
+from tests.unit.core.checks.samples import boot_set
 from tests.unit.core.trial.flat import flat_replace
 from tests.unit.core.trial.samples import (
     ARMED,
@@ -41,21 +42,21 @@ from tests.unit.core.trial.samples import (
     WORSE,
     Case,
     booted,
-    choice,
     condemned,
     judged,
     last_line,
     outcome,
     seen,
+    target,
     todo_of,
     words,
 )
-from tests.unit.core.verify.samples import boot_set
 from trialboot.core.boot_set import BootSet
 from trialboot.core.facts import BootId, Unknown
-from trialboot.core.language import assert_never
-from trialboot.core.loaders.menu import KNOWN_GOOD
-from trialboot.core.record import convert
+from trialboot.core.menus.menu import KNOWN_GOOD
+from trialboot.core.python_compat import assert_never
+from trialboot.core.record_codec import convert
+from trialboot.core.shared_terms import Outcome, Phase
 from trialboot.core.timestamp import NEVER, Timestamp
 from trialboot.core.trial.actions import (
     BootOnce,
@@ -77,13 +78,18 @@ from trialboot.core.trial.events import (
     KeepFailed,
 )
 from trialboot.core.trial.machine.step import LEGAL, IllegalMoveError, step
-from trialboot.core.trial.node import DesiredState
+from trialboot.core.trial.node_state import DesiredState
 from trialboot.core.trial.policy import Policy
 from trialboot.core.trial.state import Decision, Trial
 from trialboot.core.trial.stored_trial import StoredTrial
-from trialboot.core.trial.values import AT_REST, MAX_ALLOWED, MAX_TIMELINE, Choice, VaultShortage
-from trialboot.core.verify.verdict import Verdict
-from trialboot.core.words import Outcome, Phase
+from trialboot.core.trial.values import (
+    AT_REST,
+    MAX_ALLOWED,
+    MAX_TIMELINE,
+    BootStoreShortage,
+    BootTarget,
+)
+from trialboot.core.verdict import Verdict
 
 EAGER = Policy(armed=True, unsure_rolls_back=True)
 LENIENT = Policy(armed=True)
@@ -95,7 +101,7 @@ HINDERED = replace(NEW, obstacles=("no one-shot reaches it",))
 REPLACING = flat_replace(WAITING, candidate=OTHER, replaced=NEW)
 
 
-def beside(once: Choice | Unknown, running: Choice, instead: str = "") -> Booted:
+def beside(once: BootTarget | Unknown, running: BootTarget, instead: str = "") -> Booted:
     """Tell of a boot after which the loader holds this one-shot."""
     return replace(booted(running, pending=True, instead=instead), once=once)
 
@@ -127,7 +133,7 @@ TABLE = {
     "stranded, another boot": Case(STRANDED, booted(GOOD), "stranded"),
     "armed, the candidate runs": Case(WAITING, booted(NEW), "trial: cordon"),
     "armed, the same set from another entry": Case(
-        WAITING, booted(choice("new", entry="twin")), "trial: cordon"
+        WAITING, booted(target("new", entry="twin")), "trial: cordon"
     ),
     "armed, a third one was picked": Case(WAITING, booted(OTHER), "steady: ForgetOnce spent"),
     "armed, a third one was picked, and the one-shot is set": Case(
@@ -214,7 +220,7 @@ TABLE = {
     "armed, the same change": Case(WAITING, seen(NEW), "armed"),
     "armed, the same set at another entry": Case(
         WAITING,
-        seen(choice("new", entry="moved")),
+        seen(target("new", entry="moved")),
         "armed: PinKnownGood good, Keep new, BootOnce moved",
     ),
     "armed, another change": Case(
@@ -239,7 +245,7 @@ TABLE = {
     "steady, a change that lacks a module": Case(STEADY, seen(LACKING), "steady"),
     "armed, and it lacks a module now": Case(WAITING, seen(LACKING), "steady: ForgetOnce"),
     "recovered, a change that lacks a module": Case(
-        RECOVERED, seen(choice("other", "", "", "ice is missing")), "recovered"
+        RECOVERED, seen(target("other", "", "", "ice is missing")), "recovered"
     ),
     "refused, and allowed": Case(
         replace(STEADY, allowed=(REFUSED.fingerprint,)),
@@ -271,11 +277,11 @@ TABLE = {
     "steady, a change, the operator boots another once": Case(STEADY, seen(NEW, OTHER), "steady"),
     "steady, a change, the operator boots that once": Case(
         STEADY,
-        seen(NEW, choice("rebuilt", entry="new")),
+        seen(NEW, target("rebuilt", entry="new")),
         "armed: PinKnownGood good, Keep new, BootOnce new",
     ),
     "armed, somebody has the known-good boot once instead": Case(
-        WAITING, seen(NEW, choice("kept", entry=KNOWN_GOOD)), "steady"
+        WAITING, seen(NEW, target("kept", entry=KNOWN_GOOD)), "steady"
     ),
     "armed, its one-shot waits, and is known": Case(WAITING, beside(NEW, GOOD), "armed"),
     "armed, what waits is not known": Case(WAITING, beside(BLIND, GOOD), "armed"),
@@ -355,7 +361,7 @@ TABLE = {
     "stranded, the known-good is sound": Case(STRANDED, judged(SOUND), "recovered: uncordon"),
     "stranded, the known-good fails": Case(STRANDED, judged(WORSE), "stranded"),
     "stranded, the known-good is unsure": Case(STRANDED, judged(UNSURE), "stranded"),
-    # the vault
+    # the boot store
     "unkept, the first one earned": Case(STEADY, UNKEPT, "steady: uncordon"),
     "unkept, the blessed one": Case(BLESSED, UNKEPT, "steady: uncordon"),
     "unkept, the candidate": Case(WAITING, UNKEPT, "steady: ForgetOnce"),
@@ -490,7 +496,9 @@ def test_failed_pre_check_is_recorded_and_can_be_overruled_in_observe_mode() -> 
 
 
 @pytest.mark.parametrize("wanted", [GOOD, NEW])
-def test_refusal_is_cleared_if_wanted_boot_set_is_known_good_or_has_failed(wanted: Choice) -> None:
+def test_refusal_is_cleared_if_wanted_boot_set_is_known_good_or_has_failed(
+    wanted: BootTarget,
+) -> None:
     refused = replace(STEADY, refused=REFUSED, condemned=(condemned(NEW),))
     assert step(refused, seen(wanted), ARMED).trial.refused is None
 
@@ -501,14 +509,14 @@ def test_allow_applies_only_to_refused_boot_set() -> None:
     assert (allowed.refused, allowed.allowed) == (None, (REFUSED.fingerprint,))
     assert last_line(decision) == ("allow: the operator wants 6.1-new to be tried anyway")
     assert outcome(allowed, seen(LACKING)) == f"armed: {PIN_AND_TRY}"
-    other = choice("other", "", "", "ice is missing")
+    other = target("other", "", "", "ice is missing")
     assert outcome(allowed, seen(other)) == "steady"
 
 
 def test_list_of_allowed_boot_sets_is_capped() -> None:
     trial = STEADY
     for number in range(MAX_ALLOWED + 3):
-        lacking = choice(str(number), "", "", "ice is missing")
+        lacking = target(str(number), "", "", "ice is missing")
         trial = step(step(trial, seen(lacking), ARMED).trial, ALLOW, ARMED).trial
     assert len(trial.allowed) == MAX_ALLOWED
     assert trial.allowed[-1] == boot_set(str(MAX_ALLOWED + 2)).fingerprint
@@ -553,11 +561,11 @@ def test_failed_trial_without_known_good_does_not_reboot() -> None:
 def test_arming_waits_until_foreign_one_shot_is_consumed() -> None:
     waiting = step(STEADY, seen(NEW, OTHER), ARMED)
     words = "somebody has set «other» to boot once"
-    assert last_line(waiting) == f"not armed yet: 6.1-new: {words}; the change is tried after that"
+    assert last_line(waiting) == f"not armed yet: 6.1-new: {words}; the update is tried after that"
     refused = waiting.trial.refused
     assert refused
     assert (refused.release, refused.objections) == ("6.1-new", ())
-    assert refused.obstacles == (f"{words}; the change is tried after that",)
+    assert refused.obstacles == (f"{words}; the update is tried after that",)
     assert step(waiting.trial, seen(NEW, OTHER), ARMED) == Decision(trial=waiting.trial)
     there = step(waiting.trial, booted(OTHER), ARMED).trial
     assert (there.phase, there.running) == (Phase.STEADY, OTHER)
@@ -608,7 +616,7 @@ def test_repeated_boot_event_with_unknown_boot_set_changes_nothing() -> None:
 
 
 def test_booted_boot_set_becomes_candidate_even_if_another_was_armed() -> None:
-    rebuilt = choice("other", entry="new")
+    rebuilt = target("other", entry="new")
     assert step(WAITING, booted(rebuilt), ARMED).trial.candidate == rebuilt
     left = step(REPLACING, booted(NEW, pending=True), ARMED).trial
     assert (left.candidate, left.replaced) == (NEW, None)
@@ -684,7 +692,7 @@ def test_full_boot_partition_does_not_evict_boot_set_that_is_still_needed(trial:
     [(STEADY, None), (BLESSED, GOOD.boot_set)],
     ids=["the first one earned", "the blessed one"],
 )
-def test_blessing_is_undone_if_copying_to_vault_fails(
+def test_blessing_is_undone_if_copying_to_boot_store_fails(
     trial: Trial, known_good: BootSet | None
 ) -> None:
     decision = step(trial, UNKEPT, ARMED)
@@ -696,7 +704,7 @@ def test_blessing_is_undone_if_copying_to_vault_fails(
     )
 
 
-def test_candidate_is_refused_if_copying_to_vault_fails_and_is_rearmed_later() -> None:
+def test_candidate_is_refused_if_copying_to_boot_store_fails_and_is_rearmed_later() -> None:
     decision = step(WAITING, UNKEPT, ARMED)
     after = decision.trial
     assert (after.phase, after.known_good, after.pinned) == (Phase.STEADY, GOOD.boot_set, True)
@@ -706,7 +714,7 @@ def test_candidate_is_refused_if_copying_to_vault_fails_and_is_rearmed_later() -
     assert after.refused.obstacles == (UNKEPT.why,)
     assert decision.todo == (ForgetOnce(),)
     assert last_line(decision) == (
-        "the change could not be kept, so it is not tried: needs 90 MiB, /boot has 3 MiB free"
+        "the update could not be kept, so it is not tried: needs 90 MiB, /boot has 3 MiB free"
     )
     again = step(after, seen(NEW), ARMED).trial
     assert (again.phase, again.refused) == (Phase.ARMED, None)
@@ -714,10 +722,10 @@ def test_candidate_is_refused_if_copying_to_vault_fails_and_is_rearmed_later() -
     assert (unnamed.phase, unnamed.refused) == (Phase.STEADY, None)
 
 
-def test_lack_of_vault_space_is_recorded_until_candidate_is_armed() -> None:
+def test_lack_of_boot_store_space_is_recorded_until_candidate_is_armed() -> None:
     full = replace(UNKEPT, place="/boot/trialboot", enough=90 << 20)
     after = step(WAITING, full, ARMED).trial
-    assert after.lack == VaultShortage(
+    assert after.lack == BootStoreShortage(
         fingerprint=NEW.boot_set.fingerprint,
         why=UNKEPT.why,
         place="/boot/trialboot",
@@ -758,7 +766,7 @@ def test_fault_of_a_running_node_is_reported_but_cordons_only_if_configured(
     )
     assert [notice.kind for notice in desired.notices] == ["Warning"]
     assert desired.message == (
-        "no change to blame, so no reboot, and no cordon by verify.cordon_at_rest: because worse"
+        "no update to blame, so no reboot, and no cordon by verify.cordon_at_rest: because worse"
     )
 
 
@@ -846,7 +854,7 @@ MESSAGES = {
     "back on 6.1-good: trial of 6.1-new: the trial ended": Case(
         replace(BACK, condemned=()), judged(SOUND), "Recovered"
     ),
-    "no change to blame, so no reboot: because worse": Case(
+    "no update to blame, so no reboot: because worse": Case(
         replace(STEADY, judged=SOUND), judged(WORSE), "NetworkWorse"
     ),
     "this boot has passed its checks": Case(
@@ -874,7 +882,7 @@ def test_switch_to_observe_mode_is_reported_in_node_condition_message() -> None:
 
 def test_timeline_is_reset_on_arming_and_limited_in_length() -> None:
     old = step(RECOVERED, RETRY, ARMED).trial
-    armed = step(old, seen(choice("new", summary="another kernel")), ARMED).trial
+    armed = step(old, seen(target("new", summary="another kernel")), ARMED).trial
     assert [moment.text.split(" (")[0] for moment in armed.story] == ["armed: another kernel"]
     for _ in range(MAX_TIMELINE + 5):
         armed = step(replace(armed, condemned=RECOVERED.condemned), RETRY, ARMED).trial
@@ -1017,7 +1025,7 @@ def test_observe_mode_never_pins_cordons_or_reboots(
 @DEEP
 @given(TRIALS | RESTING, WANTED, POLICIES)
 def test_boot_set_with_objection_is_tried_only_after_allow(
-    trial: Trial, wanted: Choice | Unknown, policy: Policy
+    trial: Trial, wanted: BootTarget | Unknown, policy: Policy
 ) -> None:
     after = step(trial, seen(wanted), policy)
     if any(isinstance(action, BootOnce) for action in after.todo):
@@ -1037,7 +1045,7 @@ def test_recorded_cordon_flag_matches_last_desired_state(
 
 @DEEP
 @given(TRIALS, POLICIES)
-def test_vault_failure_can_only_delete_one_shot_and_uncordon_unless_rolling_back(
+def test_boot_store_failure_can_only_delete_one_shot_and_uncordon_unless_rolling_back(
     trial: Trial, policy: Policy
 ) -> None:
     after = step(trial, UNKEPT, policy)

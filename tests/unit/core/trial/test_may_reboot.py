@@ -5,19 +5,19 @@ from typing import Any
 
 import pytest
 
-from tests.unit.core.trial import outlooks
+from tests.unit.core.trial import next_boots
 from tests.unit.core.trial.flat import flat_replace, flat_trial
-from tests.unit.core.trial.outlooks import describe_reboot_obstacles
+from tests.unit.core.trial.next_boots import describe_reboot_obstacles
 from tests.unit.core.trial.samples import GOOD, LACKING, NEW, REFUSED, SOUND, STEADY, condemned
 from trialboot.core.facts import Unknown
-from trialboot.core.nextboot.change import Change
-from trialboot.core.packages.transaction import Condition, HalfDone
-from trialboot.core.trial.outlook import Outlook
+from trialboot.core.packages.transaction import HalfDone, PackageDatabaseState
+from trialboot.core.shared_terms import KNOWN_GOOD, NOT_LOOKED_AT, Area, Outcome, Phase, Risk
+from trialboot.core.trial.next_boot import NextBoot
 from trialboot.core.trial.state import Trial
 from trialboot.core.trial.values import Hold
-from trialboot.core.words import KNOWN_GOOD, NOT_LOOKED_AT, Area, Outcome, Phase, Risk
+from trialboot.core.update.change import Change
 
-OUTLOOK = replace(outlooks.OUTLOOK, running=NEW, changes=())
+NEXT_BOOT = replace(next_boots.NEXT_BOOT, running=NEW, changes=())
 ELSEWHERE = Change(
     area=Area.LOADER,
     subject="kexec",
@@ -31,10 +31,10 @@ PINNED = flat_trial(pinned=True, known_good=GOOD.boot_set)
 
 
 def reasons(
-    trial: Trial | None = None, outlook: Outlook | None = OUTLOOK, **more: Any
+    trial: Trial | None = None, next_boot: NextBoot | None = NEXT_BOOT, **more: Any
 ) -> tuple[str, ...]:
     known = {"package_run": "", "unfinished": False, "stale": False, **more}
-    return describe_reboot_obstacles(trial or Trial(), outlook, **known)
+    return describe_reboot_obstacles(trial or Trial(), next_boot, **known)
 
 
 @pytest.mark.parametrize("phase", [Phase.STEADY, Phase.ARMED, Phase.RECOVERED])
@@ -70,7 +70,7 @@ def test_stranded_node_refuses_reboot_and_says_whether_known_good_has_booted(
 
 def test_rollback_in_progress_hides_other_reboot_obstacles() -> None:
     trial = flat_replace(PINNED, phase=Phase.CONDEMNED, hold=Hold(at="", why="no"))
-    (why,) = reasons(trial, replace(OUTLOOK, changes=(NOTED,)))
+    (why,) = reasons(trial, replace(NEXT_BOOT, changes=(NOTED,)))
     assert "failed" in why
 
 
@@ -90,17 +90,18 @@ def test_rollback_in_progress_hides_other_reboot_obstacles() -> None:
 def test_armed_host_refuses_reboot_into_change_until_it_has_a_known_good(
     trial: Trial, changes: tuple[Change, ...] | Unknown, *, armed: bool, speaks: bool
 ) -> None:
-    found = reasons(trial, replace(OUTLOOK, changes=changes), armed=armed)
+    found = reasons(trial, replace(NEXT_BOOT, changes=changes), armed=armed)
     assert [why for why in found if "would be no trial" in why] == list(found)
     assert bool(found) is speaks
 
 
 def test_provisional_known_good_allows_a_reboot_only_for_a_trial() -> None:
-    outlook = replace(OUTLOOK, provisional="it has never booted")
-    no_way_back = "a reboot would be no trial, and has no fallback: it has never booted"
-    assert reasons(PINNED, outlook, armed=True) == (no_way_back,)
+    next_boot = replace(NEXT_BOOT, provisional="it has never booted")
+    no_fallback = "a reboot would be no trial, and has no fallback: it has never booted"
+    assert reasons(PINNED, next_boot, armed=True) == (no_fallback,)
     assert (
-        reasons(flat_replace(PINNED, phase=Phase.ARMED, candidate=NEW), outlook, armed=True) == ()
+        reasons(flat_replace(PINNED, phase=Phase.ARMED, candidate=NEW), next_boot, armed=True)
+        == ()
     )
 
 
@@ -126,7 +127,7 @@ def test_held_back_change_gives_exactly_one_reboot_obstacle(
     made: Trial, no_permission: str, why: str
 ) -> None:
     pinned = flat_replace(made, pinned=True, known_good=GOOD.boot_set)
-    lacking = replace(OUTLOOK, wanted=LACKING, changes=(ELSEWHERE,))
+    lacking = replace(NEXT_BOOT, wanted=LACKING, changes=(ELSEWHERE,))
     calm = replace(lacking, changes=(replace(ELSEWHERE, area=Area.KERNEL),))
     assert reasons(pinned, calm, no_permission=no_permission) == (why,)
     assert len(reasons(pinned, lacking, no_permission=no_permission)) == 2, (
@@ -134,7 +135,7 @@ def test_held_back_change_gives_exactly_one_reboot_obstacle(
     )
 
 
-BLIND = replace(OUTLOOK, wanted=Unknown("no kernel"), changes=Unknown("no kernel"))
+BLIND = replace(NEXT_BOOT, wanted=Unknown("no kernel"), changes=Unknown("no kernel"))
 
 
 def test_unknown_wanted_boot_set_and_unknown_next_boot_give_different_reasons() -> None:
@@ -144,11 +145,11 @@ def test_unknown_wanted_boot_set_and_unknown_next_boot_give_different_reasons() 
 
 
 HELD = replace(PINNED, hold=Hold(at="", why="holidays"))
-CHANGED = replace(OUTLOOK, changes=(NOTED,))
+CHANGED = replace(NEXT_BOOT, changes=(NOTED,))
 
 
 @pytest.mark.parametrize(
-    ("trial", "outlook", "is_waived"),
+    ("trial", "next_boot", "is_waived"),
     [
         (HELD, CHANGED, True),
         (flat_replace(PINNED, phase=Phase.RECOVERED, condemned=FAILED.condemned), CHANGED, True),
@@ -159,11 +160,11 @@ CHANGED = replace(OUTLOOK, changes=(NOTED,))
     ],
 )
 def test_option_without_change_allows_reboot_only_for_held_or_failed_change(
-    trial: Trial, outlook: Outlook, *, is_waived: bool
+    trial: Trial, next_boot: NextBoot, *, is_waived: bool
 ) -> None:
     waits = FIRST if trial.phase is Phase.ARMED else ""
-    (why,) = reasons(trial, outlook, no_permission=waits)
-    found = reasons(trial, outlook, no_permission=waits, without_change=True)
+    (why,) = reasons(trial, next_boot, no_permission=waits)
+    found = reasons(trial, next_boot, no_permission=waits, without_change=True)
     assert found == (() if is_waived else (why,))
 
 
@@ -175,27 +176,30 @@ def test_option_without_change_does_not_waive_other_reboot_obstacles() -> None:
 
 
 HALF_DONE = HalfDone(name="libc6", architecture="amd64", state="half-configured")
-BROKEN = replace(OUTLOOK, condition=Condition(half_done=(HALF_DONE,)))
+BROKEN = replace(NEXT_BOOT, condition=PackageDatabaseState(half_done=(HALF_DONE,)))
 ROWS = (ELSEWHERE, NOTED, replace(ELSEWHERE, area=Area.KERNEL))
 
 
 @pytest.mark.parametrize(
-    ("outlook", "why"),
+    ("next_boot", "why"),
     [
         (BROKEN, "libc6 is half-configured: «dpkg --configure -a» first"),
         (None, "what the next boot loads was not looked at yet"),
         (BLIND, "what the next boot loads is not known: no kernel"),
-        (replace(OUTLOOK, damage=("/lib is gone",)), "the known-good is not whole: /lib is gone"),
-        (replace(OUTLOOK, changes=ROWS), "kexec: a kernel is staged: it may start"),
+        (
+            replace(NEXT_BOOT, damage=("/lib is gone",)),
+            "the known-good is not whole: /lib is gone",
+        ),
+        (replace(NEXT_BOOT, changes=ROWS), "kexec: a kernel is staged: it may start"),
     ],
     ids=["packages", "not looked at", "not known", "damage", "another loader first"],
 )
-def test_problem_with_next_boot_blocks_reboot(outlook: Outlook | None, why: str) -> None:
-    assert reasons(outlook=outlook) == (why,)
+def test_problem_with_next_boot_blocks_reboot(next_boot: NextBoot | None, why: str) -> None:
+    assert reasons(next_boot=next_boot) == (why,)
 
 
 def test_half_installed_packages_are_not_reported_during_package_run() -> None:
-    assert reasons(outlook=BROKEN, package_run="apt") == ("a package run is under way (apt)",)
+    assert reasons(next_boot=BROKEN, package_run="apt") == ("a package run is under way (apt)",)
 
 
 def test_package_run_and_pending_loader_update_block_reboot() -> None:
@@ -212,7 +216,7 @@ def test_stale_snapshot_blocks_reboot() -> None:
 
 
 def test_failed_pre_check_blocks_reboot_until_allowed() -> None:
-    lacking = replace(OUTLOOK, wanted=LACKING)
+    lacking = replace(NEXT_BOOT, wanted=LACKING)
     for trial in (
         Trial(),
         flat_trial(pinned=True, known_good=GOOD.boot_set),
@@ -223,7 +227,7 @@ def test_failed_pre_check_blocks_reboot_until_allowed() -> None:
 
 
 def test_obstacle_blocks_reboot_even_after_allow() -> None:
-    hindered = replace(OUTLOOK, wanted=replace(LACKING, obstacles=("no one-shot reaches it",)))
+    hindered = replace(NEXT_BOOT, wanted=replace(LACKING, obstacles=("no one-shot reaches it",)))
     pinned = flat_trial(pinned=True, known_good=GOOD.boot_set)
     assert reasons(pinned, hindered) == ("no one-shot reaches it", "ice is missing")
     allowed = flat_trial(
@@ -233,8 +237,8 @@ def test_obstacle_blocks_reboot_even_after_allow() -> None:
 
 
 def test_obstacle_does_not_block_reboot_of_unpinned_host() -> None:
-    hindered = replace(OUTLOOK, wanted=replace(NEW, obstacles=("no one-shot reaches it",)))
-    assert reasons(outlook=hindered) == ()
+    hindered = replace(NEXT_BOOT, wanted=replace(NEW, obstacles=("no one-shot reaches it",)))
+    assert reasons(next_boot=hindered) == ()
 
 
 def test_failed_boot_set_blocks_reboot_unless_known_good_is_pinned() -> None:
@@ -244,7 +248,7 @@ def test_failed_boot_set_blocks_reboot_unless_known_good_is_pinned() -> None:
 
 
 def test_reboot_is_refused_while_a_change_could_not_be_armed() -> None:
-    unarmed = replace(outlooks.OUTLOOK, next_entry=KNOWN_GOOD)
+    unarmed = replace(next_boots.NEXT_BOOT, next_entry=KNOWN_GOOD)
     assert reasons(STEADY, unarmed) == ("it is not armed yet",)
     assert reasons(STEADY, unarmed, stale=True) == (NOT_LOOKED_AT,)
 

@@ -4,7 +4,7 @@ from dataclasses import replace
 
 import pytest
 
-from tests.unit.core.trial.outlooks import OUTLOOK
+from tests.unit.core.trial.next_boots import NEXT_BOOT
 from tests.unit.core.trial.samples import BLIND, FRESH, GOOD, STEADY
 from trialboot.core.trial.actions import (
     BootOnce,
@@ -26,7 +26,7 @@ from trialboot.core.trial.execution.mode import (
 )
 from trialboot.core.trial.state import Decision
 
-READ_ONLY = replace(OUTLOOK, controlled=False)
+READ_ONLY = replace(NEXT_BOOT, controlled=False)
 
 
 @pytest.mark.parametrize(
@@ -50,21 +50,21 @@ def test_config_mistake_stops_daemon_unless_host_is_pinned_or_in_observe_mode(
 
 
 @pytest.mark.parametrize(
-    ("trial", "outlook", "says_armed", "has_mode", "expected"),
+    ("trial", "next_boot", "says_armed", "has_mode", "expected"),
     [
         (FRESH, None, True, True, True),
-        (FRESH, OUTLOOK, True, True, True),
+        (FRESH, NEXT_BOOT, True, True, True),
         (STEADY, READ_ONLY, True, True, False),
-        (STEADY, OUTLOOK, False, True, False),
-        (STEADY, OUTLOOK, False, False, True),
+        (STEADY, NEXT_BOOT, False, True, False),
+        (STEADY, NEXT_BOOT, False, False, True),
         (STEADY, READ_ONLY, False, False, False),
-        (FRESH, OUTLOOK, False, False, False),
+        (FRESH, NEXT_BOOT, False, False, False),
     ],
 )
 def test_daemon_is_armed_only_with_supported_loader_and_stays_armed_if_mode_is_lost(
-    trial, outlook, says_armed, has_mode, expected
+    trial, next_boot, says_armed, has_mode, expected
 ) -> None:
-    assert is_daemon_armed(trial, outlook, says_armed=says_armed, has_mode=has_mode) is expected
+    assert is_daemon_armed(trial, next_boot, says_armed=says_armed, has_mode=has_mode) is expected
 
 
 @pytest.mark.parametrize(

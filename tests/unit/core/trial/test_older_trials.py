@@ -6,11 +6,11 @@ import pytest
 
 from tests.unit.core.trial.flat import flat_replace
 from tests.unit.core.trial.samples import NEW, STEADY, WAITING, condemned
-from trialboot.core.record import parse_record, to_json_value
+from trialboot.core.record_codec import parse_record, to_json_value
+from trialboot.core.shared_terms import short_fingerprint
 from trialboot.core.timeline_tags import TimelineTag
 from trialboot.core.trial.state import Trial, with_timeline_entry
-from trialboot.core.trial.values import Condemned, TimelineEntry
-from trialboot.core.words import short_fingerprint
+from trialboot.core.trial.values import Failure, TimelineEntry
 
 ARMING = f"armed: a kernel ({short_fingerprint(NEW.boot_set.fingerprint)})"
 
@@ -57,4 +57,4 @@ def test_only_an_older_entry_gets_its_tag_from_its_text():
 )
 def test_older_failure_says_whether_the_operator_rolled_back(why, by_operator):
     stored = without("by_operator", replace(condemned(NEW), why=why))
-    assert parse_record(Condemned, stored).by_operator is by_operator
+    assert parse_record(Failure, stored).by_operator is by_operator

@@ -1,9 +1,10 @@
-"""Which actions the pin worker performs, what the vault keeps, and what a failure means."""
+"""Which actions the pin worker performs, what stays kept, and what a failure means."""
 
 from dataclasses import MISSING, fields, replace
 
 import pytest
 
+from tests.unit.core.checks.samples import boot_set
 from tests.unit.core.trial.flat import flat_replace
 from tests.unit.core.trial.pinned_trials import (
     DRILLING,
@@ -15,11 +16,10 @@ from tests.unit.core.trial.pinned_trials import (
     STEADY,
 )
 from tests.unit.core.trial.stalled_trial import GOOD, MENU, NEW, OTHER, OWN, TRIAL
-from tests.unit.core.verify.samples import boot_set
-from trialboot.core.errors import LoaderError, VaultError
+from trialboot.core.errors import BootStoreError, LoaderError
 from trialboot.core.facts import Unknown
-from trialboot.core.loaders.menu import CANDIDATE, MenuEntry
-from trialboot.core.nextboot.substitution import Substitution
+from trialboot.core.menus.menu import CANDIDATE, MenuEntry
+from trialboot.core.shared_terms import Phase
 from trialboot.core.trial.actions import (
     BootOnce,
     Discard,
@@ -31,13 +31,13 @@ from trialboot.core.trial.actions import (
     Unpin,
 )
 from trialboot.core.trial.execution import pinning
-from trialboot.core.trial.outlook import Outlook
+from trialboot.core.trial.next_boot import NextBoot
 from trialboot.core.trial.state import Decision, Trial
-from trialboot.core.trial.values import Choice, Condemned
-from trialboot.core.words import Phase
+from trialboot.core.trial.values import BootTarget, Failure
+from trialboot.core.update.firmware_substitution import Substitution
 
 THIRD = boot_set("third")
-FAILED = Condemned(fingerprint=NEW.fingerprint, release="6", why="worse", at="t")
+FAILED = Failure(fingerprint=NEW.fingerprint, release="6", why="worse", at="t")
 NEEDS_FILES = (LoaderError, "no /boot: the boot loader's files are there")
 
 
@@ -90,7 +90,7 @@ def test_known_good_is_reported_to_boot_next_only_if_that_is_certain(menu, entry
         (flat_replace(TRIAL, previous=THIRD), [GOOD, NEW, THIRD]),
     ],
 )
-def test_vault_keeps_candidate_and_both_current_and_previous_known_good(trial, needed):
+def test_boot_store_keeps_candidate_and_both_current_and_previous_known_good(trial, needed):
     assert pinning.boot_sets_to_keep(trial) == {each.fingerprint for each in needed}
 
 
@@ -116,7 +116,10 @@ def test_eviction_spares_pinned_and_incoming_boot_sets(kept, evicted):
     [
         (SecureRollback(GOOD), None),
         (ForgetOnce(), None),
-        (Keep(NEW, OTHER.id), (VaultError, "no /boot: nothing can be kept for the boot loader")),
+        (
+            Keep(NEW, OTHER.id),
+            (BootStoreError, "no /boot: nothing can be kept for the boot loader"),
+        ),
         (PinKnownGood(GOOD), NEEDS_FILES),
         (BootOnce(OTHER.id), NEEDS_FILES),
         (Repair(GOOD), NEEDS_FILES),
@@ -152,7 +155,7 @@ def test_unpin_deletes_pending_one_shot_only_during_drill(trial, spent):
     assert pinning.make_one_shot_cleanup_action(trial) == ForgetOnce(spent=spent)
 
 
-KEPT = Choice(entry=CANDIDATE, boot_set=NEW)
+KEPT = BootTarget(entry=CANDIDATE, boot_set=NEW)
 
 
 @pytest.mark.parametrize(
@@ -179,10 +182,10 @@ def test_second_entry_stays_while_it_may_be_booted(trial, named, once, is_obsole
     assert pinning.is_candidate_entry_obsolete(trial, menu) is is_obsolete
 
 
-def test_only_a_kept_candidate_is_made_by_the_outlooks_substitution():
+def test_only_a_kept_candidate_is_made_by_the_next_boot_summaries_substitution():
     plan = Substitution(entry="own", source=GOOD, files=("a",))
-    unread = {each.name: Unknown("") for each in fields(Outlook) if each.default is MISSING}
-    outlook = Outlook(**unread, substitution=plan)
-    assert pinning.find_substitution(outlook, KEPT) == plan
-    assert pinning.find_substitution(outlook, replace(KEPT, entry="own")) is None
+    unread = {each.name: Unknown("") for each in fields(NextBoot) if each.default is MISSING}
+    next_boot = NextBoot(**unread, substitution=plan)
+    assert pinning.find_substitution(next_boot, KEPT) == plan
+    assert pinning.find_substitution(next_boot, replace(KEPT, entry="own")) is None
     assert pinning.find_substitution(None, KEPT) is None

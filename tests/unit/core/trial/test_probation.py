@@ -1,4 +1,4 @@
-"""Crashes and power cuts after a blessing, and the way back from them."""
+"""Crashes and power cuts after a blessing, and the rollback from them."""
 
 from dataclasses import replace
 from typing import Any
@@ -6,7 +6,7 @@ from typing import Any
 import pytest
 
 from tests.unit.core.trial.flat import flat_replace
-from tests.unit.core.trial.outlooks import OUTLOOK
+from tests.unit.core.trial.next_boots import NEXT_BOOT
 from tests.unit.core.trial.probations import (
     AT,
     BLESSED,
@@ -27,6 +27,7 @@ from tests.unit.core.trial.probations import (
 )
 from tests.unit.core.trial.samples import todo_of
 from trialboot.core.facts import BootId, Unknown
+from trialboot.core.shared_terms import Phase
 from trialboot.core.timestamp import Timestamp, add_seconds
 from trialboot.core.trial import events
 from trialboot.core.trial.actions import UpdateNode
@@ -35,7 +36,6 @@ from trialboot.core.trial.machine.probation import why_crashes_block_fleet
 from trialboot.core.trial.machine.step import step
 from trialboot.core.trial.queries.next_reboot import is_arming_due, why_change_held_back
 from trialboot.core.trial.state import Trial
-from trialboot.core.words import Phase
 
 
 def test_first_panic_is_recorded_and_sends_event_without_cordon() -> None:
@@ -108,11 +108,11 @@ def test_crash_after_the_blessing_is_not_usual() -> None:
 
 
 def test_change_that_ended_the_guard_is_held_back_until_it_is_armed() -> None:
-    outlook = replace(OUTLOOK, running=NEW, wanted=NEXT, next_entry=NEW.entry)
-    assert why_change_held_back(BLESSED, outlook, is_current=True) == "it is not armed yet"
-    assert is_arming_due(BLESSED, outlook)
-    assert not is_arming_due(BLESSED, replace(outlook, changes=()))
-    assert not is_arming_due(BLESSED, replace(outlook, wanted=Unknown("no menu")))
+    next_boot = replace(NEXT_BOOT, running=NEW, wanted=NEXT, next_entry=NEW.entry)
+    assert why_change_held_back(BLESSED, next_boot, is_current=True) == "it is not armed yet"
+    assert is_arming_due(BLESSED, next_boot)
+    assert not is_arming_due(BLESSED, replace(next_boot, changes=()))
+    assert not is_arming_due(BLESSED, replace(next_boot, wanted=Unknown("no menu")))
 
 
 def test_crashes_from_before_the_change_increase_number_of_tolerated_crashes() -> None:

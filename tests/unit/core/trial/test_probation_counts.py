@@ -22,6 +22,7 @@ from tests.unit.core.trial.probations import (
     old_panic,
 )
 from tests.unit.core.trial.samples import condemned, with_other_firmware
+from trialboot.core.shared_terms import Phase
 from trialboot.core.timestamp import add_seconds
 from trialboot.core.trial.actions import UpdateNode
 from trialboot.core.trial.boot_end import Ending
@@ -30,7 +31,6 @@ from trialboot.core.trial.machine.probation import why_crashes_block_fleet
 from trialboot.core.trial.machine.step import step
 from trialboot.core.trial.state import Decision
 from trialboot.core.trial.values import Armed, LostOneShots, Started
-from trialboot.core.words import Phase
 
 CRASHED = after(BLESSED, Ending.PANIC)
 FAILED = Started(Phase.CONDEMNED, NEW)

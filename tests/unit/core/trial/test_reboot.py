@@ -5,7 +5,7 @@ from dataclasses import replace
 import pytest
 
 from tests.unit.core.trial.flat import flat_replace
-from tests.unit.core.trial.outlooks import HELD, OUTLOOK, ROW
+from tests.unit.core.trial.next_boots import HELD, NEXT_BOOT, ROW
 from tests.unit.core.trial.samples import (
     BACK,
     BLIND,
@@ -21,21 +21,21 @@ from tests.unit.core.trial.samples import (
     condemned,
 )
 from trialboot.core.facts import Unknown
-from trialboot.core.nextboot.change import Kind
+from trialboot.core.shared_terms import KNOWN_GOOD, Area
 from trialboot.core.trial.queries.next_reboot import (
     why_change_held_back,
     will_next_boot_set_differ,
 )
 from trialboot.core.trial.state import Trial
-from trialboot.core.trial.values import Choice, Hold
-from trialboot.core.words import KNOWN_GOOD, Area
+from trialboot.core.trial.values import BootTarget, Hold
+from trialboot.core.update.change import Kind
 
 HELD_UNTIL = replace(STEADY, hold=Hold(at="", why="freeze", until="2026-01-05T06:00:00Z"))
 HINDERED = replace(STEADY, refused=replace(REFUSED, obstacles=("no one-shot",)))
 FAILED = replace(STEADY, condemned=(condemned(NEW),))
 ONE_SHOT = replace(ROW, kind=Kind.ONE_SHOT, area=Area.LOADER)
-UNARMED = replace(OUTLOOK, next_entry=KNOWN_GOOD)
-CALM = replace(OUTLOOK, wanted=GOOD, changes=())
+UNARMED = replace(NEXT_BOOT, next_entry=KNOWN_GOOD)
+CALM = replace(NEXT_BOOT, wanted=GOOD, changes=())
 
 
 @pytest.mark.parametrize(
@@ -60,8 +60,8 @@ CALM = replace(OUTLOOK, wanted=GOOD, changes=())
 def test_held_back_change_has_reason_and_does_not_require_reboot(
     trial: Trial, why: str, another: object
 ) -> None:
-    assert why_change_held_back(trial, OUTLOOK) == why
-    assert will_next_boot_set_differ(trial, OUTLOOK) is another
+    assert why_change_held_back(trial, NEXT_BOOT) == why
+    assert will_next_boot_set_differ(trial, NEXT_BOOT) is another
 
 
 @pytest.mark.parametrize(
@@ -102,20 +102,20 @@ def test_arming_is_not_overdue_unless_known_good_boots_in_place_of_a_known_chang
 
 
 def test_nothing_is_held_back_when_known_good_is_wanted() -> None:
-    same = replace(OUTLOOK, wanted=GOOD, changes=())
+    same = replace(NEXT_BOOT, wanted=GOOD, changes=())
     assert (why_change_held_back(TRYING, same), will_next_boot_set_differ(TRYING, same)) == (
         "",
         True,
     )
-    assert why_change_held_back(FAILED, replace(OUTLOOK, wanted=GOOD)) == ""
+    assert why_change_held_back(FAILED, replace(NEXT_BOOT, wanted=GOOD)) == ""
 
 
-def test_next_boot_is_unknown_without_outlook_or_wanted_boot_set() -> None:
+def test_next_boot_is_unknown_without_next_boot_or_wanted_boot_set() -> None:
     assert (why_change_held_back(STEADY, None), will_next_boot_set_differ(STEADY, None)) == (
         "",
         None,
     )
-    blind = replace(OUTLOOK, wanted=BLIND, changes=Unknown("x"))
+    blind = replace(NEXT_BOOT, wanted=BLIND, changes=Unknown("x"))
     assert why_change_held_back(STEADY, blind) == "what this host itself would boot is not known"
     assert will_next_boot_set_differ(STEADY, blind) is False
     assert will_next_boot_set_differ(Trial(), blind) is None
@@ -123,28 +123,32 @@ def test_next_boot_is_unknown_without_outlook_or_wanted_boot_set() -> None:
 
 def test_armed_candidate_without_permission_is_held_back() -> None:
     first = "worker-1 tries it first"
-    assert why_change_held_back(WAITING, OUTLOOK, no_permission=first) == first
-    assert will_next_boot_set_differ(WAITING, OUTLOOK, no_permission=first) is False
-    newer = replace(OUTLOOK, wanted=OTHER)
+    assert why_change_held_back(WAITING, NEXT_BOOT, no_permission=first) == first
+    assert will_next_boot_set_differ(WAITING, NEXT_BOOT, no_permission=first) is False
+    newer = replace(NEXT_BOOT, wanted=OTHER)
     told = why_change_held_back(WAITING, newer, no_permission=first)
     assert told == "it is not armed yet", "the answer is about what was armed before"
     picked = replace(WAITING, running=OTHER)
-    assert will_next_boot_set_differ(picked, OUTLOOK, no_permission=first) is True
+    assert will_next_boot_set_differ(picked, NEXT_BOOT, no_permission=first) is True
 
 
 def test_new_change_is_held_back_until_known_good_is_sound_after_rollback() -> None:
-    newer = replace(OUTLOOK, wanted=OTHER)
+    newer = replace(NEXT_BOOT, wanted=OTHER)
     assert why_change_held_back(BACK, newer) == "the known-good has to be checked first"
     assert will_next_boot_set_differ(BACK, newer) is False
-    assert why_change_held_back(BACK, OUTLOOK) == "6.1-new has failed here and is not booted again"
+    assert (
+        why_change_held_back(BACK, NEXT_BOOT) == "6.1-new has failed here and is not booted again"
+    )
     assert why_change_held_back(BACK, CALM) == ""
     assert why_change_held_back(STEADY, newer) == ""
     assert why_change_held_back(BACK, None) == ""
 
 
 @pytest.mark.parametrize(("once", "another"), [(GOOD, False), (OTHER, True)])
-def test_foreign_one_shot_takes_precedence_over_known_good(once: Choice, another: object) -> None:
-    seen = replace(OUTLOOK, changes=(ROW, ONE_SHOT), once=once)
+def test_foreign_one_shot_takes_precedence_over_known_good(
+    once: BootTarget, another: object
+) -> None:
+    seen = replace(NEXT_BOOT, changes=(ROW, ONE_SHOT), once=once)
     assert will_next_boot_set_differ(FAILED, seen) is another
     assert will_next_boot_set_differ(replace(FAILED, running=None), seen) is None
 
@@ -157,10 +161,10 @@ def test_reboot_during_trial_changes_boot_set_even_if_known_good_is_wanted() -> 
 def test_lost_record_requires_no_reboot_while_known_good_is_default() -> None:
     """Its default is still the kept boot set: a reboot daemon would reboot it for ever."""
     lost = Trial(report_only="the record was set aside")
-    kept = replace(OUTLOOK, next_entry=KNOWN_GOOD)
+    kept = replace(NEXT_BOOT, next_entry=KNOWN_GOOD)
     assert will_next_boot_set_differ(lost, kept) is None
     assert (
         will_next_boot_set_differ(lost, replace(kept, running=replace(GOOD, entry=KNOWN_GOOD)))
         is False
     )
-    assert will_next_boot_set_differ(lost, OUTLOOK) is True
+    assert will_next_boot_set_differ(lost, NEXT_BOOT) is True

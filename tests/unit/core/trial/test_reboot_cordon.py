@@ -8,21 +8,21 @@ from tests.unit.core.trial import samples as trials
 from tests.unit.core.trial.flat import flat_replace
 from tests.unit.features.notify.rules.verdicts import SOUND, WORSE
 from trialboot.core.facts import BootId
+from trialboot.core.shared_terms import Phase
 from trialboot.core.trial.execution.reboot_cordon import (
     desired_state_after_boot,
     desired_state_before_trial,
 )
 from trialboot.core.trial.machine.step import step
-from trialboot.core.trial.node import DesiredState, merge_with_previous_desired_state
-from trialboot.core.trial.values import Condemned
-from trialboot.core.words import Phase
+from trialboot.core.trial.node_state import DesiredState, merge_with_previous_desired_state
+from trialboot.core.trial.values import Failure
 
 AT = "2026-12-22T12:00:00Z"
 HERE = BootId("here")
 PROVEN = DesiredState(
     cordoned=False, reason="BootProven", message="old", condition="True", boot="before", at="10:00"
 )
-FAILED = Condemned(fingerprint="f", release="6.21", why="no pod has a network", at="11:00")
+FAILED = Failure(fingerprint="f", release="6.21", why="no pod has a network", at="11:00")
 HERE_AT_REST = replace(trials.STEADY, boot=HERE)
 RELEASE = trials.STEADY.running.boot_set.release
 BOOTED = f"{RELEASE} has booted, and is not judged yet"

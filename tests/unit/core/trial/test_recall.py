@@ -23,17 +23,17 @@ from tests.unit.core.trial.probations import (
 )
 from tests.unit.core.trial.samples import condemned, todo_of
 from trialboot.core.facts import Unknown
+from trialboot.core.shared_terms import Phase
 from trialboot.core.trial.boot_end import Ending
 from trialboot.core.trial.machine.probation import why_cannot_recall_now
 from trialboot.core.trial.machine.step import step
-from trialboot.core.trial.outlook import Outlook
+from trialboot.core.trial.next_boot import NextBoot
 from trialboot.core.trial.queries.next_reboot import (
     why_change_held_back,
     will_next_boot_set_differ,
 )
 from trialboot.core.trial.state import Decision, Trial, desired_loader
 from trialboot.core.trial.values import Pinned, Steady
-from trialboot.core.words import Phase
 
 WHY = f"{NEW.boot_set.release} is recalled: it loses data"
 OLDER_RECALL = replace(condemned(NEXT), recalled=True)
@@ -101,7 +101,7 @@ def test_recall_restores_previous_default_and_requests_one_reboot(trial: Trial, 
 def test_reboot_after_a_recall_is_not_held_back() -> None:
     trial = step(GUARDED, RECALL, POLICY).trial
     unread = Unknown("unread")
-    outlook = Outlook(
+    next_boot = NextBoot(
         taken_at=AT,
         boot=BOOT,
         running=NEW,
@@ -112,11 +112,14 @@ def test_reboot_after_a_recall_is_not_held_back() -> None:
         sentence="",
         protection=unread,
     )
-    assert (why_change_held_back(trial, outlook), will_next_boot_set_differ(trial, outlook)) == (
+    assert (
+        why_change_held_back(trial, next_boot),
+        will_next_boot_set_differ(trial, next_boot),
+    ) == (
         "",
         True,
     )
-    assert "is recalled" in why_change_held_back(after(trial, Ending.ORDERLY, runs=OLD), outlook)
+    assert "is recalled" in why_change_held_back(after(trial, Ending.ORDERLY, runs=OLD), next_boot)
 
 
 @pytest.mark.parametrize("change", [{"previous": None}, {"phase": Phase.TRIAL}, {"pinned": False}])

@@ -27,6 +27,7 @@ from tests.unit.core.trial.samples import (
     seen,
     todo_of,
 )
+from trialboot.core.shared_terms import Phase
 from trialboot.core.trial.events import (
     Blessed,
     Booted,
@@ -40,8 +41,7 @@ from trialboot.core.trial.events import (
 from trialboot.core.trial.machine.requests import why_request_refused
 from trialboot.core.trial.machine.step import step
 from trialboot.core.trial.state import Trial, is_exempt_from_permission
-from trialboot.core.trial.values import Choice, Hold
-from trialboot.core.words import Phase
+from trialboot.core.trial.values import BootTarget, Hold
 
 HOLD = Held(at=AT, why="freeze until Monday")
 BACK_NOW = RolledBack(at=AT, boot=HERE, why="DNS is slow")
@@ -63,7 +63,7 @@ def done(trial: Trial, event: Event) -> tuple[str, str]:
 def test_hold_withdraws_candidate_at_next_snapshot_and_release_rearms() -> None:
     held = step(WAITING, HOLD, ARMED).trial
     assert held.story[-1].text == "held by the operator: freeze until Monday"
-    withdrawn = ("steady: ForgetOnce", "no longer armed: the operator holds changes")
+    withdrawn = ("steady: ForgetOnce", "no longer armed: the operator holds updates")
     assert done(held, seen(NEW)) == withdrawn
     rest = step(held, seen(NEW), ARMED).trial
     assert outcome(rest, seen(NEW)) == "steady"
@@ -102,7 +102,7 @@ def test_go_alone_command_exempts_armed_change_from_fleet_permission() -> None:
     assert not is_exempt_from_permission(WAITING)
     end, told = done(WAITING, ALONE)
     assert end == "armed"
-    assert told.endswith("is tried here without the fleet's permission: a fix in a hurry")
+    assert told.endswith("is tried here without waiting for its turn: a fix in a hurry")
     assert is_exempt_from_permission(step(WAITING, ALONE, ARMED).trial)
 
 
@@ -173,7 +173,7 @@ def test_bless_can_create_first_known_good() -> None:
 
 
 @pytest.mark.parametrize("running", [GOOD, NEW])
-def test_failed_bless_after_observe_mode_leaves_nothing_pinned(running: Choice) -> None:
+def test_failed_bless_after_observe_mode_leaves_nothing_pinned(running: BootTarget) -> None:
     unpinned = flat_replace(STEADY, pinned=False, previous=OTHER.boot_set, running=running)
     blessed = step(unpinned, BLESS, ARMED).trial
     after = step(blessed, KeepFailed(at=AT, boot=HERE, why="no room"), ARMED).trial
@@ -184,12 +184,12 @@ def test_failed_bless_after_observe_mode_leaves_nothing_pinned(running: Choice) 
 
 NOT_ARMED = "this host is not armed: its boot loader is its own (trialboot arm)"
 NOT_KNOWN = "what runs is not known yet: try again in a moment"
-NONE_BEFORE = "no boot set from before the known-good is kept: there is nothing to roll back to"
+NONE_BEFORE = "no previous known-good is kept: there is nothing to roll back to"
 LEFT_ALREADY = "a rollback was made already (phase condemned): see «trialboot why»"
 LEADS_BACK = "what runs is not the known-good: a reboot leads back to that"
 UNPROVEN = replace(BLESSED, condemned=(condemned(GOOD),))
 REFUSALS = {
-    "go-alone: nothing armed": (STEADY, ALONE, "no change waits for a reboot here"),
+    "go-alone: nothing armed": (STEADY, ALONE, "no update waits for a reboot here"),
     "release: nothing held": (STEADY, Released(at=AT), "nothing is held"),
     "roll-back: the first known-good": (STEADY, BACK_NOW, NONE_BEFORE),
     "roll-back: the one before is condemned": (UNPROVEN, BACK_NOW, NONE_BEFORE),
@@ -200,7 +200,7 @@ REFUSALS = {
     "bless: another one is armed": (
         flat_replace(PICKED_OTHER, phase=Phase.ARMED, candidate=NEW),
         BLESS,
-        "another change is armed: «trialboot hold» withdraws it, then bless",
+        "another update is armed: «trialboot hold» withdraws it, then bless",
     ),
     "bless: it is already": (STEADY, BLESS, "6.1-good is the known-good already"),
 }

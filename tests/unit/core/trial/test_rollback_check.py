@@ -33,7 +33,7 @@ def test_rollback_waits_if_other_work_is_running_or_unknown(work, why):
         ({}, (), ""),
         ({}, ("",), ""),
         ({}, ("", "it adds «mem=64M»", "another edit"), f"{IN_DOUBT}it adds «mem=64M»"),
-        ({"once_doubt": "no block"}, (), f"{IN_DOUBT}no block"),
+        ({"once_uncertainty": "no block"}, (), f"{IN_DOUBT}no block"),
         ({"once": "new"}, (), "a restart would end on «new»: one-shot «new»"),
         ({"saved": "old"}, ("an edit",), "a restart would end on «old»: saved default «old»"),
         (

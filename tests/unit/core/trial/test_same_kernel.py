@@ -5,7 +5,7 @@ from dataclasses import replace
 import pytest
 
 from tests.unit.core.trial.flat import flat_replace
-from tests.unit.core.trial.outlooks import OUTLOOK
+from tests.unit.core.trial.next_boots import NEXT_BOOT
 from tests.unit.core.trial.samples import (
     ARMED,
     AT,
@@ -26,6 +26,7 @@ from tests.unit.core.trial.samples import (
     seen,
     with_other_firmware,
 )
+from trialboot.core.shared_terms import KNOWN_GOOD, Phase
 from trialboot.core.trial.actions import BootOnce, Keep, PinKnownGood
 from trialboot.core.trial.events import Recalled
 from trialboot.core.trial.machine.step import step
@@ -36,14 +37,13 @@ from trialboot.core.trial.queries.next_reboot import (
 from trialboot.core.trial.values import (
     Armed,
     Drill,
-    Failure,
+    DrillFault,
     Hold,
     LostOneShots,
     Pinned,
     Started,
     Steady,
 )
-from trialboot.core.words import KNOWN_GOOD, Phase
 
 UPDATE = with_other_firmware(GOOD)
 MENDED = with_other_firmware(NEW)
@@ -84,7 +84,7 @@ def test_new_firmware_gives_lost_one_shots_another_chance():
 
 
 def test_new_firmware_calls_a_drill_off():
-    drill = Drill(failure=Failure.PANIC, at=AT, boot=HERE)
+    drill = Drill(failure=DrillFault.PANIC, at=AT, boot=HERE)
     decision = step(replace(STEADY, stage=Steady(drill)), seen(UPDATE), ARMED)
     assert decision.trial.stage == Armed(UPDATE, since=AT)
 
@@ -98,7 +98,7 @@ def test_recall_of_firmware_asks_for_a_reboot():
     )
 
 
-def test_doubt_about_a_kernel_does_not_use_up_the_trials_of_its_next_firmware():
+def test_inconclusive_failure_about_a_kernel_does_not_use_up_the_trials_of_its_next_firmware():
     trial = flat_replace(TRYING, candidate=MENDED, running=MENDED, forgiven=(DOUBT,))
     assert step(trial, judged(IN_DOUBT), DEFAULTS).trial.condemned[-1].in_doubt
 
@@ -117,9 +117,9 @@ def test_doubt_about_a_kernel_does_not_use_up_the_trials_of_its_next_firmware():
     ],
 )
 def test_other_firmware_is_held_back_for_a_reason_of_its_own(trial, wanted, why):
-    outlook = replace(OUTLOOK, wanted=wanted, next_entry=KNOWN_GOOD)
-    assert why_change_held_back(trial, outlook, no_permission="wait", is_current=True) == why
+    next_boot = replace(NEXT_BOOT, wanted=wanted, next_entry=KNOWN_GOOD)
+    assert why_change_held_back(trial, next_boot, no_permission="wait", is_current=True) == why
 
 
 def test_reboot_out_of_a_trial_of_firmware_changes_what_runs():
-    assert will_next_boot_set_differ(UPDATE_RUNS, replace(OUTLOOK, wanted=UPDATE)) is True
+    assert will_next_boot_set_differ(UPDATE_RUNS, replace(NEXT_BOOT, wanted=UPDATE)) is True

@@ -4,7 +4,7 @@ from dataclasses import replace
 
 import pytest
 
-from tests.unit.core.trial.outlooks import OUTLOOK
+from tests.unit.core.trial.next_boots import NEXT_BOOT
 from tests.unit.core.trial.samples import (
     AT,
     BACK,
@@ -16,9 +16,10 @@ from tests.unit.core.trial.samples import (
     WAITING,
 )
 from trialboot.core.facts import Unknown
-from trialboot.core.trial.queries.behind import Wait, update_behind
+from trialboot.core.shared_terms import RebootRefusal
 from trialboot.core.trial.queries.may_reboot import reboot_obstacles
 from trialboot.core.trial.queries.next_reboot import find_held_back_reason, why_change_held_back
+from trialboot.core.trial.queries.pending_update import Wait, track_pending_update
 from trialboot.core.trial.queries.wait_sentences import describe_wait
 from trialboot.core.trial.queries.waits import (
     WaitKind,
@@ -26,7 +27,6 @@ from trialboot.core.trial.queries.waits import (
     classify_refusal,
 )
 from trialboot.core.trial.values import Hold
-from trialboot.core.words import RebootRefusal
 
 HOLD = Hold(at=AT, why="freeze")
 
@@ -53,12 +53,12 @@ HOLD = Hold(at=AT, why="freeze")
     ],
 )
 def test_all_answers_begin_with_the_same_reason(trial, kind, label, refusal):
-    against = reboot_obstacles(trial, OUTLOOK, package_run="", unfinished=False, stale=False)
-    assert against[0].kind is find_held_back_reason(trial, OUTLOOK).kind
-    assert (against[0].kind, update_behind(None, trial, OUTLOOK).reason) == (kind, label)
+    against = reboot_obstacles(trial, NEXT_BOOT, package_run="", unfinished=False, stale=False)
+    assert against[0].kind is find_held_back_reason(trial, NEXT_BOOT).kind
+    assert (against[0].kind, track_pending_update(None, trial, NEXT_BOOT).reason) == (kind, label)
     assert classify_refusal(against) is refusal
     # Programs written against 0.7.0 compare the two sentences.
-    is_same = describe_wait(against[0]) == why_change_held_back(trial, OUTLOOK)
+    is_same = describe_wait(against[0]) == why_change_held_back(trial, NEXT_BOOT)
     assert is_same is (refusal is RebootRefusal.HELD_BACK)
 
 
@@ -87,6 +87,6 @@ def test_each_kind_has_a_sentence(kind):
 
 
 def test_armed_candidate_waits_for_the_fleet_even_if_the_next_boot_is_unknown():
-    outlook = replace(OUTLOOK, wanted=Unknown("no menu"))
-    reason = find_held_back_reason(WAITING, outlook, no_permission="b goes first")
+    next_boot = replace(NEXT_BOOT, wanted=Unknown("no menu"))
+    reason = find_held_back_reason(WAITING, next_boot, no_permission="b goes first")
     assert reason == WaitReason(WaitKind.FLEET, "b goes first")

@@ -7,23 +7,23 @@ import pytest
 
 from tests.histories.files import Files, read_firmware
 from tests.histories.snapshots import with_copies
-from trialboot.core.candidate import Candidate
+from trialboot.core.board_update import BoardUpdate
 from trialboot.core.facts import Unknown
-from trialboot.core.nextboot.firmware_changes import firmware_changes
-from trialboot.core.nextboot.firmware_parts import name_file_or_microcode
-from trialboot.core.nextboot.parts import (
+from trialboot.core.shared_terms import Phase
+from trialboot.core.trial.blame import assign_blame, does_failure_stop, list_suspects
+from trialboot.core.trial.held_back_firmware import FirmwareFailure
+from trialboot.core.trial.state import Trial
+from trialboot.core.trial.values import BootTarget, Failure, Started
+from trialboot.core.trial.wanted import FirmwareFacts, derive_wanted_boot
+from trialboot.core.update.firmware_changes import firmware_changes
+from trialboot.core.update.firmware_parts import name_file_or_microcode
+from trialboot.core.update.parts import (
     describe_update,
     find_needed_files,
     name_changed_parts,
     name_dependencies,
 )
-from trialboot.core.trial.blame import applies_to, assign_blame, list_suspects
-from trialboot.core.trial.held_firmware import FirmwareFailure
-from trialboot.core.trial.state import Trial
-from trialboot.core.trial.values import Choice, Condemned, Started
-from trialboot.core.trial.wanted import FirmwareFacts, derive_wanted_boot
-from trialboot.core.update import Dependency
-from trialboot.core.words import Phase
+from trialboot.core.update.update import Dependency
 
 GOOD = Files(drivers={"ice": ("b", "a")}, installed={"a": "old"}, in_initrd={"a": "old"})
 BAD = replace(GOOD, installed={"a": "new"})
@@ -51,7 +51,7 @@ def derive(good, own, trial=FRESH, elsewhere=(), previous=None, obstacle=None): 
         loaded=good.loaded,
         elsewhere=elsewhere,
         read_previous=lambda: previous and with_copies(previous),
-        identify=lambda *_: Candidate(parts=(), like=""),
+        identify=lambda *_: BoardUpdate(parts=(), like=""),
         hash_initrds=lambda plan, _: obstacle or apply(plan).detail.boot_set.initrd,
     )
     wanted = derive_wanted_boot(trial, facts)
@@ -69,8 +69,8 @@ def derive(good, own, trial=FRESH, elsewhere=(), previous=None, obstacle=None): 
 
 def failed(good, own, *errors):
     wanted, _, update = derive(good, own)
-    tried = Choice(entry="e", boot_set=wanted.detail.boot_set, update=update)
-    failure = Condemned(
+    tried = BootTarget(entry="e", boot_set=wanted.detail.boot_set, update=update)
+    failure = Failure(
         fingerprint=tried.boot_set.fingerprint,
         release=tried.boot_set.release,
         why="",
@@ -235,8 +235,8 @@ SAME_BYTES = replace(GOOD, installed={"a.zst": "old.zst"})
 
 def is_stopped(trial, own):
     wanted, _, update = derive(GOOD, own)
-    choice = Choice(entry="e", boot_set=wanted.detail.boot_set, update=update)
-    return applies_to(trial.condemned[0], choice)
+    target = BootTarget(entry="e", boot_set=wanted.detail.boot_set, update=update)
+    return does_failure_stop(trial.condemned[0], target)
 
 
 @pytest.mark.parametrize("packings", [*permutations(PACKINGS, 2)], ids="-".join)

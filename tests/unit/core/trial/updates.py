@@ -9,15 +9,15 @@ from tests.unit.core.trial.samples import (
     STEADY,
     WORSE,
     booted,
-    choice,
     judged,
     seen,
+    target,
 )
-from trialboot.core.cause import KERNEL_REPORTS
+from trialboot.core.failure_cause import KERNEL_REPORTS
+from trialboot.core.shared_terms import Phase
 from trialboot.core.trial.machine.step import step
-from trialboot.core.update import FirmwareRequest, Update
-from trialboot.core.verify.verdict import Finding, make_check
-from trialboot.core.words import Phase
+from trialboot.core.update.update import FirmwareRequest, Update
+from trialboot.core.verdict import Finding, make_check
 
 KERNEL, NIC, GPU, CPU = "kernel 2", "firmware ice-2.pkg a", "firmware dmc b", "microcode cpu 0x2"
 
@@ -27,7 +27,7 @@ def update(*parts, cni=1, kernel=1, initrd=1, driver=1, programs=1):
     files = (f"kernel {kernel}", f"initrd {initrd}", f"driver ice {driver}")
     present = (f"cni cilium {cni}", f"programs {programs}", *files)
     described = Update(parts=tuple(sorted(parts)), requests=(request,), dependencies=present)
-    return replace(choice(" ".join((*parts, *files))), update=described)
+    return replace(target(" ".join((*parts, *files))), update=described)
 
 
 def failing(*names):

@@ -1,13 +1,13 @@
-"""A small model of a host for the explorer: loader, vault, node, power, and three boot sets.
+"""A small model of a host for the explorer: loader, boot store, node, power, and three boot sets.
 
 The loader has a default and a one-shot as GRUB does: a one-shot is consumed at the next start,
-whatever then happens. The vault refuses a boot set whose files are gone, may refuse any other one
-for want of room or as damaged, and drops what the trial no longer names. A boot's id is "now"
+whatever then happens. The boot store refuses a boot set whose files are gone, may refuse any other
+one for want of room or as damaged, and drops what the trial no longer names. A boot's id is "now"
 while it runs and "before" afterwards, so that the model has finitely many states.
 
-What the shell does about a full disk is decided by `core.trial.execution.order`.
+What the shell does about a full disk is decided by `core.trial.execution.action_order`.
 Accidents come in families, so that each can be followed far: an ordinary life, a disk that
-fills up, a loader that takes no writes, a vault that is damaged, somebody else at the loader.
+fills up, a loader that takes no writes, a boot store that is damaged, somebody else at the loader.
 """
 
 from dataclasses import replace
@@ -16,27 +16,27 @@ from functools import cache
 from itertools import product
 from typing import Final, NamedTuple
 
+from tests.unit.core.checks.samples import boot_set
 from tests.unit.core.trial.flat import flat_replace
-from tests.unit.core.verify.samples import boot_set
 from trialboot.core.facts import BootId, EntryId
-from trialboot.core.language import Word
+from trialboot.core.python_compat import TextEnum
+from trialboot.core.shared_terms import Outcome
 from trialboot.core.trial.actions import Action, ForgetOnce, Reboot, Unpin, UpdateNode
 from trialboot.core.trial.boot_end import BootEnd
 from trialboot.core.trial.events import BootPartitionFull, Damaged, Event, GoesAlone
-from trialboot.core.trial.execution.loader_release import without_completed_actions
+from trialboot.core.trial.execution.loader_handback import without_completed_actions
 from trialboot.core.trial.machine.step import step
-from trialboot.core.trial.node import DesiredState
+from trialboot.core.trial.node_state import DesiredState
 from trialboot.core.trial.policy import Policy
 from trialboot.core.trial.state import Decision
 from trialboot.core.trial.values import Armed
-from trialboot.core.verify.verdict import Verdict
-from trialboot.core.words import Outcome
+from trialboot.core.verdict import Verdict
 
 NOW, BEFORE = BootId("now"), BootId("before")
 KNOWN_GOOD_ENTRY, TOP = EntryId("known-good"), EntryId("top")
 GOOD, FIRST, SECOND = "good", "first", "second"
-GONE, NO_ROOM, DAMAGED = "the files are gone for", "no room for", "the vault is damaged for"
-MAYBE: Final = "the vault may be damaged for"
+GONE, NO_ROOM, DAMAGED = "the files are gone for", "no room for", "the boot store is damaged for"
+MAYBE: Final = "the boot store may be damaged for"
 SYNCED: Final = -1
 AT: Final = "2026-01-01T00:00:00Z"
 AFTER_PAUSE: Final = "2026-01-02T00:00:00Z"
@@ -58,7 +58,7 @@ VERDICTS: Final = {o: Verdict(outcome=o, reasons=(f"because {o}",)) for o in Out
 GO_ALONE: Final = GoesAlone(at=AT, why="a fix in a hurry")
 
 
-class Nature(Word):
+class Nature(TextEnum):
     """What a boot set is in truth."""
 
     SOUND = "sound"
@@ -79,14 +79,14 @@ ORDINARY: Final = frozenset({Nature.SOUND, Nature.WORSE, Nature.UNSURE, Nature.D
 JUDGED: Final = COMES_UP - {Nature.LATE}
 
 
-class Family(Word):
+class Family(TextEnum):
     """Which accidents happen, beside power cuts and what operator and packages do."""
 
     LIFE = "an ordinary life"
     DISK = "the disk may fill up"
     LOADER = "the loader may take no writes"
     STICKY = "the loader cannot clear a one-shot"
-    VAULT = "what is kept may be damaged"
+    BOOT_STORE = "what is kept may be damaged"
     OTHERS = "somebody else is at the loader"
     WISHES = "the operator holds, rolls back and blesses"
     DRILL = "the operator has the host fail on purpose"
@@ -101,7 +101,7 @@ class Family(Word):
     DOUBT = "a verdict may lack proof, and an unsure one rolls back"
 
 
-class Outage(Word):
+class Outage(TextEnum):
     """A fault that every boot set has while it lasts."""
 
     NONE = "nothing else is broken"
@@ -109,7 +109,7 @@ class Outage(Word):
     NODE = "another package breaks the node"
 
 
-class Decay(Word):
+class Decay(TextEnum):
     """How FIRST ends in each boot, from some time after its blessing on."""
 
     NONE = "first stays sound"
@@ -118,7 +118,7 @@ class Decay(Word):
     EARLY = "first dies before any program runs from now on"
 
 
-class Ability(Word):
+class Ability(TextEnum):
     """What can be written to the loader now."""
 
     ALL = "everything"
@@ -137,7 +137,7 @@ class Start(IntEnum):
     HAND = auto()
 
 
-class Cordon(Word):
+class Cordon(TextEnum):
     """What the Node object has."""
 
     NONE = "none"
@@ -170,7 +170,7 @@ class World(NamedTuple):
     default: str | None = None
     """The kept boot set that is the loader's default; None is the host's own configuration."""
     once: EntryId | None = None
-    vault: frozenset[str] = frozenset()
+    boot_store: frozenset[str] = frozenset()
     running: str | None = GOOD
     """None is a dead machine that only a person at the console can help."""
     by: Start = Start.DEFAULT
@@ -200,8 +200,9 @@ class World(NamedTuple):
     lags: bool = False
     """A pin was not set: the default is still an earlier known-good, or the host's.
 
-    Observe mode has skipped it, or the vault has refused the known-good that runs after a failure.
-    That is safe, and ends with the next snapshot: it gives the loader back or, armed, repairs it.
+    Observe mode has skipped it, or the boot store has refused the known-good that runs after a
+    failure. That is safe, and ends with the next snapshot: it gives the loader back or, armed,
+    repairs it.
     """
     stray: bool = False
     """Somebody else has set the one-shot."""
@@ -232,7 +233,7 @@ class World(NamedTuple):
     cured: str = ""
     """The programs for which FIRST was condemned no longer, since the operator's last retry."""
     unlearned: bool = False
-    """There is no contract to judge a trial by."""
+    """There is no baseline to judge a trial by."""
     node: Cordon = Cordon.NONE
     drained: bool = False
     """A person has emptied the node, and wants it to stay so."""

@@ -11,21 +11,29 @@ import pytest
 
 from tests.fakes.folder import folder_host, write
 from tests.unit.core.changed import BAD_FILE
+from tests.unit.core.checks.cluster_views import view
 from tests.unit.core.planted import PLANTED, SECRET
 from tests.unit.core.trial.samples import GOOD
-from tests.unit.core.verify.cluster_views import view
-from tests.unit.verify.simulated_node import APP, DEAD_UPLINK, K3S, PROXY, WELL, Moment, learned
+from tests.unit.verification.simulated_node import (
+    APP,
+    DEAD_UPLINK,
+    K3S,
+    PROXY,
+    WELL,
+    Moment,
+    learned,
+)
 from trialboot.cli.replay import replay_command
 from trialboot.cli.report import report_command
 from trialboot.config import parse_config
+from trialboot.core.baseline.baseline import Amendments
+from trialboot.core.checks.network.pings import Group, subjects_for_ping_groups
 from trialboot.core.errors import ConfigError, HostError
-from trialboot.core.verify.learned.contract import Amendments
-from trialboot.core.verify.network.pings import Group, subjects_for_ping_groups
 from trialboot.features.bundle.bundle_file import MAX_UNPACKED_BYTES, pack_bundle, unpack_bundle
 from trialboot.features.bundle.kept_verdicts import FOLDER
 from trialboot.features.bundle.replay import replay_bundle
-from trialboot.host.door import Host
-from trialboot.verify.readings import share_equal_parts
+from trialboot.host.host import Host
+from trialboot.verification.judge_readings import share_equal_parts
 
 WITH_GPUS = Moment(replace(K3S, cluster=view(PROXY, APP, gpus=8)))
 Output = pytest.CaptureFixture[str]
@@ -54,7 +62,7 @@ def replay(laptop: Path, raw: bytes, **options: Any) -> int:
 
 
 @pytest.mark.parametrize("armed", [True, False])
-def test_boot_that_failed_is_replayed_after_the_way_back(
+def test_boot_that_failed_is_replayed_after_the_rollback(
     tmp_path: Path, capsys: Output, *, armed: bool
 ) -> None:
     raw = export(tmp_path / "node", replace(DEAD_UPLINK, kernel_errors=BAD_FILE), armed=armed)
@@ -66,7 +74,7 @@ def test_boot_that_failed_is_replayed_after_the_way_back(
     assert (answer["same"], answer["cause"]) == (True, f"the kernel reports: {BAD_FILE}")
 
 
-def test_other_contract_file_gives_another_verdict(
+def test_other_baseline_file_gives_another_verdict(
     tmp_path: Path, lost_gpus: bytes, capsys: Output
 ) -> None:
     write(tmp_path, "/c.toml", 'ignore = ["resource: nvidia.com/gpu: 8"]')

@@ -17,13 +17,13 @@ from tests.unit.cli.shell import Shell
 from tests.unit.core.trial.flat import flat_trial
 from tests.unit.screens.verdicts import with_an_old_library, with_cilium
 from tests.unit.workers.debian_host import OLD, Debian, debian
-from trialboot.core import places
+from trialboot.core import daemon_paths
 from trialboot.core.errors import HostError
 from trialboot.core.facts import Unknown
-from trialboot.core.gate.board import Membership
-from trialboot.core.trial.outlook import Outlook
+from trialboot.core.rollout.board import BoardMembership
+from trialboot.core.shared_terms import Level
+from trialboot.core.trial.next_boot import NextBoot
 from trialboot.core.trial.state import Decision
-from trialboot.core.words import Level
 from trialboot.features.doctor.examination import read_host_facts
 from trialboot.features.doctor.rules.diagnosis import diagnose
 from trialboot.features.doctor.rules.facts import (
@@ -36,8 +36,8 @@ from trialboot.features.fleet.rules.settings import SHIPPED
 from trialboot.host import records
 from trialboot.records import boot_records, fleet_records, trial_records
 from trialboot.workers import snapshot
-from trialboot.writers.vault import boot_sets
-from trialboot.writers.vault.boot_sets import BootSetSources
+from trialboot.writers.boot_store import boot_sets
+from trialboot.writers.boot_store.boot_sets import BootSetSources
 
 
 def look(host: Debian) -> DoctorFacts:
@@ -46,9 +46,9 @@ def look(host: Debian) -> DoctorFacts:
 
 def keep_what_runs(host: Debian, *, pinned: bool) -> None:
     snapshot.work(host.host)
-    found: Any = records.load(host.host, boot_records.OUTLOOK, Outlook)
+    found: Any = records.load(host.host, boot_records.NEXT_BOOT, NextBoot)
     good = found.running.boot_set
-    boot_sets.store_boot_set_in_vault(
+    boot_sets.keep_boot_set(
         host.host,
         good,
         BootSetSources(
@@ -86,7 +86,7 @@ def test_missing_entry_and_changed_files_of_known_good_are_detected(tmp_path: Pa
     keep_what_runs(host, pinned=True)
     kept = look(host).kept
     assert isinstance(kept, KnownGoodFacts)
-    # It lies whole in the vault, and no menu has its entry.
+    # It lies whole in the boot store, and no menu has its entry.
     assert kept.damage == ("the boot menu has no entry for the known-good any more",)
     (tmp_path / f"boot/trialboot/{kept.fingerprint}/vmlinuz").write_text("other")
     kept = look(host).kept
@@ -135,7 +135,7 @@ def test_missing_boot_menu_makes_dependent_facts_unknown(tmp_path: Path) -> None
 def test_state_file_age_and_unreachable_daemon_are_reported(tmp_path: Path) -> None:
     host = debian(tmp_path)
     assert isinstance(look(host).state_age, Unknown)
-    state = host.write(places.STATE_FILE, "{}")
+    state = host.write(daemon_paths.STATE_FILE, "{}")
     then = host.host.now().timestamp() - 90
     os.utime(state, (then, then))
     assert look(host).state_age == 90.0
@@ -211,13 +211,13 @@ def test_board_is_detected_as_soon_as_configmap_exists(node: Debian, server: Api
     server.add_board(SHIPPED)
     assert look(node).board == BoardStatus(seen=True, has_policies=True)
     assert server.writes == []
-    assert not node.host.exists(places.STATE)
+    assert not node.host.exists(daemon_paths.STATE)
 
 
 def test_deleted_board_is_reported_missing_despite_stored_membership(
     node: Debian, server: ApiServer
 ) -> None:
-    records.save(node.host, fleet_records.MEMBERSHIP, Membership(seen=True))
+    records.save(node.host, fleet_records.MEMBERSHIP, BoardMembership(seen=True))
     server.add_board(SHIPPED)
     server.cluster.board = None
     assert look(node).board == BoardStatus(seen=False)
@@ -237,21 +237,21 @@ def test_unreachable_api_server_is_not_reported_as_missing_board(
 ) -> None:
     server.refuse_connections()
     assert isinstance(look(node).board, Unknown)
-    records.save(node.host, fleet_records.MEMBERSHIP, Membership(seen=True))
+    records.save(node.host, fleet_records.MEMBERSHIP, BoardMembership(seen=True))
     board = look(node).board
     assert isinstance(board, BoardStatus)
     assert "did not answer" in board.trouble
 
 
 def test_lost_read_access_to_known_board_is_reported(node: Debian) -> None:
-    records.save(node.host, fleet_records.MEMBERSHIP, Membership(seen=True))
+    records.save(node.host, fleet_records.MEMBERSHIP, BoardMembership(seen=True))
     board = look(node).board
     assert isinstance(board, BoardStatus)
     assert "nodes have no right to read" in board.trouble
 
 
 def test_corrupt_membership_record_makes_board_status_unknown(node: Debian) -> None:
-    for path in (fleet_records.MEMBERSHIP, f"{places.STATE}/copies/fleet.json"):
+    for path in (fleet_records.MEMBERSHIP, f"{daemon_paths.STATE}/copies/fleet.json"):
         node.write(path, "garbage")
     assert isinstance(look(node).board, Unknown)
 

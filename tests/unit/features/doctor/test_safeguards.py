@@ -13,7 +13,7 @@ from trialboot.features.doctor.safeguards import (
     find_grub_scripts_before_ours,
     menu_requires_password,
 )
-from trialboot.host.door import Host
+from trialboot.host.host import Host
 from trialboot.writers import apt_protection
 
 SECURE = "/sys/firmware/efi/efivars/SecureBoot-8be4df61-93ca-11d2-aa0d-00e098032b8c"

@@ -9,11 +9,11 @@ from tests.fakes.folder import folder_host, write
 from tests.fakes.pki import PKI
 from tests.unit.core.trial import samples as trials
 from tests.unit.core.trial.flat import flat_replace
-from tests.unit.core.trial.outlooks import OUTLOOK
+from tests.unit.core.trial.next_boots import NEXT_BOOT
 from tests.unit.features.fleet.rules.samples import NEW
 from trialboot.core.trial.state import Decision, Trial
 from trialboot.host import records
-from trialboot.host.door import Host
+from trialboot.host.host import Host
 from trialboot.records import boot_records, trial_records
 
 MINE = "node.node-a"
@@ -29,7 +29,7 @@ def armed_host(tmp_path: Path, keys: PKI, server: ApiServer) -> Host:
     write(host.root, "/proc/uptime", "5000.00 9.00\n")
     write(host.root, "/etc/machine-id", f"{'5' * 32}\n")
     remembers(host, WAITING)
-    records.save(host, boot_records.OUTLOOK, replace(OUTLOOK, parts=NEW.parts, like=NEW.like))
+    records.save(host, boot_records.NEXT_BOOT, replace(NEXT_BOOT, parts=NEW.parts, like=NEW.like))
     return host
 
 

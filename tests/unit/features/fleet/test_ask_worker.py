@@ -9,24 +9,24 @@ from tests.fakes.lockserver import LockServer
 from tests.unit.cluster.desired_states import condition_of
 from tests.unit.core.trial import samples as trials
 from tests.unit.core.trial.flat import flat_replace
-from tests.unit.core.trial.outlooks import OUTLOOK
+from tests.unit.core.trial.next_boots import NEXT_BOOT
 from tests.unit.features.fleet.member_host import MINE, armed_host, configure
 from tests.unit.features.fleet.member_host import WAITING as ARMED
 from tests.unit.features.fleet.rules.samples import NEW, says
-from trialboot.core import places
+from trialboot.core import daemon_paths
 from trialboot.core.errors import HostError
 from trialboot.core.facts import Unknown
-from trialboot.core.gate.board import Asked, Membership, Waiting
-from trialboot.core.gate.entries import Rebooting
+from trialboot.core.rollout.board import BoardMembership, LastAnswer, WaitingOneShot
+from trialboot.core.rollout.entries import Rebooting
+from trialboot.core.shared_terms import Answer, Phase, ReportKind
 from trialboot.core.timestamp import NEVER
-from trialboot.core.trial.queries.downtime import Absence
+from trialboot.core.trial.queries.downtime import Downtime
 from trialboot.core.trial.state import Decision
 from trialboot.core.trial.values import Hold
-from trialboot.core.words import Answer, Phase, Said
-from trialboot.features.fleet.rules.messages import parse_board, serialize_entry
+from trialboot.features.fleet.rules.board_format import parse_board, serialize_entry
 from trialboot.host import records
-from trialboot.nextboot.waiting import is_candidate_waiting
 from trialboot.records import boot_records, fleet_records, status_records, trial_records
+from trialboot.snapshot.waiting_update import is_candidate_waiting
 from trialboot.workers import ask_fleet as ask_worker
 
 pytestmark = pytest.mark.usefixtures("compared")
@@ -52,7 +52,7 @@ class Down:
         return self.answer()
 
     def answer(self):
-        found = records.load(self.host, fleet_records.PERMISSION, Asked)
+        found = records.load(self.host, fleet_records.PERMISSION, LastAnswer)
         assert not isinstance(found, Unknown)
         return found
 
@@ -62,7 +62,7 @@ def down(tmp_path, keys, server):
     """An armed node that has seen the board, and goes down for a reboot."""
     host = armed_host(tmp_path, keys, server)
     configure(host)
-    records.save(host, fleet_records.MEMBERSHIP, Membership(seen=True))
+    records.save(host, fleet_records.MEMBERSHIP, BoardMembership(seen=True))
     return Down(host)
 
 
@@ -83,25 +83,30 @@ def test_first_node_announces_its_trial_then_gets_permission_and_is_cordoned(dow
     asked = down.asks()
     assert asked.permission.answer is Answer.GO
     assert asked.fingerprint == ARMED.candidate.boot_set.fingerprint
-    assert (said(server).said, said(server).candidate) == (Said.TRYING, NEW)
+    assert (said(server).said, said(server).candidate) == (ReportKind.TRYING, NEW)
     assert sent(server) == ["GET", "PATCH"]
     claim = fleet_records.load_fleet_membership(down.host).claim
     assert (claim.fingerprint, claim.candidate) == (asked.fingerprint, NEW)
-    assert isinstance(records.load(down.host, fleet_records.WAITING, Waiting), Waiting)
-    assert records.load(down.host, fleet_records.ASKED, Asked) == asked
+    assert isinstance(
+        records.load(down.host, fleet_records.WAITING, WaitingOneShot), WaitingOneShot
+    )
+    assert records.load(down.host, fleet_records.LAST_ANSWER, LastAnswer) == asked
     assert is_cordoned(server)
 
 
 def test_earlier_failure_of_this_node_stays_on_board(down, server):
-    failed = replace(says("node-a", Said.WORSE, 0, "kernel 1"), why="no route")
+    failed = replace(says("node-a", ReportKind.WORSE, 0, "kernel 1"), why="no route")
     server.add_board({MINE: serialize_entry(failed)})
     assert down.asks().permission.is_granted
-    assert [each.said for each in said(server).all_reports] == [Said.TRYING, Said.WORSE]
+    assert [each.said for each in said(server).all_reports] == [
+        ReportKind.TRYING,
+        ReportKind.WORSE,
+    ]
     assert failed in said(server).all_reports
 
 
 def test_second_node_waits_and_reports_only_its_reboot(down, server):
-    server.add_board({"node.worker-1": serialize_entry(says("worker-1", Said.TRYING))})
+    server.add_board({"node.worker-1": serialize_entry(says("worker-1", ReportKind.TRYING))})
     server.add_node("worker-1")
     asked = down.asks()
     assert asked.permission.answer is Answer.WAIT
@@ -121,7 +126,7 @@ def alone(down):
     return down
 
 
-@pytest.mark.parametrize("others", [Said.TRYING, Said.WORSE])
+@pytest.mark.parametrize("others", [ReportKind.TRYING, ReportKind.WORSE])
 def test_go_alone_exemption_overrides_denial_and_trial_is_still_announced(alone, server, others):
     server.add_board({"node.worker-1": serialize_entry(says("worker-1", others))})
     server.add_node("worker-1")
@@ -129,7 +134,7 @@ def test_go_alone_exemption_overrides_denial_and_trial_is_still_announced(alone,
     assert asked.permission.answer is Answer.GO
     assert "by the operator's decision, although" in asked.permission.why
     assert "worker-1" in asked.permission.why
-    assert said(server).said is Said.TRYING
+    assert said(server).said is ReportKind.TRYING
     assert fleet_records.load_fleet_membership(alone.host).claim.candidate == NEW
 
 
@@ -140,9 +145,9 @@ def test_go_alone_exemption_grants_permission_even_if_api_server_is_down(alone, 
     assert fleet_records.load_fleet_membership(alone.host).claim.candidate == NEW
 
 
-def test_go_alone_exemption_grants_no_permission_if_outlook_is_missing(alone):
+def test_go_alone_exemption_grants_no_permission_if_next_boot_is_missing(alone):
     """Without what it changes nothing can be claimed, and a failure would not count."""
-    alone.host.path(boot_records.OUTLOOK).unlink()
+    alone.host.path(boot_records.NEXT_BOOT).unlink()
     assert alone.asks().permission.answer is Answer.WAIT
 
 
@@ -164,7 +169,7 @@ def test_api_server_error_denies_permission(down, server, status):
     else:
         server.refuse_connections()
     assert down.asks().permission.answer is Answer.AWAY
-    assert fleet_records.load_fleet_membership(down.host) == Membership(seen=True)
+    assert fleet_records.load_fleet_membership(down.host) == BoardMembership(seen=True)
 
 
 def test_deleted_board_ends_fleet_membership(down, server):
@@ -176,8 +181,8 @@ def test_deleted_board_ends_fleet_membership(down, server):
 
 def test_node_with_waiting_candidate_sends_no_request_after_board_is_deleted(down, server):
     candidate = ARMED.candidate
-    records.save(down.host, fleet_records.MEMBERSHIP, Membership())
-    waiting = Waiting(entry=candidate.entry, fingerprint=candidate.boot_set.fingerprint)
+    records.save(down.host, fleet_records.MEMBERSHIP, BoardMembership())
+    waiting = WaitingOneShot(entry=candidate.entry, fingerprint=candidate.boot_set.fingerprint)
     records.save(down.host, fleet_records.WAITING, waiting)
     assert down.asks().permission.answer is Answer.OFF
     assert sent(server) == []
@@ -186,7 +191,7 @@ def test_node_with_waiting_candidate_sends_no_request_after_board_is_deleted(dow
 @pytest.fixture
 def single(down):
     """The same node in a cluster without a board: the boot loader has the one-shot already."""
-    records.save(down.host, fleet_records.MEMBERSHIP, Membership())
+    records.save(down.host, fleet_records.MEMBERSHIP, BoardMembership())
     return down
 
 
@@ -195,10 +200,10 @@ def test_node_without_board_is_cordoned_without_requesting_permission(single, se
     assert single.asks() is None
     assert capsys.readouterr().err == ""
     assert (
-        records.load(single.host, status_records.ABSENCE, Absence).since == "2026-12-22T12:00:00Z"
+        records.load(single.host, status_records.ABSENCE, Downtime).since == "2026-12-22T12:00:00Z"
     )
     assert sent(server) == []
-    assert records.load(single.host, fleet_records.WAITING, Waiting) is None
+    assert records.load(single.host, fleet_records.WAITING, WaitingOneShot) is None
     assert is_cordoned(server)
     condition = condition_of(server)
     assert (condition["status"], condition["reason"]) == ("Unknown", "TrialAhead")
@@ -220,7 +225,7 @@ PLAIN_REBOOTS = {
 @pytest.mark.parametrize("seen", [True, False], ids=["with a board", "without"])
 @pytest.mark.parametrize("trial", PLAIN_REBOOTS.values(), ids=PLAIN_REBOOTS)
 def test_plain_reboot_is_only_reported(down, server, trial, seen):
-    records.save(down.host, fleet_records.MEMBERSHIP, Membership(seen=seen))
+    records.save(down.host, fleet_records.MEMBERSHIP, BoardMembership(seen=seen))
     trial_records.save_decision(down.host, Decision(trial=trial))
     assert (down.asks(), sent(server)) == (None, ["GET", "PATCH"] * seen)
     assert isinstance(said(server), Rebooting) is seen
@@ -237,7 +242,7 @@ def test_plain_reboot_goes_on_without_the_api_server(down, server, capsys):
 @pytest.mark.parametrize("seen", [True, False], ids=["with a board", "without"])
 @pytest.mark.parametrize("why", NO_TRIAL.values(), ids=NO_TRIAL)
 def test_reboot_without_trial_sends_no_board_request_and_does_not_cordon(down, server, why, seen):
-    records.save(down.host, fleet_records.MEMBERSHIP, Membership(seen=seen))
+    records.save(down.host, fleet_records.MEMBERSHIP, BoardMembership(seen=seen))
     if isinstance(why, str):
         write(down.host.root, "/etc/trialboot/trialboot.toml", why)
     else:
@@ -280,13 +285,17 @@ def test_no_permission_is_requested_if_systemctl_list_jobs_fails(down, server):
 
 
 @pytest.mark.parametrize("change", ["gone", "unread", "another"])
-def test_candidate_missing_from_outlook_waits_without_requesting_permission(down, server, change):
+def test_candidate_missing_from_next_boot_waits_without_requesting_permission(
+    down, server, change
+):
     if change == "gone":
-        down.host.path(boot_records.OUTLOOK).unlink()
+        down.host.path(boot_records.NEXT_BOOT).unlink()
     else:
-        wanted = trials.OTHER if change == "another" else OUTLOOK.wanted
+        wanted = trials.OTHER if change == "another" else NEXT_BOOT.wanted
         parts = NEW.parts if change == "another" else ()
-        records.save(down.host, boot_records.OUTLOOK, replace(OUTLOOK, wanted=wanted, parts=parts))
+        records.save(
+            down.host, boot_records.NEXT_BOOT, replace(NEXT_BOOT, wanted=wanted, parts=parts)
+        )
     asked = down.asks()
     assert asked.permission.answer is Answer.WAIT
     assert "what it changes was not read" in asked.permission.why
@@ -295,7 +304,7 @@ def test_candidate_missing_from_outlook_waits_without_requesting_permission(down
 
 def test_node_waits_if_granted_permission_cannot_be_stored(down):
     """Else a candidate that fails would count as one that was never tried."""
-    down.host.path(f"{places.STATE}/.fleet.json.draft").mkdir()
+    down.host.path(f"{daemon_paths.STATE}/.fleet.json.draft").mkdir()
     asked = down.asks()
     assert asked.permission.answer is Answer.WAIT
     assert "fleet.json cannot be written" in asked.permission.why
@@ -310,7 +319,7 @@ def test_permission_is_not_requested_again_after_turn_was_used(down):
 
 def test_retry_gives_permission_at_next_reboot_even_before_board_is_polled(down, server):
     """Also before the next look at the board."""
-    server.add_board({MINE: serialize_entry(says("node-a", Said.WORSE))})
+    server.add_board({MINE: serialize_entry(says("node-a", ReportKind.WORSE))})
     assert down.asks().permission.answer is Answer.FAILED
     forgiven = replace(ARMED, forgiven_at="2026-01-01T01:00:00Z")
     trial_records.save_decision(down.host, Decision(trial=forgiven))
@@ -325,7 +334,7 @@ def test_configured_fleetlock_server_is_used_instead_of_board(down, server):
         assert "/etc/machine-id" in down.asks().permission.why
         machine.write_text(f"{'5' * 32}\n")
         assert down.asks().permission.answer is Answer.GO
-        records.save(down.host, fleet_records.MEMBERSHIP, Membership())
+        records.save(down.host, fleet_records.MEMBERSHIP, BoardMembership())
         lock.holders["default"] = {"somebody"}
         assert not down.asks().permission.is_granted
         alone = flat_replace(ARMED, alone=ARMED.candidate.boot_set.fingerprint)

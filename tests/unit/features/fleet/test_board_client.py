@@ -10,16 +10,16 @@ from tests.fakes.kube_answers import Refused, failure
 from tests.unit.features.fleet.board_requests import entry, read, sent
 from trialboot.cluster.api import Api, ConflictError
 from trialboot.core.errors import ClusterAwayError, RefusedError
-from trialboot.core.gate.board import Gate
-from trialboot.core.gate.entries import Entry
-from trialboot.core.words import Said
+from trialboot.core.rollout.board import Gate
+from trialboot.core.rollout.entries import Entry
+from trialboot.core.shared_terms import ReportKind
 from trialboot.features.fleet import board_client as boards
 from trialboot.features.fleet.board_client import (
     read_board,
     supports_admission_policies,
     write_entry,
 )
-from trialboot.features.fleet.rules.messages import serialize_entry
+from trialboot.features.fleet.rules.board_format import serialize_entry
 
 pytestmark = pytest.mark.usefixtures("compared")
 
@@ -33,11 +33,11 @@ def test_read_board_returns_settings_and_entries_in_one_request(
     api: Api, server: ApiServer
 ) -> None:
     server.add_board(
-        {"gate": "closed", "node.node-b": serialize_entry(entry(Said.WORSE, "node-b"))}
+        {"gate": "closed", "node.node-b": serialize_entry(entry(ReportKind.WORSE, "node-b"))}
     )
     board = read(api)
     assert board.rules.gate is Gate.CLOSED
-    assert board.entries == (entry(Said.WORSE, "node-b"),)
+    assert board.entries == (entry(ReportKind.WORSE, "node-b"),)
     assert sent(server) == [("GET", 200)]
 
 
@@ -99,10 +99,10 @@ def test_node_can_create_update_and_remove_its_entry(api: Api, server: ApiServer
     server.add_board({"gate": "asks"})
     board = write_entry(api, read(api), "node-a", entry())
     assert board.entry_for_node("node-a") == entry()
-    board = write_entry(api, board, "node-a", entry(Said.WORSE, why="no route"))
+    board = write_entry(api, board, "node-a", entry(ReportKind.WORSE, why="no route"))
     assert server.board == {
         "gate": "asks",
-        MINE: serialize_entry(entry(Said.WORSE, why="no route")),
+        MINE: serialize_entry(entry(ReportKind.WORSE, why="no route")),
     }
     board = write_entry(api, board, "node-a", None)
     assert (board.entries, server.board) == ((), {"gate": "asks"})
@@ -153,7 +153,7 @@ def test_full_board_rejects_new_entries_but_allows_update_and_removal(
         write_entry(api, board, "node-a", entry())
     assert server.writes == []
     server.change_board({MINE: serialize_entry(entry())})
-    board = write_entry(api, read(api), "node-a", entry(Said.WORSE))
+    board = write_entry(api, read(api), "node-a", entry(ReportKind.WORSE))
     write_entry(api, board, "node-a", None)
     assert server.board == rows
 
@@ -165,7 +165,7 @@ def test_full_board_rejects_new_entries_but_allows_update_and_removal(
 def test_timed_out_write_is_not_repeated_if_server_applied_it(
     api: Api, server: ApiServer, wanted: Entry | None
 ) -> None:
-    server.add_board({MINE: serialize_entry(entry(Said.SOUND))})
+    server.add_board({MINE: serialize_entry(entry(ReportKind.SOUND))})
     board = read(api)
     server.fail_next(504, method="PATCH", applied=True)
     board = write_entry(api, board, "node-a", wanted)

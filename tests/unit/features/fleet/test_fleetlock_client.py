@@ -10,14 +10,14 @@ from tests.fakes.folder import write
 from tests.fakes.lockserver import LockServer
 from trialboot.core.errors import ClusterAwayError
 from trialboot.core.facts import Unknown
-from trialboot.core.gate.board import Permission
-from trialboot.core.words import Answer
+from trialboot.core.rollout.board import Permission
+from trialboot.core.shared_terms import Answer
 from trialboot.features.fleet.fleetlock_client import (
     read_fleetlock_node_id,
     release_slot,
     request_pre_reboot_slot,
 )
-from trialboot.host.door import Host
+from trialboot.host.host import Host
 
 
 @pytest.fixture

@@ -10,17 +10,17 @@ from tests.unit.features.fleet.member_host import armed_host
 from tests.unit.features.fleet.rules.answers import GO
 from tests.unit.features.fleet.rules.nodes import BLESSED, this_node
 from trialboot.core.errors import ClusterAwayError
-from trialboot.core.words import Said
+from trialboot.core.shared_terms import ReportKind
 from trialboot.features.fleet.bad_soak import handle_bad_soak
 from trialboot.features.fleet.board_client import write_entry
 from trialboot.features.fleet.large_board import COPY, read_board_unless_unchanged
-from trialboot.features.fleet.rules.messages import serialize_entry
+from trialboot.features.fleet.rules.board_format import serialize_entry
 from trialboot.features.fleet.rules.pruning import MAX_AT_ONCE
 from trialboot.features.fleet.stored_state import read_last_fleet_answer
 from trialboot.workers import fleet
 
 
-def old_entries(count, said=Said.SOUND):
+def old_entries(count, said=ReportKind.SOUND):
     text = serialize_entry(replace(entry(said), at="2020-01-01T00:00:00Z"))
     return {f"node.{said}-{number}": text for number in range(count)}
 
@@ -55,7 +55,7 @@ def test_large_board_is_transferred_only_when_it_has_changed(server, host, api):
 def test_polls_remove_the_successes_of_deleted_nodes(tmp_path, keys, server):
     host = armed_host(tmp_path, keys, server)
     server.add_node("sound-0")
-    server.change_board(old_entries(MAX_AT_ONCE + 5) | old_entries(1, Said.WORSE))
+    server.change_board(old_entries(MAX_AT_ONCE + 5) | old_entries(1, ReportKind.WORSE))
     fleet.work(host)
     fleet.work(host)
     assert server.board.keys() - {"node.node-a"} == {"node.sound-0", "node.worse-0"}

@@ -14,13 +14,13 @@ from tests.fakes.apiserver import ApiServer
 from tests.unit.features.fleet.board_requests import KERNEL, entry, read, sent
 from trialboot.cluster.api import Api, ConflictError
 from trialboot.core.errors import ClusterError
-from trialboot.core.gate.board import Board
-from trialboot.core.gate.entries import Entry
-from trialboot.core.words import Said
+from trialboot.core.rollout.board import Board
+from trialboot.core.rollout.entries import Entry
+from trialboot.core.shared_terms import ReportKind
 from trialboot.features.fleet.board_client import update_entry_with_retries, write_entry
+from trialboot.features.fleet.rules.board_format import serialize_entry
 from trialboot.features.fleet.rules.decision import decide_permission
-from trialboot.features.fleet.rules.messages import serialize_entry
-from trialboot.host.door import Host
+from trialboot.host.host import Host
 
 
 def at_once(
@@ -85,7 +85,9 @@ def test_concurrent_nodes_claim_exactly_the_available_turns_using_few_requests(
         update_entry_with_retries(api, board, name, decide)
         return given[-1]
 
-    proofs = {f"node.old-{n}": serialize_entry(entry(Said.SOUND, f"old-{n}")) for n in range(8)}
+    proofs = {
+        f"node.old-{n}": serialize_entry(entry(ReportKind.SOUND, f"old-{n}")) for n in range(8)
+    }
     server.add_board(proofs)
     assert sum(at_once(server, tmp_path, 40, ask_for_a_place).values()) == 8
     assert len(server.log) < 5 * 40, "and not all again for each write"

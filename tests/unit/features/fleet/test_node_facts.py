@@ -6,8 +6,8 @@ import pytest
 
 from tests.unit.features.fleet.rules.nodes import waiting_node
 from tests.unit.features.fleet.rules.samples import board, says
-from trialboot.core.gate.board import NodeFacts
-from trialboot.core.words import Said
+from trialboot.core.rollout.board import NodeFacts
+from trialboot.core.shared_terms import ReportKind
 from trialboot.features.fleet.node_facts import read_node_facts
 
 
@@ -17,7 +17,7 @@ def test_cordoned_node_is_ready_and_deleted_node_is_gone(api, server):
     server.cordon_as("kubectl", "cordoned")
     server.add_board()
     reports = (
-        replace(says(name, Said.SOUND), at="2020-01-01T00:00:00Z")
+        replace(says(name, ReportKind.SOUND), at="2020-01-01T00:00:00Z")
         for name in ("cordoned", "deleted")
     )
     server.date = "Thu, 01 Jan 2026 12:00:00 GMT"

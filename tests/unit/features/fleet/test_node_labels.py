@@ -12,9 +12,9 @@ from tests.unit.features.fleet.rules.nodes import BLESSED, RECOVERED, WAITING
 from trialboot.core.errors import ClusterAwayError
 from trialboot.core.trial.machine.node_updates import make_node_update_action
 from trialboot.core.trial.state import Decision, Trial
-from trialboot.features.fleet.rules.summary import RETRY, SUMMARY, parse_summary
+from trialboot.features.fleet.rules.node_summary import RETRY, SUMMARY, parse_summary
 from trialboot.host import records
-from trialboot.host.door import Host
+from trialboot.host.host import Host
 from trialboot.records import node_records, trial_records
 from trialboot.records.request_records import RETRY_REQUEST
 from trialboot.workers import node, uninstall

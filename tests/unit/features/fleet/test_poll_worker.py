@@ -12,7 +12,7 @@ from tests.fakes.folder import NOON, folder_host, write
 from tests.fakes.lockserver import LockServer
 from tests.fakes.pki import PKI
 from tests.unit.core.trial import samples as trials
-from tests.unit.core.trial.outlooks import OUTLOOK
+from tests.unit.core.trial.next_boots import NEXT_BOOT
 from tests.unit.features.fleet.member_host import (
     ARMED,
     MINE,
@@ -23,16 +23,16 @@ from tests.unit.features.fleet.member_host import (
 )
 from tests.unit.features.fleet.rules.own_entries import BLESSED
 from tests.unit.features.fleet.rules.samples import NEW, says
-from trialboot.core import places
+from trialboot.core import daemon_paths
 from trialboot.core.errors import ClusterAwayError, HostError, RefusedError
-from trialboot.core.gate.board import Asked, Claim, Membership
+from trialboot.core.rollout.board import BoardMembership, ClaimedTurn, LastAnswer
+from trialboot.core.shared_terms import Answer, ReportKind
 from trialboot.core.trial.state import Trial
-from trialboot.core.words import Answer, Said
-from trialboot.features.fleet.rules.messages import parse_board, serialize_entry
-from trialboot.features.fleet.rules.poll import Looked
+from trialboot.features.fleet.rules.board_format import parse_board, serialize_entry
+from trialboot.features.fleet.rules.poll import PollState
 from trialboot.features.fleet.stored_state import LOOKED, read_why_candidate_lacks_permission
 from trialboot.host import records
-from trialboot.host.door import Host
+from trialboot.host.host import Host
 from trialboot.records import boot_records, fleet_records
 from trialboot.workers import ask_fleet as ask_worker
 from trialboot.workers import fleet as poll_worker
@@ -47,7 +47,7 @@ def host(tmp_path: Path, keys: PKI, server: ApiServer) -> Host:
 
 
 def had_leave(host: Host) -> None:
-    claim = Claim(
+    claim = ClaimedTurn(
         fingerprint=trials.NEW.boot_set.fingerprint, candidate=NEW, at="2026-01-01T00:10:00Z"
     )
     records.save(
@@ -57,9 +57,9 @@ def had_leave(host: Host) -> None:
     )
 
 
-def asked(host: Host) -> Asked:
-    found = records.load(host, fleet_records.ASKED, Asked)
-    assert isinstance(found, Asked)
+def asked(host: Host) -> LastAnswer:
+    found = records.load(host, fleet_records.LAST_ANSWER, LastAnswer)
+    assert isinstance(found, LastAnswer)
     return found
 
 
@@ -70,7 +70,7 @@ def sent(server: ApiServer) -> list[str]:
     return methods
 
 
-def said(server: ApiServer) -> Said | None:
+def said(server: ApiServer) -> ReportKind | None:
     entry = parse_board(server.board, "").entry_for_node("node-a")
     return entry.said if entry else None
 
@@ -175,7 +175,7 @@ def test_corrupt_membership_record_is_moved_aside(host: Host) -> None:
     write(host.root, fleet_records.MEMBERSHIP, "half")
     poll_worker.work(host)
     assert fleet_records.load_fleet_membership(host).looked_at == asked(host).at
-    assert len(list(host.path(places.STATE).glob("fleet.json.unreadable-*"))) == 1
+    assert len(list(host.path(daemon_paths.STATE).glob("fleet.json.unreadable-*"))) == 1
 
 
 def test_forbidden_version_request_does_not_fail_the_poll(host: Host, server: ApiServer) -> None:
@@ -186,7 +186,7 @@ def test_forbidden_version_request_does_not_fail_the_poll(host: Host, server: Ap
     poll_worker.work(host)
     membership = fleet_records.load_fleet_membership(host)
     assert (membership.looked_at, membership.has_policies) == (asked(host).at, None)
-    assert isinstance(records.load(host, LOOKED, Looked), Looked)
+    assert isinstance(records.load(host, LOOKED, PollState), PollState)
 
 
 # --- the answer, and the entry ------------------------------------------------------------------
@@ -195,7 +195,10 @@ def test_forbidden_version_request_does_not_fail_the_poll(host: Host, server: Ap
 def test_waiting_node_learns_whom_it_waits_for_and_stores_only_related_board_entries(
     host: Host, server: ApiServer
 ) -> None:
-    first, other = says("worker-1", Said.TRYING), says("worker-2", Said.SOUND, 0, "kernel 1")
+    first, other = (
+        says("worker-1", ReportKind.TRYING),
+        says("worker-2", ReportKind.SOUND, 0, "kernel 1"),
+    )
     server.add_board({f"node.{entry.node}": serialize_entry(entry) for entry in (first, other)})
     server.add_node("worker-1")
     poll_worker.work(host)
@@ -208,19 +211,20 @@ def test_waiting_node_learns_whom_it_waits_for_and_stores_only_related_board_ent
 
 def test_boot_set_changed_since_arming_gets_no_permission(host: Host) -> None:
     records.save(
-        host, boot_records.OUTLOOK, replace(OUTLOOK, wanted=trials.OTHER, parts=NEW.parts)
+        host, boot_records.NEXT_BOOT, replace(NEXT_BOOT, wanted=trials.OTHER, parts=NEW.parts)
     )
     poll_worker.work(host)
     assert "was not read since it was armed" in read_why_candidate_lacks_permission(host, WAITING)
 
 
 @pytest.mark.parametrize(
-    ("trial", "word"), [(BLESSED, Said.SOUND), (trials.BACK, Said.WORSE), (trials.STEADY, None)]
+    ("trial", "word"),
+    [(BLESSED, ReportKind.SOUND), (trials.BACK, ReportKind.WORSE), (trials.STEADY, None)],
 )
 def test_board_entry_changes_from_trying_to_the_trial_result(
-    host: Host, server: ApiServer, trial: Trial, word: Said | None
+    host: Host, server: ApiServer, trial: Trial, word: ReportKind | None
 ) -> None:
-    server.add_board({MINE: serialize_entry(says("node-a", Said.TRYING))})
+    server.add_board({MINE: serialize_entry(says("node-a", ReportKind.TRYING))})
     had_leave(host)
     remembers(host, trial)
     poll_worker.work(host)
@@ -233,11 +237,11 @@ def test_board_entry_changes_from_trying_to_the_trial_result(
 def test_board_entry_still_says_trying_while_trial_record_is_from_previous_boot(
     host: Host, server: ApiServer
 ) -> None:
-    server.add_board({MINE: serialize_entry(says("node-a", Said.TRYING))})
+    server.add_board({MINE: serialize_entry(says("node-a", ReportKind.TRYING))})
     had_leave(host)
     write(host.root, "/proc/sys/kernel/random/boot_id", f"{trials.LATER}\n")
     poll_worker.work(host)
-    assert said(server) is Said.TRYING
+    assert said(server) is ReportKind.TRYING
 
 
 def test_membership_ends_if_board_is_deleted_during_write_retry(
@@ -253,9 +257,9 @@ def test_membership_ends_if_board_is_deleted_during_write_retry(
 # --- calling for the reboot ---------------------------------------------------------------------
 
 
-def looked(host: Host) -> Looked:
-    found = records.load(host, LOOKED, Looked)
-    assert isinstance(found, Looked)
+def looked(host: Host) -> PollState:
+    found = records.load(host, LOOKED, PollState)
+    assert isinstance(found, PollState)
     return found
 
 
@@ -263,7 +267,7 @@ def test_reboot_is_requested_if_candidate_was_armed_in_earlier_boot(
     host: Host, server: ApiServer
 ) -> None:
     poll_worker.work(host)
-    assert (said(server), looked(host).calls) == (Said.NEXT, True)
+    assert (said(server), looked(host).calls) == (ReportKind.NEXT, True)
 
 
 def test_no_reboot_is_requested_if_reboot_required_flag_exists(
@@ -307,14 +311,14 @@ def test_first_node_writes_board_entry_three_times_per_trial(
     host: Host, server: ApiServer
 ) -> None:
     configure(host, "")
-    records.save(host, fleet_records.MEMBERSHIP, Membership(seen=True, has_policies=True))
+    records.save(host, fleet_records.MEMBERSHIP, BoardMembership(seen=True, has_policies=True))
     remembers(host, replace(WAITING, story=(replace(ARMED, at=host.timestamp()),)))
     poll_worker.work(host)
     ask_worker.work(goes_down(host))
-    assert said(server) is Said.TRYING
+    assert said(server) is ReportKind.TRYING
     remembers(host, BLESSED)
     poll_worker.work(host)
-    assert said(server) is Said.SOUND
+    assert said(server) is ReportKind.SOUND
     assert sent(server) == ["GET", "PATCH"] * 3
 
 
@@ -328,7 +332,7 @@ def test_fleetlock_slot_is_released_after_sound_boot_without_using_board(
         configure(host, f'[fleet]\nlock = "{lock.url}"')
         lock.holders["default"].add("somebody")
         poll_worker.work(host)  # this boot has no verdict
-        assert records.load(host, LOOKED, Looked) is None
+        assert records.load(host, LOOKED, PollState) is None
         ask_worker.work(goes_down(host))
         lock.holders["default"].clear()
         ask_worker.work(goes_down(host))
@@ -336,7 +340,7 @@ def test_fleetlock_slot_is_released_after_sound_boot_without_using_board(
         remembers(host, BLESSED)
         poll_worker.work(host)
         assert lock.holders["default"] == set()
-    assert looked(host) == Looked(boot=trials.HERE)
+    assert looked(host) == PollState(boot=trials.HERE)
     assert sent(server) == []
 
 

@@ -9,7 +9,7 @@ import pytest
 
 from tests.unit.core.trial import samples as trials
 from tests.unit.core.trial.flat import flat_replace
-from tests.unit.core.trial.outlooks import OUTLOOK
+from tests.unit.core.trial.next_boots import NEXT_BOOT
 from tests.unit.daemon.desk import Desk
 from tests.unit.features.fleet.rules.answers import GO, NO
 from tests.unit.features.fleet.rules.nodes import RECALLED
@@ -17,11 +17,11 @@ from tests.unit.features.fleet.rules.own_entries import BLESSED, CLAIM
 from tests.unit.features.fleet.rules.samples import NEW, at
 from trialboot.config import Config, FleetConfig, NodeConfig
 from trialboot.core.errors import ClusterAwayError, RefusedError
-from trialboot.core.gate.board import Asked, Membership, Permission, Recall
+from trialboot.core.rollout.board import BoardMembership, LastAnswer, Permission, Recall
+from trialboot.core.shared_terms import Answer
 from trialboot.core.trial.state import Decision
-from trialboot.core.words import Answer
 from trialboot.daemon.fleet import FleetPollScheduler
-from trialboot.features.fleet.rules.poll import Looked
+from trialboot.features.fleet.rules.poll import PollState
 from trialboot.features.fleet.rules.poll_times import RARELY, SOON
 from trialboot.features.fleet.stored_state import LOOKED
 from trialboot.host import records
@@ -45,7 +45,7 @@ class FleetDesk(Desk):
         """Further fields of the worker's answer."""
         self.recalls: list[tuple[str, ...]] = []
         self.decision = Decision(trial=trials.STEADY)
-        self.outlook = replace(OUTLOOK, parts=NEW.parts, like=NEW.like)
+        self.next_boot = replace(NEXT_BOOT, parts=NEW.parts, like=NEW.like)
         super().__init__(root)
         self.write("/etc/machine-id", "5" * 32)
         self.write("/proc/uptime", "5000.00 9.00\n")
@@ -54,11 +54,11 @@ class FleetDesk(Desk):
         self.fleet = FleetPollScheduler(
             super().begins(),
             trials.HERE,
-            lambda: (self.decision, self.outlook, self.config),
+            lambda: (self.decision, self.next_boot, self.config),
             lambda *recall: self.recalls.append(recall),
         )
 
-    def remembers(self, membership: Membership) -> None:
+    def remembers(self, membership: BoardMembership) -> None:
         records.save(self.host, fleet_records.MEMBERSHIP, membership)
 
     def work(self) -> None:
@@ -66,10 +66,10 @@ class FleetDesk(Desk):
         waits = trial.candidate.boot_set.fingerprint if trial.candidate else None
         records.save(
             self.host,
-            fleet_records.ASKED,
-            Asked(at=now, permission=self.permission, fingerprint=waits, **self.more),
+            fleet_records.LAST_ANSWER,
+            LastAnswer(at=now, permission=self.permission, fingerprint=waits, **self.more),
         )
-        records.save(self.host, LOOKED, Looked(boot=trials.HERE, calls=self.calls))
+        records.save(self.host, LOOKED, PollState(boot=trials.HERE, calls=self.calls))
         before = fleet_records.load_fleet_membership(self.host)
         self.remembers(replace(before, seen=self.seen, looked_at=now))
 
@@ -122,7 +122,7 @@ def test_each_operator_request_triggers_a_poll(desk: FleetDesk, *, seen: bool) -
 
 
 def test_operator_request_before_first_snapshot_starts_no_poll(desk: FleetDesk) -> None:
-    desk.remembers(Membership(seen=True))
+    desk.remembers(BoardMembership(seen=True))
     desk.decision = Decision(trial=replace(trials.STEADY, boot=trials.LATER))
     desk.later(20)
     desk.fleet.due.mark()
@@ -147,9 +147,9 @@ def test_no_poll_until_running_and_next_boot_are_known(desk: FleetDesk) -> None:
     desk.decision = Decision(trial=replace(trials.WAITING, boot=trials.LATER))
     assert desk.later(HOUR) == []
     desk.arms()
-    outlook, desk.outlook = desk.outlook, None
+    next_boot, desk.next_boot = desk.next_boot, None
     assert desk.later(HOUR) == []
-    desk.outlook = outlook
+    desk.next_boot = next_boot
     assert desk.later(20) == [10]
 
 
@@ -197,7 +197,7 @@ def test_request_for_a_poll_survives_a_new_decision(desk: FleetDesk) -> None:
 def test_invalid_timestamp_in_membership_record_is_reported_without_crashing(
     desk: FleetDesk,
 ) -> None:
-    desk.remembers(Membership(seen=True, looked_at="yesterday"))
+    desk.remembers(BoardMembership(seen=True, looked_at="yesterday"))
     assert desk.later(HOUR / 2) == []
     (trouble,) = desk.publisher.trouble_lines
     assert trouble.startswith("fleet: when to read the rollout board: Invalid isoformat")
@@ -258,8 +258,8 @@ def test_node_sets_reboot_required_flag_only_while_it_has_its_turn(desk: FleetDe
 
 
 def test_reboot_request_from_another_boot_sets_no_flag(desk: FleetDesk) -> None:
-    records.save(desk.host, LOOKED, Looked(boot=trials.LATER, calls=True))
-    desk.remembers(Membership(seen=True, looked_at=at(719)))
+    records.save(desk.host, LOOKED, PollState(boot=trials.LATER, calls=True))
+    desk.remembers(BoardMembership(seen=True, looked_at=at(719)))
     desk.arms()
     desk.fleet.reschedule_if_changed()
     assert not desk.host.exists(reboot_flag.FLAG)
@@ -311,7 +311,7 @@ def test_recall_is_applied_or_reported_as_impossible(desk: FleetDesk) -> None:
 def test_recalled_node_sets_reboot_required_only_in_its_turn(
     desk: FleetDesk, turn: Permission, *, is_raised: bool
 ) -> None:
-    desk.remembers(Membership(seen=True))
+    desk.remembers(BoardMembership(seen=True))
     desk.decision, desk.more = Decision(trial=RECALLED), {"return_turn": turn}
     desk.later(20)
     assert desk.host.exists(reboot_flag.FLAG) is is_raised
@@ -333,9 +333,9 @@ def test_node_without_a_board_asks_once_for_its_second_trial(
     desk: FleetDesk, armed_at: int, *, is_raised: bool
 ) -> None:
     desk.host.path("/run").mkdir(exist_ok=True)
-    doubt = replace(trials.condemned(trials.NEW), in_doubt=True)
+    inconclusive = replace(trials.condemned(trials.NEW), in_doubt=True)
     desk.decision = Decision(
-        trial=flat_replace(trials.WAITING, forgiven=(doubt,), armed_at=at(armed_at))
+        trial=flat_replace(trials.WAITING, forgiven=(inconclusive,), armed_at=at(armed_at))
     )
     desk.fleet.reschedule_if_changed()
     assert desk.host.exists(reboot_flag.FLAG) is is_raised

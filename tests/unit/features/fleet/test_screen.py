@@ -8,23 +8,23 @@ import pytest
 
 from tests.unit.features.fleet.rules.samples import FIRMWARE, KERNEL, altered, at, says
 from tests.unit.report.states import NEW, state, trial
-from trialboot.core.gate.board import Asked, Candidate, Permission
-from trialboot.core.gate.entries import Entry
-from trialboot.core.words import Answer, Phase, Said
+from trialboot.core.rollout.board import BoardUpdate, LastAnswer, Permission
+from trialboot.core.rollout.entries import Entry
+from trialboot.core.shared_terms import Answer, Phase, ReportKind
 from trialboot.features.fleet.board_reports import format_change_part
 from trialboot.features.fleet.screen import render_fleet_screen
 from trialboot.report.layout import Style, render_blocks
 from trialboot.report.older_states import complete_state
 
 FIRST = "worker-1 tries it first"
-BOTH = Candidate(parts=(KERNEL, FIRMWARE), like="ice")
-ASKED = Asked(
+BOTH = BoardUpdate(parts=(KERNEL, FIRMWARE), like="ice")
+LAST_ANSWER = LastAnswer(
     at=at(7),
     permission=Permission(answer=Answer.WAIT, why=FIRST),
     fingerprint=NEW.boot_set.fingerprint,
     candidate=BOTH,
 )
-NOT_KNOWN = "NOT KNOWN: the board has not been read since this boot or this change"
+NOT_KNOWN = "NOT KNOWN: the board has not been read since this boot or this update"
 
 
 def lines(phase: Phase = Phase.ARMED, **view: Any) -> list[str]:
@@ -39,24 +39,26 @@ def reports(screen: list[str]) -> list[str]:
 
 
 def waiting(*entries: Entry, why: str = FIRST) -> list[str]:
-    asked = replace(ASKED, entries=entries, permission=Permission(answer=Answer.WAIT, why=why))
+    asked = replace(
+        LAST_ANSWER, entries=entries, permission=Permission(answer=Answer.WAIT, why=why)
+    )
     return lines(asked=asked, is_member=True, no_permission=why)
 
 
 def test_node_is_labelled_as_another_kind_only_if_both_kinds_are_known() -> None:
-    entries = (says("a", Said.SOUND, like=""), says("b", Said.SOUND, like="mlx5"))
-    asked = replace(ASKED, candidate=replace(BOTH, parts=(KERNEL,)), entries=entries)
+    entries = (says("a", ReportKind.SOUND, like=""), says("b", ReportKind.SOUND, like="mlx5"))
+    asked = replace(LAST_ANSWER, candidate=replace(BOTH, parts=(KERNEL,)), entries=entries)
     known = lines(asked=asked, is_member=True, no_permission=FIRST)
     assert [line.endswith("another node group") for line in reports(known)] == [False, True]
-    unknown = replace(asked, candidate=Candidate(parts=(KERNEL,), like=""))
+    unknown = replace(asked, candidate=BoardUpdate(parts=(KERNEL,), like=""))
     assert "another node group" not in "".join(
         lines(asked=unknown, is_member=True, no_permission=FIRST)
     )
 
 
 def test_screen_of_large_fleet_lists_failures_first_and_summarizes_the_rest() -> None:
-    proofs = [says(f"w-{number}", Said.SOUND) for number in range(300)]
-    found = reports(waiting(*proofs, says("bad", Said.WORSE)))
+    proofs = [says(f"w-{number}", ReportKind.SOUND) for number in range(300)]
+    found = reports(waiting(*proofs, says("bad", ReportKind.WORSE)))
     assert found[0].split()[:2] == ["bad", "failed"]
     assert found[10:] == ["  … and 291 passed"]
 
@@ -64,11 +66,11 @@ def test_screen_of_large_fleet_lists_failures_first_and_summarizes_the_rest() ->
 @pytest.mark.parametrize(
     ("view", "said"),
     [
-        ({}, "NO BOARD: this node tries its changes without the others"),
-        ({"mode": "observe"}, "NO BOARD: this node tries no change in observe mode"),
+        ({}, "NO BOARD: this node tries its updates without the others"),
+        ({"mode": "observe"}, "NO BOARD: this node tries no update in observe mode"),
         ({"is_member": True}, NOT_KNOWN),
         # The last answer was about what was armed before.
-        ({"is_member": True, "asked": replace(ASKED, fingerprint="f" * 64)}, NOT_KNOWN),
+        ({"is_member": True, "asked": replace(LAST_ANSWER, fingerprint="f" * 64)}, NOT_KNOWN),
     ],
 )
 def test_headline_explains_a_missing_or_stale_fleet_answer(view: Any, said: str) -> None:
@@ -84,10 +86,13 @@ def test_headline_says_there_is_no_board_if_state_file_lacks_fleet_key() -> None
 def test_idle_screen_shows_last_tried_candidate() -> None:
     permission = Permission(answer=Answer.GO, why="no change waits here")
     asked = replace(
-        ASKED, permission=permission, fingerprint=None, entries=(says("b", Said.SOUND),)
+        LAST_ANSWER,
+        permission=permission,
+        fingerprint=None,
+        entries=(says("b", ReportKind.SOUND),),
     )
     assert lines(Phase.STEADY, asked=asked, is_member=True) == [
-        "IDLE: no change waits for its turn here",
+        "IDLE: no update waits for its turn here",
         "",
         "  tried last  kernel 2, firmware ice",
         "  asked       4 minutes ago",
@@ -100,13 +105,15 @@ def test_idle_screen_shows_last_tried_candidate() -> None:
 
 
 def test_screen_of_recalled_node_shows_which_node_goes_first() -> None:
-    asked = replace(ASKED, return_turn=Permission(answer=Answer.WAIT, why="a goes first"))
+    asked = replace(LAST_ANSWER, return_turn=Permission(answer=Answer.WAIT, why="a goes first"))
     found = lines(Phase.RECOVERED, asked=asked, is_member=True)
     assert found[0] == "WAITING: this node needs a reboot, but a goes first"
 
 
 def test_headline_says_what_holds_back_a_change_that_has_permission() -> None:
-    asked = replace(ASKED, permission=Permission(answer=Answer.GO, why="this node tries it first"))
+    asked = replace(
+        LAST_ANSWER, permission=Permission(answer=Answer.GO, why="this node tries it first")
+    )
     found = lines(asked=asked, is_member=True, no_permission="a is to be rebooted first")
     assert found[0] == "WAITING: a is to be rebooted first"
 
@@ -127,12 +134,12 @@ def test_each_part_of_a_change_is_shown_without_its_digest(part: str, shown: str
 
 
 def test_headline_says_cleared_if_operator_lets_node_bypass_the_fleet() -> None:
-    reboot = lines(asked=ASKED, is_member=True)[0]
+    reboot = lines(asked=LAST_ANSWER, is_member=True)[0]
     assert reboot == f"CLEARED: by the operator's decision, although {FIRST}"
 
 
 def test_headline_gives_the_reason_if_board_is_unreachable() -> None:
-    away = replace(ASKED, permission=Permission(answer=Answer.AWAY, why="no route to host"))
+    away = replace(LAST_ANSWER, permission=Permission(answer=Answer.AWAY, why="no route to host"))
     said = lines(asked=away, is_member=True, no_permission="no route to host")
     assert said[0] == "NO ANSWER: no route to host"
     assert "reported" not in "".join(said)
@@ -140,10 +147,12 @@ def test_headline_gives_the_reason_if_board_is_unreachable() -> None:
 
 def test_silent_nodes_and_invalid_board_settings_are_shown() -> None:
     entries = tuple(
-        altered(says(node, Said.SOUND, minute), soaking=True)
+        altered(says(node, ReportKind.SOUND, minute), soaking=True)
         for node, minute in (("a", 0), ("b", 6))
     )
-    asked = replace(ASKED, entries=entries, soak=120.0, mistakes=("colour: no such setting",))
+    asked = replace(
+        LAST_ANSWER, entries=entries, soak=120.0, mistakes=("colour: no such setting",)
+    )
     found = lines(asked=asked, is_member=True, no_permission=FIRST)
     assert [line.partition("01-01")[0].split() for line in reports(found)] == [
         ["a", "not", "reporting"],
@@ -154,5 +163,5 @@ def test_silent_nodes_and_invalid_board_settings_are_shown() -> None:
 
 def test_screen_suggests_may_reboot_command_if_reservation_is_required() -> None:
     go = Permission(answer=Answer.GO, why="this node tries it first")
-    found = lines(asked=replace(ASKED, permission=go, must_reserve=True), is_member=True)
+    found = lines(asked=replace(LAST_ANSWER, permission=go, must_reserve=True), is_member=True)
     assert found[-1] == "Reserve the turn before the reboot: trialboot may-reboot"

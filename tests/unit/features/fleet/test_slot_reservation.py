@@ -10,16 +10,16 @@ import pytest
 from tests.fakes.folder import NOON, folder_host, write
 from tests.fakes.lockserver import LockServer
 from tests.unit.core.trial.flat import flat_replace
-from tests.unit.core.trial.outlooks import OUTLOOK
+from tests.unit.core.trial.next_boots import NEXT_BOOT
 from tests.unit.features.fleet.rules.nodes import BLESSED, WAITING
 from tests.unit.features.fleet.rules.samples import NEW, at
 from trialboot.core.facts import BootId
-from trialboot.core.gate.board import Asked
+from trialboot.core.rollout.board import LastAnswer
+from trialboot.core.shared_terms import IN_VAIN, Answer
 from trialboot.core.trial.state import Decision
-from trialboot.core.words import IN_VAIN, Answer
 from trialboot.features.fleet.stored_state import read_last_fleet_answer
 from trialboot.host import records
-from trialboot.host.door import Host
+from trialboot.host.host import Host
 from trialboot.records import boot_records, fleet_records, trial_records
 from trialboot.records.request_records import REBOOT_INTENT
 from trialboot.workers import ask_fleet as ask_worker
@@ -38,7 +38,7 @@ class Node:
         write(root, "/etc/machine-id", f"{'5' * 32}\n")
         write(root, "/proc/uptime", "5000.00 9.00\n")
         records.save(
-            self.host, boot_records.OUTLOOK, replace(OUTLOOK, parts=NEW.parts, like=NEW.like)
+            self.host, boot_records.NEXT_BOOT, replace(NEXT_BOOT, parts=NEW.parts, like=NEW.like)
         )
         self.boot("first")
 
@@ -56,20 +56,20 @@ class Node:
         trial = flat_replace(WAITING, boot=BootId(name), armed_at=at(0), judged=BLESSED.judged)
         trial_records.save_decision(self.host, Decision(trial=trial))
 
-    def poll(self) -> Asked:
+    def poll(self) -> LastAnswer:
         poll_worker.work(self.host)
         asked = read_last_fleet_answer(self.host)
         assert asked is not None
         return asked
 
-    def may_reboot(self) -> Asked:
+    def may_reboot(self) -> LastAnswer:
         records.save(self.host, REBOOT_INTENT, self.host.timestamp())
         return self.poll()
 
     def shut_down(self) -> Answer:
         ask_worker.work(self.host)
-        asked = records.load(self.host, fleet_records.PERMISSION, Asked)
-        assert isinstance(asked, Asked)
+        asked = records.load(self.host, fleet_records.PERMISSION, LastAnswer)
+        assert isinstance(asked, LastAnswer)
         return asked.permission.answer
 
 

@@ -11,30 +11,30 @@ from tests.fakes import kubelet
 from tests.fakes.apiserver import ApiServer
 from tests.fakes.folder import NOON, folder_host, write
 from tests.fakes.pki import PKI
-from tests.unit.core.trial.outlooks import OUTLOOK
-from tests.unit.core.verify.cluster_views import view
+from tests.unit.core.checks.cluster_views import view
+from tests.unit.core.trial.next_boots import NEXT_BOOT
 from tests.unit.features.fleet.rules.applications import app, seen
 from tests.unit.features.fleet.rules.nodes import BLESSED, CLAIM, WAITING
 from tests.unit.features.fleet.rules.samples import NEW, says
 from trialboot.cluster.view import parse_pods_that_should_run
+from trialboot.core.baseline.baseline import Baseline
+from trialboot.core.baseline.cluster_items import Resource
 from trialboot.core.errors import ClusterAwayError
-from trialboot.core.gate.board import Asked, Membership
-from trialboot.core.gate.entries import Entry, Soaking
-from trialboot.core.trial.boot_end import BootEnd, Ending, Ends
+from trialboot.core.rollout.board import BoardMembership, LastAnswer
+from trialboot.core.rollout.entries import Entry, Soaking
+from trialboot.core.shared_terms import Answer, ReportKind
+from trialboot.core.trial.boot_end import BootEnd, BootEnds, Ending
 from trialboot.core.trial.events import Judgement
 from trialboot.core.trial.state import Decision, Trial
-from trialboot.core.verify.learned.cluster_promises import Resource
-from trialboot.core.verify.learned.contract import Contract
-from trialboot.core.words import Answer, Said
-from trialboot.features.fleet.rules.messages import parse_board, serialize_entry
-from trialboot.features.fleet.rules.quorum import new_quorum_turn
+from trialboot.features.fleet.rules.board_format import parse_board, serialize_entry
+from trialboot.features.fleet.rules.etcd_quorum import new_quorum_turn
 from trialboot.features.fleet.stored_state import read_last_fleet_answer, read_reservation
 from trialboot.host import records
-from trialboot.host.door import Host
+from trialboot.host.host import Host
 from trialboot.records import boot_records, fleet_records, trial_records
-from trialboot.records.contracts import CONTRACTS
+from trialboot.records.baseline_records import BASELINES
 from trialboot.records.request_records import REBOOT_INTENT
-from trialboot.verify.work_store import remember_work
+from trialboot.verification.workload_store import remember_workloads
 from trialboot.workers import ask_fleet as ask_worker
 from trialboot.workers import fleet as poll_worker
 
@@ -56,7 +56,7 @@ class Node:
         write(root, "/proc/uptime", "5000.00 9.00\n")
         write(root, "/etc/trialboot/trialboot.toml", 'mode = "armed"\n')
         records.save(
-            self.at(0), boot_records.OUTLOOK, replace(OUTLOOK, parts=NEW.parts, like=NEW.like)
+            self.at(0), boot_records.NEXT_BOOT, replace(NEXT_BOOT, parts=NEW.parts, like=NEW.like)
         )
 
     def at(self, minute: int) -> Host:
@@ -65,7 +65,7 @@ class Node:
         jobs = "  412 reboot.target start waiting\n"
         return folder_host(self.root, now=lambda: now, run=lambda *_, **__: jobs)
 
-    def has(self, trial: Trial, membership: Membership) -> None:
+    def has(self, trial: Trial, membership: BoardMembership) -> None:
         trial_records.save_decision(self.at(0), Decision(trial=trial))
         records.save(self.at(0), fleet_records.MEMBERSHIP, membership)
 
@@ -76,22 +76,22 @@ class Node:
     def shut_down_without_api_server(self, minute: int) -> Answer:
         self.server.refuse_connections()
         ask_worker.work(self.at(minute))
-        asked = records.load(self.at(minute), fleet_records.PERMISSION, Asked)
-        assert isinstance(asked, Asked)
+        asked = records.load(self.at(minute), fleet_records.PERMISSION, LastAnswer)
+        assert isinstance(asked, LastAnswer)
         return asked.permission.answer
 
 
 @pytest.fixture
 def soaking(tmp_path: Path, keys: PKI, server: ApiServer) -> Node:
     node = Node(tmp_path / "root", keys, server)
-    node.has(BLESSED, Membership(seen=True, claim=CLAIM, has_policies=True))
+    node.has(BLESSED, BoardMembership(seen=True, claim=CLAIM, has_policies=True))
     return node
 
 
 @pytest.fixture
 def control_plane(tmp_path: Path, keys: PKI, server: ApiServer) -> Node:
     node = Node(tmp_path / "root", keys, server)
-    node.has(WAITING, Membership(seen=True))
+    node.has(WAITING, BoardMembership(seen=True))
     server.nodes["node-a"]["metadata"]["labels"] = {"node-role.kubernetes.io/control-plane": ""}
     return node
 
@@ -108,12 +108,12 @@ def test_soak_begins_when_the_cordon_is_lifted(soaking: Node) -> None:
     assert [why_unconfirmed(soaking.poll(minute)) for minute in (40, 69, 70)] == ["", "", None]
 
 
-def test_lost_gpu_blocks_soak_even_after_contract_is_relearned(soaking: Node) -> None:
-    contract = Contract(format=1, learned_at=CLAIM.at, boot="", kernel="", **NO_NETWORK)
-    with_gpu = replace(contract, resources=(Resource(name=GPU, amount=1),))
-    records.save(soaking.at(0), CONTRACTS, (with_gpu,))
+def test_lost_gpu_blocks_soak_even_after_baseline_is_relearned(soaking: Node) -> None:
+    baseline = Baseline(format=1, learned_at=CLAIM.at, boot="", kernel="", **NO_NETWORK)
+    with_gpu = replace(baseline, resources=(Resource(name=GPU, amount=1),))
+    records.save(soaking.at(0), BASELINES, (with_gpu,))
     soaking.poll(0)
-    records.save(soaking.at(0), CONTRACTS, (contract,))
+    records.save(soaking.at(0), BASELINES, (baseline,))
     assert why_unconfirmed(soaking.poll(30)) == f"0 of {GPU} are allocatable, 1 before"
     write(soaking.root, "/etc/trialboot/contract.toml", f'ignore = ["resource: {GPU}"]\n')
     assert why_unconfirmed(soaking.poll(31)) is None
@@ -121,10 +121,10 @@ def test_lost_gpu_blocks_soak_even_after_contract_is_relearned(soaking: Node) ->
 
 def test_reset_in_the_soak_gives_the_update_up_at_the_first_poll(soaking: Node) -> None:
     begun, release = soaking.poll(0), BLESSED.known_good.release
-    soaking.has(replace(BLESSED, boot="next"), Membership(seen=True, claim=CLAIM))
+    soaking.has(replace(BLESSED, boot="next"), BoardMembership(seen=True, claim=CLAIM))
     write(soaking.root, "/proc/sys/kernel/random/boot_id", "next\n")
     reset = BootEnd(boot="b", found_in="next", at=begun.at, release=release, how=Ending.UNKNOWN)
-    boot_records.ENDS.save(soaking.at(10), Ends(boot="next", ends=(reset,)))
+    boot_records.ENDS.save(soaking.at(10), BootEnds(boot="next", ends=(reset,)))
     soaking.poll(10)
     assert "a hang or a power cut" in read_last_fleet_answer(soaking.at(10)).recall.trouble
 
@@ -132,8 +132,8 @@ def test_reset_in_the_soak_gives_the_update_up_at_the_first_poll(soaking: Node) 
 def test_waiting_node_reports_what_its_verification_has_seen(control_plane: Node) -> None:
     pods, host = view(app("db")), control_plane.at(0)
     sound = Judgement(boot=WAITING.boot, at=host.timestamp(), verdict=BLESSED.judged)
-    remember_work(host, sound, pods)
-    asking = replace(says("other", Said.SOUND), failing=seen(pods).working)
+    remember_workloads(host, sound, pods)
+    asking = replace(says("other", ReportKind.SOUND), failing=seen(pods).working)
     control_plane.server.add_board({"node.other": serialize_entry(asking)})
     (answer,) = control_plane.poll(0).worked
     assert answer.startswith(asking.failing)
@@ -184,7 +184,7 @@ def test_shutdown_uses_reservation_if_api_server_is_down(
 ) -> None:
     entry = reserve(control_plane, 0)
     assert entry is not None
-    assert entry.said is Said.TRYING
+    assert entry.said is ReportKind.TRYING
     assert control_plane.poll(10) == entry
     assert control_plane.shut_down_without_api_server(minute) is answer
 
@@ -197,7 +197,7 @@ def test_reservation_ends_when_operator_closes_the_gate_on_the_board(control_pla
 
 
 def test_idle_server_takes_the_turn_only_while_all_others_are_ready(control_plane: Node) -> None:
-    control_plane.has(BLESSED, Membership(seen=True))
+    control_plane.has(BLESSED, BoardMembership(seen=True))
     control_plane.server.add_node("etcd-2")
     peer = control_plane.server.nodes["etcd-2"]
     peer["metadata"]["labels"] = {"node-role.kubernetes.io/etcd": "true"}
@@ -226,7 +226,9 @@ def test_turn_of_deleted_node_passes_on_only_with_the_right_to_see_that(
     control_plane: Node, answer: Answer, *, may_read: bool
 ) -> None:
     control_plane.server.cluster.may_read_nodes = may_read
-    control_plane.server.change_board({"node.gone": serialize_entry(says("gone", Said.TRYING))})
+    control_plane.server.change_board(
+        {"node.gone": serialize_entry(says("gone", ReportKind.TRYING))}
+    )
     control_plane.poll(0)
     asked = read_last_fleet_answer(control_plane.at(0))
     assert asked is not None
@@ -234,7 +236,7 @@ def test_turn_of_deleted_node_passes_on_only_with_the_right_to_see_that(
 
 
 def test_server_keeps_the_turn_for_an_hour_while_it_is_drained(control_plane: Node) -> None:
-    control_plane.has(BLESSED, Membership(seen=True))
+    control_plane.has(BLESSED, BoardMembership(seen=True))
     turn = reserve(control_plane, 0)
     assert turn is not None
     control_plane.server.cordon_as("kubectl")

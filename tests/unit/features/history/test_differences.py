@@ -1,4 +1,4 @@
-"""What the history says that a failed boot changed, and the page of one that is in doubt."""
+"""What the history says that a failed boot changed, and the page of one that is inconclusive."""
 
 from dataclasses import replace
 from pathlib import Path
@@ -7,7 +7,7 @@ from tests.fakes.folder import folder_host
 from tests.unit.core.changed import FIRMWARE
 from tests.unit.report.states import condemned, trial
 from trialboot.core.facts import BootId
-from trialboot.core.words import Phase
+from trialboot.core.shared_terms import Phase
 from trialboot.features.history.history_file import HISTORY, read_failed_differences
 from trialboot.features.history.page import render_trial_page
 from trialboot.features.history.rules.boots import End, PastBoot
@@ -41,7 +41,7 @@ def test_changes_count_from_the_first_boot_of_the_known_good(tmp_path: Path) -> 
     assert (found.since, found.changes) == (good.at, (FIRMWARE,))
 
 
-def test_page_of_a_doubt_announces_the_second_trial() -> None:
+def test_page_of_an_inconclusive_failure_announces_the_second_trial() -> None:
     page = render_trial_page(PastTrial(boot=BAD), "node", BAD.at, doubts=(FAILED,))
     assert "on node was inconclusive," in page
     assert "gets a second trial" in page

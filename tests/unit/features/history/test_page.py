@@ -10,10 +10,10 @@ from tests.unit.core.trial.incident import GOOD_BOOT, incident, worse
 from tests.unit.core.trial.samples import GOOD
 from tests.unit.features.history.rules import stories
 from trialboot import __version__
-from trialboot.core.nextboot.change import Change
 from trialboot.core.trial.events import Judgement
 from trialboot.core.trial.values import TimelineEntry
-from trialboot.core.verify.verdict import Check, CheckAnswer, Verdict
+from trialboot.core.update.change import Change
+from trialboot.core.verdict import Check, CheckAnswer, Verdict
 from trialboot.features.history.page import render_trial_page
 from trialboot.features.history.rules.boots import End, History, PastBoot
 from trialboot.features.history.rules.past_trial import (
@@ -79,7 +79,7 @@ def test_failed_trial_page_has_events_reasons_evidence_and_changes() -> None:
         f"trialboot {__version__}",
         "Services",
         "112 s",
-        "The candidate switches the kernel",
+        "The update switches the kernel",
     ]
     assert [text for text in expected if text not in page.text] == []
 

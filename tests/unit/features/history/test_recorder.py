@@ -7,19 +7,19 @@ from pathlib import Path
 import pytest
 
 from tests.fakes.folder import folder_host, write
-from tests.unit.core.trial.incident import BACK_BOOT, GOOD_BOOT, OUTLOOK, TRIAL, incident
+from tests.unit.core.trial.incident import BACK_BOOT, GOOD_BOOT, NEXT_BOOT, TRIAL, incident
 from tests.unit.core.trial.samples import ARMED, BLESSING, ON_TRIAL, SOUND, UNKEPT, WORSE, judged
-from trialboot.core import places
+from trialboot.core import daemon_paths
 from trialboot.core.packages.change import PackageChange
 from trialboot.core.packages.transaction import Transaction
 from trialboot.core.trial.machine.step import step
-from trialboot.core.trial.queries.downtime import Absence
+from trialboot.core.trial.queries.downtime import Downtime
 from trialboot.core.trial.state import Decision
 from trialboot.daemon.history import HistoryRecorder, add_changed_packages
 from trialboot.features.history.history_file import HISTORY, read_history
 from trialboot.features.history.rules.boots import End
 from trialboot.host import records
-from trialboot.host.door import Host
+from trialboot.host.host import Host
 from trialboot.records import status_records
 
 LATE = "2030-01-01T00:00:00Z"
@@ -40,7 +40,7 @@ def test_history_survives_save_and_load(host: Host) -> None:
 
 def test_trial_outcome_and_boot_duration_are_recorded(host: Host) -> None:
     records.save(host, status_records.BOOT_DURATION, 73.5)
-    HistoryRecorder(host, BACK_BOOT).record(TRIAL, OUTLOOK)
+    HistoryRecorder(host, BACK_BOOT).record(TRIAL, NEXT_BOOT)
     history = read_history(host)
     assert isinstance(history, tuple)
     failed, runs = history
@@ -51,11 +51,11 @@ def test_trial_outcome_and_boot_duration_are_recorded(host: Host) -> None:
 def test_time_out_of_service_is_added_to_current_boot(host: Host) -> None:
     """That is known some seconds after the verdict."""
     historian = HistoryRecorder(host, BACK_BOOT)
-    historian.record(TRIAL, OUTLOOK)
+    historian.record(TRIAL, NEXT_BOOT)
     for boot in (GOOD_BOOT, BACK_BOOT):
-        absence = Absence(boot=boot, since="2026-01-01T11:50:00Z", seconds=462.0)
+        absence = Downtime(boot=boot, since="2026-01-01T11:50:00Z", seconds=462.0)
         records.save(host, status_records.ABSENCE, absence)
-        historian.record(TRIAL, OUTLOOK)
+        historian.record(TRIAL, NEXT_BOOT)
         history = read_history(host)
         assert isinstance(history, tuple)
         assert history[-1].away == (462.0 if boot == BACK_BOOT else None)
@@ -69,7 +69,7 @@ def test_unknown_boot_set_is_recorded_with_running_kernel_release(host: Host) ->
 
 
 def test_nothing_is_recorded_while_trial_record_is_from_another_boot(host: Host) -> None:
-    HistoryRecorder(host, GOOD_BOOT).record(TRIAL, OUTLOOK)
+    HistoryRecorder(host, GOOD_BOOT).record(TRIAL, NEXT_BOOT)
     assert read_history(host) == ()
 
 
@@ -92,10 +92,10 @@ def test_trial_outcome_is_updated_when_blessing_completes_after_reboot(
 
 def test_unchanged_history_is_not_rewritten(host: Host) -> None:
     historian = HistoryRecorder(host, BACK_BOOT)
-    historian.record(TRIAL, OUTLOOK)
+    historian.record(TRIAL, NEXT_BOOT)
     file = host.path(HISTORY)
     written = file.stat().st_ino
-    historian.record(TRIAL, OUTLOOK)
+    historian.record(TRIAL, NEXT_BOOT)
     historian.record(TRIAL, None)
     assert file.stat().st_ino == written
 
@@ -105,7 +105,7 @@ def test_corrupt_history_is_moved_aside_and_replaced_by_new_history(
 ) -> None:
     caplog.set_level(logging.INFO, "trialboot")
     file = write(host.path("/"), HISTORY, "{")
-    HistoryRecorder(host, BACK_BOOT).record(TRIAL, OUTLOOK)
+    HistoryRecorder(host, BACK_BOOT).record(TRIAL, NEXT_BOOT)
     (aside,) = file.parent.glob("history.json.unreadable-*")
     assert aside.read_text() == "{"
     assert len(read_history(host) or ()) == 2
@@ -117,14 +117,14 @@ def test_failed_history_write_is_logged_once_and_retried(
 ) -> None:
     caplog.set_level(logging.INFO, "trialboot")
     historian = HistoryRecorder(host, BACK_BOOT)
-    folder = write(host.path("/"), places.STATE, "no folder")
-    historian.record(TRIAL, OUTLOOK)
-    historian.record(TRIAL, OUTLOOK)
+    folder = write(host.path("/"), daemon_paths.STATE, "no folder")
+    historian.record(TRIAL, NEXT_BOOT)
+    historian.record(TRIAL, NEXT_BOOT)
     assert [record.message[:35] for record in caplog.records] == [
         "the history is not kept up to date:"
     ]
     folder.unlink()
-    historian.record(TRIAL, OUTLOOK)
+    historian.record(TRIAL, NEXT_BOOT)
     assert len(read_history(host) or ()) == 2
 
 

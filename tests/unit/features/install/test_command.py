@@ -15,7 +15,7 @@ from trialboot.cli import install as command
 from trialboot.core.errors import HostError, TrialbootError
 from trialboot.features.install import local_files
 from trialboot.features.install.local_files import COMMAND, LIST, ORIGIN, REMOVE, PythonEnvironment
-from trialboot.host.door import Host
+from trialboot.host.host import Host
 from trialboot.writers import dropins
 
 ROOT = Path(__file__).parents[4]

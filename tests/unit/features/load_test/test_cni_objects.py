@@ -9,7 +9,7 @@ from tests.fakes.folder import write
 from tests.unit.readers.cni.nodes import Node
 from trialboot.features.load_test import cni_objects
 from trialboot.features.load_test.cni_objects import CompiledObject, read_compiled_objects
-from trialboot.host.door import Host
+from trialboot.host.host import Host
 
 STATE = "var/run/cilium/state"
 FULL, USUAL = "000001ffffffffff", "00000000a80425fb"

@@ -13,7 +13,7 @@ from tests.programs import require_program
 from tests.unit.readers.cni import nodes
 from trialboot.core.errors import HostError
 from trialboot.core.facts import Unknown
-from trialboot.core.verify.verdict import CheckAnswer
+from trialboot.core.verdict import CheckAnswer
 from trialboot.features.load_test import load_test, object_store
 from trialboot.features.load_test.keep_objects import keep_objects_for_load_test
 from trialboot.features.load_test.load_test import KernelCalls, Result, run_load_test
@@ -27,7 +27,7 @@ from trialboot.features.load_test.rules.result import (
     RefusedProgram,
 )
 from trialboot.host import records
-from trialboot.host.door import Host
+from trialboot.host.host import Host
 
 require_program("clang")
 

@@ -2,7 +2,7 @@
 
 from trialboot.core.facts import Unknown
 from trialboot.features.load_test import object_store
-from trialboot.host.door import Host
+from trialboot.host.host import Host
 
 FOLDER = "var/lib/trialboot/objects"
 

@@ -15,7 +15,7 @@ from trialboot.core.facts import Unknown
 from trialboot.features.load_test.probes import run_feature_probes
 from trialboot.features.load_test.rules.result import Accepted, RefusedProgram
 from trialboot.host.bpf import MAP_CREATE, Attributes, Syscall
-from trialboot.host.door import Host
+from trialboot.host.host import Host
 from trialboot.host.programs import ProgramResult
 
 MARK = "MARK of ip6tables"

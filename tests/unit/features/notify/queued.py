@@ -3,7 +3,7 @@
 import json
 
 from trialboot.features.notify.queue import FOLDER
-from trialboot.host.door import Host
+from trialboot.host.host import Host
 
 
 def waiting(host: Host) -> list[str]:

@@ -11,10 +11,10 @@ from tests.unit.daemon.desk import Desk
 from tests.unit.features.notify.queued import waiting
 from tests.unit.report.states import observed
 from trialboot.core.errors import HostError
+from trialboot.core.shared_terms import Phase
 from trialboot.core.trial.actions import Action, PinKnownGood
-from trialboot.core.trial.execution.observed import Observed, Would
+from trialboot.core.trial.execution.observe_mode import ArmedOutcome, ObservedBoots
 from trialboot.core.trial.state import Decision, Trial
-from trialboot.core.words import Phase
 from trialboot.daemon.notifications import (
     FIRST_PAUSE,
     LONGEST_PAUSE,
@@ -157,8 +157,8 @@ def test_already_reported_damage_is_not_reported_again_after_restart(desk: Notic
 
 
 def test_observed_result_is_queued_once_also_over_a_restart(desk: NoticeDesk) -> None:
-    for result, queued in ((Would.PENDING, []), (Would.KEEP, ["would-keep"])):
-        status_records.OBSERVED.save(desk.host, Observed(boots=(observed(result),)))
+    for result, queued in ((ArmedOutcome.PENDING, []), (ArmedOutcome.KEEP, ["would-keep"])):
+        status_records.OBSERVED.save(desk.host, ObservedBoots(boots=(observed(result),)))
         desk.learns(desk.trial)
         desk.begins()
         desk.learns(desk.trial)

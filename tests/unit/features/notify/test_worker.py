@@ -10,7 +10,7 @@ from tests.unit.readers.operator_programs import NOTIFY, operator_program
 from trialboot.core.errors import HostError
 from trialboot.features.notify import queue, worker
 from trialboot.features.notify.rules.notification import Delivery, Notification, NotifiedEvent
-from trialboot.host.door import Host
+from trialboot.host.host import Host
 from trialboot.host.programs import run_program_with_limits
 
 pytestmark = pytest.mark.skipif(os.getuid() != 0, reason="programs must belong to root")

@@ -10,10 +10,10 @@ from tests.fakes.folder import write
 from tests.unit.cli.package_run import PACKAGE_RUN, seen
 from tests.unit.cli.shell import Shell
 from tests.unit.report.shown import lines_of
-from trialboot.cli.rehearse import code_of, render_rehearsal_screen
+from trialboot.cli.rehearse import rehearsal_exit_code, render_rehearsal_screen
 from trialboot.core.boot_set import Fingerprint
 from trialboot.core.errors import HostError
-from trialboot.core.words import NOT_LOOKED_AT
+from trialboot.core.shared_terms import NOT_LOOKED_AT
 from trialboot.features.rehearsal.rules.result import Rehearsal
 
 
@@ -45,7 +45,7 @@ def test_refusal_is_shown_even_if_rehearsal_was_inconclusive() -> None:
         initrd="junk",
         unknown="busy",
     )
-    assert code_of(found) == 1
+    assert rehearsal_exit_code(found) == 1
     assert lines_of(render_rehearsal_screen(found)) == [
         "REFUSED: 6.2",
         "result Not rehearsed: busy.",

@@ -10,25 +10,25 @@ from pathlib import Path
 import pytest
 
 from tests.unit.boot_hosts import BootHost
-from tests.unit.core.verify.samples import boot_set
+from tests.unit.core.checks.samples import boot_set
 from tests.unit.features.fleet.rules.samples import make_entry
+from trialboot.core.board_update import BoardUpdate
 from trialboot.core.boot_set import Fingerprint
-from trialboot.core.candidate import Candidate
 from trialboot.core.errors import HostError
 from trialboot.core.facts import BootId, EntryId, Unknown
-from trialboot.core.gate.board import Asked, Permission
-from trialboot.core.nextboot.change import Change, Kind
-from trialboot.core.record import to_json_value
-from trialboot.core.trial.outlook import Outlook
-from trialboot.core.trial.values import Choice
-from trialboot.core.words import Answer, Risk, Said
+from trialboot.core.record_codec import to_json_value
+from trialboot.core.rollout.board import LastAnswer, Permission
+from trialboot.core.shared_terms import Answer, ReportKind, Risk
+from trialboot.core.trial.next_boot import NextBoot
+from trialboot.core.trial.values import BootTarget
+from trialboot.core.update.change import Change, Kind
 from trialboot.features.load_test import object_store
 from trialboot.features.load_test.rules.result import (
     Accepted,
     KeptObject,
     LoadTest,
     Manifest,
-    Tried,
+    ObjectLoadResult,
 )
 from trialboot.features.load_test.rules.result import RefusedProgram as RefusedByVerifier
 from trialboot.features.rehearsal.guest.image import GuestContents, write_initramfs
@@ -54,11 +54,11 @@ BOOT = BootId("b" * 32)
 Say = Callable[[Guest], str]
 
 
-def _choice(release: str) -> Choice:
-    return Choice(entry=EntryId(release), boot_set=replace(boot_set(release), release=release))
+def _choice(release: str) -> BootTarget:
+    return BootTarget(entry=EntryId(release), boot_set=replace(boot_set(release), release=release))
 
 
-OUTLOOK = Outlook(
+NEXT_BOOT = NextBoot(
     taken_at="", boot=BOOT, running=_choice(OLD), wanted=_choice(NEW), next_entry=EntryId(NEW),
     once_pending=False, changes=(), sentence="", protection=Unknown(""),
 )  # fmt: skip
@@ -102,7 +102,7 @@ class Guests:
 
 def _test(*, refuses: bool) -> LoadTest:
     refused = RefusedByVerifier(program="cil_sock", error="EINVAL", log=("no",))
-    tried = Tried(name="sock.o", digest="d", result=refused if refuses else Accepted())
+    tried = ObjectLoadResult(name="sock.o", digest="d", result=refused if refuses else Accepted())
     return LoadTest(boot=BOOT, release=NEW, objects=(tried,))
 
 
@@ -129,8 +129,8 @@ def guests(host: BootHost) -> Guests:
     return Guests(host)
 
 
-def _rehearse(guests: Guests, outlook: Outlook = OUTLOOK) -> Rehearsal:
-    found = rehearse(guests.host.host, outlook, guests.run, lambda _release: NetworkNeeds())
+def _rehearse(guests: Guests, next_boot: NextBoot = NEXT_BOOT) -> Rehearsal:
+    found = rehearse(guests.host.host, next_boot, guests.run, lambda _release: NetworkNeeds())
     assert found
     return found
 
@@ -184,9 +184,11 @@ def test_guest_initramfs_includes_libbpf_from_host(host: BootHost, library: str)
     """Ubuntu 22.04 has only libbpf.so.0."""
     host.write(f"/usr/lib/{library}", "the library")
     cache = f"\t{library} (libc6,{host.host.architecture.linker}) => /usr/lib/{library}\n"
-    door = replace(host.host, run=lambda argv: cache if argv[0] == "ldconfig" else _run(argv))
-    write_initramfs(door, "/image", GuestContents(plan=Plan(nonce="", seconds=0), files={}))
-    assert b"the library" in door.path("/image").read_bytes()
+    with_cache = replace(
+        host.host, run=lambda argv: cache if argv[0] == "ldconfig" else _run(argv)
+    )
+    write_initramfs(with_cache, "/image", GuestContents(plan=Plan(nonce="", seconds=0), files={}))
+    assert b"the library" in with_cache.path("/image").read_bytes()
 
 
 def test_multiple_initrds_are_concatenated_the_same_way_as_by_grub(guests: Guests) -> None:
@@ -200,7 +202,7 @@ def test_multiple_initrds_are_concatenated_the_same_way_as_by_grub(guests: Guest
         joined.append(guests.host.host.path(guest.initrd).read_bytes())
         guests.run(guest)
 
-    rehearse(guests.host.host, OUTLOOK, run, lambda _release: NetworkNeeds())
+    rehearse(guests.host.host, NEXT_BOOT, run, lambda _release: NetworkNeeds())
     assert f"odd\0initrd {NEW}".encode() in joined
 
 
@@ -245,18 +247,18 @@ def _link(host: BootHost, path: str, target: str) -> None:
 
 
 def test_no_guest_is_started_for_unchanged_or_unknown_boot_set(guests: Guests) -> None:
-    unchanged = replace(OUTLOOK, wanted=OUTLOOK.running)
+    unchanged = replace(NEXT_BOOT, wanted=NEXT_BOOT.running)
     assert (
         rehearse(guests.host.host, unchanged, guests.run, lambda _release: NetworkNeeds()) is None
     )
     with pytest.raises(HostError, match="not known: no menu"):
-        _rehearse(guests, replace(OUTLOOK, wanted=Unknown("no menu")))
+        _rehearse(guests, replace(NEXT_BOOT, wanted=Unknown("no menu")))
     assert guests.started == []
 
 
 def test_low_memory_or_missing_menu_entry_gives_unknown_result(guests: Guests) -> None:
     gone = replace(_choice(NEW), entry=EntryId("gone"))
-    found = _rehearse(guests, replace(OUTLOOK, wanted=gone))
+    found = _rehearse(guests, replace(NEXT_BOOT, wanted=gone))
     assert found.unknown == "the boot menu has no entry «gone»"
     guests.host.write("/proc/meminfo", "MemAvailable: 9000 kB\n")
     found = _rehearse(guests)
@@ -274,7 +276,7 @@ ROW = Change(
 SHOWN = Rehearsal(
     fingerprint=WANTED, release=NEW, programs="cni-1", at="2026-01-01T12:00:00Z", taken=1
 )
-CANDIDATE = Candidate(parts=("kernel",), like="c")
+CANDIDATE = BoardUpdate(parts=("kernel",), like="c")
 
 
 def test_rehearsal_is_due_only_if_enabled_and_qemu_is_installed(host: BootHost) -> None:
@@ -312,10 +314,12 @@ def test_refusal_of_locally_compiled_program_is_downgraded_if_other_node_passed(
     records.save(host.host, RECORD, replace(SHOWN, refused=(refused,)))
     (row, _) = add_rehearsal_result_to_changes(host.host, WANTED, (ROW,), CANDIDATE).rows
     assert row.risk is Risk.DANGER
-    entry = make_entry(node="node-b", said=Said.SOUND, at="", candidate=CANDIDATE)
+    entry = make_entry(node="node-b", said=ReportKind.SOUND, at="", candidate=CANDIDATE)
     permission = Permission(answer=Answer.GO, why="")
     records.save(
-        host.host, fleet_records.ASKED, Asked(at="", permission=permission, entries=(entry,))
+        host.host,
+        fleet_records.LAST_ANSWER,
+        LastAnswer(at="", permission=permission, entries=(entry,)),
     )
     rows = add_rehearsal_result_to_changes(host.host, WANTED, (ROW,), CANDIDATE).rows
     assert {each.risk for each in rows} == {Risk.CAUTION}

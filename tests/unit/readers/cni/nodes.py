@@ -7,7 +7,7 @@ from pathlib import Path
 from typing import Any
 
 from trialboot.core.errors import HostError
-from trialboot.host.door import Host
+from trialboot.host.host import Host
 
 NOW = datetime(2024, 5, 1, 10, 0, tzinfo=timezone.utc)
 UPTIME = 600.0

@@ -18,8 +18,8 @@ from tests.unit.readers.cni.nodes import (
     slice_of,
 )
 from trialboot.core.facts import Unknown
-from trialboot.core.verify.sample.facts import Agent
-from trialboot.core.verify.sample.refusals import find_refusal_streaks
+from trialboot.core.sample.facts import Agent
+from trialboot.core.sample.refusals import find_refusal_streaks
 from trialboot.readers.cni.agents import read_agents
 from trialboot.readers.cni.inventory import read_cni_inventory
 

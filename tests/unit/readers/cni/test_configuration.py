@@ -10,8 +10,8 @@ import pytest
 from tests.fakes.folder import write
 from tests.unit.readers.cni.samples import CALICO
 from trialboot.core.facts import Unknown
-from trialboot.core.verify.sample.facts import CniConfiguration
-from trialboot.host.door import Host
+from trialboot.core.sample.facts import CniConfiguration
+from trialboot.host.host import Host
 from trialboot.readers.cni.configuration import parse_cni_configuration, read_cni_configuration
 
 SINGLE = b'{"cniVersion": "0.3.1", "name": "cilium", "type": "cilium-cni"}'

@@ -4,10 +4,10 @@ import os
 from dataclasses import replace
 from pathlib import Path
 
-from tests.unit.core.verify.cluster_views import pod, unready, view
+from tests.unit.core.checks.cluster_views import pod, unready, view
 from tests.unit.readers.cni.nodes import BEGAN, CILIUM, Node, identity, slice_of
 from trialboot.core.facts import Unknown
-from trialboot.core.verify.sample.cluster_view import PodContainer
+from trialboot.core.sample.cluster_view import PodContainer
 from trialboot.readers.cni.runs import with_container_age_and_restarts
 
 REPORTED = PodContainer(name="main", identity=identity("a"))

@@ -6,17 +6,17 @@ from trialboot.core.boot_set import BootSet
 from trialboot.core.command_line import normalize_command_line
 from trialboot.core.facts import Unknown
 from trialboot.core.kernel import Kernel
-from trialboot.core.loaders.booted_entry import was_booted_from_known_good_entry
-from trialboot.core.loaders.menu import Menu
-from trialboot.core.safety import (
+from trialboot.core.menus.booted_entry import was_booted_from_known_good_entry
+from trialboot.core.menus.menu import Menu
+from trialboot.core.protection_assessment import (
     hardware_watchdog_obstacles,
     obstacles_to_reboot_after_panic,
     runtime_watchdog_obstacles,
 )
-from trialboot.core.trial.execution.standstill import why_reset_may_not_boot_known_good
-from trialboot.core.trial.machine.drill import Order
+from trialboot.core.trial.execution.stuck_trial import why_reset_may_not_boot_known_good
+from trialboot.core.trial.machine.drill import DrillOrder
 from trialboot.core.trial.state import Trial
-from trialboot.core.trial.values import Drill, Failure
+from trialboot.core.trial.values import Drill, DrillFault
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -38,7 +38,7 @@ class DrillBootFacts:
     armed: bool | Unknown
     """The operator's mode."""
     trial: Trial | Unknown | None
-    order: Order | Unknown | None
+    order: DrillOrder | Unknown | None
     kernel: Kernel | Unknown
     reset: ResetFacts
     menu: Menu | Unknown
@@ -46,11 +46,11 @@ class DrillBootFacts:
     """What the firmware starts once, instead of the boot loader's default; or empty."""
 
 
-def drill_recovery_obstacles(failure: Failure, reset: ResetFacts) -> tuple[str, ...]:
+def drill_recovery_obstacles(failure: DrillFault, reset: ResetFacts) -> tuple[str, ...]:
     """Return why this failure would leave the host waiting for a person; empty if it resets."""
-    if failure is Failure.PANIC:
+    if failure is DrillFault.PANIC:
         return obstacles_to_reboot_after_panic("running", reset.command_line)
-    if failure is Failure.NETWORK:
+    if failure is DrillFault.NETWORK:
         return _network_drill_obstacles(reset.remote_root)
     return (
         *hardware_watchdog_obstacles(reset.watchdogs),
@@ -73,7 +73,7 @@ def why_failure_must_not_be_injected(now: DrillBootFacts) -> str:
     if now.armed is not True or trial is None or trial.drill is None or trial.known_good is None:
         return "no drill is under way on an armed host"
     drill, good = trial.drill, trial.known_good
-    if not isinstance(now.order, Order) or (now.order.at, now.order.boot) != (
+    if not isinstance(now.order, DrillOrder) or (now.order.at, now.order.boot) != (
         drill.at,
         drill.boot,
     ):

@@ -7,16 +7,16 @@ and the one-shot stays pending.
 from dataclasses import dataclass
 
 from trialboot.core.facts import EntryId, Unknown
-from trialboot.core.loaders.menu import (
+from trialboot.core.menus.menu import (
     KEXEC,
     Menu,
     MenuEntry,
     resolve_next_boot_entry,
     without_one_shot,
 )
-from trialboot.core.trial.execution.standstill import why_reset_may_not_boot_known_good
+from trialboot.core.shared_terms import Phase
+from trialboot.core.trial.execution.stuck_trial import why_reset_may_not_boot_known_good
 from trialboot.core.trial.state import Trial, desired_loader, one_shot_for_probation
-from trialboot.core.words import Phase
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)

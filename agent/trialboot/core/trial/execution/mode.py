@@ -4,13 +4,13 @@ from collections.abc import Sequence
 from dataclasses import replace
 
 from trialboot.core.facts import Unknown
-from trialboot.core.language import Word
+from trialboot.core.python_compat import TextEnum
 from trialboot.core.trial.actions import Action, ForgetOnce, Unpin
-from trialboot.core.trial.outlook import Outlook
+from trialboot.core.trial.next_boot import NextBoot
 from trialboot.core.trial.state import Decision, Trial
 
 
-class RebootGate(Word):
+class RebootGate(TextEnum):
     """What happens to a reboot that was decided earlier."""
 
     OPEN = "open"
@@ -41,13 +41,13 @@ def is_pinned_but_config_lacks_mode(trial: Trial, *, has_mode: bool) -> bool:
 
 
 def is_daemon_armed(
-    trial: Trial, outlook: Outlook | None, *, says_armed: bool, has_mode: bool
+    trial: Trial, next_boot: NextBoot | None, *, says_armed: bool, has_mode: bool
 ) -> bool:
     """Return whether the daemon is armed: never if trialboot can only read this boot loader.
 
     A file that has lost its mode does not disarm a host.
     """
-    if outlook is not None and not outlook.controlled:
+    if next_boot is not None and not next_boot.controlled:
         return False
     return says_armed or is_pinned_but_config_lacks_mode(trial, has_mode=has_mode)
 

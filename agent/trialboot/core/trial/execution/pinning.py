@@ -1,16 +1,16 @@
-"""Decides which actions the pin worker performs, what the vault keeps, and what a failure means.
+"""Decides which actions the pin worker performs, what stays kept, and what a failure means.
 
-The rules for one-shots are in `core/gate/one_shot.py`, the check before an automatic reboot is in
-`rollback_check.py`.
+The rules for one-shots are in `core/rollout/one_shot.py`, the check before an automatic reboot is
+in `rollback_check.py`.
 """
 
 from collections.abc import Iterable
 from itertools import takewhile
 
 from trialboot.core.boot_set import Fingerprint
-from trialboot.core.errors import LoaderError, TrialbootError, VaultError
+from trialboot.core.errors import BootStoreError, LoaderError, TrialbootError
 from trialboot.core.facts import Unknown
-from trialboot.core.loaders.menu import (
+from trialboot.core.menus.menu import (
     CANDIDATE,
     KNOWN_GOOD,
     Menu,
@@ -18,7 +18,7 @@ from trialboot.core.loaders.menu import (
     kept_candidate_fingerprint,
     resolve_next_boot_entry,
 )
-from trialboot.core.nextboot.substitution import Substitution
+from trialboot.core.shared_terms import Phase
 from trialboot.core.trial.actions import (
     PIN_ACTIONS,
     Action,
@@ -28,10 +28,10 @@ from trialboot.core.trial.actions import (
     SecureRollback,
     Unpin,
 )
-from trialboot.core.trial.outlook import Outlook
+from trialboot.core.trial.next_boot import NextBoot
 from trialboot.core.trial.state import Decision, Trial, desired_loader
-from trialboot.core.trial.values import AT_REST, Choice
-from trialboot.core.words import Phase
+from trialboot.core.trial.values import AT_REST, BootTarget
+from trialboot.core.update.firmware_substitution import Substitution
 
 
 def next_pin_worker_batch(decision: Decision) -> tuple[Action, ...]:
@@ -74,17 +74,19 @@ def is_candidate_entry_obsolete(trial: Trial, menu: Menu) -> bool:
     return is_free and kept_candidate_fingerprint(menu) not in needed
 
 
-def find_substitution(outlook: Outlook | Unknown | None, choice: Choice) -> Substitution | None:
-    """Return how to make a boot set that no entry of the host loads. The vault checks it."""
-    is_made = choice.entry == CANDIDATE
-    return outlook.substitution if is_made and isinstance(outlook, Outlook) else None
+def find_substitution(
+    next_boot: NextBoot | Unknown | None, target: BootTarget
+) -> Substitution | None:
+    """Return how to make a boot set that no entry of the host loads. The boot store checks it."""
+    is_made = target.entry == CANDIDATE
+    return next_boot.substitution if is_made and isinstance(next_boot, NextBoot) else None
 
 
-# --- the vault ------------------------------------------------------------------------------
+# --- the boot store -------------------------------------------------------------------------
 
 
 def boot_sets_to_keep(trial: Trial) -> set[Fingerprint]:
-    """Return what stays in the vault: the known-good, the one before it and the candidate."""
+    """Return what stays in the boot store: the known-good, the one before it and the candidate."""
     candidate = trial.candidate.boot_set if trial.candidate else None
     return {each.fingerprint for each in (trial.known_good, trial.previous, candidate) if each}
 
@@ -114,12 +116,12 @@ def unmounted_partition_error(action: Action, lost: str) -> TrialbootError | Non
     if isinstance(action, SecureRollback | ForgetOnce):
         return None
     if isinstance(action, Keep):
-        return VaultError(f"{lost}: nothing can be kept for the boot loader")
+        return BootStoreError(f"{lost}: nothing can be kept for the boot loader")
     return LoaderError(f"{lost}: the boot loader's files are there")
 
 
 def may_restore_host_default(trial: Trial, failed: Action) -> bool:
-    """Return whether the host may get its default back after the vault has refused an action.
+    """Return whether the host may get its default back after the boot store has refused an action.
 
     That is the last resort for a known-good that cannot be repaired: a boot without a trial is
     better than a menu that waits for input. But during or after a failed trial, the host's own

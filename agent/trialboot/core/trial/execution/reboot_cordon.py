@@ -7,12 +7,12 @@ may no longer be true.
 from dataclasses import replace
 from typing import Final
 
+from trialboot.core.shared_terms import Phase
 from trialboot.core.timestamp import Timestamp
 from trialboot.core.trial.machine.node_updates import make_node_update_action
-from trialboot.core.trial.node import TRIAL_BEGINS, DesiredState
+from trialboot.core.trial.node_state import TRIAL_BEGINS, DesiredState
 from trialboot.core.trial.state import Trial, last_failure_reason
-from trialboot.core.trial.values import AT_REST, Choice
-from trialboot.core.words import Phase
+from trialboot.core.trial.values import AT_REST, BootTarget
 
 AHEAD: Final = "TrialAhead"
 """The reason of the desired state before a trial."""
@@ -25,7 +25,7 @@ OBSERVING: Final = "Observing"
 """The reason of the desired state of a node that was disarmed."""
 
 
-def desired_state_before_trial(trial: Trial, candidate: Choice, at: Timestamp) -> DesiredState:
+def desired_state_before_trial(trial: Trial, candidate: BootTarget, at: Timestamp) -> DesiredState:
     """Return the desired state for a reboot into the candidate, to keep pods off until proven."""
     return make_node_update_action(
         trial, at, AHEAD, f"this reboot tries {candidate.boot_set.release}"

@@ -10,7 +10,7 @@ from collections.abc import Iterable
 
 from trialboot.core.boot_set import BootSet
 from trialboot.core.facts import Unknown
-from trialboot.core.loaders.menu import KNOWN_GOOD, Menu, resolve_next_boot_entry
+from trialboot.core.menus.menu import KNOWN_GOOD, Menu, resolve_next_boot_entry
 
 
 def why_rollback_waits(work: str | Unknown) -> str:

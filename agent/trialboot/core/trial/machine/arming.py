@@ -4,11 +4,12 @@ from dataclasses import replace
 
 from trialboot.core.boot_set import BootSet
 from trialboot.core.facts import Unknown
+from trialboot.core.shared_terms import Phase, short_fingerprint
 from trialboot.core.timeline_tags import TimelineTag
 from trialboot.core.timestamp import Timestamp
 from trialboot.core.trial.blame import describe_new_version, find_failure
 from trialboot.core.trial.events import SnapshotTaken, UnknownForLong
-from trialboot.core.trial.machine import doubt, drill, failures, guard
+from trialboot.core.trial.machine import drill, failures, probation_guard, second_trial
 from trialboot.core.trial.machine.hold_expiry import end_hold_if_expired
 from trialboot.core.trial.machine.loader_plan import find_foreign_one_shot, why_one_shot_is_wrong
 from trialboot.core.trial.machine.node_updates import make_node_update_action
@@ -26,8 +27,7 @@ from trialboot.core.trial.state import (
     with_timeline_entry,
     without_candidate,
 )
-from trialboot.core.trial.values import Armed, Choice, Pinned, Refused
-from trialboot.core.words import Phase, short_fingerprint
+from trialboot.core.trial.values import Armed, BootTarget, Pinned, Refused
 
 
 def on_snapshot(trial: Trial, event: SnapshotTaken, policy: Policy) -> Decision:
@@ -37,21 +37,21 @@ def on_snapshot(trial: Trial, event: SnapshotTaken, policy: Policy) -> Decision:
     trial = end_hold_if_expired(trial, event.at, clock_is_right=event.clock_is_right)
     if not policy.armed:
         return _unpin_and_uncordon(_record_objections(trial, event), event)
-    before, trial = trial, guard.end_guard_or_probation(trial, event, policy)
+    before, trial = trial, probation_guard.end_guard_or_probation(trial, event, policy)
     # If a guard has ended, the snapshot counts again: `guard.updated_snapshot_if_guard_ended`.
     if not isinstance(pin := trial.pin, Pinned) or desired_loader(trial) != desired_loader(before):
         return Decision(trial=trial)
-    if isinstance(wanted := event.wanted, Choice) and wanted.update:
+    if isinstance(wanted := event.wanted, BootTarget) and wanted.update:
         trial = failures.with_missing_blame(trial, {wanted.boot_set.fingerprint: wanted.update})
         trial = failures.withdraw_ended_failures(trial, event.at, wanted)
-    trial = _forget_lost_one_shots(doubt.end_pause_if_due(trial, event, policy), event)
+    trial = _forget_lost_one_shots(second_trial.end_pause_if_due(trial, event, policy), event)
     trial = _on_snapshot_while_pinned(trial, event, pin.known_good)
     if desired_loader(trial) != desired_loader(before):
         return Decision(trial=trial)
     # That each boot uses up the one-shot of a guard is no news.
     if not one_shot_for_probation(trial) and (words := why_one_shot_is_wrong(trial, event)):
         trial = with_timeline_entry(trial, event.at, words)
-    return Decision(trial=guard.set_guard(trial, event))
+    return Decision(trial=probation_guard.set_probation_guard(trial, event))
 
 
 def _forget_lost_one_shots(trial: Trial, event: SnapshotTaken) -> Trial:
@@ -60,7 +60,7 @@ def _forget_lost_one_shots(trial: Trial, event: SnapshotTaken) -> Trial:
     if (
         trial.loses_once
         and refused
-        and isinstance(wanted, Choice)
+        and isinstance(wanted, BootTarget)
         and refused.fingerprint != wanted.boot_set.fingerprint
     ):
         return replace(trial, lost=None)
@@ -103,7 +103,7 @@ def _on_snapshot_while_pinned(trial: Trial, event: SnapshotTaken, good: BootSet)
 
 
 def _on_snapshot_before_drill(
-    trial: Trial, event: SnapshotTaken, wanted: Choice, good: BootSet
+    trial: Trial, event: SnapshotTaken, wanted: BootTarget, good: BootSet
 ) -> Trial:
     """Prepare a drill, or call it off and decide as if there were none."""
     if once := find_foreign_one_shot(trial, event):
@@ -138,12 +138,12 @@ def _record_objections(trial: Trial, event: SnapshotTaken) -> Trial:
 
 
 def _on_snapshot_at_rest(
-    trial: Trial, event: SnapshotTaken, wanted: Choice, good: BootSet
+    trial: Trial, event: SnapshotTaken, wanted: BootTarget, good: BootSet
 ) -> Trial:
     if wanted.boot_set.fingerprint == good.fingerprint:
         trial = replace(trial, refused=None)
         if trial.phase is Phase.RECOVERED:
-            words = "the change that failed is gone from this host"
+            words = "the update that failed is gone from this host"
             trial = with_timeline_entry(without_candidate(trial), event.at, words)
         return trial
     if trial.hold or find_failure(trial.condemned, wanted):
@@ -152,16 +152,16 @@ def _on_snapshot_at_rest(
         return _refuse_boot_set(trial, event.at, wanted)
     if once := find_foreign_one_shot(trial, event):
         # Arm nothing now: the first snapshot after that boot arms the change.
-        why = f"{_describe_foreign_one_shot(once)}; the change is tried after that"
+        why = f"{_describe_foreign_one_shot(once)}; the update is tried after that"
         return _refuse_boot_set(
             trial, event.at, replace(wanted, obstacles=(why,)), tag=TimelineTag.POSTPONED
         )
-    story = trial.story if failures.is_rest_of_last_failure(trial, wanted) else ()
+    story = trial.story if failures.is_last_failure_without_firmware(trial, wanted) else ()
     return _arm_candidate(replace(trial, story=story), event.at, wanted)
 
 
 def _on_snapshot_while_armed(
-    trial: Trial, event: SnapshotTaken, wanted: Choice, good: BootSet
+    trial: Trial, event: SnapshotTaken, wanted: BootTarget, good: BootSet
 ) -> Trial:
     at, armed, disarmed = event.at, trial.candidate, without_candidate(trial)
     fingerprint = wanted.boot_set.fingerprint
@@ -172,7 +172,7 @@ def _on_snapshot_while_armed(
         )
         return _on_snapshot_at_rest(disarmed, event, wanted, good)
     if trial.hold:
-        words = "the operator holds changes"
+        words = "the operator holds updates"
         return with_timeline_entry(disarmed, at, words, TimelineTag.WITHDRAWN)
     if obstacles_and_objections(trial, wanted):
         # This can happen to an armed candidate: a module may have come into use since.
@@ -182,20 +182,20 @@ def _on_snapshot_while_armed(
         stage = Armed(armed, trial.replaced, alone=bool(trial.alone), since=trial.armed_at)
         return replace(trial, stage=stage)
     if fingerprint == good.fingerprint:
-        words = "the change was undone"
+        words = "the update was undone"
     elif find_failure(trial.condemned, wanted):
-        words = "the host is back at a boot set that has failed: not tried again"
+        words = "the host is back at an update that has failed: not tried again"
     else:
         return _arm_candidate(trial, at, wanted)
     return with_timeline_entry(disarmed, at, words)
 
 
-def _describe_foreign_one_shot(once: Choice) -> str:
+def _describe_foreign_one_shot(once: BootTarget) -> str:
     return f"somebody has set «{once.entry}» to boot once"
 
 
 def _refuse_boot_set(
-    trial: Trial, at: Timestamp, wanted: Choice, *, tag: TimelineTag = TimelineTag.NONE
+    trial: Trial, at: Timestamp, wanted: BootTarget, *, tag: TimelineTag = TimelineTag.NONE
 ) -> Trial:
     """Record why a boot set is not tried. The boot loader's default is the known-good already."""
     refused = Refused(
@@ -213,7 +213,7 @@ def _refuse_boot_set(
     return with_timeline_entry(replace(trial, refused=refused), at, words, tag)
 
 
-def _arm_candidate(trial: Trial, at: Timestamp, wanted: Choice) -> Trial:
+def _arm_candidate(trial: Trial, at: Timestamp, wanted: BootTarget) -> Trial:
     replaced = trial.candidate if trial.phase is Phase.ARMED else None
     stage = Armed(wanted, replaced, alone=trial.alone == wanted.boot_set.fingerprint, since=at)
     trial = replace(trial, stage=stage, refused=None, lack=None)
@@ -221,7 +221,7 @@ def _arm_candidate(trial: Trial, at: Timestamp, wanted: Choice) -> Trial:
         f"{wanted.summary or wanted.boot_set.release} "
         f"({short_fingerprint(wanted.boot_set.fingerprint)})"
     )
-    if first := doubt.first_doubt(trial, wanted.boot_set.fingerprint):
+    if first := second_trial.first_inconclusive_failure(trial, wanted.boot_set.fingerprint):
         name += f", for a second trial; the first was inconclusive: {first.why}"
     elif earlier := failures.find_ended_blame(trial, wanted):
         name += f", for a new trial with {describe_new_version(earlier.ended_by)}"

@@ -3,11 +3,12 @@
 from dataclasses import replace
 
 from trialboot.core.facts import Unknown
+from trialboot.core.shared_terms import Phase, short_fingerprint
 from trialboot.core.timeline_tags import TimelineTag
 from trialboot.core.trial.events import FALLBACK, PICKED, Booted
-from trialboot.core.trial.machine import doubt, drill, failures
-from trialboot.core.trial.machine.ending import end_trial_as_failed, mark_stranded
+from trialboot.core.trial.machine import drill, failures, second_trial
 from trialboot.core.trial.machine.node_updates import make_node_update_action
+from trialboot.core.trial.machine.trial_end import end_trial_as_failed, mark_stranded
 from trialboot.core.trial.policy import Policy
 from trialboot.core.trial.state import (
     Decision,
@@ -20,8 +21,7 @@ from trialboot.core.trial.state import (
     without_candidate,
 )
 from trialboot.core.trial.this_boot import without_verdict
-from trialboot.core.trial.values import Armed, Choice, LostOneShots, Started
-from trialboot.core.words import Phase, short_fingerprint
+from trialboot.core.trial.values import Armed, BootTarget, LostOneShots, Started
 
 
 def on_boot(trial: Trial, event: Booted, policy: Policy) -> Decision:
@@ -29,7 +29,7 @@ def on_boot(trial: Trial, event: Booted, policy: Policy) -> Decision:
     if event.boot == trial.boot and (
         trial.running is not None or isinstance(event.running, Unknown)
     ):
-        if isinstance(event.running, Choice) and not trial.pinned:
+        if isinstance(event.running, BootTarget) and not trial.pinned:
             # What ran may be gone from the disk: a provisional boot set has taken its place.
             trial = replace(trial, running=event.running)
         return Decision(trial=trial)
@@ -56,7 +56,7 @@ def _on_boot_in_observe_mode(trial: Trial, event: Booted) -> Decision:
     return _disarm_candidate(trial, event, "observe mode: the trial was given up")
 
 
-def _dispatch_boot_by_phase(trial: Trial, event: Booted, running: Choice) -> Decision:
+def _dispatch_boot_by_phase(trial: Trial, event: Booted, running: BootTarget) -> Decision:
     if trial.drill:
         return drill.on_boot(trial, event, running)
     match trial.phase:
@@ -70,7 +70,7 @@ def _dispatch_boot_by_phase(trial: Trial, event: Booted, running: Choice) -> Dec
             return Decision(trial=trial)
 
 
-def _on_boot_while_armed(trial: Trial, event: Booted, running: Choice) -> Decision:
+def _on_boot_while_armed(trial: Trial, event: Booted, running: BootTarget) -> Decision:
     if is_known_good(trial, running):
         return _on_known_good_booted_instead(trial, event)
     if is_failed_boot_set(trial, running.boot_set):
@@ -130,9 +130,9 @@ def _on_candidate_one_shot_gone(trial: Trial, event: Booted) -> Decision:
 def _fail_candidate(trial: Trial, event: Booted, how: str, guess: str = "") -> Decision:
     """Fail a candidate that ended without a verdict. `guess` stands in for an unknown cause."""
     release = _candidate_release(trial)
-    cause = doubt.why_end_is_final(trial, event, release)
+    cause = second_trial.why_no_second_trial(trial, event, release)
     why = ": ".join(filter(None, (f"{release} {how}", cause or guess)))
-    has_hung = bool(cause) and not doubt.find_crash(event, release)
+    has_hung = bool(cause) and not second_trial.find_crash(event, release)
     return end_trial_as_failed(
         replace(trial, lost=None), event.at, why, in_doubt=not cause, may_split=not has_hung
     )
@@ -155,10 +155,12 @@ def _is_own_one_shot_pending(trial: Trial, event: Booted) -> bool:
     overwritten. Then the candidate counts as tried, because it must not be tried twice.
     """
     once = event.once
-    return event.once_pending and (not isinstance(once, Choice) or is_own_one_shot(trial, once))
+    return event.once_pending and (
+        not isinstance(once, BootTarget) or is_own_one_shot(trial, once)
+    )
 
 
-def _is_armed_candidate_running(trial: Trial, event: Booted, running: Choice) -> bool:
+def _is_armed_candidate_running(trial: Trial, event: Booted, running: BootTarget) -> bool:
     """Return whether the running boot set was armed; its files may have changed since.
 
     After a power cut before the new one-shot was set, the replaced candidate runs. A candidate
@@ -168,9 +170,9 @@ def _is_armed_candidate_running(trial: Trial, event: Booted, running: Choice) ->
         return True
     replaced = trial.replaced if event.once_pending else None
     return any(
-        is_same_entry_or_boot_set(running, choice)
-        for choice in (trial.candidate, replaced)
-        if choice is not None
+        is_same_entry_or_boot_set(running, target)
+        for target in (trial.candidate, replaced)
+        if target is not None
     )
 
 
@@ -179,7 +181,7 @@ def _disarm_candidate(trial: Trial, event: Booted, words: str) -> Decision:
     return Decision(trial=with_timeline_entry(without_candidate(trial), event.at, words))
 
 
-def _on_boot_during_trial(trial: Trial, event: Booted, running: Choice) -> Decision:
+def _on_boot_during_trial(trial: Trial, event: Booted, running: BootTarget) -> Decision:
     candidate = trial.candidate
     if candidate and running.boot_set.fingerprint == candidate.boot_set.fingerprint:
         return Decision(trial=trial)
@@ -196,7 +198,7 @@ def _candidate_release(trial: Trial) -> str:
     return trial.candidate.boot_set.release if trial.candidate else "the candidate"
 
 
-def _on_boot_after_failed_trial(trial: Trial, event: Booted, running: Choice) -> Decision:
+def _on_boot_after_failed_trial(trial: Trial, event: Booted, running: BootTarget) -> Decision:
     if is_known_good(trial, running):
         words = f"back on the known-good {running.boot_set.release}"
         return Decision(trial=with_timeline_entry(trial, event.at, words))

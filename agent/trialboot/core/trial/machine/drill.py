@@ -10,10 +10,11 @@ A boot without a network keeps running until its verdict triggers a reboot, as a
 
 from dataclasses import dataclass, replace
 from datetime import datetime
-from typing import Final
+from typing import ClassVar, Final
 
 from trialboot.core.boot_set import BootSet
 from trialboot.core.facts import BootId, EntryId
+from trialboot.core.shared_terms import KNOWN_GOOD, Outcome, Phase
 from trialboot.core.timeline_tags import TimelineTag
 from trialboot.core.timestamp import NEVER, Timestamp
 from trialboot.core.trial.actions import Reboot, Repair
@@ -29,8 +30,7 @@ from trialboot.core.trial.state import (
     with_timeline_entry,
 )
 from trialboot.core.trial.this_boot import without_verdict
-from trialboot.core.trial.values import Choice, Drill, Drilled, Failure, Steady
-from trialboot.core.words import KNOWN_GOOD, Outcome, Phase
+from trialboot.core.trial.values import BootTarget, Drill, DrillFault, DrillResult, Steady
 
 CUT_OFF: Final = (
     "this boot has no network, for a drill, and is left by itself: «trialboot drill --call-off» "
@@ -58,11 +58,11 @@ def why_phase_forbids_drill(phase: Phase, *, pinned: bool) -> str:
     return ""
 
 
-def _why_host_not_ready_for_drill(trial: Trial, running: Choice) -> str:
+def _why_host_not_ready_for_drill(trial: Trial, running: BootTarget) -> str:
     if not is_known_good(trial, running):
         return "what runs is not the known-good: a reboot leads back to that"
     if trial.hold:
-        return "the operator holds all changes: «trialboot release» first"
+        return "the operator holds all updates: «trialboot release» first"
     if trial.drill:
         waits = "a drill waits for its boot already: «trialboot drill --call-off» cancels it"
         return CUT_OFF if is_network_drill_active(trial) else waits
@@ -107,12 +107,12 @@ def cancel_drill(trial: Trial, at: Timestamp, why: str) -> Trial:
     return with_timeline_entry(replace(trial, stage=Steady()), at, words)
 
 
-def why_drill_must_be_cancelled(trial: Trial, wanted: Choice, good: BootSet) -> str:
+def why_drill_must_be_cancelled(trial: Trial, wanted: BootTarget, good: BootSet) -> str:
     """Return why the host's next boot is no longer suitable for a drill; empty if it is."""
     if trial.hold:
-        return "the operator holds all changes"
+        return "the operator holds all updates"
     if wanted.boot_set.fingerprint != good.fingerprint:
-        return f"the next boot brings a change ({wanted.boot_set.release})"
+        return f"the next boot brings an update ({wanted.boot_set.release})"
     if wanted.entry == KNOWN_GOOD:
         return "the menu has no entry for the known-good but our own"
     return wanted.obstacles[0] if wanted.obstacles else ""
@@ -123,7 +123,7 @@ def with_entry(trial: Trial, entry: EntryId) -> Trial:
     return replace(trial, stage=Steady(trial.drill and replace(trial.drill, entry=entry)))
 
 
-def on_boot(trial: Trial, event: Booted, running: Choice) -> Decision:
+def on_boot(trial: Trial, event: Booted, running: BootTarget) -> Decision:
     """End a drill in the boot after it. The node is cordoned until that boot is proven."""
     drill = trial.drill
     if drill is None or event.boot == drill.boot:
@@ -131,7 +131,7 @@ def on_boot(trial: Trial, event: Booted, running: Choice) -> Decision:
     is_back = running.entry == KNOWN_GOOD and is_known_good(trial, running)
     survived = is_back and bool(event.failed_at) and (drill.cut_off is None or bool(drill.left))
     text = _describe_drill_result(event, drill, is_back=is_back)
-    drilled = Drilled(
+    drilled = DrillResult(
         failure=drill.failure, at=event.at, boot=event.boot, survived=survived, text=text
     )
     trial = with_timeline_entry(replace(trial, stage=Steady(), drilled=drilled), event.at, text)
@@ -140,12 +140,12 @@ def on_boot(trial: Trial, event: Booted, running: Choice) -> Decision:
 
 def is_network_drill_boot(drill: Drill, event: Booted) -> bool:
     """Return whether a boot has lost its network for a drill."""
-    return drill.failure is Failure.NETWORK and event.failed == event.boot
+    return drill.failure is DrillFault.NETWORK and event.failed == event.boot
 
 
 def on_network_drill_boot(trial: Trial, event: Booted, drill: Drill) -> Decision:
     """Record that this boot has no network, and wait for its verdict, whatever it has loaded."""
-    running = event.running if isinstance(event.running, Choice) else None
+    running = event.running if isinstance(event.running, BootTarget) else None
     trial = replace(without_verdict(trial, event.boot), running=running)
     if drill.cut_off == event.boot:
         return Decision(trial=trial)
@@ -221,8 +221,10 @@ def _describe_downtime(failed_at: Timestamp, at: Timestamp) -> str:
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
-class Order:
+class DrillOrder:
     """The stored order to fail. A boot records that it obeys the order before it fails."""
+
+    STORED_AS: ClassVar[str] = "Order"
 
     at: Timestamp
     """`Drill.at` of the drill to which the order belongs."""

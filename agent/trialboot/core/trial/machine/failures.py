@@ -6,7 +6,7 @@ from itertools import dropwhile
 from typing import Final
 
 from trialboot.core.boot_set import Fingerprint
-from trialboot.core.nextboot.firmware_parts import part_subject, select_firmware_parts
+from trialboot.core.shared_terms import Phase
 from trialboot.core.timeline_tags import BLESSINGS, TimelineTag
 from trialboot.core.timestamp import Timestamp
 from trialboot.core.trial import blame
@@ -16,14 +16,14 @@ from trialboot.core.trial.state import (
     with_timeline_entry,
     without_candidate,
 )
-from trialboot.core.trial.values import AT_REST, Blame, Choice, Condemned, TimelineEntry
-from trialboot.core.update import Dependency, Update, dependency_name
-from trialboot.core.words import Phase
+from trialboot.core.trial.values import AT_REST, Blame, BootTarget, Failure, TimelineEntry
+from trialboot.core.update.firmware_parts import part_subject, select_firmware_parts
+from trialboot.core.update.update import Dependency, Update, dependency_name
 
 MAX_WITHDRAWN: Final = 8
 
 
-def add_failure(trial: Trial, failed: Condemned, candidate: Choice) -> Trial:
+def add_failure(trial: Trial, failed: Failure, candidate: BootTarget) -> Trial:
     """Add a failure, with the versions of its dependencies that have had their trial before.
 
     So a CNI that changes back and forth causes no further trials.
@@ -41,13 +41,13 @@ def add_failure(trial: Trial, failed: Condemned, candidate: Choice) -> Trial:
     return replace(trial, condemned=(*trial.condemned, failed))
 
 
-def find_ended_blame(trial: Trial, candidate: Choice) -> Blame | None:
+def find_ended_blame(trial: Trial, candidate: BootTarget) -> Blame | None:
     """Return the blame for an update's last failure, if a changed dependency has ended that."""
     failed = blame.find_failure(list_withdrawn_failures(trial), candidate)
     return failed.blame if failed and failed.blame and failed.blame.ended_by else None
 
 
-def is_rest_of_last_failure(trial: Trial, wanted: Choice) -> bool:
+def is_last_failure_without_firmware(trial: Trial, wanted: BootTarget) -> bool:
     """Return whether a boot set is the update of the last trial without its failed firmware.
 
     trialboot derives that boot set by itself, so it is no fix, and the rollback is still news.
@@ -65,7 +65,7 @@ def is_rest_of_last_failure(trial: Trial, wanted: Choice) -> bool:
     return wanted.boot_set.release == failed.release and not suspects <= present
 
 
-def _list_moments_since_failure(trial: Trial, failed: Condemned) -> tuple[TimelineEntry, ...]:
+def _list_moments_since_failure(trial: Trial, failed: Failure) -> tuple[TimelineEntry, ...]:
     """Return the story from a failure on; empty if the story is that of a later trial."""
     places = [place for place, moment in enumerate(trial.story) if moment.at == failed.at]
     return trial.story[places[-1] :] if places else ()
@@ -89,11 +89,11 @@ def with_missing_blame(trial: Trial, updates: Mapping[Fingerprint, Update | None
     return trial if condemned == trial.condemned else replace(trial, condemned=condemned)
 
 
-def clear_passed_parts(trial: Trial, passed: Choice) -> Trial:
+def clear_passed_parts(trial: Trial, passed: BootTarget) -> Trial:
     """Record in each failure which of its parts have passed a trial since."""
     parts = {*passed.update.parts} if passed.update else set()
 
-    def clear(failed: Condemned) -> Condemned:
+    def clear(failed: Failure) -> Failure:
         if failed.blame is None:
             return failed
         cleared = parts.intersection(failed.blame.parts).union(failed.blame.cleared)
@@ -102,13 +102,13 @@ def clear_passed_parts(trial: Trial, passed: Choice) -> Trial:
     return replace(trial, condemned=tuple(map(clear, trial.condemned)))
 
 
-def withdraw_ended_failures(trial: Trial, at: Timestamp, wanted: Choice) -> Trial:
+def withdraw_ended_failures(trial: Trial, at: Timestamp, wanted: BootTarget) -> Trial:
     """Withdraw each failure of which a dependency has changed, once its rollback is over."""
     if trial.phase not in AT_REST or trial.running is None or trial.wants_reboot:
         return trial
     failures = trial.condemned
     for failed in (*failures, *(each for each in trial.forgiven if each.in_doubt)):
-        if changed := blame.find_what_ends(failed, failures, wanted):
+        if changed := blame.find_dependency_that_ends_failure(failed, failures, wanted):
             trial = _withdraw(trial, at, (failed,), changed)
     return trial
 
@@ -129,14 +129,12 @@ def withdraw_failure(trial: Trial, at: Timestamp, fingerprint: str) -> Trial:
     return _withdraw(trial, at, same)
 
 
-def _withdraw(
-    trial: Trial, at: Timestamp, ended: Collection[Condemned], changed: str = ""
-) -> Trial:
+def _withdraw(trial: Trial, at: Timestamp, ended: Collection[Failure], changed: str = "") -> Trial:
     """Withdraw failures because of a `changed` dependency, or else for the operator."""
     is_last = any(each in ended for each in trial.condemned[-1:])
     if is_last and trial.phase in {Phase.RECOVERED, Phase.STRANDED}:
         trial = without_candidate(trial)
-    doubts = (each for each in trial.forgiven if each.in_doubt and each not in ended)
+    inconclusive_ones = (each for each in trial.forgiven if each.in_doubt and each not in ended)
     marked = (
         replace(each, in_doubt=False, blame=each.blame and replace(each.blame, ended_by=changed))
         for each in ended
@@ -146,6 +144,6 @@ def _withdraw(
     trial = replace(
         trial,
         condemned=tuple(each for each in trial.condemned if each not in ended),
-        forgiven=(*doubts, *withdrawn[-MAX_WITHDRAWN:]),
+        forgiven=(*inconclusive_ones, *withdrawn[-MAX_WITHDRAWN:]),
     )
     return with_timeline_entry(trial, at, f"{withdrawn[-1].release} may be tried again {why}")

@@ -10,6 +10,7 @@
 from dataclasses import replace
 
 from trialboot.core.boot_set import BootSet
+from trialboot.core.shared_terms import Phase
 from trialboot.core.trial.actions import (
     Action,
     BootOnce,
@@ -40,8 +41,7 @@ from trialboot.core.trial.state import (
     is_same_entry_or_boot_set,
     one_shot_for_probation,
 )
-from trialboot.core.trial.values import Choice
-from trialboot.core.words import Phase
+from trialboot.core.trial.values import BootTarget
 
 
 def with_loader_actions(before: Trial, decision: Decision, event: Event) -> Decision:
@@ -63,16 +63,16 @@ def with_loader_actions(before: Trial, decision: Decision, event: Event) -> Deci
     return Decision(trial=after, todo=(*_plan(before, after, event, default), *rest))
 
 
-def find_foreign_one_shot(trial: Trial, event: Event) -> Choice | None:
+def find_foreign_one_shot(trial: Trial, event: Event) -> BootTarget | None:
     """Return a one-shot that somebody else has set, for example with grub-reboot; or None.
 
     One that boots what has failed counts as ours, and so does one for what we would arm anyway.
     """
     once = event.once if isinstance(event, Booted | SnapshotTaken | UnknownForLong) else None
-    if not isinstance(once, Choice):
+    if not isinstance(once, BootTarget):
         return None
     wanted = event.wanted if isinstance(event, SnapshotTaken) else None
-    as_wanted = isinstance(wanted, Choice) and is_same_entry_or_boot_set(once, wanted)
+    as_wanted = isinstance(wanted, BootTarget) and is_same_entry_or_boot_set(once, wanted)
     as_wanted &= one_shot_for_probation(trial) is None
     ours = as_wanted or is_own_one_shot(trial, once) or find_failure(trial.condemned, once)
     return None if ours else once
@@ -85,7 +85,7 @@ def why_one_shot_is_wrong(trial: Trial, event: Event) -> str:
     if not isinstance(event, SnapshotTaken) or (desired and trial.running is None):
         return ""
     once = event.once
-    if isinstance(once, Choice) and find_failure(trial.condemned, once):
+    if isinstance(once, BootTarget) and find_failure(trial.condemned, once):
         return (
             f"a one-shot led to {once.boot_set.release}, which has failed here: deleted "
             "(«trialboot retry» first)"
@@ -103,7 +103,8 @@ def _plan(before: Trial, after: Trial, event: Event, default: BootSet) -> tuple[
     is_spent = not forget and _is_one_shot_spent(before, after, event)
     clean_up = (ForgetOnce(spent=True),) if is_spent else ()
     pin = PinKnownGood(default)
-    # After a refusal of the vault, the state returns to the default that the loader still has.
+    # After a refusal of the boot store, the state returns to the default that the loader still
+    # has.
     move = () if default == old.default or isinstance(event, KeepFailed) else (pin,)
     if once and (once != old.one_shot or is_wrong):
         if default != after.known_good:

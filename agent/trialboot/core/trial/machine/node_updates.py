@@ -6,7 +6,7 @@ from typing import Final
 
 from trialboot.core.timestamp import Timestamp
 from trialboot.core.trial.actions import UpdateNode
-from trialboot.core.trial.node import DesiredState, Notice
+from trialboot.core.trial.node_state import DesiredState, Notice
 from trialboot.core.trial.state import Trial
 
 NODE_STATES: Final[Mapping[str, tuple[bool, str, str]]] = MappingProxyType(

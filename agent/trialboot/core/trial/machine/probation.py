@@ -12,12 +12,13 @@ from itertools import pairwise
 from typing import Final
 
 from trialboot.core.boot_set import BootSet, Fingerprint
+from trialboot.core.shared_terms import Phase
 from trialboot.core.timestamp import seconds_between
 from trialboot.core.trial.boot_end import BootEnd, Ending
 from trialboot.core.trial.events import PICKED, Booted, Recalled
-from trialboot.core.trial.machine.ending import end_trial_as_failed, with_reboot
-from trialboot.core.trial.machine.guard import revoke_blessing
 from trialboot.core.trial.machine.node_updates import make_node_update_action
+from trialboot.core.trial.machine.probation_guard import revoke_blessing
+from trialboot.core.trial.machine.trial_end import end_trial_as_failed, with_reboot
 from trialboot.core.trial.policy import Policy
 from trialboot.core.trial.state import (
     Decision,
@@ -32,14 +33,13 @@ from trialboot.core.trial.state import (
 )
 from trialboot.core.trial.values import (
     AT_REST,
-    Choice,
-    Condemned,
+    BootTarget,
+    Failure,
     LostOneShots,
     Pinned,
     Probation,
     Started,
 )
-from trialboot.core.words import Phase
 
 CRASHES: Final = 2
 """The proven crashes that fail a probation."""
@@ -196,7 +196,7 @@ def _with_crash_baseline(
     return replace(probation, usual_crashes=crashes, usual_abrupt_ends=len(usual))
 
 
-def _on_one_shot_lost(trial: Trial, event: Booted, guard: Choice) -> Trial:
+def _on_one_shot_lost(trial: Trial, event: Booted, guard: BootTarget) -> Trial:
     """Allow for one lost one-shot. After the second the host stays on the previous known-good."""
     release, how = guard.boot_set.release, event.unproven or "its one-shot was not used"
     if not trial.once_lost:
@@ -207,7 +207,7 @@ def _on_one_shot_lost(trial: Trial, event: Booted, guard: Choice) -> Trial:
 
 
 def _roll_back_failed_probation(trial: Trial, event: Booted) -> Decision | None:
-    """Return the way back from a failed probation; None if there is no need or no way."""
+    """Return the fallback from a failed probation; None if there is no need or no way."""
     probation, earlier, running = trial.probation, usable_previous_known_good(trial), trial.running
     if probation is None or earlier is None or running is None:
         return None
@@ -248,7 +248,7 @@ def on_recall(trial: Trial, event: Recalled, policy: Policy) -> Decision:
     why = (
         f"{good.release} {'has failed its soak' if event.in_soak else 'is recalled'}: {event.why}"
     )
-    failed = Condemned(
+    failed = Failure(
         fingerprint=good.fingerprint,
         release=good.release,
         why=why,
@@ -258,7 +258,7 @@ def on_recall(trial: Trial, event: Recalled, policy: Policy) -> Decision:
         in_doubt=event.in_doubt,
     )
     is_back = is_previous_known_good_running(trial)
-    # It stays in the vault, because the running kernel may use its kept modules and firmware.
+    # It stays in the boot store, because the running kernel may use its kept modules and firmware.
     kept = None if is_back and one_shot_for_probation(trial) else good
     pin = Pinned(earlier, kept, wants_reboot="" if is_back else why)
     trial = replace(without_candidate(trial), pin=pin)  # the next snapshot arms a candidate again

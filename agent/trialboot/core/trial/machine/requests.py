@@ -7,6 +7,7 @@ If `why_request_refused` returns a reason, the event changes nothing.
 from dataclasses import replace
 
 from trialboot.core.boot_set import BootSet
+from trialboot.core.shared_terms import Phase
 from trialboot.core.timeline_tags import TimelineTag
 from trialboot.core.timestamp import Timestamp
 from trialboot.core.trial.events import (
@@ -21,20 +22,20 @@ from trialboot.core.trial.events import (
     Retried,
     RolledBack,
 )
-from trialboot.core.trial.machine.doubt import without_doubts
 from trialboot.core.trial.machine.drill import (
     CUT_OFF,
     why_drill_cannot_be_cancelled,
     why_drill_cannot_start,
 )
-from trialboot.core.trial.machine.ending import (
+from trialboot.core.trial.machine.failures import withdraw_failure
+from trialboot.core.trial.machine.node_updates import make_node_update_action
+from trialboot.core.trial.machine.second_trial import without_inconclusive_failures
+from trialboot.core.trial.machine.trial_end import (
     bless_candidate,
     end_trial_as_failed,
     mark_recovered,
     with_reboot,
 )
-from trialboot.core.trial.machine.failures import withdraw_failure
-from trialboot.core.trial.machine.node_updates import make_node_update_action
 from trialboot.core.trial.policy import Policy
 from trialboot.core.trial.state import (
     Decision,
@@ -48,8 +49,15 @@ from trialboot.core.trial.state import (
     without_candidate,
 )
 from trialboot.core.trial.this_boot import with_all_checks_passed
-from trialboot.core.trial.values import AT_REST, MAX_ALLOWED, Armed, Choice, Hold, Pinned, Started
-from trialboot.core.words import Phase
+from trialboot.core.trial.values import (
+    AT_REST,
+    MAX_ALLOWED,
+    Armed,
+    BootTarget,
+    Hold,
+    Pinned,
+    Started,
+)
 
 _UNARMED = "this host is not armed: its boot loader is its own (trialboot arm)"
 _UNKNOWN = "what runs is not known yet: try again in a moment"
@@ -66,7 +74,7 @@ def why_request_refused(trial: Trial, event: Event, policy: Policy) -> str:
     if isinstance(event, Held | GoesAlone | RolledBack | Blessed) and not policy.armed:
         return _UNARMED
     if isinstance(event, GoesAlone):
-        return "" if trial.phase is Phase.ARMED else "no change waits for a reboot here"
+        return "" if trial.phase is Phase.ARMED else "no update waits for a reboot here"
     return (
         _why_rollback_or_bless_refused(trial, event)
         if isinstance(event, RolledBack | Blessed)
@@ -86,17 +94,17 @@ def _why_rollback_or_bless_refused(trial: Trial, event: RolledBack | Blessed) ->
 
 
 def on_retry_request(trial: Trial, event: Retried) -> Decision:
-    """Forgive all failures, doubts and crashes, and withdraw what was reported to the fleet."""
+    """Forgive all failures and crashes, and withdraw what was reported on the board."""
     if event.only:
         return Decision(trial=withdraw_failure(trial, event.at, event.only))
     waits = trial.phase in {Phase.RECOVERED, Phase.STRANDED}
     probation = trial.probation and replace(trial.probation, crashes=0, abrupt_ends=0, cause="")
     trial = replace(with_probation(trial, probation), forgiven_at=event.at)
     if not (waits or trial.condemned or trial.report_only or trial.loses_once):
-        return Decision(trial=without_doubts(trial))
+        return Decision(trial=without_inconclusive_failures(trial))
     if waits:
         trial = without_candidate(trial)
-    trial = without_doubts(trial)
+    trial = without_inconclusive_failures(trial)
     # Without any comparison, older releases can read the record again.
     blamed = tuple(replace(c, comparison=None) for c in trial.condemned if not c.is_shared)
     forgiven = blamed if trial.condemned else trial.forgiven
@@ -139,7 +147,7 @@ def on_hold_released(trial: Trial, event: Released) -> Decision:
     """End a hold: the next snapshot may arm the change."""
     if trial.hold is None:
         return Decision(trial=trial)
-    words = "released by the operator: changes are tried again"
+    words = "released by the operator: updates are tried again"
     return Decision(trial=with_timeline_entry(replace(trial, hold=None), event.at, words))
 
 
@@ -151,7 +159,7 @@ def on_request_to_bypass_fleet(trial: Trial, event: GoesAlone, policy: Policy) -
     if why_request_refused(trial, event, policy) or trial.candidate is None:
         return Decision(trial=trial)
     boot_set = trial.candidate.boot_set
-    words = f"{boot_set.release} is tried here without the fleet's permission: {event.why}"
+    words = f"{boot_set.release} is tried here without waiting for its turn: {event.why}"
     stage = Armed(trial.candidate, trial.replaced, alone=True, since=trial.armed_at)
     trial = replace(trial, stage=stage)
     return Decision(trial=with_timeline_entry(trial, event.at, words, TimelineTag.GO_ALONE))
@@ -186,7 +194,7 @@ def _why_no_rollback_target(trial: Trial) -> str:
         return f"a rollback was made already (phase {trial.phase}): see «trialboot why»"
     if trial.running is None or not is_known_good(trial, trial.running):
         return "what runs is not the known-good: a reboot leads back to that"
-    return "no boot set from before the known-good is kept: there is nothing to roll back to"
+    return "no previous known-good is kept: there is nothing to roll back to"
 
 
 # --- bless --------------------------------------------------------------------------------------
@@ -197,7 +205,7 @@ def _why_bless_refused(trial: Trial) -> str:
     if running and _is_already_blessed(trial, running):
         return f"{running.boot_set.release} is the known-good already"
     if trial.phase is Phase.ARMED:
-        return "another change is armed: «trialboot hold» withdraws it, then bless"
+        return "another update is armed: «trialboot hold» withdraws it, then bless"
     return ""
 
 
@@ -215,11 +223,11 @@ def on_bless_request(trial: Trial, event: Blessed, policy: Policy) -> Decision:
     return _bless_without_trial(trial, event.at, running, words)
 
 
-def _is_already_blessed(trial: Trial, running: Choice) -> bool:
+def _is_already_blessed(trial: Trial, running: BootTarget) -> bool:
     return trial.phase in AT_REST and trial.pinned and is_known_good(trial, running)
 
 
-def _bless_without_trial(trial: Trial, at: Timestamp, running: Choice, words: str) -> Decision:
+def _bless_without_trial(trial: Trial, at: Timestamp, running: BootTarget, words: str) -> Decision:
     """Bless the running boot set without a trial, after it was picked or booted by hand."""
     fingerprint, release = running.boot_set.fingerprint, running.boot_set.release
     # If the running one cannot be kept, `previous` counts as pinned again.
@@ -231,7 +239,7 @@ def _bless_without_trial(trial: Trial, at: Timestamp, running: Choice, words: st
         condemned=tuple(c for c in trial.condemned if c.fingerprint != fingerprint),
     )
     trial = with_timeline_entry(
-        without_doubts(trial), at, f"{release} {words}", TimelineTag.BLESSED_BY_HAND
+        without_inconclusive_failures(trial), at, f"{release} {words}", TimelineTag.BLESSED_BY_HAND
     )
     update = make_node_update_action(trial, at, "BootProven", f"{release} {words}")
     return Decision(trial=trial, todo=(update,))

@@ -24,13 +24,14 @@ Rollback:
   automatically. Without a change, a bad verdict causes no reboot.
 - Every `Reboot` action leads to a kept boot set whose hashes were checked just before. If the
   candidate cannot mount these files, the check at the previous shutdown counts.
-- Missing information never leads to a blessing. An unsure verdict on a candidate is a doubt.
+- Missing information never leads to a blessing. An unsure verdict on a candidate is inconclusive.
 
 Which boot sets are tried:
 
-- A boot set that has failed with proof is not armed again. After a doubt it is, once (see
-  `doubt`), so each candidate causes at most two rollbacks. Neither is another one with all its
-  suspects, until something changes that the failure depended on (see `core/trial/blame.py`).
+- A boot set that has failed with proof is not armed again. After an inconclusive failure it is,
+  once (see `inconclusive`), so each candidate causes at most two rollbacks. Neither is another one
+  with all its suspects, until something changes that the failure depended on (see
+  `core/trial/blame.py`).
 - A boot set that fails a pre-check is not tried, unless the operator allows that boot set.
 - A boot set that the host cannot try at all is not tried, whatever the operator allows.
 
@@ -41,20 +42,22 @@ What does not count as a failure:
   offline update.
 - A drill. It makes one boot fail on purpose, and ends with the boot after that one.
 
-A fault that the known-good shares is not blamed on the change: it is a doubt (see `control`).
+A fault that the known-good shares is not blamed on the change: it is inconclusive (see
+`known_good_comparison`).
 
 In observe mode nothing is pinned, cordoned or rebooted (see `observed`).
 
-Handlers change the state, and may ask for an update of the Node, a reboot, or work on the vault.
-None sets the boot loader: `state.desired_loader` derives that, and `loader_plan` the actions.
+Handlers change the state, and may ask for an update of the Node, a reboot, or work on the boot
+store. None sets the boot loader: `state.desired_loader` derives that, and `loader_plan` the
+actions.
 
 `step` handles `Damaged` itself, and passes every other event to one of these modules:
 
 - `booting`: the machine has booted.
 - `arming`: a snapshot shows what the host would boot next.
-- `ending`: a verdict has arrived, or the vault has failed or needs too much space.
+- `trial_end`: a verdict has arrived, or the boot store has failed or needs too much space.
 - `probation`: what the end of the last boot means for a new known-good, and a recall.
-- `guard`: whether the previous known-good is the default during a probation.
+- `probation_guard`: whether the previous known-good is the default during a probation.
 - `drill`: a drill is requested or called off.
 - `requests`: the operator's other commands.
 """
@@ -64,6 +67,7 @@ from dataclasses import replace
 from types import MappingProxyType
 from typing import Final
 
+from trialboot.core.shared_terms import Phase
 from trialboot.core.trial.actions import Repair, UpdateNode
 from trialboot.core.trial.events import (
     Allowed,
@@ -85,18 +89,17 @@ from trialboot.core.trial.events import (
     SnapshotTaken,
     UnknownForLong,
 )
-from trialboot.core.trial.machine import doubt, drill, failures, probation, requests
+from trialboot.core.trial.machine import drill, failures, probation, requests, second_trial
 from trialboot.core.trial.machine.arming import on_next_boot_unknown_too_long, on_snapshot
 from trialboot.core.trial.machine.booting import on_boot
-from trialboot.core.trial.machine.ending import (
+from trialboot.core.trial.machine.loader_plan import with_loader_actions
+from trialboot.core.trial.machine.trial_end import (
     on_boot_partition_full,
-    on_vault_failure,
+    on_boot_store_failure,
     on_verdict,
 )
-from trialboot.core.trial.machine.loader_plan import with_loader_actions
 from trialboot.core.trial.policy import Policy
 from trialboot.core.trial.state import Decision, Trial, desired_loader, with_timeline_entry
-from trialboot.core.words import Phase
 
 LEGAL: Final[Mapping[tuple[Phase, Phase], str]] = MappingProxyType(
     {
@@ -131,7 +134,7 @@ def step(trial: Trial, event: Event, policy: Policy) -> Decision:
     """Return the new state of a trial after an event, and the actions that follow."""
     policy = replace(policy, armed=False) if trial.report_only else policy
     decision = _dispatch_event(trial, event, policy)
-    after = doubt.limit_trials(decision.trial, policy)
+    after = second_trial.limit_second_trials(decision.trial, policy)
     if trial.probation and not after.probation:  # it may have been recalled, or rolled back
         blessed = trial.probation.blessed
         after = failures.with_missing_blame(after, {blessed.boot_set.fingerprint: blessed.update})
@@ -160,7 +163,7 @@ def _dispatch_event(trial: Trial, event: Event, policy: Policy) -> Decision:  # 
         case Judgement():
             return on_verdict(trial, event, policy)
         case KeepFailed():
-            return on_vault_failure(trial, event, policy)
+            return on_boot_store_failure(trial, event, policy)
         case Damaged():
             return _on_known_good_damaged(trial, event, policy)
         case BootPartitionFull():

@@ -5,9 +5,9 @@ from types import MappingProxyType
 from typing import Final
 
 from trialboot.core.boot_set import BootSet
+from trialboot.core.shared_terms import Phase
 from trialboot.core.trial.actions import ForgetOnce, Keep
 from trialboot.core.trial.state import Decision
-from trialboot.core.words import Phase
 
 _COUNTERS: Final[Mapping[tuple[Phase, Phase], str]] = MappingProxyType(
     {
@@ -26,7 +26,7 @@ def counter_to_increment(before: Decision, after: Decision) -> str:
     """
     proven, trial = _boot_set_being_blessed(before), after.trial
     is_known_good = proven is not None and trial.pinned and trial.known_good == proven
-    if is_known_good and not _will_copy_to_vault(after):
+    if is_known_good and not _will_copy_to_boot_store(after):
         return "blessed"
     return _COUNTERS.get((before.trial.phase, after.trial.phase), "")
 
@@ -37,9 +37,9 @@ def _boot_set_being_blessed(decision: Decision) -> BootSet | None:
     if trial.phase is Phase.TRIAL:
         return trial.candidate.boot_set if trial.candidate else None
     # Only a blessing both keeps a boot set and deletes the remains of a consumed one-shot.
-    is_blessing = _will_copy_to_vault(decision) and ForgetOnce(spent=True) in decision.todo
+    is_blessing = _will_copy_to_boot_store(decision) and ForgetOnce(spent=True) in decision.todo
     return trial.known_good if is_blessing else None
 
 
-def _will_copy_to_vault(decision: Decision) -> bool:
+def _will_copy_to_boot_store(decision: Decision) -> bool:
     return any(isinstance(action, Keep) for action in decision.todo)

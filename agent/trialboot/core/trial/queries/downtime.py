@@ -5,16 +5,19 @@ server was unreachable, the duration is unknown.
 """
 
 from dataclasses import dataclass, replace
+from typing import ClassVar
 
 from trialboot.core.facts import BootId
 from trialboot.core.timestamp import Timestamp, seconds_between
 from trialboot.core.trial.execution.reboot_cordon import AHEAD
-from trialboot.core.trial.node import DesiredState
+from trialboot.core.trial.node_state import DesiredState
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
-class Absence:
+class Downtime:
     """The most recent period in which a node was out of service."""
+
+    STORED_AS: ClassVar[str] = "Absence"
 
     boot: BootId
     """The boot before the trial; once the absence is over, the boot in which it ended."""
@@ -26,23 +29,23 @@ class Absence:
 
 
 def update_downtime(
-    before: Absence | None,
+    before: Downtime | None,
     desired: DesiredState,
     *,
     cordoned: bool,
     now: Timestamp,
     earlier: float = 0.0,
     late: bool = False,
-) -> Absence | None:
+) -> Downtime | None:
     """Return the absence after a desired state was delivered; None if none is known.
 
-    `cordoned` is the node's state after the delivery. `earlier` is `Absence.earlier` for the
+    `cordoned` is the node's state after the delivery. `earlier` is `Downtime.earlier` for the
     reboot under way. `late` means that somebody else may have uncordoned the node long before this
     check.
     """
     boot = BootId(desired.boot)
     if desired.reason == AHEAD:
-        return Absence(boot=boot, since=now, earlier=earlier)
+        return Downtime(boot=boot, since=now, earlier=earlier)
     if before is None or before.seconds is not None or cordoned:
         return before
     seconds = before.earlier + seconds_between(before.since, now)

@@ -11,8 +11,9 @@ from dataclasses import replace
 
 from trialboot.core.facts import Unknown
 from trialboot.core.packages.half_installed import HalfInstalled, list_half_installed_packages
+from trialboot.core.shared_terms import Area, Outcome, Phase, Risk
 from trialboot.core.trial.blame import find_failure
-from trialboot.core.trial.outlook import Outlook
+from trialboot.core.trial.next_boot import NextBoot
 from trialboot.core.trial.queries.next_reboot import find_held_back_reason
 from trialboot.core.trial.queries.wait_sentences import describe_wait
 from trialboot.core.trial.queries.waits import WaitKind, WaitReason, find_phase_wait, sort_waits
@@ -24,13 +25,12 @@ from trialboot.core.trial.state import (
     obstacles_and_objections,
     summarize_verdict_reasons,
 )
-from trialboot.core.trial.values import AT_REST, Choice
-from trialboot.core.words import Area, Outcome, Phase, Risk
+from trialboot.core.trial.values import AT_REST, BootTarget
 
 
 def reboot_obstacles(
     trial: Trial,
-    outlook: Outlook | None,
+    next_boot: NextBoot | None,
     *,
     package_run: str,
     unfinished: bool,
@@ -44,42 +44,44 @@ def reboot_obstacles(
 
     - `package_run`: the name of the running package manager, or empty.
     - `unfinished`: a decision has not been fully performed yet.
-    - `stale`: something has changed since the outlook was taken.
+    - `stale`: something has changed since the next-boot summary was taken.
     - `no_permission`: why the fleet makes an armed candidate wait; empty if it may be tried. For
       a node that wants a reboot without a trial: why it is not its turn.
     - `armed`: the operator wants each change tried.
     - `without_change`: the setting of that name.
     - `reboot_waits`: why broken nodes keep this node from any reboot; or empty.
     """
-    outdated = why_outlook_outdated(package_run, stale=stale)
+    outdated = why_next_boot_outdated(package_run, stale=stale)
     reasons = (
         *_pending_work_obstacles(package_run, unfinished=unfinished, stale=stale),
-        *_package_obstacles(outlook, outdated),
+        *_package_obstacles(next_boot, outdated),
         *_phase_obstacles(trial),
         *_verdict_obstacles(trial),
-        *(_unprotected_boot_obstacles(trial, outlook) if armed else ()),
+        *(_unprotected_boot_obstacles(trial, next_boot) if armed else ()),
         *_next_boot_obstacles(
-            trial, outlook, no_permission, without_change=without_change, is_current=not outdated
+            trial, next_boot, no_permission, without_change=without_change, is_current=not outdated
         ),
         *_turn_obstacles(trial, no_permission, reboot_waits),
     )
     return sort_waits(reasons)
 
 
-def why_outlook_outdated(package_run: str, *, stale: bool) -> str:
-    """Return why an outlook may lack the latest change; empty if it is up to date."""
+def why_next_boot_outdated(package_run: str, *, stale: bool) -> str:
+    """Return why a next-boot summary may lack the latest change; empty if it is up to date."""
     return next(map(describe_wait, _pending_work_obstacles(package_run, stale=stale)), "")
 
 
 def current_half_installed_packages(
-    outlook: Outlook | None, outdated: str
+    next_boot: NextBoot | None, outdated: str
 ) -> tuple[HalfInstalled, ...]:
-    """Return the half-installed packages; none if the outlook is missing or `outdated`."""
-    return () if outlook is None or outdated else list_half_installed_packages(outlook.condition)
+    """Return the half-installed packages; none if `next_boot` is missing or `outdated`."""
+    return (
+        () if next_boot is None or outdated else list_half_installed_packages(next_boot.condition)
+    )
 
 
-def _package_obstacles(outlook: Outlook | None, outdated: str) -> Iterator[WaitReason]:
-    for row in current_half_installed_packages(outlook, outdated):
+def _package_obstacles(next_boot: NextBoot | None, outdated: str) -> Iterator[WaitReason]:
+    for row in current_half_installed_packages(next_boot, outdated):
         yield WaitReason(WaitKind.HALF_INSTALLED, f"{row.what}: «{row.command}» first")
 
 
@@ -122,51 +124,51 @@ def _verdict_obstacles(trial: Trial) -> Iterator[WaitReason]:
         yield WaitReason(WaitKind.NO_VERDICT, summarize_verdict_reasons(verdict))
 
 
-def _unprotected_boot_obstacles(trial: Trial, outlook: Outlook | None) -> Iterator[WaitReason]:
+def _unprotected_boot_obstacles(trial: Trial, next_boot: NextBoot | None) -> Iterator[WaitReason]:
     """Yield a reason if the next boot has never run, is no trial, and so has no fallback."""
-    if outlook is None or isinstance(outlook.wanted, Unknown) or trial.report_only:
+    if next_boot is None or isinstance(next_boot.wanted, Unknown) or trial.report_only:
         return
-    is_untried = outlook.provisional and trial.phase is Phase.STEADY
-    if not is_untried and (trial.pinned or outlook.changes == ()):
+    is_untried = next_boot.provisional and trial.phase is Phase.STEADY
+    if not is_untried and (trial.pinned or next_boot.changes == ()):
         return
     if not trial.pinned and trial.running is not None and trial.judged is None:
         yield WaitReason(WaitKind.NO_BOOT_PASSED)
     else:
-        why = outlook.provisional if trial.pinned else "no known-good is kept"
+        why = next_boot.provisional if trial.pinned else "no known-good is kept"
         yield WaitReason(WaitKind.NO_FALLBACK, why)
 
 
 def _next_boot_obstacles(
     trial: Trial,
-    outlook: Outlook | None,
+    next_boot: NextBoot | None,
     no_permission: str,
     *,
     without_change: bool,
     is_current: bool,
 ) -> Iterator[WaitReason]:
-    if outlook is None:
+    if next_boot is None:
         yield WaitReason(WaitKind.NO_SNAPSHOT)
         return
     held_back = find_held_back_reason(
-        trial, outlook, no_permission=no_permission, is_current=is_current
+        trial, next_boot, no_permission=no_permission, is_current=is_current
     )
-    if held_back and not isinstance(outlook.next_entry, Unknown):
-        is_waived = without_change and _is_change_on_hold_or_failed(trial, outlook)
+    if held_back and not isinstance(next_boot.next_entry, Unknown):
+        is_waived = without_change and _is_change_on_hold_or_failed(trial, next_boot)
         # In the other phases, `_phase_obstacles` has a reason.
         if trial.phase in AT_REST and not (is_waived or _may_reboot_for_fix(trial)):
             yield held_back
-    elif isinstance(outlook.wanted, Unknown):
-        yield WaitReason(WaitKind.NEXT_BOOT_UNKNOWN, outlook.wanted.why)
+    elif isinstance(next_boot.wanted, Unknown):
+        yield WaitReason(WaitKind.NEXT_BOOT_UNKNOWN, next_boot.wanted.why)
     else:
-        obstacles = outlook.wanted.obstacles if trial.pinned else ()
-        unfit = obstacles_and_objections(trial, replace(outlook.wanted, obstacles=obstacles))
+        obstacles = next_boot.wanted.obstacles if trial.pinned else ()
+        unfit = obstacles_and_objections(trial, replace(next_boot.wanted, obstacles=obstacles))
         yield from (WaitReason(WaitKind.NEXT_BOOT_UNFIT, why) for why in unfit)
         if not trial.pinned:
-            yield from _failed_boot_set_obstacles(trial, outlook.wanted)
-    yield from (WaitReason(WaitKind.KNOWN_GOOD_DAMAGED, why) for why in outlook.damage)
-    if not isinstance(outlook.changes, Unknown):
+            yield from _failed_boot_set_obstacles(trial, next_boot.wanted)
+    yield from (WaitReason(WaitKind.KNOWN_GOOD_DAMAGED, why) for why in next_boot.damage)
+    if not isinstance(next_boot.changes, Unknown):
         # Something other than the wanted boot set may boot.
-        dangers = (row for row in outlook.changes if row.risk is Risk.DANGER)
+        dangers = (row for row in next_boot.changes if row.risk is Risk.DANGER)
         yield from (
             WaitReason(WaitKind.LOADER_DANGER, f"{row.subject}: {row.after}: {row.why}")
             for row in dangers
@@ -174,15 +176,15 @@ def _next_boot_obstacles(
         )
 
 
-def _is_change_on_hold_or_failed(trial: Trial, outlook: Outlook) -> bool:
+def _is_change_on_hold_or_failed(trial: Trial, next_boot: NextBoot) -> bool:
     """Return whether a change that is held back is known, not refused, and not armed."""
-    wanted = outlook.wanted
+    wanted = next_boot.wanted
     if trial.phase is Phase.ARMED or isinstance(wanted, Unknown):
         return False
     return not obstacles_and_objections(trial, wanted)
 
 
-def _failed_boot_set_obstacles(trial: Trial, wanted: Choice) -> Iterator[WaitReason]:
+def _failed_boot_set_obstacles(trial: Trial, wanted: BootTarget) -> Iterator[WaitReason]:
     """Yield a reason if the wanted boot set failed here. Without a pin it would boot again."""
     if failed := find_failure(trial.condemned, wanted):
         yield WaitReason(WaitKind.NEXT_BOOT_FAILED, failed.why, failed.release)

@@ -3,12 +3,12 @@
 from collections.abc import Mapping
 from typing import Final
 
-from trialboot.core.nextboot.sentence import format_truncated_name_list
+from trialboot.core.shared_terms import NOT_LOOKED_AT, ComparisonResult
 from trialboot.core.trial.blame import list_suspects
 from trialboot.core.trial.machine.drill import CUT_OFF
 from trialboot.core.trial.queries.waits import WaitKind, WaitReason
-from trialboot.core.trial.values import Condemned
-from trialboot.core.words import NOT_LOOKED_AT, Control
+from trialboot.core.trial.values import Failure
+from trialboot.core.update.change_summary import format_truncated_name_list
 
 _SENTENCES: Final[Mapping[WaitKind, str]] = {
     WaitKind.PACKAGE_RUN: "a package run is under way ({detail})",
@@ -78,11 +78,11 @@ def describe_as_held_back(reason: WaitReason) -> str:
 
 
 def describe_as_behind(reason: WaitReason) -> str:
-    """Return a reason as the explanation of its label in `Behind`."""
+    """Return a reason as the explanation of its label in `PendingUpdate`."""
     return _AS_BEHIND.get(reason.kind, "{detail}").format(detail=reason.detail)
 
 
-def _describe_failure(failed: Condemned, release: str) -> str:
+def _describe_failure(failed: Failure, release: str) -> str:
     """Return what a failure means for the update with this kernel release."""
     if failed.release != release:
         suspects = format_truncated_name_list(sorted(list_suspects(failed)))
@@ -91,6 +91,6 @@ def _describe_failure(failed: Condemned, release: str) -> str:
         return f"{release} is recalled and is not booted again"
     if failed.in_doubt:
         return f"{release} gets a second trial after a pause"
-    if failed.is_shared or failed.control is Control.DOUBTED:
+    if failed.is_shared or failed.control is ComparisonResult.DOUBTED:
         return f"{release} did not pass here, and is not booted again by itself"
     return f"{release} has failed here and is not booted again"

@@ -1,7 +1,7 @@
 """Lists, in one order, the reasons why a node does not try its update or must not reboot.
 
-`behind`, `next_reboot` and `may_reboot` all take their answers from this list, so that they name
-the same reason first. `wait_sentences` has the words.
+`pending_update`, `next_reboot` and `may_reboot` all take their answers from this list, so that
+they name the same reason first. `wait_sentences` has the words.
 """
 
 from collections.abc import Collection, Iterable, Iterator
@@ -9,10 +9,10 @@ from dataclasses import dataclass, replace
 from enum import IntEnum, auto
 
 from trialboot.core.facts import Unknown
+from trialboot.core.shared_terms import Phase, RebootRefusal
 from trialboot.core.trial.blame import find_failure
 from trialboot.core.trial.state import Trial, is_known_good
-from trialboot.core.trial.values import Choice, Condemned, Hold
-from trialboot.core.words import Phase, RebootRefusal
+from trialboot.core.trial.values import BootTarget, Failure, Hold
 
 
 class WaitKind(IntEnum):
@@ -65,7 +65,7 @@ class WaitReason:
     release: str = ""
     """The kernel release that it is about, if any."""
     hold: Hold | None = None
-    failure: Condemned | None = None
+    failure: Failure | None = None
     """The failure that stops the update, also while its rollback is under way."""
 
 
@@ -83,7 +83,7 @@ def sort_waits(reasons: Iterable[WaitReason]) -> tuple[WaitReason, ...]:
 
 
 def list_update_waits(
-    trial: Trial, wanted: Choice | Unknown, no_permission: str = ""
+    trial: Trial, wanted: BootTarget | Unknown, no_permission: str = ""
 ) -> tuple[WaitReason, ...]:
     """Return what keeps a node from its update, starting with what must end first.
 
@@ -116,9 +116,9 @@ def find_stranded_wait(trial: Trial) -> WaitReason:
     return WaitReason(WaitKind.STRANDED_OFF_KNOWN_GOOD if is_off else WaitKind.STRANDED)
 
 
-def _list_own_waits(trial: Trial, wanted: Choice | Unknown) -> Iterator[WaitReason]:
-    failed = find_failure(trial.condemned, wanted) if isinstance(wanted, Choice) else None
-    release = wanted.boot_set.release if isinstance(wanted, Choice) else ""
+def _list_own_waits(trial: Trial, wanted: BootTarget | Unknown) -> Iterator[WaitReason]:
+    failed = find_failure(trial.condemned, wanted) if isinstance(wanted, BootTarget) else None
+    release = wanted.boot_set.release if isinstance(wanted, BootTarget) else ""
     if phase := find_phase_wait(trial):
         is_rollback = phase.kind is WaitKind.ROLLBACK
         yield replace(phase, release=release, failure=failed) if is_rollback else phase

@@ -4,8 +4,8 @@ import re
 from collections.abc import Iterable, Sequence
 from typing import Final, NamedTuple
 
-from trialboot.core.verify.verdict import Verdict, broken_subjects
-from trialboot.core.words import Outcome
+from trialboot.core.shared_terms import Outcome
+from trialboot.core.verdict import Verdict, broken_subjects
 
 TRIAL: Final = "trial"
 """The verdict that failed a trial, or a changed boot in observe mode."""
@@ -55,7 +55,7 @@ def _gist(verdict: Verdict) -> tuple[Outcome, set[str]]:
     return verdict.outcome, broken_subjects(verdict.checks)
 
 
-def list_displaced(kept: Sequence[KeptVerdict], new: KeptVerdict) -> list[KeptVerdict]:
+def list_replaced_bundles(kept: Sequence[KeptVerdict], new: KeptVerdict) -> list[KeptVerdict]:
     """Return the files of its kind that a new one replaces: its boot's, and the oldest."""
     same = [one for one in kept if one.kind == new.kind]
     staying = [one for one in same if one.boot != new.boot][1 - _MOST[new.kind] :]

@@ -4,10 +4,10 @@ from typing import Final
 
 from trialboot.core.boot_space import SETS_FOR_PACKAGE_RUN, SETS_KEPT
 from trialboot.core.facts import Unknown
-from trialboot.core.loaders.boot_path import BootOrder
-from trialboot.core.loaders.menu import GRUB_BLS, KNOWN_GOOD, SAVED, SYSTEMD_BOOT, Menu
+from trialboot.core.menus.boot_path import BootOrder
+from trialboot.core.menus.menu import GRUB_BLS, KNOWN_GOOD, SAVED, SYSTEMD_BOOT, Menu
 from trialboot.core.protection import FIRST_REBOOT
-from trialboot.core.words import Level
+from trialboot.core.shared_terms import Level
 from trialboot.features.doctor.rules.facts import (
     ALMOST_FULL,
     DoctorFacts,
@@ -254,7 +254,7 @@ def _check_default_overrides(
 ) -> DoctorRow | None:
     """Return what sets another default after us, so that GRUB would not follow ours."""
     if menu.sets_default:
-        text = f"{menu.sets_default} overrides the one-shot: no change can be tried"
+        text = f"{menu.sets_default} overrides the one-shot: no update can be tried"
         remedy = "remove «set default» there, and name the entry in GRUB_DEFAULT"
         return blocks(text, f"{remedy}; {_menu_regeneration_command(menu)}")
     if isinstance(grub, GrubConfigFacts) and grub.other_default:
@@ -274,11 +274,11 @@ def check_ambiguous_entries(host: DoctorFacts) -> DoctorRow | None:
     menu = host.menu
     if isinstance(menu, Unknown) or not menu.entries:
         return None
-    doubted = [entry for entry in menu.entries if entry.doubt]
-    if not doubted:
+    uncertain = [entry for entry in menu.entries if entry.uncertainty]
+    if not uncertain:
         return fine("what each boots is known")
-    more = f", and {len(doubted) - 1} more" if doubted[1:] else ""
-    text = f"never tried: «{doubted[0].title}»{more}: {doubted[0].doubt}"
+    more = f", and {len(uncertain) - 1} more" if uncertain[1:] else ""
+    text = f"never tried: «{uncertain[0].title}»{more}: {uncertain[0].uncertainty}"
     return note(text, "give each entry an id of its own, one kernel, and literal arguments")
 
 

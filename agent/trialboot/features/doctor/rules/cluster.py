@@ -32,9 +32,9 @@ def _check_rollout_board(board: BoardStatus | Unknown) -> DoctorRow:
     if isinstance(board, Unknown):
         return unknown(board.why)
     if not board.seen:
-        return note("no rollout board: each node tries a change on its own", _INSTALL_BOARD)
+        return note("no rollout board: each node tries an update on its own", _INSTALL_BOARD)
     if board.trouble:
-        return warning(f"the board cannot be read, so no change is tried here: {board.trouble}")
+        return warning(f"the board cannot be read, so no update is tried here: {board.trouble}")
     if board.mistakes:
         remedy = "kubectl -n trialboot-system edit configmap trialboot-fleet"
         return warning(

@@ -1,7 +1,7 @@
 """Judges a host for `doctor` and `arm`: its level of protection, and one row for each subject.
 
-Level and rows use the same functions of `core.safety`. So each reason for a lower level
-is also a row, with a remedy.
+Level and rows use the same functions of `core.protection_assessment`. So each reason for a lower
+level is also a row, with a remedy.
 """
 
 from collections.abc import Callable, Mapping
@@ -11,8 +11,8 @@ from typing import Final
 
 from trialboot.core.facts import Unknown
 from trialboot.core.protection import Protection
-from trialboot.core.trial.execution.observed import ObservedBoot, Would
-from trialboot.core.words import Level, Outcome
+from trialboot.core.shared_terms import Level, Outcome
+from trialboot.core.trial.execution.observe_mode import ArmedOutcome, ObservedBoot
 from trialboot.features.doctor.rules import boot, cluster, crashes, dry_run, host, updates
 from trialboot.features.doctor.rules.facts import DoctorFacts, DoctorRow, Severity
 
@@ -37,7 +37,7 @@ ROWS: Final[Mapping[str, Callable[[DoctorFacts], DoctorRow | None]]] = {
     "emergency and rescue": host.check_rollback_from_rescue_mode,
     "crash evidence": crashes.check_panic_logs_are_saved,
     "drill": host.check_last_drill,
-    "contract": host.check_contract_is_ready_for_trials,
+    "contract": host.check_baseline_is_ready_for_trials,
     "accepted losses": dry_run.check_accepted_losses,
     "rehearsal": host.check_rehearsal_support,
     "room in /usr": host.check_free_space_for_firmware,
@@ -122,7 +122,8 @@ def diagnose(examined: DoctorFacts) -> Diagnosis:
         stopped=tuple(
             each
             for each in reversed(examined.observed)
-            if each.result in {Would.ROLL_BACK, Would.NOT_TRY} and not examined.is_armed
+            if each.result in {ArmedOutcome.ROLL_BACK, ArmedOutcome.NOT_TRY}
+            and not examined.is_armed
         ),
     )
 

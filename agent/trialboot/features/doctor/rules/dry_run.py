@@ -1,9 +1,9 @@
 """Judges for doctor whether to arm: how this boot is, and what an armed node would have done."""
 
-from trialboot.core.cause import summarize_cause
-from trialboot.core.nextboot.sentence import format_count
-from trialboot.core.trial.execution.observed import Would
-from trialboot.core.words import Outcome
+from trialboot.core.failure_cause import summarize_cause
+from trialboot.core.shared_terms import Outcome
+from trialboot.core.trial.execution.observe_mode import ArmedOutcome
+from trialboot.core.update.change_summary import format_count
 from trialboot.features.doctor.rules.facts import DoctorFacts, DoctorRow, fine, note, warning
 
 
@@ -29,13 +29,13 @@ def check_observed_boots(host: DoctorFacts) -> DoctorRow | None:
     """Count what an armed node would have done with the changed boots of observe mode."""
     if host.is_armed or not host.as_root:
         return None
-    results = [boot.result for boot in host.observed if boot.result is not Would.PENDING]
+    results = [boot.result for boot in host.observed if boot.result is not ArmedOutcome.PENDING]
     if not results:
         return note("none yet: no update has booted while trialboot watched", is_prominent=True)
-    kept, untried = results.count(Would.KEEP), results.count(Would.NOT_TRY)
+    kept, untried = results.count(ArmedOutcome.KEEP), results.count(ArmedOutcome.NOT_TRY)
     text = (
         f"of {format_count(len(results), 'changed boot')}, an armed node would have kept {kept} "
-        f"and rolled back {results.count(Would.ROLL_BACK)}"
+        f"and rolled back {results.count(ArmedOutcome.ROLL_BACK)}"
         + (f"; it would not have tried {untried}" if untried else "")
     )
     if kept == len(results):

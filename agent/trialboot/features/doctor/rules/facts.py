@@ -6,22 +6,22 @@ from typing import Final, NamedTuple
 
 from trialboot.core.architecture import X86_64, Architecture
 from trialboot.core.boot_set import Fingerprint
-from trialboot.core.facts import Keepers, Package, Unknown
-from trialboot.core.language import Word
-from trialboot.core.loaders.boot_path import BootOrder, MenuDiversion
-from trialboot.core.loaders.menu import Menu
+from trialboot.core.checks.baseline_wait import BaselineWait
+from trialboot.core.facts import CrashRecorders, Package, Unknown
+from trialboot.core.menus.boot_path import BootOrder, MenuDiversion
+from trialboot.core.menus.menu import Menu
 from trialboot.core.protection import Protection
+from trialboot.core.python_compat import TextEnum
+from trialboot.core.shared_terms import Level
 from trialboot.core.timestamp import Timestamp
-from trialboot.core.trial.execution.observed import ObservedBoot
-from trialboot.core.verify.learning import BaselineWait
-from trialboot.core.verify.verdict import Verdict
-from trialboot.core.words import Level
+from trialboot.core.trial.execution.observe_mode import ObservedBoot
+from trialboot.core.verdict import Verdict
 
 ALMOST_FULL: Final = 64 << 20
 """Bytes. With less room than this, the host may soon fail to store decisions."""
 
 
-class Severity(Word):
+class Severity(TextEnum):
     """What a row means for a host, the worst first. Part of the JSON: never rename one."""
 
     BLOCKS = "blocks arming"
@@ -259,7 +259,7 @@ class DoctorFacts:
     """The lines of the baseline that «trialboot accept» has switched off."""
     drill: LastDrill | None = None
     """None until a drill has run."""
-    keepers: Keepers | None = None
+    keepers: CrashRecorders | None = None
     """What keeps evidence of a crash; None if that was not read."""
     no_trial: BaselineWait | None = field(default_factory=BaselineWait)
-    """Why a change waits for the contract; empty if it does not, None if only root may know."""
+    """Why a change waits for the baseline; empty if it does not, None if only root may know."""

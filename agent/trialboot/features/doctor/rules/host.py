@@ -5,8 +5,8 @@ from typing import Final
 
 from trialboot.core.boot_space import FIRMWARE_TREES_KEPT
 from trialboot.core.facts import Unknown
-from trialboot.core.loaders.menu import GRUB_BLS, SYSTEMD_BOOT, Menu
-from trialboot.core.safety import (
+from trialboot.core.menus.menu import GRUB_BLS, SYSTEMD_BOOT, Menu
+from trialboot.core.protection_assessment import (
     hardware_watchdog_obstacles,
     initrd_watchdog_obstacles,
     obstacles_to_reboot_after_panic,
@@ -42,7 +42,7 @@ _JUDGED_ELSEWHERE: Final = frozenset({
 def _row_from_problems(
     against: tuple[str, ...], good: str, remedy: str, fact: object
 ) -> DoctorRow:
-    """Judge a fact by the reasons that `core.safety` has against it."""
+    """Judge a fact by the reasons that `core.protection_assessment` has against it."""
     if not against:
         return fine(good)
     judged = unknown if isinstance(fact, Unknown) else lowers
@@ -170,8 +170,8 @@ def check_last_drill(host: DoctorFacts) -> DoctorRow | None:
     return warning(text, "trialboot drill, once that is repaired")
 
 
-def check_contract_is_ready_for_trials(host: DoctorFacts) -> DoctorRow | None:
-    """Judge whether a trial could be judged by what this node's network promises."""
+def check_baseline_is_ready_for_trials(host: DoctorFacts) -> DoctorRow | None:
+    """Judge whether a trial could be judged by this node's baseline."""
     if host.no_trial is None:
         return None
     if host.no_trial.ends_by_itself:
@@ -179,7 +179,7 @@ def check_contract_is_ready_for_trials(host: DoctorFacts) -> DoctorRow | None:
         text = f"updates wait while this node's baseline is learned{until}"
         return note(text, is_prominent=True)
     if host.no_trial.why:
-        return note(f"no change is tried yet: {host.no_trial.why}", is_prominent=True)
+        return note(f"no update is tried yet: {host.no_trial.why}", is_prominent=True)
     return fine("a trial can be judged")
 
 

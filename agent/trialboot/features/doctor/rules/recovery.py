@@ -3,11 +3,11 @@
 from collections.abc import Iterable, Mapping
 from typing import Final, NamedTuple
 
-from trialboot.core.language import Word
+from trialboot.core.python_compat import TextEnum
 from trialboot.features.doctor.rules.facts import DoctorRow, Severity
 
 
-class RecoveryAnswer(Word):
+class RecoveryAnswer(TextEnum):
     """Whether a host recovers from a failure without a person."""
 
     YES = "yes"

@@ -8,7 +8,7 @@ from fnmatch import fnmatchcase
 from typing import Final
 
 from trialboot.core.facts import Unknown
-from trialboot.core.origin import is_metapackage
+from trialboot.core.update_origin import is_metapackage
 from trialboot.features.doctor.rules.facts import (
     AptKernels,
     DnfKernels,

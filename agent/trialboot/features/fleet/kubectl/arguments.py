@@ -17,7 +17,7 @@ from trialboot.report.layout import Block, Command, detect_terminal_style, rende
 PASSED_ON: Final = ("context", "kubeconfig", "cluster", "user", "as", "request-timeout")
 """The options that each call of kubectl gets."""
 _COMMANDS: Final = {
-    "status": "show the rollout: nodes, changes, who waits for whom (the default)",
+    "status": "show the rollout: nodes, updates, who waits for whom (the default)",
     "why": "show one node's state, its reason, and what to do",
     "pause": "stop nodes from beginning a trial",
     "resume": "make nodes take turns again",

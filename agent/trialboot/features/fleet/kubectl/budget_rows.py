@@ -3,12 +3,12 @@
 from collections.abc import Iterator, Sequence
 from typing import Final
 
-from trialboot.core.gate.board import Board
+from trialboot.core.rollout.board import Board
 from trialboot.core.timestamp import Timestamp
+from trialboot.features.fleet.rules.board_format import format_patch_command
 from trialboot.features.fleet.rules.budget import budget_size, describe_nodes_at_risk
-from trialboot.features.fleet.rules.messages import format_patch_command
-from trialboot.features.fleet.rules.overview import NodeRolloutStatus
-from trialboot.features.fleet.rules.pace import (
+from trialboot.features.fleet.rules.rollout_overview import NodeRolloutStatus
+from trialboot.features.fleet.rules.rollout_pace import (
     KEEP_UP_DAYS,
     count_nodes_left_behind,
     find_next_nodes,

@@ -6,9 +6,9 @@ from dataclasses import dataclass
 from typing import Any
 
 from trialboot.core.errors import ClusterError
-from trialboot.core.gate.board import Board
+from trialboot.core.rollout.board import Board
+from trialboot.features.fleet.rules.board_format import NAME, NAMESPACE, parse_board
 from trialboot.features.fleet.rules.cluster_nodes import ClusterNode, parse_node
-from trialboot.features.fleet.rules.messages import NAME, NAMESPACE, parse_board
 from trialboot.host.kubectl import Kubectl
 
 _BOARD = ("configmap", NAME, f"--namespace={NAMESPACE}")

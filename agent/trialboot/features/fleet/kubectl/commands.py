@@ -5,9 +5,9 @@ from dataclasses import replace
 from typing import TypeAlias
 
 from trialboot.core.errors import TrialbootError
-from trialboot.core.gate.board import Board, Gate
-from trialboot.core.part import PartKind, name_kernel_part, parse_part
-from trialboot.core.words import Said
+from trialboot.core.rollout.board import Board, Gate
+from trialboot.core.shared_terms import ReportKind
+from trialboot.core.update.part import PartKind, name_kernel_part, parse_part
 from trialboot.features.fleet.board_reports import render_board_error_rows
 from trialboot.features.fleet.kubectl.cluster import (
     StoredBoard,
@@ -23,22 +23,22 @@ from trialboot.features.fleet.kubectl.status_screen import (
     render_status_screen,
 )
 from trialboot.features.fleet.kubectl.why_screen import render_why_screen
+from trialboot.features.fleet.rules.board_format import entry_key
 from trialboot.features.fleet.rules.cluster_nodes import ClusterNode
-from trialboot.features.fleet.rules.messages import entry_key
-from trialboot.features.fleet.rules.overview import (
+from trialboot.features.fleet.rules.etcd_quorum import is_quorum_turn
+from trialboot.features.fleet.rules.node_summary import RETRY
+from trialboot.features.fleet.rules.rollout_overview import (
     NodeRolloutStatus,
     RolloutStage,
     derive_node_statuses,
     find_unmatched_settings,
     with_node_facts,
 )
-from trialboot.features.fleet.rules.quorum import is_quorum_turn
 from trialboot.features.fleet.rules.settings import (
     find_recalled_change_part,
     parse_rollout_rules,
     split_recall_setting,
 )
-from trialboot.features.fleet.rules.summary import RETRY
 from trialboot.host.kubectl import Kubectl
 from trialboot.report.layout import Block, Command, Headline, Table, Tone
 
@@ -202,7 +202,7 @@ def _preview_recall(part: str, found: Sequence[NodeRolloutStatus], board: Board)
     older: list[str] = []
     for each in found:
         node, summary = each.node, each.node.summary
-        proven = (e for e in board.reports_by(node.name) if e.said is Said.SOUND)
+        proven = (e for e in board.reports_by(node.name) if e.said is ReportKind.SOUND)
         last = max(proven, key=lambda e: e.at, default=None)
         kernel = name_kernel_part(summary.known_good if summary else node.kernel)
         others = (

@@ -10,8 +10,8 @@ from typing import Final
 
 from trialboot.core.drain import Blocker
 from trialboot.core.facts import Unknown
-from trialboot.core.gate.board import ENOUGH, Board, Budget, Gate, Rules
-from trialboot.core.gate.entries import Rejected
+from trialboot.core.rollout.board import ENOUGH, Board, Budget, Gate, Rules
+from trialboot.core.rollout.entries import Rejected
 from trialboot.core.timestamp import Timestamp, format_short_time, seconds_between
 from trialboot.features.fleet.board_reports import format_change, render_board_error_rows
 from trialboot.features.fleet.kubectl.budget_rows import (
@@ -19,9 +19,9 @@ from trialboot.features.fleet.kubectl.budget_rows import (
     render_budget_rows,
     warn_of_missing_budget,
 )
-from trialboot.features.fleet.rules.evidence import reports_for_change_parts
-from trialboot.features.fleet.rules.messages import NAME, NAMESPACE
-from trialboot.features.fleet.rules.overview import (
+from trialboot.features.fleet.rules.board_format import NAME, NAMESPACE
+from trialboot.features.fleet.rules.report_evidence import reports_for_change_parts
+from trialboot.features.fleet.rules.rollout_overview import (
     ChangeProgress,
     NodeRolloutStatus,
     RolloutStage,

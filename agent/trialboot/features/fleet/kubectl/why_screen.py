@@ -3,10 +3,10 @@
 from collections.abc import Mapping, Sequence
 from typing import Any, Final
 
-from trialboot.core.candidate import Candidate
-from trialboot.core.gate.board import Asked, Board, Gate, Permission
+from trialboot.core.board_update import BoardUpdate
+from trialboot.core.rollout.board import Board, Gate, LastAnswer, Permission
+from trialboot.core.shared_terms import Answer
 from trialboot.core.timestamp import Timestamp, format_short_time
-from trialboot.core.words import Answer
 from trialboot.features.fleet.board_reports import (
     format_change,
     render_board_error_rows,
@@ -19,8 +19,8 @@ from trialboot.features.fleet.kubectl.status_screen import (
     format_stage_details,
 )
 from trialboot.features.fleet.rules.cluster_nodes import ClusterNode
-from trialboot.features.fleet.rules.evidence import reports_for_change_parts
-from trialboot.features.fleet.rules.overview import NodeRolloutStatus, RolloutStage
+from trialboot.features.fleet.rules.report_evidence import reports_for_change_parts
+from trialboot.features.fleet.rules.rollout_overview import NodeRolloutStatus, RolloutStage
 from trialboot.report.fleet_state import fleet_answer_to_json
 from trialboot.report.layout import Block, Command, Headline, Table
 
@@ -82,10 +82,10 @@ def _render_change_reports(
 ) -> list[Block]:
     """Return the reports of all nodes on this node's change, as the node itself shows them."""
     summary = standing.node.summary
-    asked = Asked(
+    asked = LastAnswer(
         at=now,
         permission=Permission(answer=Answer.WAIT, why=standing.why),
-        candidate=Candidate(parts=standing.parts, like=summary.like if summary else ""),
+        candidate=BoardUpdate(parts=standing.parts, like=summary.like if summary else ""),
         entries=reports_for_change_parts(board, standing.parts),
         soak=board.rules.soak,
     )

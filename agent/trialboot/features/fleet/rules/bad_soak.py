@@ -6,14 +6,14 @@ the update after it. So a node without load rolls back too, and does so first.
 
 from typing import Final
 
-from trialboot.core.gate.board import Board, Recall
-from trialboot.core.gate.entries import Entry, Failed, Passed, Proven, Soaking, Stalled, Trying
+from trialboot.core.rollout.board import Board, Recall
+from trialboot.core.rollout.entries import Entry, Failed, Passed, Proven, Soaking, Stalled, Trying
+from trialboot.core.shared_terms import Outcome, short_fingerprint
 from trialboot.core.timestamp import Timestamp, seconds_between
 from trialboot.core.trial.boot_end import BootEnd
 from trialboot.core.trial.state import Trial, usable_previous_known_good
-from trialboot.core.words import Outcome, short_fingerprint
 from trialboot.features.fleet.rules.budget import budget_size
-from trialboot.features.fleet.rules.evidence import gather_evidence, shares_part
+from trialboot.features.fleet.rules.report_evidence import gather_evidence, shares_part
 from trialboot.features.fleet.rules.soak import SoakObservation, boot_digest
 
 BAD_SOAK_LASTS: Final = 1800.0

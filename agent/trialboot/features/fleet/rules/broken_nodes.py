@@ -5,8 +5,8 @@ A node reports such a reboot while it goes down, so that it counts even if it ne
 
 from typing import Final
 
-from trialboot.core.gate.board import Board
-from trialboot.core.gate.entries import REBOOT, Broken, Entry, Failed, Rebooting
+from trialboot.core.rollout.board import Board
+from trialboot.core.rollout.entries import REBOOT, Broken, Entry, Failed, Rebooting
 from trialboot.core.timestamp import Timestamp, seconds_between
 from trialboot.core.trial.state import Trial
 from trialboot.core.trial.this_boot import is_verdict_awaited

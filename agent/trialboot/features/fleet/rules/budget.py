@@ -3,9 +3,10 @@
 from collections.abc import Mapping
 from typing import Final
 
-from trialboot.core.candidate import Candidate
-from trialboot.core.gate.board import Board, Gate, is_soak_confirmation_overdue
-from trialboot.core.gate.entries import (
+from trialboot.core.board_update import BoardUpdate
+from trialboot.core.python_compat import TextEnum
+from trialboot.core.rollout.board import Board, Gate, is_soak_confirmation_overdue
+from trialboot.core.rollout.entries import (
     ANY,
     Entry,
     Failed,
@@ -17,17 +18,16 @@ from trialboot.core.gate.entries import (
     Stalled,
     Trying,
 )
-from trialboot.core.language import Word
 from trialboot.core.timestamp import Timestamp, seconds_between
+from trialboot.features.fleet.rules.board_format import NOTE
 from trialboot.features.fleet.rules.broken_nodes import is_broken
-from trialboot.features.fleet.rules.evidence import (
+from trialboot.features.fleet.rules.report_evidence import (
     DAY,
     RECENT_DAYS,
-    count_days,
+    count_days_with_update,
     is_confirmed_success,
     shares_part,
 )
-from trialboot.features.fleet.rules.messages import NOTE
 from trialboot.features.fleet.rules.settings import SHIPPED_BUDGET
 from trialboot.features.fleet.rules.waits import FleetWait
 
@@ -37,7 +37,7 @@ LONGEST_TRIAL: Final = 3600.0
 """The same for any node without a result: nodes may lack the right to read Nodes."""
 
 
-class Exposure(Word):
+class RiskReason(TextEnum):
     """Why a node is at risk."""
 
     BROKEN = "broken"
@@ -50,7 +50,7 @@ class Exposure(Word):
     REQUESTED = "to be rebooted"
 
 
-OUT_OF_ORDER: Final = frozenset({Exposure.BROKEN, Exposure.UNWELL})
+OUT_OF_ORDER: Final = frozenset({RiskReason.BROKEN, RiskReason.UNWELL})
 """The reboot of such a node adds no risk, and may bring its fix."""
 
 
@@ -69,7 +69,9 @@ def is_silent(board: Board, report: Entry, now: Timestamp) -> bool:
     )
 
 
-def find_nodes_at_risk(board: Board, candidate: Candidate, now: Timestamp) -> dict[str, Exposure]:
+def find_nodes_at_risk(
+    board: Board, candidate: BoardUpdate, now: Timestamp
+) -> dict[str, RiskReason]:
     """Return the nodes that count against the budget for a node with this candidate."""
     broken = find_broken_nodes(board, now)
     found = dict(broken)
@@ -79,20 +81,20 @@ def find_nodes_at_risk(board: Board, candidate: Candidate, now: Timestamp) -> di
             found.setdefault(report.node, exposure)
     for report in board.reports if broken else ():
         if isinstance(report, Rebooting | QuorumTurn) and report.node not in board.nodes.gone:
-            found.setdefault(report.node, Exposure.REBOOTING)
+            found.setdefault(report.node, RiskReason.REBOOTING)
     return found
 
 
-def find_broken_nodes(board: Board, now: Timestamp) -> dict[str, Exposure]:
+def find_broken_nodes(board: Board, now: Timestamp) -> dict[str, RiskReason]:
     """Return the nodes that have come up broken, or have not come back from a reboot."""
-    found: dict[str, Exposure] = {}
+    found: dict[str, RiskReason] = {}
     for report in board.reports:
         if report.node in board.nodes.gone or report.node.startswith(NOTE):
             continue
         if is_broken(report):
-            found[report.node] = Exposure.BROKEN
+            found[report.node] = RiskReason.BROKEN
         elif _is_not_back(board, report, now):
-            found.setdefault(report.node, Exposure.SILENT)
+            found.setdefault(report.node, RiskReason.SILENT)
     return found
 
 
@@ -121,28 +123,28 @@ def why_reboot_waits(board: Board, node: str, now: Timestamp) -> str:
     return FleetWait.BROKEN.describe(describe_nodes_at_risk(users), f"{len(users)} of {size}")
 
 
-def describe_nodes_at_risk(users: Mapping[str, Exposure], most: int = 3) -> str:
+def describe_nodes_at_risk(users: Mapping[str, RiskReason], most: int = 3) -> str:
     """Return the first nodes at risk with their reasons, the most urgent first."""
-    names = sorted(users, key=lambda name: ([*Exposure].index(users[name]), name))
+    names = sorted(users, key=lambda name: ([*RiskReason].index(users[name]), name))
     more = f" and {len(names) - most} more" if len(names) > most else ""
     return ", ".join(f"{name} ({users[name]})" for name in names[:most]) + more
 
 
 def _find_exposure(
-    board: Board, report: Entry, candidate: Candidate, now: Timestamp
-) -> Exposure | None:
-    exposure: Exposure | None
+    board: Board, report: Entry, candidate: BoardUpdate, now: Timestamp
+) -> RiskReason | None:
+    exposure: RiskReason | None
     match report:
         case Stalled() if report.days >= RECENT_DAYS and not report.blamed:
             exposure = None
         case Trying() | Soaking() if is_silent(board, report, now):
-            exposure = Exposure.SILENT
+            exposure = RiskReason.SILENT
         case Stalled() | Failed(unwell=True):
-            exposure = Exposure.UNWELL
+            exposure = RiskReason.UNWELL
         case Trying():
-            exposure = Exposure.TRYING
+            exposure = RiskReason.TRYING
         case Soaking() if report.boot or _is_recent(report, now):  # or it is cordoned for good
-            exposure = Exposure.SOAKING
+            exposure = RiskReason.SOAKING
         case Proven():
             exposure = _find_exposure_after_soak(board, report, candidate, now)
         case _:
@@ -151,8 +153,8 @@ def _find_exposure(
 
 
 def _find_exposure_after_soak(
-    board: Board, report: Proven, candidate: Candidate, now: Timestamp
-) -> Exposure | None:
+    board: Board, report: Proven, candidate: BoardUpdate, now: Timestamp
+) -> RiskReason | None:
     """Return why a node that has confirmed its soak is at risk; None if it is not.
 
     One that fell silent on a recent change counts against that change for good. It may be off for
@@ -160,19 +162,19 @@ def _find_exposure_after_soak(
     """
     if report.unwell or report.node in board.nodes.down:
         lasts = shares_part(report, candidate.parts) or _is_recent(report, now)
-        exposure = Exposure.SILENT if report.node in board.nodes.down else Exposure.UNWELL
-        is_suspect = report.why or count_days(report, now) < RECENT_DAYS
+        exposure = RiskReason.SILENT if report.node in board.nodes.down else RiskReason.UNWELL
+        is_suspect = report.why or count_days_with_update(report, now) < RECENT_DAYS
         return exposure if lasts and is_suspect else None
     if not is_confirmed_success(report, board.rules, now):
-        return Exposure.SOAKING
+        return RiskReason.SOAKING
     return (
-        Exposure.IDLE
+        RiskReason.IDLE
         if report.lacks_usual_work and _lacks_work(board, report, candidate, now)
         else None
     )
 
 
-def _lacks_work(board: Board, report: Proven, candidate: Candidate, now: Timestamp) -> bool:
+def _lacks_work(board: Board, report: Proven, candidate: BoardUpdate, now: Timestamp) -> bool:
     """Return whether a node that has soaked without load still counts.
 
     It does until a drain has passed it by, and the change has worked under load somewhere. Only a

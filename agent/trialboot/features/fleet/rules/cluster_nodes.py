@@ -5,8 +5,8 @@ from dataclasses import dataclass
 from typing import Any
 
 from trialboot.core.facts import Unknown
-from trialboot.core.trial.node import CONDITION, CONTROL_PLANE_ROLES
-from trialboot.features.fleet.rules.summary import RETRY, SUMMARY, NodeSummary, parse_summary
+from trialboot.core.trial.node_state import CONDITION, CONTROL_PLANE_ROLES
+from trialboot.features.fleet.rules.node_summary import RETRY, SUMMARY, NodeSummary, parse_summary
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)

@@ -9,10 +9,10 @@ from dataclasses import dataclass
 from fnmatch import fnmatchcase
 from typing import Final
 
-from trialboot.core.candidate import Candidate
+from trialboot.core.board_update import BoardUpdate
 from trialboot.core.facts import Unknown
-from trialboot.core.gate.board import ENOUGH, Board, Gate, Permission, Rules
-from trialboot.core.gate.entries import (
+from trialboot.core.rollout.board import ENOUGH, Board, Gate, Permission, Rules
+from trialboot.core.rollout.entries import (
     Entry,
     Failed,
     Passed,
@@ -24,40 +24,45 @@ from trialboot.core.gate.entries import (
     Trying,
     Undecided,
 )
+from trialboot.core.shared_terms import Answer
 from trialboot.core.timestamp import NEVER, Timestamp, seconds_between
-from trialboot.core.words import Answer
 from trialboot.features.fleet.rules.bad_soak import BAD_SOAK_LASTS
 from trialboot.features.fleet.rules.budget import (
     OUT_OF_ORDER,
-    Exposure,
+    RiskReason,
     budget_size,
     describe_nodes_at_risk,
     find_nodes_at_risk,
     is_silent,
     why_reboot_waits,
 )
-from trialboot.features.fleet.rules.evidence import (
+from trialboot.features.fleet.rules.etcd_quorum import why_quorum_waits
+from trialboot.features.fleet.rules.failures import (
+    PAUSE,
+    find_failures,
+    find_inconclusive_failures,
+    will_retry,
+)
+from trialboot.features.fleet.rules.new_update_limit import limit_nodes_on_new_update
+from trialboot.features.fleet.rules.recall import find_rollbacks_of_broken_nodes
+from trialboot.features.fleet.rules.report_evidence import (
     ChangeEvidence,
     count_distinct_nodes,
-    count_doubts,
+    count_inconclusive_failures,
     find_following_trial,
     gather_evidence,
     is_confirmed_success,
     is_only_firmware,
-    is_same_cohort,
-    is_waiting_for_work,
+    is_same_node_group,
+    is_soak_waiting_for_load,
     list_tested_parts,
-    select_living_successes,
+    select_successes_of_healthy_nodes,
     shares_part,
 )
-from trialboot.features.fleet.rules.failures import PAUSE, find_doubts, find_failures, will_retry
-from trialboot.features.fleet.rules.majority import wait_for_majority_of_servers
-from trialboot.features.fleet.rules.quorum import why_quorum_waits
-from trialboot.features.fleet.rules.recall import find_cures
+from trialboot.features.fleet.rules.server_majority import wait_for_majority_of_servers
 from trialboot.features.fleet.rules.settings import find_recalled_change_part
 from trialboot.features.fleet.rules.waits import FleetWait
-from trialboot.features.fleet.rules.without_budget import count_turns, is_unlimited
-from trialboot.features.fleet.rules.young_update import limit_young_update
+from trialboot.features.fleet.rules.without_budget import count_allowed_turns, is_budget_unlimited
 
 NEXT_LASTS: Final = 48 * 3600.0
 """Seconds after which the fleet stops waiting for a node that has requested its reboot."""
@@ -69,7 +74,7 @@ class _Question:
 
     board: Board
     node: str
-    candidate: Candidate
+    candidate: BoardUpdate
     now: Timestamp
     late: float
     since: Timestamp
@@ -80,11 +85,11 @@ class _Question:
 
     @property
     def is_second_trial(self) -> bool:
-        return any(doubt.node == self.node for doubt in self.doubts)
+        return any(inconclusive.node == self.node for inconclusive in self.doubts)
 
     @property
-    def open_doubts(self) -> list[Entry]:
-        """The doubts after which no node of the cohort has proven the change under load."""
+    def open_inconclusive_failures(self) -> list[Entry]:
+        """The inconclusive failures after which the node group has no success under load."""
         last = max((each.at for each in self.evidence.proven if not each.idle), default=NEVER)
         return [each for each in self.doubts if each.at >= last]
 
@@ -96,7 +101,7 @@ class _Question:
 def decide_permission(
     board: Board,
     node: str,
-    candidate: Candidate,
+    candidate: BoardUpdate,
     *,
     now: Timestamp,
     late: float = 0.0,
@@ -111,7 +116,7 @@ def decide_permission(
       that time has passed after `since`, it stops waiting for one.
     - `since`: when the candidate was armed on this node.
     - `calls`: the node asks whether to request a reboot, and yields to nodes that did so earlier.
-    - `control_plane`: the node lets a worker of its cohort go first, and waits for its peers.
+    - `control_plane`: the node lets a worker of its node group go first, and waits for its peers.
     - `reserved`: the node has its turn already. Only a failure or the operator can end that.
     """
     evidence = gather_evidence(board, node, candidate, now, late)
@@ -125,7 +130,7 @@ def decide_permission(
         calls=calls,
         control_plane=control_plane,
         evidence=evidence,
-        doubts=find_doubts(board, evidence, now),
+        doubts=find_inconclusive_failures(board, evidence, now),
     )
     rules = [_obey_operator, _stop_for_failures, _hold_for_silent_and_unwell_nodes]
     if not reserved:
@@ -138,7 +143,7 @@ def decide_permission(
 
 def _grant(asked: _Question, *, reserved: bool) -> Permission:
     evidence, why = asked.evidence, "this node tries it first"
-    if is_unlimited(asked.board.rules, evidence):
+    if is_budget_unlimited(asked.board.rules, evidence):
         return Permission(answer=Answer.GO, why=f"passed on {evidence.loaded} nodes of this group")
     if reserved:
         why = "this node has reserved its turn"
@@ -220,7 +225,9 @@ def _hold_for_silent_and_unwell_nodes(asked: _Question) -> Iterator[Permission]:
     for each in others:
         if is_silent(asked.board, each, asked.now):
             yield _wait_for_node(asked, each)
-    if asked.board.rules.budget and (cures := find_cures(asked.board, asked.node, asked.now)):
+    if asked.board.rules.budget and (
+        cures := find_rollbacks_of_broken_nodes(asked.board, asked.node, asked.now)
+    ):
         yield FleetWait.REQUESTED.answer(cures[0].node)
 
 
@@ -251,40 +258,46 @@ def _wait_for_node(asked: _Question, other: Entry) -> Permission:
     return wait.answer(other.node, other.why)
 
 
-# --- 4. a doubt gets a second trial -------------------------------------------------------------
+# --- 4. an inconclusive failure gets a second trial ---------------------------------------------
 
 
 def _wait_for_second_trial(asked: _Question) -> Iterator[Permission]:
-    doubts = asked.open_doubts
-    is_outweighed = is_unlimited(asked.board.rules, asked.evidence) and len(doubts) == 1
-    for doubt in () if is_outweighed or asked.is_second_trial else doubts:
-        if will_retry(doubt, asked.now):
-            yield FleetWait.SECOND_TRIAL.answer(doubt.node, doubt.why)
-        if count_doubts(doubt) and doubt.at and abs(seconds_between(doubt.at, asked.now)) < PAUSE:
-            yield FleetWait.PAUSE.answer(doubt.node, doubt.why)
+    doubts = asked.open_inconclusive_failures
+    is_outweighed = is_budget_unlimited(asked.board.rules, asked.evidence) and len(doubts) == 1
+    for inconclusive in () if is_outweighed or asked.is_second_trial else doubts:
+        if will_retry(inconclusive, asked.now):
+            yield FleetWait.SECOND_TRIAL.answer(inconclusive.node, inconclusive.why)
+        if (
+            count_inconclusive_failures(inconclusive)
+            and inconclusive.at
+            and abs(seconds_between(inconclusive.at, asked.now)) < PAUSE
+        ):
+            yield FleetWait.PAUSE.answer(inconclusive.node, inconclusive.why)
 
 
-# --- 5. a change starts with one node of each cohort, and each success lets one more go ---------
+# --- 5. a change starts with one node of each node group, and each success lets one more go -----
 
 
 def _start_singly(asked: _Question) -> Iterator[Permission]:
     board, evidence, candidate = asked.board, asked.evidence, asked.candidate
-    if is_unlimited(board.rules, evidence):
+    if is_budget_unlimited(board.rules, evidence):
         return
     yield from _finish_own_soak(asked)
     times = (asked.since, *(each.at for each in evidence.successes))
     if asked.late and max(seconds_between(at, asked.now) for at in times) < asked.late:
         yield FleetWait.LATE.answer()
-    successes = select_living_successes(board, evidence.others, asked.now)
-    loaded = [] if asked.open_doubts else [each for each in successes if not each.idle]
+    successes = select_successes_of_healthy_nodes(board, evidence.others, asked.now)
+    loaded = (
+        [] if asked.open_inconclusive_failures else [each for each in successes if not each.idle]
+    )
     busy = [each for each in evidence.others if _holds_turn(asked, each)]
     for part in candidate.parts:
         trying = [each for each in busy if shares_part(each, (part,))]
         proofs = [each for each in loaded if part in list_tested_parts(each, candidate)]
-        alike = [each for each in trying if not proofs or is_same_cohort(each, candidate)]
+        alike = [each for each in trying if not proofs or is_same_node_group(each, candidate)]
         if alike and all(each.candidate.like != candidate.like for each in proofs):
             yield _wait_for_node(asked, alike[0])
-        turns = count_distinct_nodes(proofs) if board.rules.budget else count_turns(proofs)
+        turns = count_distinct_nodes(proofs) if board.rules.budget else count_allowed_turns(proofs)
         if evidence.loaded < ENOUGH and count_distinct_nodes(trying) >= max(1, turns):
             yield _wait_for_node(asked, trying[0])
     is_chosen = asked.is_second_trial or is_named_first(board.rules, asked.node)
@@ -309,7 +322,7 @@ def _holds_turn(asked: _Question, other: Entry) -> bool:
     board = asked.board
     if other.node in board.nodes.gone:
         return False
-    if is_waiting_for_work(other) and not asked.evidence.loaded:
+    if is_soak_waiting_for_load(other) and not asked.evidence.loaded:
         return isinstance(find_following_trial(board, other), Passed)
     if isinstance(other, Passed):
         return not is_confirmed_success(other, board.rules, asked.now)
@@ -345,13 +358,15 @@ def _keep_budget(asked: _Question) -> Iterator[Permission]:
         return
     users = find_nodes_at_risk(board, asked.candidate, asked.now)
     if users.pop(asked.node, None) in OUT_OF_ORDER:
-        users = {n: why for n, why in users.items() if why in {Exposure.TRYING, Exposure.SOAKING}}
+        users = {
+            n: why for n, why in users.items() if why in {RiskReason.TRYING, RiskReason.SOAKING}
+        }
     for other in board.reports_by_others(asked.node):
         if _has_requested_reboot_first(asked, other):
-            users.setdefault(other.node, Exposure.REQUESTED)
+            users.setdefault(other.node, RiskReason.REQUESTED)
     if len(users) >= (size := budget_size(board)):
         yield FleetWait.BUDGET.answer(describe_nodes_at_risk(users), f"{len(users)} of {size}")
-    yield from limit_young_update(board, asked.node, asked.candidate, asked.now)
+    yield from limit_nodes_on_new_update(board, asked.node, asked.candidate, asked.now)
 
 
 # --- 7. a majority of the control plane goes last -----------------------------------------------
@@ -364,8 +379,8 @@ def _keep_majority_of_servers(asked: _Question) -> Iterator[Permission]:
     board, evidence = asked.board, asked.evidence
     is_chosen = asked.is_second_trial or is_named_first(board.rules, asked.node)
     worker = find_waiting_worker_node(evidence.others, asked.candidate, asked.now)
-    cohorts = {each.candidate.network_cohort for each in evidence.successes}
-    if worker and not (is_chosen or asked.candidate.network_cohort in cohorts):
+    node_groups = {each.candidate.network_group for each in evidence.successes}
+    if worker and not (is_chosen or asked.candidate.network_group in node_groups):
         yield FleetWait.WORKER_FIRST.answer(worker.node)
     yield from wait_for_majority_of_servers(
         board, asked.node, asked.candidate, asked.now, is_chosen=is_chosen
@@ -373,10 +388,10 @@ def _keep_majority_of_servers(asked: _Question) -> Iterator[Permission]:
 
 
 def find_waiting_worker_node(
-    entries: Iterable[Entry], candidate: Candidate, now: Timestamp
+    entries: Iterable[Entry], candidate: BoardUpdate, now: Timestamp
 ) -> Entry | None:
     """Return the entry of a worker with the same network that waits with all these parts."""
     workers = (e for e in entries if isinstance(e, Requested) and not e.control_plane)
     waiting = (e for e in workers if is_unexpired_reboot_request(e, now))
-    alike = (e for e in waiting if e.candidate.network_cohort == candidate.network_cohort)
+    alike = (e for e in waiting if e.candidate.network_group == candidate.network_group)
     return next((e for e in alike if {*candidate.parts} <= {*e.candidate.parts}), None)

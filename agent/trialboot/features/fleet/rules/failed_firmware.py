@@ -4,21 +4,21 @@ from collections.abc import Iterator, Sequence
 from dataclasses import replace
 from typing import Final
 
-from trialboot.core.gate.board import ENOUGH, Board
-from trialboot.core.gate.entries import Entry, Failed, Proven
-from trialboot.core.nextboot.firmware_parts import is_merged_part, select_firmware_parts
-from trialboot.core.part import PartKind, select_parts
+from trialboot.core.rollout.board import ENOUGH, Board
+from trialboot.core.rollout.entries import Entry, Failed, Proven
 from trialboot.core.timestamp import Timestamp
-from trialboot.core.trial.held_firmware import FirmwareFailure
+from trialboot.core.trial.held_back_firmware import FirmwareFailure
+from trialboot.core.update.firmware_parts import is_merged_part, select_firmware_parts
+from trialboot.core.update.part import PartKind, select_parts
 from trialboot.features.fleet.rules.budget import is_silent
-from trialboot.features.fleet.rules.evidence import (
+from trialboot.features.fleet.rules.report_evidence import (
     count_distinct_nodes,
     find_kernel_release,
     is_final_failure,
     is_only_firmware,
-    is_same_cohort,
+    is_same_node_group,
     reports_for_change_parts,
-    select_living_successes,
+    select_successes_of_healthy_nodes,
 )
 from trialboot.features.fleet.rules.suspects import list_suspect_firmware
 
@@ -57,33 +57,35 @@ def _describe_failure(
         contents=report.contents if isinstance(report, Failed) else (),
     )
     same = [each for each in reports if {*failure.parts} <= {*each.candidate.parts}]
-    cohorts = {*_find_cleared_cohorts(board, report, same, now)}
+    node_groups = {*_find_cleared_node_groups(board, report, same, now)}
     passed = {x for e in board.reports if isinstance(e, Proven) for x in e.candidate.parts}
     works_with = (
         (like, part)
         for part in filter(is_merged_part, passed)
-        for like in _find_cleared_cohorts(
+        for like in _find_cleared_node_groups(
             board, report, (*same, *reports_for_change_parts(board, (part,))), now
         )
-        if like not in cohorts
+        if like not in node_groups
     )
     return replace(
         failure,
         node=report.node,
-        works_on=tuple(sorted(cohorts)),
+        works_on=tuple(sorted(node_groups)),
         works_with=tuple(sorted(works_with)),
     )
 
 
-def _find_cleared_cohorts(
+def _find_cleared_node_groups(
     board: Board, report: Entry, same: Sequence[Entry], now: Timestamp
 ) -> Iterator[str]:
-    """Yield the cohorts whose successes with the same firmware outweigh a report."""
+    """Yield the node groups whose successes with the same firmware outweigh a report."""
     has_files = select_parts(report.candidate.parts, PartKind.FIRMWARE)
     loaded = (each for each in same if each.candidate.loads_firmware or not has_files)
-    successes = [each for each in select_living_successes(board, loaded, now) if not each.idle]
+    successes = [
+        each for each in select_successes_of_healthy_nodes(board, loaded, now) if not each.idle
+    ]
     is_rare = count_distinct_nodes(filter(is_final_failure, same)) < board.rules.failures
     for like, candidate in {each.candidate.like: each.candidate for each in successes}.items():
         count = count_distinct_nodes(each for each in successes if each.candidate.like == like)
-        if not is_same_cohort(report, candidate) or (is_rare and count >= ENOUGH):
+        if not is_same_node_group(report, candidate) or (is_rare and count >= ENOUGH):
             yield like

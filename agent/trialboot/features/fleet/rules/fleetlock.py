@@ -9,8 +9,8 @@ import re
 from typing import Any, Final
 
 from trialboot.core.facts import Unknown
-from trialboot.core.gate.board import Permission
-from trialboot.core.words import Answer
+from trialboot.core.rollout.board import Permission
+from trialboot.core.shared_terms import Answer
 
 HEADERS: Final = {
     "fleet-lock-protocol": "true",  # a server refuses a request without it

@@ -9,40 +9,48 @@ from functools import partial
 from typing import ClassVar, Final
 
 from trialboot.core.facts import BootId, Unknown
-from trialboot.core.gate.armed import candidate_if_armed
-from trialboot.core.gate.board import Board, Candidate, Claim, NodeFacts, Permission, Rules
-from trialboot.core.gate.entries import Entry, Passed, Proven, Requested, Returning
+from trialboot.core.rollout.armed_update import candidate_if_armed
+from trialboot.core.rollout.board import (
+    Board,
+    BoardUpdate,
+    ClaimedTurn,
+    NodeFacts,
+    Permission,
+    Rules,
+)
+from trialboot.core.rollout.entries import Entry, Passed, Proven, Requested, Returning
+from trialboot.core.shared_terms import Answer
 from trialboot.core.timestamp import Timestamp, seconds_between
 from trialboot.core.trial.state import Trial, is_exempt_from_permission
-from trialboot.core.words import Answer
+from trialboot.features.fleet.rules.application_comparison import (
+    build_comparison_report,
+    is_comparison_report,
+)
+from trialboot.features.fleet.rules.board_entry import (
+    ThisNode,
+    build_own_entry,
+    merge_reports_into_entry,
+)
+from trialboot.features.fleet.rules.board_format import NOTE
 from trialboot.features.fleet.rules.broken_nodes import (
     build_boot_report,
     is_boot_report,
     is_broken,
 )
 from trialboot.features.fleet.rules.budget import OVERDUE, is_reboot_overdue, why_reboot_waits
-from trialboot.features.fleet.rules.control_group import build_control_report, is_control_report
 from trialboot.features.fleet.rules.decision import decide_permission, find_waiting_worker_node
-from trialboot.features.fleet.rules.evidence import (
-    gather_evidence,
-)
-from trialboot.features.fleet.rules.failed_firmware import list_firmware_failures
-from trialboot.features.fleet.rules.messages import NOTE
-from trialboot.features.fleet.rules.own_entry import (
-    ThisNode,
-    build_own_entry,
-    merge_reports_into_entry,
-)
-from trialboot.features.fleet.rules.quorum import (
+from trialboot.features.fleet.rules.etcd_quorum import (
     is_quorum_turn,
     keep_quorum_turn,
     new_quorum_turn,
     why_quorum_waits,
 )
+from trialboot.features.fleet.rules.failed_firmware import list_firmware_failures
 from trialboot.features.fleet.rules.recall import (
     decide_non_trial_reboot_permission,
     is_report_on_non_trial_reboot,
 )
+from trialboot.features.fleet.rules.report_evidence import gather_evidence
 
 CONTROL_PLANE: Final = "control plane"
 WORKER: Final = "worker"
@@ -56,17 +64,18 @@ class PollDecision:
     """This node's entry. It is written before anything else is done."""
     permission: Permission
     calls: bool = False
-    """As in `Looked`."""
+    """As in `PollState`."""
     return_turn: Permission | None = None
     quorum_waits: str = ""
     reboot_waits: str = ""
-    """`return_turn`, `quorum_waits` and `reboot_waits` are as in `Asked`."""
+    """`return_turn`, `quorum_waits` and `reboot_waits` are as in `LastAnswer`."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
-class Looked:
-    """The state that one poll stores for the next. The answer is in `Asked`."""
+class PollState:
+    """The state that one poll stores for the next. The answer is in `LastAnswer`."""
 
+    STORED_AS: ClassVar[str] = "Looked"
     LEFT_OUT: ClassVar[frozenset[str]] = frozenset({"role", "has_quorum_turn"})
 
     boot: BootId
@@ -98,7 +107,7 @@ def must_list_nodes(board: Board, this: ThisNode, now: Timestamp) -> bool:
     At rest that is rare: only living nodes can clear firmware that has failed, or be broken.
     """
     others = board.reports_by_others(this.node)
-    if isinstance(this.wanted, Candidate):
+    if isinstance(this.wanted, BoardUpdate):
         return any(not isinstance(each, Requested) for each in others)
     if any(e.is_proven and e.works_on for e in list_firmware_failures(board, this.node, now)):
         return True
@@ -137,8 +146,8 @@ def decide_entry_and_permission(board: Board, this: ThisNode, *, now: Timestamp)
         if report
         else result.entry
     )
-    if answers := build_control_report(board, this, now):
-        entry = _with_report_replaced(entry, answers, is_control_report)
+    if answers := build_comparison_report(board, this, now):
+        entry = _with_report_replaced(entry, answers, is_comparison_report)
     if this.is_undrainable:  # no other node must wait for its reboot
         entry = _with_report_replaced(entry, None, lambda e: isinstance(e, Requested | Returning))
     result = replace(result, entry=entry, return_turn=turn)
@@ -240,7 +249,7 @@ def _with_report_replaced(
 
 
 def _with_reboot_request(
-    result: PollDecision, this: ThisNode, wanted: Candidate, now: Timestamp, *, claims: bool
+    result: PollDecision, this: ThisNode, wanted: BoardUpdate, now: Timestamp, *, claims: bool
 ) -> PollDecision:
     """Return the result for a node that requests its reboot. Other nodes see that, and wait."""
     entry = result.entry
@@ -261,9 +270,9 @@ def _with_reboot_request(
 
 
 def _update_offer_to_go_first(
-    result: PollDecision, board: Board, this: ThisNode, wanted: Candidate, now: Timestamp
+    result: PollDecision, board: Board, this: ThisNode, wanted: BoardUpdate, now: Timestamp
 ) -> PollDecision:
-    """Report one worker of each cohort as able to go first, so the control plane waits."""
+    """Report one worker of each node group as able to go first, so the control plane waits."""
     entry, node = result.entry, this.node
     if _find_reboot_request(entry):
         return result
@@ -284,11 +293,11 @@ def _update_offer_to_go_first(
 
 def build_state_for_next_poll(
     board: Board, this: ThisNode, result: PollDecision, *, boot: BootId, now: Timestamp
-) -> Looked:
+) -> PollState:
     """Return the state to store for the next poll, once this poll's entry is written."""
     role = {True: CONTROL_PLANE, False: WORKER, None: ""}[this.is_control_plane]
     soak = board.rules.soak
-    last = Looked(boot=boot, entry=result.entry, soak=soak, calls=result.calls, role=role)
+    last = PollState(boot=boot, entry=result.entry, soak=soak, calls=result.calls, role=role)
     entry, claim = (
         _build_entry_ignoring_other_nodes(last, replace(this, observed=None), now),
         this.claim,
@@ -301,7 +310,9 @@ def build_state_for_next_poll(
     return replace(last, entry=entry, has_quorum_turn=any(map(is_quorum_turn, written)))
 
 
-def _backdate_unreported_success(claim: Claim, said: Entry, written: Sequence[Entry]) -> Entry:
+def _backdate_unreported_success(
+    claim: ClaimedTurn, said: Entry, written: Sequence[Entry]
+) -> Entry:
     """Date a success that is not on the board from its permission: nobody waits for it."""
     is_new = isinstance(said, Passed) and said not in written
     return said.as_kind(Proven, at=claim.at) if is_new else said
@@ -310,18 +321,18 @@ def _backdate_unreported_success(claim: Claim, said: Entry, written: Sequence[En
 # --- between two polls --------------------------------------------------------------------------
 
 
-def has_own_entry_changed(last: Looked | None, this: ThisNode, *, now: Timestamp) -> bool:
+def has_own_entry_changed(last: PollState | None, this: ThisNode, *, now: Timestamp) -> bool:
     """Return whether a node's entry has changed since its last poll.
 
     A `trying` entry without a reason does not count, because the node wrote it before the reboot.
     """
-    last = last or Looked(boot=this.trial.boot)
+    last = last or PollState(boot=this.trial.boot)
     entry = _build_entry_ignoring_other_nodes(last, this, now)
     return entry != last.entry and not (entry and entry.is_under_way and not entry.why)
 
 
 def _build_entry_ignoring_other_nodes(
-    last: Looked, this: ThisNode, now: Timestamp
+    last: PollState, this: ThisNode, now: Timestamp
 ) -> Entry | None:
     """Return the entry that a node would write if no other node had one."""
     entries = (last.entry,) if last.entry else ()

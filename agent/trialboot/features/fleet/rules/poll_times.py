@@ -2,7 +2,7 @@
 
 While no candidate waits and there is nothing to report, it polls once a day, because a board may
 have been created or deleted in the meantime. For a week after a trial it polls each hour, because
-the change may be recalled. In a large cluster `spacing.py` stretches these pauses.
+the change may be recalled. In a large cluster `poll_spacing.py` stretches these pauses.
 """
 
 from collections.abc import Iterator
@@ -11,20 +11,32 @@ from hashlib import sha256
 from typing import Final
 
 from trialboot.core.facts import BootId, Unknown
-from trialboot.core.gate.armed import candidate_if_armed, has_fleet_answer_for_candidate
-from trialboot.core.gate.board import Asked, Candidate, Claim, Membership, Rules
-from trialboot.core.gate.entries import Entry, Failed, Proven, Soaking, Trying
+from trialboot.core.rollout.armed_update import candidate_if_armed, has_fleet_answer_for_candidate
+from trialboot.core.rollout.board import (
+    BoardMembership,
+    BoardUpdate,
+    ClaimedTurn,
+    LastAnswer,
+    Rules,
+)
+from trialboot.core.rollout.entries import Entry, Failed, Proven, Soaking, Trying
+from trialboot.core.shared_terms import Answer, ComparisonResult, Outcome, Phase, short_fingerprint
 from trialboot.core.timestamp import Timestamp, seconds_between
-from trialboot.core.trial.machine.doubt import first_doubt, open_doubts
 from trialboot.core.trial.machine.probation import why_crashes_block_fleet
+from trialboot.core.trial.machine.second_trial import (
+    first_inconclusive_failure,
+    open_inconclusive_failures,
+)
 from trialboot.core.trial.state import Trial, is_known_good
-from trialboot.core.words import Answer, Control, Outcome, Phase, short_fingerprint
+from trialboot.features.fleet.rules.board_entry import LEAVE_LASTS, ThisNode
 from trialboot.features.fleet.rules.broken_nodes import is_boot_report
-from trialboot.features.fleet.rules.evidence import DAY, is_waiting_for_work
-from trialboot.features.fleet.rules.own_entry import LEAVE_LASTS, ThisNode
-from trialboot.features.fleet.rules.poll import CONTROL_PLANE, Looked, has_own_entry_changed
-from trialboot.features.fleet.rules.reservation import Reservation, reservation_time_if_still_valid
-from trialboot.features.fleet.rules.soak import is_watched
+from trialboot.features.fleet.rules.poll import CONTROL_PLANE, PollState, has_own_entry_changed
+from trialboot.features.fleet.rules.report_evidence import DAY, is_soak_waiting_for_load
+from trialboot.features.fleet.rules.soak import is_success_still_checked
+from trialboot.features.fleet.rules.turn_reservation import (
+    Reservation,
+    reservation_time_if_still_valid,
+)
 
 SOON, RARELY = 600.0, 3600.0
 """Seconds between two polls while a candidate waits; `RARELY` once it has failed somewhere."""
@@ -40,13 +52,13 @@ class LocalFleetState:
     """What a node knows without asking the cluster."""
 
     trial: Trial
-    wanted: Candidate | None
+    wanted: BoardUpdate | None
     """What the armed candidate changes, if that is known."""
     refused: Entry | None = None
     """The report of a rehearsal on this node; None if it refused nothing."""
-    membership: Membership
-    asked: Asked | None
-    last: Looked | None
+    membership: BoardMembership
+    asked: LastAnswer | None
+    last: PollState | None
     share: float
     """See `jitter_fraction`."""
     reservation: Reservation | None = None
@@ -123,7 +135,7 @@ def _applicable_poll_intervals(known: LocalFleetState, now: Timestamp) -> Iterat
 
 
 def _poll_intervals_for_reports(
-    known: LocalFleetState, last: Looked, now: Timestamp
+    known: LocalFleetState, last: PollState, now: Timestamp
 ) -> Iterator[float]:
     trial, claim = known.trial, known.membership.claim
     for report in last.entry.all_reports if last.entry else ():
@@ -141,12 +153,12 @@ def _spacing(known: LocalFleetState) -> float:
     return known.asked.spacing if known.asked and not known.has_failing_application else 0.0
 
 
-def do_others_wait(last: Looked | None) -> bool:
+def do_others_wait(last: PollState | None) -> bool:
     """Return whether other nodes may be waiting for this node's next report."""
     reports = last.entry.all_reports if last and last.entry else ()
     is_unwell = any(is_boot_report(e) or (isinstance(e, Failed) and e.unwell) for e in reports)
     return is_unwell or any(
-        e.is_under_way or isinstance(e, Soaking) or is_waiting_for_work(e) for e in reports
+        e.is_under_way or isinstance(e, Soaking) or is_soak_waiting_for_load(e) for e in reports
     )
 
 
@@ -156,7 +168,9 @@ def _may_go_back(report: Entry, trial: Trial) -> bool:
     return report.boot_set == good and isinstance(report, Trying | Failed)
 
 
-def _awaits_load(report: Entry, last: Looked, claim: Claim | None, now: Timestamp) -> bool:
+def _awaits_load(
+    report: Entry, last: PollState, claim: ClaimedTurn | None, now: Timestamp
+) -> bool:
     return (
         isinstance(report, Proven)
         and report.lacks_usual_work
@@ -164,22 +178,24 @@ def _awaits_load(report: Entry, last: Looked, claim: Claim | None, now: Timestam
     )
 
 
-def _is_watching(report: Entry, last: Looked, claim: Claim | None, now: Timestamp) -> bool:
+def _is_watching(
+    report: Entry, last: PollState, claim: ClaimedTurn | None, now: Timestamp
+) -> bool:
     is_current = claim is not None and claim.candidate == report.candidate
     return (
         isinstance(report, Proven)
         and is_current
-        and is_watched(report, Rules(soak=last.soak), now)
+        and is_success_still_checked(report, Rules(soak=last.soak), now)
     )
 
 
-def _idle_poll_interval(report: Entry, last: Looked, now: Timestamp) -> float:
+def _idle_poll_interval(report: Entry, last: PollState, now: Timestamp) -> float:
     """Return a pause in which the next node's soak cannot end; `SOON` once the rollout rests."""
     return min(SOON, max(SHORTEST, last.soak / 3, seconds_between(report.at, now) / 10))
 
 
 def _soak_poll_interval(
-    report: Soaking, last: Looked, trial: Trial, looked_at: Timestamp
+    report: Soaking, last: PollState, trial: Trial, looked_at: Timestamp
 ) -> float:
     """Return the pause in a soak: up to its end, or growing while it cannot begin or end."""
     if last.boot != trial.boot:
@@ -224,7 +240,7 @@ def seconds_until_slot_release(
 
 
 def why_keep_fleetlock_slot(
-    trial: Trial, claim: Claim | None, *, now: Timestamp, uptime: float
+    trial: Trial, claim: ClaimedTurn | None, *, now: Timestamp, uptime: float
 ) -> str:
     """Return why this node keeps its slot for now; empty if it releases it.
 
@@ -236,17 +252,20 @@ def why_keep_fleetlock_slot(
 
 
 def _reasons_to_keep_slot(
-    trial: Trial, claim: Claim | None, now: Timestamp, uptime: float
+    trial: Trial, claim: ClaimedTurn | None, now: Timestamp, uptime: float
 ) -> Iterator[str]:
-    for failed in (*trial.condemned, *open_doubts(trial)):
+    for failed in (*trial.condemned, *open_inconclusive_failures(trial)):
         if (
             claim
             and failed.fingerprint == claim.fingerprint
-            and (first_doubt(trial, failed.fingerprint) or failed.control is not Control.OVER)
+            and (
+                first_inconclusive_failure(trial, failed.fingerprint)
+                or failed.control is not ComparisonResult.OVER
+            )
         ):
             what = "did not pass" if failed.is_shared else "failed"
             yield f"{failed.release} {what} here: {failed.why}"
-    is_over = bool(trial.condemned) and trial.condemned[-1].control is Control.OVER
+    is_over = bool(trial.condemned) and trial.condemned[-1].control is ComparisonResult.OVER
     well = {Phase.STEADY, Phase.ARMED, *((Phase.RECOVERED,) if is_over else ())}
     if trial.phase not in well:
         yield f"the node is not well: its trial is in phase {trial.phase}"

@@ -3,14 +3,17 @@
 from itertools import islice
 from typing import Final
 
-from trialboot.core.gate.board import Board
-from trialboot.core.gate.entries import Entry, Proven
+from trialboot.core.rollout.board import Board
+from trialboot.core.rollout.entries import Entry, Proven
+from trialboot.core.shared_terms import ReportKind
 from trialboot.core.timestamp import Timestamp, seconds_between
-from trialboot.core.words import Said
-from trialboot.features.fleet.rules.evidence import DAY, RECENT_DAYS
-from trialboot.features.fleet.rules.own_entry import CROWDED
+from trialboot.features.fleet.rules.board_entry import CROWDED
+from trialboot.features.fleet.rules.new_update_limit import (
+    has_peer_run_update_for_a_day,
+    is_node_deleted_within_a_day,
+)
 from trialboot.features.fleet.rules.recall import is_report_on_non_trial_reboot
-from trialboot.features.fleet.rules.young_update import is_deleted_early, is_outlived
+from trialboot.features.fleet.rules.report_evidence import DAY, RECENT_DAYS
 
 MAX_AT_ONCE: Final = 100
 """Entries removed by one request. The admission policy reads each, within a cost limit."""
@@ -33,7 +36,11 @@ def _may_have_hung(board: Board, entry: Entry, now: Timestamp) -> bool:
         return False
     successes = [each for each in entry.all_reports if isinstance(each, Proven)]
     last = max(successes, key=lambda each: each.at, default=None)
-    return last is not None and is_deleted_early(board, last) and not is_outlived(board, last, now)
+    return (
+        last is not None
+        and is_node_deleted_within_a_day(board, last)
+        and not has_peer_run_update_for_a_day(board, last, now)
+    )
 
 
 def _is_obsolete(report: Entry, now: Timestamp) -> bool:
@@ -41,4 +48,4 @@ def _is_obsolete(report: Entry, now: Timestamp) -> bool:
         return False
     if isinstance(report, Proven):
         return not report.doubted
-    return report.said is Said.NEXT or is_report_on_non_trial_reboot(report)
+    return report.said is ReportKind.NEXT or is_report_on_non_trial_reboot(report)

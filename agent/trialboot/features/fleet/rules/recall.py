@@ -7,28 +7,28 @@ A node reports them under a part of their own, which concerns no candidate.
 from dataclasses import replace
 from typing import Final
 
-from trialboot.core.gate.board import (
+from trialboot.core.recalls import matches_recall
+from trialboot.core.rollout.board import (
     ENOUGH,
     Board,
-    Candidate,
-    Claim,
+    BoardUpdate,
+    ClaimedTurn,
     Gate,
     Permission,
     Recall,
     Rules,
 )
-from trialboot.core.gate.entries import RETURN, Entry, Failed, Returned, Returning
-from trialboot.core.part import name_kernel_part
-from trialboot.core.recalls import matches_recall
+from trialboot.core.rollout.entries import RETURN, Entry, Failed, Returned, Returning
+from trialboot.core.shared_terms import Answer, Outcome, ReportKind
 from trialboot.core.timestamp import Timestamp, seconds_between
 from trialboot.core.trial.events import Recalled
 from trialboot.core.trial.machine.probation import why_cannot_recall_now
 from trialboot.core.trial.state import Trial
-from trialboot.core.words import Answer, Outcome, Said
+from trialboot.core.update.part import name_kernel_part
 from trialboot.features.fleet.rules.bad_soak import find_expected_follower
 from trialboot.features.fleet.rules.budget import why_reboot_waits
-from trialboot.features.fleet.rules.evidence import count_distinct_nodes
-from trialboot.features.fleet.rules.quorum import why_quorum_waits
+from trialboot.features.fleet.rules.etcd_quorum import why_quorum_waits
+from trialboot.features.fleet.rules.report_evidence import count_distinct_nodes
 from trialboot.features.fleet.rules.settings import find_recalled_change_part
 from trialboot.features.fleet.rules.trial_report import is_returning_from_soak
 from trialboot.features.fleet.rules.waits import FleetWait
@@ -39,7 +39,9 @@ RETURN_COUNTS: Final = 7 * 86400.0
 """Seconds for which a finished return lets more nodes go at once."""
 
 
-def find_recall_of_known_good(rules: Rules, trial: Trial, claim: Claim | None) -> Recall | None:
+def find_recall_of_known_good(
+    rules: Rules, trial: Trial, claim: ClaimedTurn | None
+) -> Recall | None:
     """Return the recall that applies to the known-good; None if none does."""
     good = trial.known_good
     if good is None:
@@ -94,7 +96,7 @@ def own_report_on_non_trial_reboot(
     if own is None or not _is_report_unexpired(own, now):
         return None
     is_sound = trial.judged is not None and trial.judged.outcome is Outcome.SOUND
-    if own.said is Said.NEXT and is_sound and trial.running and not trial.wants_reboot:
+    if own.said is ReportKind.NEXT and is_sound and trial.running and not trial.wants_reboot:
         return own.as_kind(Returned, at=now)
     return own
 
@@ -107,7 +109,7 @@ def decide_non_trial_reboot_permission(
         return None, None
     if control_plane and (why := why_quorum_waits(board, node)):
         return Permission(answer=Answer.WAIT, why=why), None
-    target = Candidate(parts=(f"{RETURN}{trial.known_good.release}",), like="")
+    target = BoardUpdate(parts=(f"{RETURN}{trial.known_good.release}",), like="")
     is_worse = trial.judged is not None and trial.judged.outcome is Outcome.WORSE
     unwell = is_worse or any(is_returning_from_soak(trial, each) for each in trial.condemned[-1:])
     if not unwell and (why := why_reboot_waits(board, node, now)):
@@ -124,7 +126,7 @@ def _find_node_to_return_first(board: Board, node: str, now: Timestamp, *, unwel
 
     Healthy nodes go last. Nodes with broken applications let those go first that would get them.
     """
-    cures = [each.node for each in find_cures(board, node, now)]
+    cures = [each.node for each in find_rollbacks_of_broken_nodes(board, node, now)]
     if not unwell:
         return next(iter(cures), "")
     own = _find_failure_of_applications(board, node)
@@ -139,7 +141,7 @@ def _find_failure_of_applications(board: Board, node: str) -> Failed | None:
     return next((each for each in failures if each.unwell and each.blamed), None)
 
 
-def find_cures(board: Board, node: str, now: Timestamp) -> list[Entry]:
+def find_rollbacks_of_broken_nodes(board: Board, node: str, now: Timestamp) -> list[Entry]:
     """Return the turns of other nodes that are broken until they go back.
 
     Healthy nodes wait for them, so that kured's gates can open for these alone.
@@ -165,15 +167,15 @@ def _decide_return_turn(
         if is_report_on_non_trial_reboot(e) and _is_report_unexpired(e, now)
     ]
     going = (
-        find_cures(board, node, now)
+        find_rollbacks_of_broken_nodes(board, node, now)
         if wanted.unwell
-        else [each for each in others if each.said is Said.NEXT]
+        else [each for each in others if each.said is ReportKind.NEXT]
     )
     is_awaited = any(isinstance(e, Failed) and e.unwell and e.blamed for e in board.reports)
     if wanted.unwell and is_awaited and not _find_failure_of_applications(board, node):
         going = []  # it has no load, and a broken node waits for it
     back = count_distinct_nodes(
-        e for e in others if e.said is Said.SOUND and e.candidate == target
+        e for e in others if e.said is ReportKind.SOUND and e.candidate == target
     )
     all_may = back >= ENOUGH or board.rules.gate is Gate.OPEN
     if all_may and not control_plane:  # a control plane node's request must be able to expire
@@ -186,5 +188,5 @@ def _decide_return_turn(
 
 
 def _is_report_unexpired(report: Entry, now: Timestamp) -> bool:
-    lasts = TURN_LASTS if report.said is Said.NEXT else RETURN_COUNTS
+    lasts = TURN_LASTS if report.said is ReportKind.NEXT else RETURN_COUNTS
     return seconds_between(report.at, now) < lasts

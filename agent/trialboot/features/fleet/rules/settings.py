@@ -8,9 +8,9 @@ from typing import Final
 
 from trialboot.core.duration import parse_duration
 from trialboot.core.facts import Unknown
-from trialboot.core.gate.board import Budget, Gate, Rules
-from trialboot.core.part import Part, PartKind
 from trialboot.core.recalls import matches_recall
+from trialboot.core.rollout.board import Budget, Gate, Rules
+from trialboot.core.update.part import Part, PartKind
 
 SHIPPED_BUDGET: Final = Budget(10, is_percent=True)
 SHIPPED: Final = {"budget": str(SHIPPED_BUDGET), "servers_wait": "1d"}
@@ -212,7 +212,7 @@ def _parse_recall_item(text: str) -> str | Unknown:
         return str(Part(PartKind.KERNEL, part))
     if part and not _PART.fullmatch(part):
         return Unknown(
-            f"{_truncate_and_quote(part)} is not a change such as «kernel 6.12.9», so nobody goes"
+            f"{_truncate_and_quote(part)} is not an update such as «kernel 6.12.9», so nobody goes"
         )
     return part
 

@@ -8,17 +8,17 @@ from dataclasses import dataclass, replace
 from hashlib import sha256
 from typing import Final, TypeVar
 
-from trialboot.core.gate.board import Board, Rules
-from trialboot.core.gate.entries import Passed, Proven, Soaking, Stalled
+from trialboot.core.rollout.board import Board, Rules
+from trialboot.core.rollout.entries import Passed, Proven, Soaking, Stalled
+from trialboot.core.shared_terms import Outcome, short_fingerprint
 from trialboot.core.timestamp import Timestamp, add_seconds, seconds_between
 from trialboot.core.trial.boot_end import BootEnd
 from trialboot.core.trial.state import Trial, is_known_good
-from trialboot.core.words import Outcome, short_fingerprint
-from trialboot.features.fleet.rules.evidence import (
+from trialboot.features.fleet.rules.report_evidence import (
     DAY,
     RECENT_DAYS,
     find_following_trial,
-    is_waiting_for_work,
+    is_soak_waiting_for_load,
 )
 from trialboot.features.fleet.rules.without_budget import MAX_DAYS
 
@@ -58,7 +58,7 @@ class SoakObservation:
     """The digests of the applications that work, and of those that are steady."""
     failing: tuple[FailingApplication, ...] = ()
     blamed: tuple[str, ...] = ()
-    """As in `Passed`. `compare_with_control_group` sets it, and `risk`."""
+    """As in `Passed`. `compare_with_nodes_without_update` sets it, and `risk`."""
     risk: str = ""
     """Which applications the update may have broken. They keep the node at risk."""
 
@@ -110,7 +110,7 @@ def _with_failing_applications(report: _Report, seen: SoakObservation) -> _Repor
     return replace(report, failing=failing, blamed=seen.blamed)
 
 
-def stop_watching(report: Proven) -> Proven:
+def stop_rechecking_success(report: Proven) -> Proven:
     """Return a success without what only a node that still watches it could withdraw."""
     return replace(report, rechecked=report.idle, unwell=False, why="", failing=())
 
@@ -121,13 +121,13 @@ def restart_age_after_reset(report: Passed, reset: BootEnd | None) -> Passed:
     return replace(report, since=reset.at, days=0) if reset and is_older else report
 
 
-def is_watched(report: Passed, rules: Rules, now: Timestamp) -> bool:
+def is_success_still_checked(report: Passed, rules: Rules, now: Timestamp) -> bool:
     """Return whether a node still checks its work for a success that it has confirmed."""
     is_recent = seconds_between(report.at, now) < WATCH_LASTS
     return bool(rules.soak and report.boot) and is_recent
 
 
-def watch_success(
+def recheck_success(
     board: Board, report: Proven, trial: Trial, seen: SoakObservation | None, now: Timestamp
 ) -> Passed:
     """Return a confirmed success after one more poll.
@@ -136,9 +136,9 @@ def watch_success(
     Either way it keeps its age.
     """
     days = min(MAX_DAYS, int(seconds_between(max(report.at, report.since), now) / DAY))
-    if not is_watched(report, board.rules, now):
+    if not is_success_still_checked(report, board.rules, now):
         is_counting = report.since > report.at and not _why_change_not_running(trial)
-        return stop_watching(replace(report, days=days) if is_counting else report)
+        return stop_rechecking_success(replace(report, days=days) if is_counting else report)
     if seen is None or _why_change_not_running(trial):
         return report
     report, since = _with_failing_applications(report, seen), report.since or report.at
@@ -155,7 +155,7 @@ def watch_success(
     is_worse = trial.judged is not None and trial.judged.outcome is Outcome.WORSE
     unwell = bool(seen.risk) or (is_worse and report.days < RECENT_DAYS)
     report = replace(report, unwell=unwell, why=seen.risk)
-    if is_waiting_for_work(report):
+    if is_soak_waiting_for_load(report):
         report = replace(report, rechecked=_has_drain_passed_by(board, report, seen, now))
     # Without a budget the days widen a rollout, so only those under load count there.
     has_worked = board.rules.budget or not seen.missing_work or report.idle

@@ -7,28 +7,29 @@ from collections.abc import Collection, Iterable, Iterator, Mapping
 from dataclasses import dataclass, replace
 from typing import ClassVar, Final
 
+from trialboot.core.baseline.baseline import item_matches_any_pattern, line_matches_any_pattern
+from trialboot.core.baseline.cluster_items import Resource, Workload
 from trialboot.core.boot_set import Fingerprint
-from trialboot.core.known_work import Application, UsualWork, list_results
-from trialboot.core.timestamp import NEVER, Timestamp
-from trialboot.core.verify.cluster.cluster_checks import (
+from trialboot.core.checks.application_health import (
+    START_SECONDS,
+    count_recent_crashes,
+    group_applications,
+    select_applications_that_count_as_load,
+)
+from trialboot.core.checks.cluster_checks import (
     NOT_CREATED,
     describe_container_failure,
     find_resource_shortfalls,
     pending_containers,
     why_workload_excused,
 )
-from trialboot.core.verify.cluster.usual_work import (
-    START_SECONDS,
-    count_recent_crashes,
-    group_applications,
-    select_load,
+from trialboot.core.known_workloads import (
+    Application,
+    UsualApplicationHealth,
+    list_application_results,
 )
-from trialboot.core.verify.learned.cluster_promises import Resource, Workload
-from trialboot.core.verify.learned.contract import (
-    line_matches_any_pattern,
-    promise_matches_any_pattern,
-)
-from trialboot.core.verify.sample.cluster_view import ClusterView, NodePod
+from trialboot.core.sample.cluster_view import ClusterView, NodePod
+from trialboot.core.timestamp import NEVER, Timestamp
 from trialboot.features.fleet.rules.soak import FailingApplication, SoakObservation
 
 _MAX_PASSED: Final = 512
@@ -36,7 +37,7 @@ _MAX_PASSED: Final = 512
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class SoakBaseline:
-    """What the contract promised when the soak began. Later contracts forget what is lost."""
+    """What the baseline held when the soak began. Later baselines forget what is lost."""
 
     LEFT_OUT: ClassVar[frozenset[str]] = frozenset({"passed"})
 
@@ -57,15 +58,15 @@ def check_workloads_during_soak(
     view: ClusterView,
     baseline: SoakBaseline,
     *,
-    usual: UsualWork | None = None,
+    usual: UsualApplicationHealth | None = None,
     ignored: tuple[str, ...],
     soak: float,
     now: Timestamp,
     booted: Timestamp = NEVER,
 ) -> SoakObservation:
-    """Compare a view with the contract, and with the `usual` work if that is known.
+    """Compare a view with the baseline, and with the `usual` work if that is known.
 
-    `ignored` are the operator's patterns for lines of the contract, and for applications.
+    `ignored` are the operator's patterns for lines of the baseline, and for applications.
     """
     if view.unready or not view.is_of_this_boot:
         return SoakObservation(out_of_service="its Node is not Ready")
@@ -74,20 +75,18 @@ def check_workloads_during_soak(
     found = group_applications(view, min(START_SECONDS, soak / 2), now, booted)
     present = {one: pods for one, pods in found.items() if not _is_ignored(one, ignored)}
     had = [one for one in usual.applications if not _is_ignored(one, ignored)] if usual else []
-    load = select_load([one for one in present if one.works], had)
+    load = select_applications_that_count_as_load([one for one in present if one.works], had)
     is_vacant = usual is not None and not (had or load)
-    before = list_results(usual)
+    before = list_application_results(usual)
     failing = (
         *_list_new_failures(present, before, baseline.passed),
         *_list_new_crashes(present, before, baseline.passed, now, booted),
     )
-    resources = [
-        one for one in baseline.resources if not promise_matches_any_pattern(one, ignored)
-    ]
-    # The contract of a trial lacks the workloads that it has left to the soak.
+    resources = [one for one in baseline.resources if not item_matches_any_pattern(one, ignored)]
+    # The baseline of a trial lacks the workloads that it has left to the soak.
     ready = usual.workloads if usual else ()
-    promised = (*baseline.workloads, *(Workload(name=e.name, revision=e.revision) for e in ready))
-    workloads = [one for one in promised if not promise_matches_any_pattern(one, ignored)]
+    expected = (*baseline.workloads, *(Workload(name=e.name, revision=e.revision) for e in ready))
+    workloads = [one for one in expected if not item_matches_any_pattern(one, ignored)]
     troubles = (
         *(words for _, words in find_resource_shortfalls(resources, view)),
         *_describe_lost_workloads(workloads, view),
@@ -108,12 +107,12 @@ def _is_ignored(application: Application, patterns: tuple[str, ...]) -> bool:
     return line_matches_any_pattern(f"application: {application.name}", patterns)
 
 
-def _describe_lost_workloads(promises: Iterable[Workload], view: ClusterView) -> Iterator[str]:
-    for promised in promises:
-        pods = [pod for pod in view.pods if pod.workload == promised.name]
-        if not any(pod.is_ready for pod in pods) and not why_workload_excused(promised, pods):
+def _describe_lost_workloads(items: Iterable[Workload], view: ClusterView) -> Iterator[str]:
+    for expected in items:
+        pods = [pod for pod in view.pods if pod.workload == expected.name]
+        if not any(pod.is_ready for pod in pods) and not why_workload_excused(expected, pods):
             yield (
-                f"{promised.name} is not ready, it was before{describe_container_failure(pods[0])}"
+                f"{expected.name} is not ready, it was before{describe_container_failure(pods[0])}"
             )
 
 

@@ -1,9 +1,9 @@
 """Reads from a node's reports whether it is unhealthy on an update that has passed its trial."""
 
-from trialboot.core.gate.board import Board
-from trialboot.core.gate.entries import Entry, Proven, Soaking, Stalled
-from trialboot.features.fleet.rules.control_group import compare_with_control_group
-from trialboot.features.fleet.rules.own_entry import ThisNode
+from trialboot.core.rollout.board import Board
+from trialboot.core.rollout.entries import Entry, Proven, Soaking, Stalled
+from trialboot.features.fleet.rules.application_comparison import compare_with_nodes_without_update
+from trialboot.features.fleet.rules.board_entry import ThisNode
 
 
 def describe_soak_trouble(report: Entry) -> str:
@@ -15,10 +15,10 @@ def describe_soak_trouble(report: Entry) -> str:
 
 
 def find_own_soak_trouble(board: Board, this: ThisNode) -> str:
-    """Return `Asked.soak_trouble`: the trouble with the update that this node tried last."""
+    """Return `LastAnswer.soak_trouble`: the trouble with the update that this node tried last."""
     tried = this.claim.candidate if this.claim else None
     reports = (each for each in board.reports_by(this.node) if each.candidate == tried)
     trouble = next(filter(None, map(describe_soak_trouble, reports)), "")
     if trouble and tried and this.observed:  # the board has no names before the soak ends
-        return compare_with_control_group(board, tried, this.observed).trouble or trouble
+        return compare_with_nodes_without_update(board, tried, this.observed).trouble or trouble
     return trouble

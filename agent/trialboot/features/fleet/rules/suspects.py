@@ -5,29 +5,29 @@ from collections.abc import Collection, Iterable
 from dataclasses import replace
 from typing import Final
 
-from trialboot.core.candidate import Candidate
-from trialboot.core.gate.entries import Entry, Failed, Rejected
-from trialboot.core.nextboot.firmware_parts import (
+from trialboot.core.board_update import BoardUpdate
+from trialboot.core.rollout.entries import Entry, Failed, Rejected
+from trialboot.core.shared_terms import short_fingerprint
+from trialboot.core.trial.blame import list_dependencies, list_suspect_contents, list_suspects
+from trialboot.core.trial.state import Trial, list_withdrawn_failures
+from trialboot.core.trial.values import Failure
+from trialboot.core.update.firmware_parts import (
     has_other_version,
     is_merged_part,
     part_subject,
     prefer_named_files,
     select_firmware_parts,
 )
-from trialboot.core.part import PartKind, select_parts
-from trialboot.core.trial.blame import list_dependencies, list_suspect_contents, list_suspects
-from trialboot.core.trial.state import Trial, list_withdrawn_failures
-from trialboot.core.trial.values import Condemned
-from trialboot.core.update import Dependency, dependency_name, find_changed_dependency
-from trialboot.core.words import short_fingerprint
-from trialboot.features.fleet.rules.messages import MAX_OF_A_KIND, ROOM, json_size
+from trialboot.core.update.part import PartKind, select_parts
+from trialboot.core.update.update import Dependency, dependency_name, find_changed_dependency
+from trialboot.features.fleet.rules.board_format import MAX_OF_A_KIND, ROOM, json_size
 
 _MAX_CONTENTS: Final = 12
 """The most digests that an entry has room for."""
 
 
 def limit_report_to_suspects(
-    report: Failed, failed: Condemned, trial: Trial, *, is_new: bool = False
+    report: Failed, failed: Failure, trial: Trial, *, is_new: bool = False
 ) -> Failed | None:
     """Return a report without the parts that its failure has cleared; None if none is left.
 
@@ -42,7 +42,7 @@ def limit_report_to_suspects(
     merged = [*filter(is_merged_part, report.candidate.parts)]
     if not files:
         cleared.update(merged)
-    # The second trial after a doubt repeats the whole update.
+    # The second trial after an inconclusive failure repeats the whole update.
     parts = tuple(
         x for x in report.candidate.parts if x not in cleared or not failed.is_conclusive
     )
@@ -92,13 +92,13 @@ def is_report_withdrawn(report: Entry, trial: Trial) -> bool:
     )
 
 
-def has_cni_changed_since(report: Entry, candidate: Candidate) -> bool:
+def has_cni_changed_since(report: Entry, candidate: BoardUpdate) -> bool:
     """Return whether a failure depended on another CNI than the asking node has."""
     tried = report.depends_on if isinstance(report, Rejected) else ()
     return bool(find_changed_dependency(tried, candidate.cni))
 
 
-def is_being_split(report: Entry, wanted: Candidate | None, trial: Trial) -> bool:
+def is_retried_without_firmware(report: Entry, wanted: BoardUpdate | None, trial: Trial) -> bool:
     """Return whether this node is to try its failed update without the firmware.
 
     The report stays whole until then, so that no other node runs that risk.
@@ -108,8 +108,8 @@ def is_being_split(report: Entry, wanted: Candidate | None, trial: Trial) -> boo
     return is_own and wanted is not None and _lacks_only_firmware(wanted, report)
 
 
-def list_reports_on_same_split(
-    reports: Iterable[Entry], node: str, candidate: Candidate
+def list_failures_that_firmware_may_explain(
+    reports: Iterable[Entry], node: str, candidate: BoardUpdate
 ) -> list[Entry]:
     """Return the failures that a node's trial without firmware would explain, like its own.
 
@@ -119,7 +119,7 @@ def list_reports_on_same_split(
     return alike if any(each.node == node for each in alike) else []
 
 
-def _lacks_only_firmware(candidate: Candidate, report: Entry) -> bool:
+def _lacks_only_firmware(candidate: BoardUpdate, report: Entry) -> bool:
     if not isinstance(report, Failed):
         return False
     lacked = {*report.candidate.parts}.difference(candidate.all_parts)

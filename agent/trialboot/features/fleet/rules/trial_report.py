@@ -4,10 +4,10 @@ from collections.abc import Iterable
 from dataclasses import replace
 from typing import Final
 
-from trialboot.core.cause import is_about_node_pool
-from trialboot.core.gate.armed import candidate_if_armed
-from trialboot.core.gate.board import Board, Claim
-from trialboot.core.gate.entries import (
+from trialboot.core.failure_cause import is_about_node_pool
+from trialboot.core.rollout.armed_update import candidate_if_armed
+from trialboot.core.rollout.board import Board, ClaimedTurn
+from trialboot.core.rollout.entries import (
     Entry,
     Failed,
     Passed,
@@ -17,24 +17,27 @@ from trialboot.core.gate.entries import (
     Trying,
     Undecided,
 )
-from trialboot.core.nextboot.firmware_parts import is_merged_part, select_firmware_parts
+from trialboot.core.shared_terms import ComparisonResult, Outcome, Phase, short_fingerprint
 from trialboot.core.timestamp import NEVER, Timestamp, seconds_between
-from trialboot.core.trial.machine.doubt import first_doubt, still_has_shared_fault
 from trialboot.core.trial.machine.probation import why_crashes_block_fleet
+from trialboot.core.trial.machine.second_trial import (
+    first_inconclusive_failure,
+    still_has_shared_fault,
+)
 from trialboot.core.trial.state import Trial, is_permission_spent, summarize_verdict_reasons
-from trialboot.core.trial.values import Condemned
-from trialboot.core.verify.verdict import Verdict
-from trialboot.core.words import Control, Outcome, Phase, short_fingerprint
-from trialboot.features.fleet.rules.evidence import (
-    count_doubts,
+from trialboot.core.trial.values import Failure
+from trialboot.core.update.firmware_parts import is_merged_part, select_firmware_parts
+from trialboot.core.verdict import Verdict
+from trialboot.features.fleet.rules.report_evidence import (
+    count_inconclusive_failures,
     find_kernel_release,
     is_confirmed_success,
 )
 from trialboot.features.fleet.rules.soak import (
     SoakObservation,
     advance_soak,
-    is_watched,
-    watch_success,
+    is_success_still_checked,
+    recheck_success,
 )
 from trialboot.features.fleet.rules.suspects import limit_report_to_suspects
 
@@ -42,20 +45,20 @@ LEAVE_LASTS: Final = 600.0
 """Seconds from a permission to its boot, after which the reboot counts as called off."""
 
 
-def build_trial_started_report(trial: Trial, claim: Claim) -> Trying:
+def build_trial_started_report(trial: Trial, claim: ClaimedTurn) -> Trying:
     """Return the report with which a node takes its turn, without the node's name.
 
     A first trial whose fault the known-good shared is not held against the update any longer.
     """
-    first = first_doubt(trial, claim.fingerprint)
-    doubt = None if first and first.is_shared else first
+    first = first_inconclusive_failure(trial, claim.fingerprint)
+    inconclusive = None if first and first.is_shared else first
     return Trying(
         node="",
         at=claim.at,
         candidate=claim.candidate,
         boot_set=short_fingerprint(claim.fingerprint),
-        doubts=1 if doubt else 0,
-        doubted=doubt.at if doubt else NEVER,
+        doubts=1 if inconclusive else 0,
+        doubted=inconclusive.at if inconclusive else NEVER,
     )
 
 
@@ -63,7 +66,7 @@ def build_trial_result_report(
     board: Board,
     said: Iterable[Entry],
     trial: Trial,
-    claim: Claim,
+    claim: ClaimedTurn,
     now: Timestamp,
     *,
     seen: SoakObservation | None,
@@ -75,41 +78,49 @@ def build_trial_result_report(
         return build_failure_report(trial, failed, entry)
     if _is_permitted_trial_in_progress(trial, claim, now):
         return entry
-    if doubt := first_doubt(trial, claim.fingerprint):
-        return build_failure_report(trial, doubt, entry)
+    if inconclusive := first_inconclusive_failure(trial, claim.fingerprint):
+        return build_failure_report(trial, inconclusive, entry)
     if trial.known_good is None or trial.known_good.fingerprint != claim.fingerprint:
         return None
     same = (each for each in said if each.boot_set in {"", entry.boot_set})
     before = next((each for each in same if each.candidate == claim.candidate), None)
-    sound = entry.as_kind(Soaking, at=now, doubted=_time_of_earlier_doubt(before, trial))
+    sound = entry.as_kind(
+        Soaking, at=now, doubted=_time_of_earlier_inconclusive_failure(before, trial)
+    )
     if crash := why_crashes_block_fleet(trial):
         return before if _is_final(before) else sound.as_kind(Failed, why=crash, unwell=True)
     report = _build_soak_report(board, before, trial, claim, sound, seen=seen)
     return replace(report, doubts=0) if isinstance(report, Failed) and not second_trial else report
 
 
-def _time_of_earlier_doubt(before: Entry | None, trial: Trial) -> Timestamp:
-    """Return when a blessed change had a doubt. The trial forgets that, and the board does not."""
+def _time_of_earlier_inconclusive_failure(before: Entry | None, trial: Trial) -> Timestamp:
+    """Return when a blessed update had failed inconclusively. Only the board remembers that."""
     at = before.doubted if isinstance(before, Trying | Passed) else NEVER
-    if before and count_doubts(before) and not (isinstance(before, Failed) and before.shared):
+    if (
+        before
+        and count_inconclusive_failures(before)
+        and not (isinstance(before, Failed) and before.shared)
+    ):
         at = at or before.at
     return at if at > trial.forgiven_at else NEVER
 
 
-def build_failure_report(trial: Trial, failed: Condemned, entry: Entry) -> Entry | None:
+def build_failure_report(trial: Trial, failed: Failure, entry: Entry) -> Entry | None:
     """Return the report of a failed trial; None if it is recalled, or another one explains it.
 
     A node that repeats no trial (`boot.second_trial`) reports a fault that may lie elsewhere as
     `trying`, and only while it lasts.
     """
     doubts = 0
-    if first_doubt(trial, failed.fingerprint):
+    if first_inconclusive_failure(trial, failed.fingerprint):
         doubts = 1 if failed.in_doubt else 2
-    if (failed.recalled and not failed.in_soak) or (failed.control is Control.OVER and not doubts):
+    if (failed.recalled and not failed.in_soak) or (
+        failed.control is ComparisonResult.OVER and not doubts
+    ):
         return None
     digits = short_fingerprint(failed.fingerprint)
     about = entry.as_kind(Rejected, at=failed.at, why=failed.why, boot_set=digits)
-    if failed.control in {Control.DOUBTED, Control.ELSEWHERE} and not doubts:
+    if failed.control in {ComparisonResult.DOUBTED, ComparisonResult.ELSEWHERE} and not doubts:
         return about.as_kind(Undecided) if failed.is_shared else about.as_kind(Trying)
     is_last = failed in trial.condemned[-1:]
     report = about.as_kind(
@@ -125,22 +136,26 @@ def build_failure_report(trial: Trial, failed: Condemned, entry: Entry) -> Entry
     return limit_report_to_suspects(report, failed, trial, is_new=isinstance(entry, Trying))
 
 
-def is_returning_from_soak(trial: Trial, failed: Condemned) -> bool:
+def is_returning_from_soak(trial: Trial, failed: Failure) -> bool:
     """Return whether a node that has given a change up in its soak has yet to come back."""
     return failed.in_soak and bool(trial.wants_reboot) and trial.probation is None
 
 
-def _can_retry(trial: Trial, doubt: Condemned) -> bool:
+def _can_retry(trial: Trial, inconclusive: Failure) -> bool:
     """Return whether a node is on its way to the second trial of a boot set."""
-    has_moved_on = trial.phase is Phase.STEADY and not (doubt.in_soak and doubt in trial.condemned)
+    has_moved_on = trial.phase is Phase.STEADY and not (
+        inconclusive.in_soak and inconclusive in trial.condemned
+    )
     if trial.hold or trial.refused or has_moved_on or trial.phase is Phase.STRANDED:
         return False
-    if still_has_shared_fault(trial, doubt):
+    if still_has_shared_fault(trial, inconclusive):
         return False
-    return trial.candidate is None or trial.candidate.boot_set.fingerprint == doubt.fingerprint
+    return (
+        trial.candidate is None or trial.candidate.boot_set.fingerprint == inconclusive.fingerprint
+    )
 
 
-def _find_failure_of_permitted_trial(trial: Trial, claim: Claim) -> Condemned | None:
+def _find_failure_of_permitted_trial(trial: Trial, claim: ClaimedTurn) -> Failure | None:
     """Return the failure of the candidate that had permission; None if it has not failed.
 
     A package run between the permission and the boot changes the candidate's fingerprint. So the
@@ -157,7 +172,7 @@ def _find_failure_of_permitted_trial(trial: Trial, claim: Claim) -> Condemned | 
     return next((each for each in later if _may_be_failure_of(claim, each, trial)), None)
 
 
-def _may_be_failure_of(claim: Claim, failed: Condemned, trial: Trial) -> bool:
+def _may_be_failure_of(claim: ClaimedTurn, failed: Failure, trial: Trial) -> bool:
     """Return whether a failure has the permitted kernel and, if that is known, firmware."""
     if release := find_kernel_release(claim.candidate):
         return failed.release == release
@@ -167,15 +182,17 @@ def _may_be_failure_of(claim: Claim, failed: Condemned, trial: Trial) -> bool:
     return trial.known_good is None or failed.release == trial.known_good.release
 
 
-def _is_permitted_trial_in_progress(trial: Trial, claim: Claim, now: Timestamp) -> bool:
+def _is_permitted_trial_in_progress(trial: Trial, claim: ClaimedTurn, now: Timestamp) -> bool:
     """Return whether the candidate that had permission is running, or its reboot is under way."""
     candidate = candidate_if_armed(trial)
     if candidate is None or candidate.boot_set.fingerprint != claim.fingerprint:
         return trial.phase is Phase.TRIAL
     if is_permission_spent(trial, claim.at):
         return False
-    doubt = first_doubt(trial, claim.fingerprint)
-    if doubt and trial.running and claim.at <= doubt.at:  # that of the first trial is spent too
+    inconclusive = first_inconclusive_failure(trial, claim.fingerprint)
+    if (
+        inconclusive and trial.running and claim.at <= inconclusive.at
+    ):  # that of the first trial is spent too
         return False
     return trial.running is None or seconds_between(claim.at, now) < LEAVE_LASTS
 
@@ -184,7 +201,7 @@ def _build_soak_report(
     board: Board,
     before: Entry | None,
     trial: Trial,
-    claim: Claim,
+    claim: ClaimedTurn,
     sound: Soaking,
     *,
     seen: SoakObservation | None,
@@ -207,7 +224,7 @@ def _build_soak_report(
     is_idle = (
         isinstance(success, Proven)
         and success.lacks_usual_work
-        and is_watched(success, rules, now)
+        and is_success_still_checked(success, rules, now)
     )
     is_open = is_idle or isinstance(success, Soaking)
     if verdict and verdict.outcome is Outcome.WORSE and (broke or is_fresh or is_open):
@@ -215,7 +232,7 @@ def _build_soak_report(
     if broke:
         return broke
     if isinstance(success, Proven) and is_confirmed_success(success, rules, now):
-        return watch_success(board, success, trial, seen, now)
+        return recheck_success(board, success, trial, seen, now)
     return advance_soak(success or sound, trial, seen, rules, now)
 
 
@@ -224,7 +241,9 @@ def _build_worse_report(before: Entry | None, verdict: Verdict, sound: Soaking) 
     why = summarize_verdict_reasons(verdict)
     if verdict.elsewhere:
         return before or sound.as_kind(Trying, why=why)
-    if before and (_is_final(before) or (count_doubts(before) and verdict.in_doubt)):
+    if before and (
+        _is_final(before) or (count_inconclusive_failures(before) and verdict.in_doubt)
+    ):
         return before
     doubts = 1 + bool(sound.doubted) if verdict.in_doubt else 0
     return sound.as_kind(Failed, why=why, doubts=doubts, unwell=True)

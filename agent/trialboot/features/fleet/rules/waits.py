@@ -3,8 +3,8 @@
 from enum import Enum
 from typing import Final
 
-from trialboot.core.gate.board import Permission
-from trialboot.core.words import Answer
+from trialboot.core.rollout.board import Permission
+from trialboot.core.shared_terms import Answer
 
 
 class FleetWait(Enum):

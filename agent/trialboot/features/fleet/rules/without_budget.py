@@ -3,20 +3,20 @@
 from collections.abc import Iterable
 from typing import Final
 
-from trialboot.core.gate.board import ENOUGH, Rules
-from trialboot.core.gate.entries import Proven
-from trialboot.features.fleet.rules.evidence import ChangeEvidence
+from trialboot.core.rollout.board import ENOUGH, Rules
+from trialboot.core.rollout.entries import Proven
+from trialboot.features.fleet.rules.report_evidence import ChangeEvidence
 
 MAX_DAYS: Final = 6
 """The days on a change that a node reports."""
 _GROWTH: Final = 3
 
 
-def is_unlimited(rules: Rules, evidence: ChangeEvidence) -> bool:
+def is_budget_unlimited(rules: Rules, evidence: ChangeEvidence) -> bool:
     """Return whether all nodes may try a change at once, without taking a turn."""
     return rules.budget is None and evidence.loaded >= ENOUGH
 
 
-def count_turns(proofs: Iterable[Proven]) -> int:
+def count_allowed_turns(proofs: Iterable[Proven]) -> int:
     """Return how many nodes may try a part at once, given its successes under load."""
     return sum({each.node: _GROWTH ** min(each.days, MAX_DAYS) for each in proofs}.values())

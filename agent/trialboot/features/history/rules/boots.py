@@ -9,16 +9,16 @@ from dataclasses import dataclass, replace
 from typing import Final, TypeAlias
 
 from trialboot.core.facts import BootId, Unknown
-from trialboot.core.language import Word
-from trialboot.core.nextboot.change import Change
+from trialboot.core.python_compat import TextEnum
+from trialboot.core.shared_terms import Area, Outcome, Phase
 from trialboot.core.timeline_tags import BLESSINGS, TimelineTag, read_tag_of_older_text
 from trialboot.core.timestamp import NEVER, Timestamp
 from trialboot.core.trial.events import Judgement
-from trialboot.core.trial.outlook import Outlook
+from trialboot.core.trial.next_boot import NextBoot
 from trialboot.core.trial.state import Trial
-from trialboot.core.trial.values import NO_BOOT, Condemned, TimelineEntry
-from trialboot.core.verify.verdict import CheckAnswer, Verdict, is_check_idle
-from trialboot.core.words import Area, Outcome, Phase
+from trialboot.core.trial.values import NO_BOOT, Failure, TimelineEntry
+from trialboot.core.update.change import Change
+from trialboot.core.verdict import CheckAnswer, Verdict, is_check_idle
 
 MAX_BOOTS: Final = 50
 MAX_VERDICTS: Final = 8
@@ -29,7 +29,7 @@ MAX_CHANGES: Final = 40
 _SHORT_AREAS: Final = frozenset({Area.KERNEL, Area.COMMAND_LINE, Area.MICROCODE})
 
 
-class End(Word):
+class End(TextEnum):
     """How a boot ended, or its current state. Disk and JSON use these names: never rename one."""
 
     ON_TRIAL = "on trial"
@@ -69,9 +69,9 @@ class PastBoot:
     """Seconds for which a trial has kept the node out of service, if that ended in this boot."""
     trial: bool = False
     summary: str = ""
-    """What the candidate changes, in one sentence."""
+    """What the update changes, in one sentence."""
     changes: tuple[Change, ...] = ()
-    """What the candidate changes, in rows, the most dangerous first."""
+    """What the update changes, in rows, the most dangerous first."""
     more_changes: int = 0
     """The number of rows that are not kept."""
     known_good: str = ""
@@ -89,7 +89,7 @@ class PastBoot:
     """The result of the drill that preceded this boot; empty without one."""
     by_operator: bool = False
     is_shared: bool = False
-    """Both as in `Condemned`."""
+    """Both as in `Failure`."""
 
     @staticmethod
     def complete_older_record(stored: Mapping[str, object]) -> Mapping[str, object]:
@@ -112,7 +112,7 @@ class RunningBoot:
     release: str
     seconds: float | None
     version: str
-    outlook: Outlook | None
+    next_boot: NextBoot | None
     away: float | None = None
 
 
@@ -126,7 +126,7 @@ def update_history(history: History, trial: Trial, now: RunningBoot) -> History:
         history = _record_failed_boot_set(history, trial, failed, now)
     history = _record_running_boot(history, trial, now)
     history = tuple(_restore_blessing(past, trial) for past in history)
-    return tuple(_add_candidate_changes(past, now.outlook) for past in history)[-MAX_BOOTS:]
+    return tuple(_add_candidate_changes(past, now.next_boot) for past in history)[-MAX_BOOTS:]
 
 
 def merge_histories(older: History, newer: History) -> History:
@@ -155,7 +155,7 @@ def last_sound_boot_start_time(history: History, before: Timestamp) -> Timestamp
 
 
 def _record_failed_boot_set(
-    history: History, trial: Trial, failed: Condemned, now: RunningBoot
+    history: History, trial: Trial, failed: Failure, now: RunningBoot
 ) -> History:
     """Mark the boot of a failed boot set, or add one if none is known."""
     if any(_is_history_entry_for_failure(past, failed) for past in history):
@@ -177,21 +177,21 @@ def _record_failed_boot_set(
     return (*history, _build_failed_boot_entry(trial, failed, boot, now.version))
 
 
-def _is_history_entry_for_failure(past: PastBoot, failed: Condemned) -> bool:
+def _is_history_entry_for_failure(past: PastBoot, failed: Failure) -> bool:
     return past.condemned_at == failed.at and past.fingerprint == failed.fingerprint
 
 
-def _with_shared_fault_as_reason(past: PastBoot, failed: Condemned) -> PastBoot:
+def _with_shared_fault_as_reason(past: PastBoot, failed: Failure) -> PastBoot:
     """Add to the boot of a failed boot set that the known-good had the same fault, if it had."""
     is_shared = failed.is_shared and _is_history_entry_for_failure(past, failed)
     return replace(past, why=failed.why, is_shared=True) if is_shared else past
 
 
-def _failure_reason_not_in_verdict(failed: Condemned) -> str:
+def _failure_reason_not_in_verdict(failed: Failure) -> str:
     return failed.why if failed.is_shared or not failed.reasons else ""
 
 
-def _find_id_of_failed_boot(trial: Trial, failed: Condemned) -> BootId:
+def _find_id_of_failed_boot(trial: Trial, failed: Failure) -> BootId:
     """Return the boot in which a boot set has failed; NO_BOOT if trialboot never ran in it."""
     if trial.running and trial.running.boot_set.fingerprint == failed.fingerprint:
         return trial.boot
@@ -200,7 +200,7 @@ def _find_id_of_failed_boot(trial: Trial, failed: Condemned) -> BootId:
     return next((moment.boot for moment in trial.story if moment.at == failed.at), NO_BOOT)
 
 
-def _did_failure_occur_in_boot(past: PastBoot, boot: BootId, failed: Condemned) -> bool:
+def _did_failure_occur_in_boot(past: PastBoot, boot: BootId, failed: Failure) -> bool:
     if boot != NO_BOOT:
         return past.boot == boot
     # It went down before its verdict.
@@ -208,7 +208,7 @@ def _did_failure_occur_in_boot(past: PastBoot, boot: BootId, failed: Condemned) 
 
 
 def _build_failed_boot_entry(
-    trial: Trial, failed: Condemned, boot: BootId, version: str
+    trial: Trial, failed: Failure, boot: BootId, version: str
 ) -> PastBoot:
     moments = [moment.at for moment in trial.story if moment.boot == boot]
     verdict = Verdict(outcome=Outcome.WORSE, reasons=failed.reasons[:MAX_REASONS])
@@ -353,11 +353,11 @@ def _derive_trial_outcome(past: PastBoot, trial: Trial) -> End:
 # --- what a candidate changes -------------------------------------------------------------------
 
 
-def _add_candidate_changes(past: PastBoot, outlook: Outlook | None) -> PastBoot:
+def _add_candidate_changes(past: PastBoot, next_boot: NextBoot | None) -> PastBoot:
     """Add the changes of a candidate, if it is still the wanted boot set."""
-    if outlook is None or past.changes or past.end not in _COMPARED_WITH_KNOWN_GOOD:
+    if next_boot is None or past.changes or past.end not in _COMPARED_WITH_KNOWN_GOOD:
         return past
-    wanted, rows = outlook.wanted, outlook.changes
+    wanted, rows = next_boot.wanted, next_boot.changes
     if isinstance(wanted, Unknown) or wanted.boot_set.fingerprint != past.fingerprint:
         return past
     if isinstance(rows, Unknown):

@@ -3,16 +3,13 @@
 from collections.abc import Sequence
 from dataclasses import dataclass
 
-from trialboot.core.cause import summarize_cause
-from trialboot.core.differences import (
-    Differences,
-    compare_releases,
-)
+from trialboot.core.failure_cause import summarize_cause
+from trialboot.core.shared_terms import Outcome
+from trialboot.core.suspects import Differences, compare_releases
 from trialboot.core.timestamp import NEVER, Timestamp
-from trialboot.core.trial.execution.observed import ObservedBoot, Would
+from trialboot.core.trial.execution.observe_mode import ArmedOutcome, ObservedBoot
 from trialboot.core.trial.values import TimelineEntry
-from trialboot.core.verify.verdict import Verdict
-from trialboot.core.words import Outcome
+from trialboot.core.verdict import Verdict
 from trialboot.features.history.rules.boots import FAILED, End, History, PastBoot
 
 
@@ -60,7 +57,7 @@ def index_of_last_failure_or_trial(history: History, observed: Sequence[Observed
     """
     places = range(len(history) - 1, -1, -1)
     changed = {each.boot for each in observed}
-    bad = {each.boot for each in observed if each.result is Would.ROLL_BACK}
+    bad = {each.boot for each in observed if each.result is ArmedOutcome.ROLL_BACK}
     failed = (i for i in places if history[i].end in FAILED or history[i].boot in bad)
     tried = (i for i in places if history[i].trial or history[i].boot in changed)
     return next(failed, next(tried, len(history) - 1))

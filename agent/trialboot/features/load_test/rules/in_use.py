@@ -10,7 +10,7 @@ from collections.abc import Collection, Iterable, Sequence
 from dataclasses import dataclass
 from typing import Final
 
-from trialboot.core.verify.sample.cni import PROGRAMS, bpf_program_owner
+from trialboot.core.sample.cni import PROGRAMS, bpf_program_owner
 from trialboot.features.load_test.rules.result import Accepted, KeptObject
 
 XDP: Final = 6  # BPF_PROG_TYPE_XDP

@@ -10,9 +10,9 @@ from collections.abc import Collection, Iterable, Iterator
 from dataclasses import dataclass, replace
 from typing import ClassVar, Final, TypeAlias
 
+from trialboot.core.check_name import CheckName
 from trialboot.core.facts import BootId, Unknown
-from trialboot.core.verify.check_name import CheckName
-from trialboot.core.verify.verdict import Check, CheckAnswer
+from trialboot.core.verdict import Check, CheckAnswer
 
 _LOG_LINES_SHOWN: Final = 3
 _NAMES_SHOWN: Final = 4
@@ -109,8 +109,10 @@ class Manifest:
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
-class Tried:
+class ObjectLoadResult:
     """The result of loading one kept object on the kernel of this boot."""
+
+    STORED_AS: ClassVar[str] = "Tried"
 
     name: str
     digest: str
@@ -123,7 +125,7 @@ class LoadTest:
 
     boot: BootId
     release: str
-    objects: tuple[Tried, ...] = ()
+    objects: tuple[ObjectLoadResult, ...] = ()
     probes: tuple[Probe, ...] = ()
     not_needed: str = ""
     """Why nothing had to be loaded; empty if the test was needed."""
@@ -140,7 +142,7 @@ class Refusal:
     program: str
     error: str
     log: str
-    doubt: str = ""
+    uncertainty: str = ""
     """Why the refusal proves nothing; empty if it is conclusive."""
 
 
@@ -266,15 +268,15 @@ def _format_refusals_as_reasons_or_notes(
             f"load test: {refusal.name}: program {refusal.program} is refused by "
             f"{test.release} ({refusal.error}), {manifest.release} accepted it: {refusal.log}"
         )
-        if refusal.doubt:
-            notes.append(f"{words}; {refusal.doubt}")
+        if refusal.uncertainty:
+            notes.append(f"{words}; {refusal.uncertainty}")
         else:
             reasons.append(words)
     return reasons, notes
 
 
 def find_refusals(manifest: Manifest | None, test: LoadTest) -> tuple[Refusal, ...]:
-    """Return the programs that the tested kernel refuses, each with its doubt, if any."""
+    """Return the programs that the tested kernel refuses, each with its uncertainty, if any."""
     if manifest is None:
         return ()
     return tuple(
@@ -284,7 +286,9 @@ def find_refusals(manifest: Manifest | None, test: LoadTest) -> tuple[Refusal, .
             program=tried.result.program,
             error=tried.result.error,
             log=" / ".join(_strip_verifier_statistics(tried.result.log)[-_LOG_LINES_SHOWN:]),
-            doubt=_why_refusal_inconclusive(manifest, test, tried.digest, tried.result.program),
+            uncertainty=_why_refusal_inconclusive(
+                manifest, test, tried.digest, tried.result.program
+            ),
         )
         for tried in test.objects
         if isinstance(tried.result, RefusedProgram)

@@ -3,18 +3,18 @@
 from dataclasses import dataclass
 from typing import Any, ClassVar, Final
 
-from trialboot.core.language import Word
-from trialboot.core.plain_text import escape_to_single_line
+from trialboot.core.python_compat import TextEnum
+from trialboot.core.safe_text import escape_to_single_line
 from trialboot.core.timestamp import Timestamp
 from trialboot.core.trial.actions import Keep, PinKnownGood
-from trialboot.core.trial.execution.observed import ObservedBoot
+from trialboot.core.trial.execution.observe_mode import ObservedBoot
 from trialboot.core.trial.state import Decision, Trial
 
 FORMAT: Final = 1
 """Number of the document's format. Keys may be added to a format, and never renamed."""
 
 
-class NotifiedEvent(Word):
+class NotifiedEvent(TextEnum):
     """The event names that programs receive: never rename one."""
 
     TRIAL_BEGAN = "trial-began"
@@ -60,9 +60,10 @@ class Delivery:
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
-class Known:
+class NotifiedState:
     """The state from which events are derived: the trial, and any damage to the known-good."""
 
+    STORED_AS: ClassVar[str] = "Known"
     LEFT_OUT: ClassVar[frozenset[str]] = frozenset({"observed"})
 
     trial: Trial

@@ -9,7 +9,7 @@ from typing import Final
 from trialboot.core.facts import Unknown
 from trialboot.core.formats.elf import parse_needed_libraries, read_sections
 from trialboot.core.formats.newc import END, pack_member
-from trialboot.host.door import Host
+from trialboot.host.host import Host
 
 _FOLDER, _FILE, _LINK, _DEVICE = 0o040755, 0o100000, 0o120777, 0o020600
 _MAX_LINKS: Final = 40

@@ -6,15 +6,15 @@ from dataclasses import dataclass
 from typing import Final
 
 from trialboot.core.errors import StoreError
-from trialboot.core.record import to_json_value
+from trialboot.core.record_codec import to_json_value
 from trialboot.features.load_test import libbpf
 from trialboot.features.rehearsal.guest.files import InitramfsBuilder
 from trialboot.features.rehearsal.guest.modules import GuestModules, add_kernel_modules
 from trialboot.features.rehearsal.guest.python import add_python_program
 from trialboot.features.rehearsal.rules.guest import PLAN, Plan
 from trialboot.features.rehearsal.rules.pod_path import POD
-from trialboot.host.door import Host
 from trialboot.host.files import reraise_oserror_as
+from trialboot.host.host import Host
 
 _PROGRAM: Final = "trialboot.features.rehearsal.guest.init"
 _POD_PROGRAM: Final = "trialboot.features.rehearsal.guest.pod"

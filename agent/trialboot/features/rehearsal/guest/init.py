@@ -10,11 +10,11 @@ from pathlib import Path
 from typing import Final
 
 from trialboot.core.errors import HostError
-from trialboot.core.record import parse_record, to_json_value
+from trialboot.core.record_codec import parse_record, to_json_value
 from trialboot.features.load_test import load_test
-from trialboot.features.rehearsal.rules.guest import PLAN, Done, Plan, Report, Step
+from trialboot.features.rehearsal.rules.guest import PLAN, Plan, Report, Step, StepResult
 from trialboot.host import pid1
-from trialboot.host.door import Host
+from trialboot.host.host import Host
 from trialboot.host.output import print_error
 
 _EACH_SECONDS: Final = 120.0
@@ -51,25 +51,25 @@ def _execute_plan(host: Host, plan: Plan) -> Report:
     return Report(nonce=plan.nonce, test=test, modules=modules, steps=steps)
 
 
-def _load_modules(host: Host, names: tuple[str, ...]) -> tuple[Done, ...]:
+def _load_modules(host: Host, names: tuple[str, ...]) -> tuple[StepResult, ...]:
     """Load all modules at once, then retry each one that was not loaded."""
     if names:
         _run_command(host, "modules", ("modprobe", "--all", *names))
     loaded = host.read_text(_LOADED) if names else ""
     present = {line.partition(" ")[0] for line in loaded.splitlines()}
     return tuple(
-        Done(name=f"module {name}") if name in present else _load_module(host, name)
+        StepResult(name=f"module {name}") if name in present else _load_module(host, name)
         for name in names
     )
 
 
-def _load_module(host: Host, name: str) -> Done:
+def _load_module(host: Host, name: str) -> StepResult:
     """Load a module. Missing hardware counts as success, because the guest has no hardware."""
     done = _run_command(host, f"module {name}", ("modprobe", name))
-    return Done(name=done.name) if done.why.endswith(_NO_HARDWARE) else done
+    return StepResult(name=done.name) if done.why.endswith(_NO_HARDWARE) else done
 
 
-def _run_steps(host: Host, steps: tuple[Step, ...]) -> Iterator[Done]:
+def _run_steps(host: Host, steps: tuple[Step, ...]) -> Iterator[StepResult]:
     """Run the steps while there is time: a guest that is killed reports nothing at all."""
     end = host.monotonic() + _STEPS_SECONDS
     for step in steps:
@@ -78,7 +78,7 @@ def _run_steps(host: Host, steps: tuple[Step, ...]) -> Iterator[Done]:
         yield _run_step(host, step)
 
 
-def _run_step(host: Host, step: Step) -> Done:
+def _run_step(host: Host, step: Step) -> StepResult:
     if not step.text:
         return _run_command(host, step.name, step.command)
     text = Path("/tmp/text")  # noqa: S108  the guest's own /tmp
@@ -88,15 +88,15 @@ def _run_step(host: Host, step: Step) -> Done:
     )
 
 
-def _run_command(host: Host, name: str, command: tuple[str, ...]) -> Done:
+def _run_command(host: Host, name: str, command: tuple[str, ...]) -> StepResult:
     """Run a command; if it fails, the result contains its output."""
     try:
         ran = host.run_check(
             command, seconds=_STEP_SECONDS, most_bytes=_MAX_OUTPUT_BYTES, environment={}
         )
     except HostError as error:
-        return Done(name=name, why=str(error))
+        return StepResult(name=name, why=str(error))
     if ran.code == 0:
-        return Done(name=name)
+        return StepResult(name=name)
     message = ran.output.decode(errors="replace").strip() or f"it exited with {ran.code}"
-    return Done(name=name, why=message)
+    return StepResult(name=name, why=message)

@@ -4,9 +4,9 @@ from collections.abc import Iterable
 from dataclasses import dataclass
 from typing import Final
 
-from trialboot.core.nextboot.used_modules import module_name_from_path
+from trialboot.core.update.used_modules import module_name_from_path
 from trialboot.features.rehearsal.guest.files import InitramfsBuilder
-from trialboot.host.door import Host
+from trialboot.host.host import Host
 
 _INDEXES: Final = (
     "modules.dep", "modules.dep.bin", "modules.alias.bin", "modules.symbols.bin",

@@ -19,7 +19,7 @@ from trialboot.features.rehearsal.rules.pod_path import (
     build_pod_network_setup_commands,
     build_service_nat_commands,
 )
-from trialboot.host.door import Host
+from trialboot.host.host import Host
 from trialboot.host.netns import NewNamespace
 
 _SECONDS: Final = 10.0

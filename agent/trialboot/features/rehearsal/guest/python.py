@@ -5,7 +5,7 @@ from pathlib import Path
 from typing import Final
 
 from trialboot.features.rehearsal.guest.files import InitramfsBuilder
-from trialboot.host.door import Host
+from trialboot.host.host import Host
 
 # Modules that are imported lazily: codecs, and standard modules that our functions import.
 _LAZY_IMPORTS: Final = ("encodings.ascii", "encodings.latin_1", "encodings.idna", "subprocess")

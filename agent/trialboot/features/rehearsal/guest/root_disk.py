@@ -7,8 +7,8 @@ from trialboot.core.architecture import Architecture
 from trialboot.core.errors import StoreError
 from trialboot.features.rehearsal.rules.initrd_check import ARRIVED, ARRIVED_CODE
 from trialboot.features.rehearsal.rules.root_disk import RootDisk
-from trialboot.host.door import Host
 from trialboot.host.files import reraise_oserror_as
+from trialboot.host.host import Host
 
 _FOLDERS: Final = ("dev", "etc", "proc", "run", "sys", "usr/lib")
 """Where an initrd moves its mounts to, and `usr/lib` for os-release, which systemd requires."""

@@ -4,11 +4,11 @@ import json
 import re
 from collections.abc import Iterable
 from dataclasses import dataclass
-from typing import Final
+from typing import ClassVar, Final
 
 from trialboot.core.architecture import X86_64, Architecture
 from trialboot.core.facts import Unknown
-from trialboot.core.record import parse_record
+from trialboot.core.record_codec import parse_record
 from trialboot.features.load_test.rules.result import LoadTest
 from trialboot.features.rehearsal.rules.root_disk import CONTROLLERS
 
@@ -81,8 +81,10 @@ class Plan:
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
-class Done:
+class StepResult:
     """How a step, or the loading of a module, ended."""
+
+    STORED_AS: ClassVar[str] = "Done"
 
     name: str
     why: str = ""
@@ -95,8 +97,8 @@ class Report:
 
     nonce: str
     test: LoadTest
-    modules: tuple[Done, ...] = ()
-    steps: tuple[Done, ...] = ()
+    modules: tuple[StepResult, ...] = ()
+    steps: tuple[StepResult, ...] = ()
 
 
 def build_qemu_command(
@@ -147,6 +149,6 @@ def find_failure_line_in_console(console: str) -> str:
     return next(explaining, "".join(lines[-1:]))[:_MAX_LINE_LENGTH]
 
 
-def map_failed_steps_to_errors(done: Iterable[Done]) -> dict[str, str]:
+def map_failed_steps_to_errors(done: Iterable[StepResult]) -> dict[str, str]:
     """Map the name of each failed step or module to its error message."""
     return {each.name: each.why for each in done if each.why}

@@ -4,8 +4,8 @@ from collections.abc import Iterable, Iterator, Mapping
 from typing import Final, TypeAlias
 
 from trialboot.core.facts import Unknown
-from trialboot.core.nextboot.network_modules import MERGED, is_network_module
-from trialboot.core.nextboot.used_modules import module_name_from_path
+from trialboot.core.update.network_modules import MERGED, is_network_module
+from trialboot.core.update.used_modules import module_name_from_path
 from trialboot.features.rehearsal.rules.guest import Step
 from trialboot.features.rehearsal.rules.link_kinds import (
     build_link_test_steps,

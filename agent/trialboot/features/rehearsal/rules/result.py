@@ -12,10 +12,10 @@ from typing import ClassVar, Final
 
 from trialboot.core.boot_set import Fingerprint
 from trialboot.core.facts import Unknown
-from trialboot.core.nextboot.change import Change, Kind, make_change
-from trialboot.core.nextboot.sentence import format_count, format_truncated_name_list
+from trialboot.core.shared_terms import Risk
 from trialboot.core.timestamp import Timestamp, seconds_between
-from trialboot.core.words import Risk
+from trialboot.core.update.change import Change, Kind, make_change
+from trialboot.core.update.change_summary import format_count, format_truncated_name_list
 from trialboot.features.load_test.rules.result import (
     Accepted,
     Manifest,
@@ -44,8 +44,10 @@ class LostProgram:
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
-class Lost:
+class LostFeature:
     """Another feature of this node's network that only the running kernel supports."""
+
+    STORED_AS: ClassVar[str] = "Lost"
 
     name: str
     why: str
@@ -70,8 +72,8 @@ class Rehearsal:
     unmade: tuple[str, ...] = ()
     """The steps and modules that failed, but not twice, or under the running kernel too."""
     refused: tuple[LostProgram, ...] = ()
-    lost: tuple[Lost, ...] = ()
-    probes: tuple[Lost, ...] = ()
+    lost: tuple[LostFeature, ...] = ()
+    probes: tuple[LostFeature, ...] = ()
     """trialboot's own probes that only the running kernel accepts. A CNI may not need them."""
     initrd: str = ""
     """Why the boot set's own initrd cannot work, as its kernel reports it."""
@@ -84,7 +86,7 @@ class Rehearsal:
 
 def has_guest_passed_all_tests(manifest: Manifest | None, report: Report) -> bool:
     """Return whether a kernel passed everything, in which case no other guest is needed."""
-    refused = [each for each in find_refusals(manifest, report.test) if not each.doubt]
+    refused = [each for each in find_refusals(manifest, report.test) if not each.uncertainty]
     return not (
         refused
         or map_failed_steps_to_errors(report.modules)
@@ -116,8 +118,8 @@ def add_guest_results_to_rehearsal(
     if has_guest_passed_all_tests(manifest, first):
         return found
     if isinstance(again, Unknown) or isinstance(control, Unknown):
-        doubts = [report.why for report in (again, control) if isinstance(report, Unknown)]
-        return replace(found, unknown=f"it refuses something, and {'; '.join(doubts)}")
+        uncertainties = [report.why for report in (again, control) if isinstance(report, Unknown)]
+        return replace(found, unknown=f"it refuses something, and {'; '.join(uncertainties)}")
     refused = tuple(_find_newly_refused_programs(manifest, first, again, control))
     lost = tuple(_find_regressed_modules_and_steps(first, again, control))
     unmade = map_failed_steps_to_errors([*first.modules, *first.steps]).keys() - {
@@ -139,14 +141,14 @@ def _describe_untried_bpf_objects(
 
     `proven` names those whose refusal is proven.
     """
-    doubts = {
-        each.digest: Unknown(each.doubt or _NOT_PROVEN)
+    uncertainties = {
+        each.digest: Unknown(each.uncertainty or _NOT_PROVEN)
         for each in find_refusals(manifest, report.test)
         if each.name not in proven
     }
     tried = report.test.objects
     return format_untried_objects_with_reasons(
-        [(each.name, doubts.get(each.digest, each.result)) for each in tried]
+        [(each.name, uncertainties.get(each.digest, each.result)) for each in tried]
     )
 
 
@@ -158,7 +160,11 @@ def _find_newly_refused_programs(
     twice = {(each.digest, each.program) for each in find_refusals(manifest, again.test)}
     shipped = {kept.digest for kept in manifest.objects if kept.shipped} if manifest else set()
     for each in find_refusals(manifest, first.test):
-        if not each.doubt and (each.digest, each.program) in twice and each.digest in accepted:
+        if (
+            not each.uncertainty
+            and (each.digest, each.program) in twice
+            and each.digest in accepted
+        ):
             yield LostProgram(
                 name=each.name,
                 program=each.program,
@@ -169,7 +175,7 @@ def _find_newly_refused_programs(
 
 def _find_newly_refused_probes(
     manifest: Manifest | None, first: Report, control: Report | Unknown
-) -> Iterator[Lost]:
+) -> Iterator[LostFeature]:
     """Yield the probes that a kernel refuses and the running one accepts.
 
     They are only a caution, so they cost no further guest: the host's result is the control.
@@ -181,12 +187,12 @@ def _find_newly_refused_probes(
     for each in first.test.probes:
         if isinstance(each.result, RefusedProgram) and each.name in accepted:
             words = [x for x in each.result.log if not x.startswith("processed ")][-1:]
-            yield Lost(name=each.name, why=": ".join((each.result.error, *words)))
+            yield LostFeature(name=each.name, why=": ".join((each.result.error, *words)))
 
 
 def _find_regressed_modules_and_steps(
     first: Report, again: Report, control: Report
-) -> Iterator[Lost]:
+) -> Iterator[LostFeature]:
     """Yield the modules and steps that fail in both guests but not under the running kernel."""
     parts = (
         (first.modules, again.modules, control.modules),
@@ -197,7 +203,7 @@ def _find_regressed_modules_and_steps(
             if name in map_failed_steps_to_errors(
                 twice
             ) and name not in map_failed_steps_to_errors(then):
-                yield Lost(name=name, why=why)
+                yield LostFeature(name=name, why=why)
 
 
 # --- what it means for the next boot ------------------------------------------------------------
@@ -220,7 +226,7 @@ def list_rehearsal_failures_as_changes(
         kind, why = Kind.REHEARSAL_REFUSED, each.why
         if not each.shipped:
             kind = Kind.REHEARSAL_LOST if proven else Kind.REHEARSAL_REFUSED_HERE
-            why += f"; but {proven} keeps its network with this boot set" if proven else ""
+            why += f"; but {proven} keeps its network with this update" if proven else ""
         rows.append(_build_change_for_refusal(kind, f"program {each.program} of {each.name}", why))
     rows += [
         _build_change_for_refusal(Kind.REHEARSAL_LOST, each.name, each.why)
@@ -320,5 +326,5 @@ def keep_earlier_refusal_if_undecided(known: Rehearsal | None, found: Rehearsal)
 
 def were_programs_and_initrd_accepted(rehearsal: Rehearsal) -> bool:
     """Return whether a kernel accepted all programs of the CNI, and can use its initrd."""
-    doubts = rehearsal.refused or rehearsal.initrd or rehearsal.unknown or rehearsal.untried
-    return bool(rehearsal.programs and rehearsal.taken and not doubts)
+    uncertainties = rehearsal.refused or rehearsal.initrd or rehearsal.unknown or rehearsal.untried
+    return bool(rehearsal.programs and rehearsal.taken and not uncertainties)

@@ -1,12 +1,12 @@
 """Which verdicts a node keeps."""
 
-from trialboot.core.verify.verdict import Verdict
-from trialboot.core.words import Outcome
+from trialboot.core.shared_terms import Outcome
+from trialboot.core.verdict import Verdict
 from trialboot.features.bundle.rules.retention import (
     KeptVerdict,
     choose_file,
     choose_for_report,
-    list_displaced,
+    list_replaced_bundles,
     parse_file_names,
 )
 
@@ -16,7 +16,7 @@ SOUND, WORSE, UNSURE = (Verdict(outcome=outcome, reasons=()) for outcome in Outc
 def boot(kept: list[KeptVerdict], name: str, *verdicts: Verdict, is_trial: bool = False) -> None:
     for before, verdict in zip((None, *verdicts), verdicts, strict=False):
         if new := choose_file(kept, name, verdict, before, is_candidate=is_trial):
-            gone = list_displaced(kept, new)
+            gone = list_replaced_bundles(kept, new)
             kept[:] = parse_file_names(["new", *(x.name for x in (new, *kept) if x not in gone)])
 
 

@@ -5,10 +5,10 @@ from typing import Final
 
 from tests.unit.report.states import PROVEN, observed
 from trialboot.core.boot_set import Fingerprint
-from trialboot.core.facts import EntryId, Keepers, Package, Unknown
-from trialboot.core.loaders.menu import KNOWN_GOOD, SAVED, Menu, MenuEntry
-from trialboot.core.safety import ENVIRONMENT_BLOCK, SafetyFacts, assess_protection
-from trialboot.core.trial.execution.observed import Would
+from trialboot.core.facts import CrashRecorders, EntryId, Package, Unknown
+from trialboot.core.menus.menu import KNOWN_GOOD, SAVED, Menu, MenuEntry
+from trialboot.core.protection_assessment import ENVIRONMENT_BLOCK, SafetyFacts, assess_protection
+from trialboot.core.trial.execution.observe_mode import ArmedOutcome
 from trialboot.features.doctor.rules.facts import (
     AptKernels,
     DiskSpace,
@@ -25,7 +25,7 @@ WHY: Final = Unknown("it cannot be read")
 GOOD: Final = KnownGoodFacts(fingerprint=Fingerprint("good"), release="6.1", pinned=True)
 OURS: Final = MenuEntry(id=KNOWN_GOOD, title="trialboot: known-good", place=(0,))
 HOSTS: Final = MenuEntry(id=EntryId("debian"), title="Debian", place=(1,))
-ODD: Final = replace(HOSTS, title="Tuned", doubt="two of them")
+ODD: Final = replace(HOSTS, title="Tuned", uncertainty="two of them")
 MENU: Final = Menu(
     entries=(OURS, HOSTS),
     default_spec=SAVED,
@@ -69,7 +69,7 @@ def kernels(
 WELL: Final = DoctorFacts(
     kernels=kernels("6.1.0-56-amd64", "6.1.0-56-amd64", "amd64"),
     metrics=LOOPBACK,
-    keepers=Keepers(pstore="erst"),
+    keepers=CrashRecorders(pstore="erst"),
     as_root=True,
     menu=MENU,
     uncontrolled="",
@@ -90,7 +90,7 @@ WELL: Final = DoctorFacts(
     rpm=False,
     networkd=(),
     verdict=PROVEN,
-    observed=(observed(Would.KEEP),),
+    observed=(observed(ArmedOutcome.KEEP),),
     daemon="",
     state_age=60.0,
     rehearses=True,

@@ -24,17 +24,21 @@ from tests.unit.features.doctor.rules.hosts import (
     WHY,
 )
 from trialboot.core.architecture import lookup_architecture
-from trialboot.core.facts import Keepers, Unknown
-from trialboot.core.loaders.boot_path import BootOrder, MenuDiversion
-from trialboot.core.loaders.menu import GRUB_BLS, SYSTEMD_BOOT
+from trialboot.core.checks.baseline_wait import BaselineWait
+from trialboot.core.facts import CrashRecorders, Unknown
+from trialboot.core.menus.boot_path import BootOrder, MenuDiversion
+from trialboot.core.menus.menu import GRUB_BLS, SYSTEMD_BOOT
 from trialboot.core.protection import (
     Protection,
     is_below_minimum_protection,
     minimum_protection_errors,
 )
-from trialboot.core.safety import SafetyFacts, assess_protection, grubenv_write_obstacles
-from trialboot.core.verify.learning import BaselineWait
-from trialboot.core.words import Level
+from trialboot.core.protection_assessment import (
+    SafetyFacts,
+    assess_protection,
+    grubenv_write_obstacles,
+)
+from trialboot.core.shared_terms import Level
 from trialboot.features.doctor.rules.diagnosis import ROWS, arming_obstacles, diagnose
 from trialboot.features.doctor.rules.facts import BoardStatus, DiskSpace, DoctorFacts, Severity
 from trialboot.features.doctor.rules.recovery import SUBJECTS, assess_recovery_per_failure
@@ -296,9 +300,13 @@ CASES: Final[dict[str, list[tuple[dict[str, Any], Severity | None, str]]]] = {
     ],
     "crash evidence": [
         ({"keepers": None}, None, ""),
-        ({"keepers": Keepers(pstore="erst", kdump=True)}, Severity.FINE, "(erst) and kdump"),
         (
-            {"keepers": Keepers(watchdog=True)},
+            {"keepers": CrashRecorders(pstore="erst", kdump=True)},
+            Severity.FINE,
+            "(erst) and kdump",
+        ),
+        (
+            {"keepers": CrashRecorders(watchdog=True)},
             Severity.NOTE,
             "looks like a power cut; the watchdog",
         ),

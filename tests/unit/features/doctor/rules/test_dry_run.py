@@ -7,12 +7,12 @@ import pytest
 
 from tests.unit.features.doctor.rules.hosts import WELL
 from tests.unit.report.states import WORSE, observed
+from trialboot.core.checks.baseline_wait import BaselineWait
 from trialboot.core.facts import Unknown
-from trialboot.core.trial.execution.observed import Would
-from trialboot.core.verify.learning import BaselineWait
+from trialboot.core.trial.execution.observe_mode import ArmedOutcome
 from trialboot.features.doctor.rules.diagnosis import diagnose
 
-EACH = tuple(map(observed, Would))
+EACH = tuple(map(observed, ArmedOutcome))
 
 
 @pytest.mark.parametrize(
@@ -24,12 +24,12 @@ EACH = tuple(map(observed, Would))
         ("observed boots", {"as_root": False}, None),
         (
             "observed boots",
-            {"observed": (observed(Would.PENDING),)},
+            {"observed": (observed(ArmedOutcome.PENDING),)},
             "to know: none yet: no update has booted while trialboot watched",
         ),
         (
             "observed boots",
-            {"observed": (observed(Would.KEEP),)},
+            {"observed": (observed(ArmedOutcome.KEEP),)},
             "fine: of 1 changed boot, an armed node would have kept 1 and rolled back 0",
         ),
         (
@@ -48,7 +48,7 @@ EACH = tuple(map(observed, Would))
         (
             "contract",
             {"no_trial": BaselineWait("it is lost")},
-            "to know: no change is tried yet: it is lost",
+            "to know: no update is tried yet: it is lost",
         ),
         ("networkd", {"networkd": None}, None),
         ("networkd", {"networkd": Unknown("no bus")}, "not known: no bus"),
@@ -67,7 +67,10 @@ def test_row(subject: str, facts: dict[str, Any], found: str | None) -> None:
 
 def test_stopped_boots_are_listed_newest_first_until_the_host_is_armed() -> None:
     host = replace(WELL, observed=EACH)
-    assert diagnose(host).stopped == (observed(Would.NOT_TRY), observed(Would.ROLL_BACK))
+    assert diagnose(host).stopped == (
+        observed(ArmedOutcome.NOT_TRY),
+        observed(ArmedOutcome.ROLL_BACK),
+    )
     assert diagnose(replace(host, is_armed=True)).stopped == ()
 
 

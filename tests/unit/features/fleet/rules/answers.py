@@ -4,10 +4,10 @@ from dataclasses import replace
 
 from tests.unit.core.trial import samples as trials
 from tests.unit.features.fleet.rules.samples import at
-from trialboot.core.gate.board import Asked, Permission
-from trialboot.core.words import Answer
+from trialboot.core.rollout.board import LastAnswer, Permission
+from trialboot.core.shared_terms import Answer
 
-GO = Asked(
+GO = LastAnswer(
     at=at(1),
     permission=Permission(answer=Answer.GO, why="this node tries it first"),
     fingerprint=trials.NEW.boot_set.fingerprint,

@@ -2,13 +2,13 @@
 
 from dataclasses import replace
 
-from tests.unit.core.verify.cluster_views import crashing, pod, view
+from tests.unit.core.checks.cluster_views import crashing, pod, view
 from tests.unit.features.fleet.rules.samples import NEW, at, board
+from trialboot.core.baseline.cluster_items import Resource, Workload
 from trialboot.core.boot_set import Fingerprint
-from trialboot.core.verify.cluster.usual_work import learn_usual_work
-from trialboot.core.verify.learned.cluster_promises import Resource, Workload
-from trialboot.core.verify.sample.cluster_view import ClusterView, NodePod
-from trialboot.features.fleet.rules.control_group import compare_with_control_group
+from trialboot.core.checks.application_health import learn_usual_application_health
+from trialboot.core.sample.cluster_view import ClusterView, NodePod
+from trialboot.features.fleet.rules.application_comparison import compare_with_nodes_without_update
 from trialboot.features.fleet.rules.soak import SoakObservation
 from trialboot.features.fleet.rules.soak_checks import SoakBaseline, check_workloads_during_soak
 
@@ -22,11 +22,11 @@ BASELINE = SoakBaseline(
 
 
 def seen(found: ClusterView, *ignored: str, past: Pods | None = ()) -> SoakObservation:
-    usual = None if past is None else learn_usual_work(view(*past), at(50))
+    usual = None if past is None else learn_usual_application_health(view(*past), at(50))
     observed = check_workloads_during_soak(
         found, BASELINE, usual=usual, ignored=ignored, soak=1800, now=at(50)
     )
-    return compare_with_control_group(board(), NEW, observed)
+    return compare_with_nodes_without_update(board(), NEW, observed)
 
 
 def app(name: str, *, volumes: bool = False, minute: int = 20) -> NodePod:

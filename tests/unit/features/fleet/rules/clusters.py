@@ -5,16 +5,16 @@ from typing import Any, NamedTuple
 
 from tests.unit.features.fleet.rules.samples import altered, at, says
 from trialboot.core.drain import Blocker
-from trialboot.core.gate.entries import Entry
-from trialboot.core.words import Phase, Said
-from trialboot.features.fleet.rules.messages import entry_key, serialize_entry
-from trialboot.features.fleet.rules.settings import SHIPPED
-from trialboot.features.fleet.rules.summary import (
+from trialboot.core.rollout.entries import Entry
+from trialboot.core.shared_terms import Phase, ReportKind
+from trialboot.features.fleet.rules.board_format import entry_key, serialize_entry
+from trialboot.features.fleet.rules.node_summary import (
     RETRY,
     SUMMARY,
     NodeSummary,
     format_summary_annotation,
 )
+from trialboot.features.fleet.rules.settings import SHIPPED
 
 OLD, NEW = "6.1.0-56-amd64", "6.12.9-amd64"
 PART = f"kernel {NEW} #1 SMP"
@@ -75,7 +75,7 @@ def node(
     }
 
 
-def report(name: str, said: Said, minute: int, part: str = PART, **more: Any) -> Entry:
+def report(name: str, said: ReportKind, minute: int, part: str = PART, **more: Any) -> Entry:
     return altered(says(name, said, minute, part), **more)
 
 
@@ -84,14 +84,14 @@ def data(*entries: Entry, **settings: str) -> dict[str, str]:
 
 
 def soaking(name: str, minute: int, why: str = "") -> Entry:
-    return report(name, Said.SOUND, minute, soaking=True, boot="b", why=why)
+    return report(name, ReportKind.SOUND, minute, soaking=True, boot="b", why=why)
 
 
 DEAD = "applications are not ready, or keep restarting: shop/web"
 LONG_AGO = "2025-12-22T00:00:00Z"
 WAITERS = [node("w2", ARMED), node("w3", ARMED)]
 TRYING = node("w1", ON_TRIAL, "TrialRunning", f"first boot of {NEW}", kernel=NEW)
-FAILURE = report("w1", Said.WORSE, 50, why=REFUSED)
+FAILURE = report("w1", ReportKind.WORSE, 50, why=REFUSED)
 BY_0_2_0 = (
     '{"is":"worse","at":"2026-01-01T00:05:00Z","like":"505c6d608bf4",'
     '"parts":["kernel 6.12.9-amd64 #1 SMP"],"why":"no route"}'
@@ -107,8 +107,13 @@ SAMPLES = {
     "steady": Sample(
         [node("w1", BLESSED), node("w2", BLESSED)],
         data(
-            report("w1", Said.SOUND, 10, earlier=(report("w1", Said.SOUND, 0, f"kernel {OLD}"),)),
-            report("w2", Said.SOUND, 20),
+            report(
+                "w1",
+                ReportKind.SOUND,
+                10,
+                earlier=(report("w1", ReportKind.SOUND, 0, f"kernel {OLD}"),),
+            ),
+            report("w2", ReportKind.SOUND, 20),
             **SHIPPED,
         ),
     ),
@@ -121,10 +126,12 @@ SAMPLES = {
                 replace(ARMED, phase=Phase.STEADY, held="the operator holds it (freeze)"),
             ),
         ],
-        data(report("w1", Said.NEXT, 40, volunteers=True)),
+        data(report("w1", ReportKind.NEXT, 40, volunteers=True)),
     ),
     "without_a_board": Sample([TRYING, *WAITERS], None),
-    "first_trial": Sample([TRYING, *WAITERS], data(report("w1", Said.TRYING, 58), **SHIPPED)),
+    "first_trial": Sample(
+        [TRYING, *WAITERS], data(report("w1", ReportKind.TRYING, 58), **SHIPPED)
+    ),
     "soak": Sample([node("w1", BLESSED), *WAITERS], data(soaking("w1", 42), **SHIPPED)),
     "silent": Sample([node("w1", BLESSED, ready=False), *WAITERS], data(soaking("w1", 10))),
     "stalled": Sample(
@@ -156,7 +163,7 @@ SAMPLES = {
         data(replace(FAILURE, why=DEAD, doubts=1, retries=True, unwell=True), **SHIPPED),
     ),
     "budget_of_zero": Sample(WAITERS, data(budget="0", servers_wait="1d")),
-    "gone": Sample(WAITERS, data(report("w1", Said.TRYING, 5))),
+    "gone": Sample(WAITERS, data(report("w1", ReportKind.TRYING, 5))),
     "in_doubt": Sample(
         [
             node("w1", replace(RECOVERED, failure="no peer answers", in_doubt=True)),
@@ -188,7 +195,12 @@ SAMPLES = {
             node("w3", BLESSED),
             node("w4", replace(RECOVERED, failure="recalled")),
         ],
-        data(report("w1", Said.SOUND, 5), report("w3", Said.SOUND, 10), recall=NEW, **SHIPPED),
+        data(
+            report("w1", ReportKind.SOUND, 5),
+            report("w3", ReportKind.SOUND, 10),
+            recall=NEW,
+            **SHIPPED,
+        ),
     ),
     "older_releases": Sample(
         [node("w1", reason="Recovered"), node("w2", ARMED), node("w3", kernel="6.1.0-58-amd64")],
@@ -199,18 +211,18 @@ SAMPLES = {
             *(node(f"w{n}", BLESSED) for n in range(1, 21)),
             *(node(f"x{n:03}", ARMED) for n in range(180)),
         ],
-        data(*(report(f"w{n}", Said.SOUND, n) for n in range(1, 17))),
+        data(*(report(f"w{n}", ReportKind.SOUND, n) for n in range(1, 17))),
     ),
     "budget_in_use": Sample(
         [TRYING, *WAITERS, node("w4", BLESSED), node("w5", BLESSED, ready=False)],
         data(
-            report("w1", Said.TRYING, 58),
-            *(report(n, Said.SOUND, 5) for n in ("w4", "w5")),
+            report("w1", ReportKind.TRYING, 58),
+            *(report(n, ReportKind.SOUND, 5) for n in ("w4", "w5")),
             **SHIPPED,
         ),
     ),
     "budget_too_small": Sample(
         [node("w1", BLESSED), *(node(f"w{n}", replace(ARMED, since=LONG_AGO)) for n in (2, 3, 4))],
-        data(report("w1", Said.SOUND, 0, at=LONG_AGO), **SHIPPED),
+        data(report("w1", ReportKind.SOUND, 0, at=LONG_AGO), **SHIPPED),
     ),
 }

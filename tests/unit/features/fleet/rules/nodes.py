@@ -6,17 +6,17 @@ from typing import Any
 from tests.unit.core.trial import samples as trials
 from tests.unit.core.trial.flat import flat_replace
 from tests.unit.features.fleet.rules.samples import NEW, at
-from trialboot.core.gate.board import Claim
+from trialboot.core.rollout.board import ClaimedTurn
+from trialboot.core.shared_terms import Outcome
 from trialboot.core.trial.events import Recalled
 from trialboot.core.trial.machine.step import step
 from trialboot.core.trial.policy import Policy
 from trialboot.core.trial.state import Trial
 from trialboot.core.trial.values import Probation
-from trialboot.core.verify.verdict import Verdict
-from trialboot.core.words import Outcome
-from trialboot.features.fleet.rules.own_entry import ThisNode
+from trialboot.core.verdict import Verdict
+from trialboot.features.fleet.rules.board_entry import ThisNode
 
-CLAIM = Claim(fingerprint=trials.NEW.boot_set.fingerprint, candidate=NEW, at=at(10))
+CLAIM = ClaimedTurn(fingerprint=trials.NEW.boot_set.fingerprint, candidate=NEW, at=at(10))
 WAITING = trials.WAITING
 RECOVERED = trials.RECOVERED
 BLESSED = replace(trials.BLESSED, judged=trials.SOUND)

@@ -16,17 +16,17 @@ from typing import Final, NamedTuple, TypeAlias
 from tests.unit.core.trial import samples as trials
 from tests.unit.core.trial.flat import flat_replace
 from tests.unit.features.fleet.rules.samples import FIRMWARE, NEW, at, make_entry
-from trialboot.core.gate.board import Board, Candidate, Claim, Permission, Rules
-from trialboot.core.gate.entries import Entry
+from trialboot.core.rollout.board import Board, BoardUpdate, ClaimedTurn, Permission, Rules
+from trialboot.core.rollout.entries import Entry
+from trialboot.core.shared_terms import ReportKind
 from trialboot.core.trial.state import Trial
-from trialboot.core.words import Said
-from trialboot.features.fleet.rules.decision import decide_permission
-from trialboot.features.fleet.rules.own_entry import (
+from trialboot.features.fleet.rules.board_entry import (
     ThisNode,
     build_entry_for_permitted_trial,
     build_own_entry,
     merge_reports_into_entry,
 )
+from trialboot.features.fleet.rules.decision import decide_permission
 
 BEFORE, LONG_AGO, NOW = "2025-12-31T00:00:00Z", at(0), at(600)
 
@@ -82,9 +82,9 @@ AT_REST: Final = (Stage.WAITS, Stage.SOUND, Stage.FAILED)
 class Words(NamedTuple):
     """What a node says of a kernel on the board, and whether it has just begun to."""
 
-    said: Said
+    said: ReportKind
     fresh: bool
-    about: Candidate
+    about: BoardUpdate
     boot_set: str
     unless: tuple[str, ...] = ()
 
@@ -93,10 +93,10 @@ class Node(NamedTuple):
     """A node, and when and for what it had permission last."""
 
     stage: Stage = Stage.WAITS
-    has: Candidate = FIRST
+    has: BoardUpdate = FIRST
     claimed: str = ""
-    claims: Candidate = FIRST
-    failed: tuple[Candidate, ...] = ()
+    claims: BoardUpdate = FIRST
+    failed: tuple[BoardUpdate, ...] = ()
     forgiven: bool = False
 
     @property
@@ -116,10 +116,10 @@ class Node(NamedTuple):
         )
 
     @property
-    def claim(self) -> Claim | None:
+    def claim(self) -> ClaimedTurn | None:
         """The leave that it remembers."""
         fingerprint = CHOICES[self.claims].boot_set.fingerprint
-        claim = Claim(fingerprint=fingerprint, candidate=self.claims, at=self.claimed)
+        claim = ClaimedTurn(fingerprint=fingerprint, candidate=self.claims, at=self.claimed)
         return claim if self.claimed else None
 
 
@@ -137,24 +137,24 @@ Step: TypeAlias = tuple[str, Fleet]
 
 @dataclass(frozen=True)
 class Rollout:
-    """The nodes by cohort, a letter each; in upper case those that follow others."""
+    """The nodes by node group, a letter each; in upper case those that follow others."""
 
-    cohorts: str
+    node_groups: str
     bad: str = ""
-    """The cohorts on which the candidate fails, and may silence a node."""
+    """The node groups on which the candidate fails, and may silence a node."""
     worse: str = ""
-    """The cohorts on which it fails, and nobody forgives it."""
+    """The node groups on which it fails, and nobody forgives it."""
     moody: str = ""
-    """The cohorts on which it sometimes fails, and somebody forgives it."""
+    """The node groups on which it sometimes fails, and somebody forgives it."""
     witnesses: tuple[Entry, ...] = ()
     """What others than these nodes say."""
     newer: str = ""
-    """The cohorts whose nodes may get the next change, which is good."""
-    next: Candidate = SECOND
+    """The node groups whose nodes may get the next change, which is good."""
+    next: BoardUpdate = SECOND
 
     @property
     def start(self) -> Fleet:
-        return Fleet(((),) * len(self.cohorts), (Node(),) * len(self.cohorts))
+        return Fleet(((),) * len(self.node_groups), (Node(),) * len(self.node_groups))
 
     def steps(self, fleet: Fleet) -> Iterator[Step]:
         """Yield all that can happen next."""
@@ -187,9 +187,9 @@ class Rollout:
 
     def _ends(self, number: int, node: Node) -> Iterator[tuple[str, Node]]:
         """Yield what can become of a node by itself."""
-        cohort = self.cohorts[number].lower()
-        cohorts = {"bad": self.bad, "worse": self.worse, "moody": self.moody}
-        natures = (name for name, those in cohorts.items() if cohort in those)
+        node_group = self.node_groups[number].lower()
+        node_groups = {"bad": self.bad, "worse": self.worse, "moody": self.moody}
+        natures = (name for name, those in node_groups.items() if node_group in those)
         nature = next(natures, "good") if node.has == FIRST else "good"
         for before, those, name, stage in ENDS:
             if before is not node.stage or nature not in those:
@@ -200,11 +200,11 @@ class Rollout:
             elif before is Stage.FAILED:
                 after = after._replace(failed=(), forgiven=True)
             yield name, after
-        if node.has == FIRST and cohort in self.newer and node.stage in AT_REST:
+        if node.has == FIRST and node_group in self.newer and node.stage in AT_REST:
             yield "gets the next change", node._replace(stage=Stage.WAITS, has=self.next)
 
-    def candidate(self, number: int, kernel: Candidate) -> Candidate:
-        return replace(kernel, like=self.cohorts[number].lower())
+    def candidate(self, number: int, kernel: BoardUpdate) -> BoardUpdate:
+        return replace(kernel, like=self.node_groups[number].lower())
 
     def board(self, words: tuple[tuple[Words, ...], ...]) -> Board:
         said = (
@@ -225,7 +225,7 @@ class Rollout:
                 unless=each.unless,
             )
 
-    def claim(self, number: int, node: Node) -> Claim | None:
+    def claim(self, number: int, node: Node) -> ClaimedTurn | None:
         claim = node.claim
         return claim and replace(claim, candidate=self.candidate(number, claim.candidate))
 
@@ -237,9 +237,9 @@ class Rollout:
 
 @cache
 def _ask(
-    rollout: Rollout, words: tuple[tuple[Words, ...], ...], number: int, kernel: Candidate
+    rollout: Rollout, words: tuple[tuple[Words, ...], ...], number: int, kernel: BoardUpdate
 ) -> Permission:
-    late = 3600.0 if rollout.cohorts[number].isupper() else 0.0
+    late = 3600.0 if rollout.node_groups[number].isupper() else 0.0
     candidate = rollout.candidate(number, kernel)
     return decide_permission(rollout.board(words), str(number), candidate, now=NOW, late=late)
 

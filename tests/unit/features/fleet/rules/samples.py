@@ -1,11 +1,11 @@
 """Entries and boards for the tests of the fleet, with times as minutes of one day."""
 
-from trialboot.core.gate.board import Board, Candidate, Rules
-from trialboot.core.gate.entries import Entry, StoredEntry
-from trialboot.core.words import Said
+from trialboot.core.rollout.board import Board, BoardUpdate, Rules
+from trialboot.core.rollout.entries import Entry, StoredEntry
+from trialboot.core.shared_terms import ReportKind
 
 KERNEL, FIRMWARE = "kernel 2", "firmware ice 2"
-NEW = Candidate(parts=(KERNEL,), like="ice")
+NEW = BoardUpdate(parts=(KERNEL,), like="ice")
 
 
 def at(minute: int) -> str:
@@ -26,9 +26,9 @@ def altered(entry: Entry, **flat) -> Entry:
     return make_entry(**{name: getattr(stored, name) for name in stored.__slots__} | flat)
 
 
-def says(node: str, said: Said, minute: int = 0, *parts: str, like: str = "ice") -> Entry:
+def says(node: str, said: ReportKind, minute: int = 0, *parts: str, like: str = "ice") -> Entry:
     """Give what a node says; of the new kernel if no parts are named."""
-    candidate = Candidate(parts=parts or NEW.parts, like=like)
+    candidate = BoardUpdate(parts=parts or NEW.parts, like=like)
     return make_entry(node=node, said=said, at=at(minute), candidate=candidate)
 
 

@@ -8,16 +8,16 @@ from tests.unit.core.trial import samples as trials
 from tests.unit.features.fleet.rules.nodes import BLESSED, CRASHED, NOT_SURE, RECALLED, this_node
 from tests.unit.features.fleet.rules.own_entries import BROKEN, SOUND, TRYING, mine
 from tests.unit.features.fleet.rules.samples import NEW, at, board
-from trialboot.core.gate.entries import Failed, Soaking, Stalled
+from trialboot.core.rollout.entries import Failed, Soaking, Stalled
+from trialboot.core.shared_terms import ReportKind
 from trialboot.core.trial.boot_end import BootEnd, Ending
 from trialboot.core.trial.events import SnapshotTaken
 from trialboot.core.trial.machine.step import step
 from trialboot.core.trial.state import without_previous
-from trialboot.core.words import Said
 from trialboot.features.fleet.rules.bad_soak import find_bad_soak
+from trialboot.features.fleet.rules.board_entry import build_own_entry
+from trialboot.features.fleet.rules.board_format import parse_board
 from trialboot.features.fleet.rules.decision import decide_permission
-from trialboot.features.fleet.rules.messages import parse_board
-from trialboot.features.fleet.rules.own_entry import build_own_entry
 from trialboot.features.fleet.rules.poll import decide_entry_and_permission
 from trialboot.features.fleet.rules.recall import (
     decide_non_trial_reboot_permission,
@@ -25,11 +25,11 @@ from trialboot.features.fleet.rules.recall import (
 )
 from trialboot.features.fleet.rules.settings import SHIPPED
 from trialboot.features.fleet.rules.soak import SoakObservation, boot_digest
-from trialboot.features.fleet.rules.steps import decide_poll
+from trialboot.features.fleet.rules.worker_steps import decide_poll
 
 POLICY = replace(trials.ARMED, second_trial=True)
 STALLED = SOUND.as_kind(Stalled, boot=boot_digest(BLESSED), why="pods crash")
-LOCKUP = replace(mine(Said.WORSE, 50), why="lockup", doubts=1)
+LOCKUP = replace(mine(ReportKind.WORSE, 50), why="lockup", doubts=1)
 SOAKS = {
     "applications fail": (STALLED, BLESSED, True),
     "not long enough": (replace(STALLED, at=at(21)), BLESSED, None),
@@ -62,7 +62,7 @@ def test_bad_soak_is_final_without_second_trials():
     assert not recall_for(STALLED, second_trial=False).in_doubt
 
 
-def test_node_asks_for_its_reboot_and_reports_a_doubt():
+def test_node_asks_for_its_reboot_and_reports_an_inconclusive_failure():
     trial = leave(STALLED)
     assert trial.known_good == trials.GOOD.boot_set
     assert trial.wants_reboot.endswith("has failed its soak: pods crash")
@@ -76,7 +76,7 @@ def test_second_trial_is_not_armed_before_the_node_is_back():
     assert step(leave(STALLED), later, POLICY).trial.condemned == leave(STALLED).condemned
 
 
-def test_board_remembers_the_doubt_through_the_second_trial_until_retry():
+def test_board_remembers_the_inconclusive_failure_through_the_second_trial_until_retry():
     second = board(replace(TRYING, doubts=1, doubted=at(5)))
     for trial, doubted in ((BLESSED, at(5)), (replace(BLESSED, forgiven_at=at(6)), "")):
         assert build_own_entry(second, this_node(trial), now=at(20)).doubted == doubted

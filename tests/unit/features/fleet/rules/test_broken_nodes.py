@@ -7,17 +7,24 @@ import pytest
 from tests.unit.core.trial.flat import flat_replace
 from tests.unit.core.trial.samples import HERE, LATER, SOUND, STEADY, UNSURE, WAITING, WORSE
 from tests.unit.features.fleet.rules.samples import NEW, at, board, says
-from trialboot.core.gate.board import Asked, Budget, Gate, Membership, NodeFacts, Permission, Rules
-from trialboot.core.gate.entries import QUORUM, REBOOT, Broken, Failed, QuorumTurn, Rebooting
-from trialboot.core.words import Answer, Said
+from trialboot.core.rollout.board import (
+    BoardMembership,
+    Budget,
+    Gate,
+    LastAnswer,
+    NodeFacts,
+    Permission,
+    Rules,
+)
+from trialboot.core.rollout.entries import QUORUM, REBOOT, Broken, Failed, QuorumTurn, Rebooting
+from trialboot.core.shared_terms import Answer, ReportKind
+from trialboot.features.fleet.rules.board_entry import ThisNode, build_own_entry
+from trialboot.features.fleet.rules.board_format import parse_board, serialize_entry
 from trialboot.features.fleet.rules.budget import why_reboot_waits
 from trialboot.features.fleet.rules.cluster_nodes import ClusterNode, parse_node_table
 from trialboot.features.fleet.rules.decision import decide_permission
-from trialboot.features.fleet.rules.messages import parse_board, serialize_entry
-from trialboot.features.fleet.rules.overview import derive_node_statuses, summarize_changes
-from trialboot.features.fleet.rules.own_entry import ThisNode, build_own_entry
 from trialboot.features.fleet.rules.poll import (
-    Looked,
+    PollState,
     build_entry_for_plain_reboot,
     decide_entry_and_permission,
     must_list_nodes,
@@ -28,6 +35,7 @@ from trialboot.features.fleet.rules.poll_times import (
     do_others_wait,
     seconds_until_next_poll,
 )
+from trialboot.features.fleet.rules.rollout_overview import derive_node_statuses, summarize_changes
 
 TWO = Rules(budget=Budget(2))
 HEALTHY, FAULTY = replace(STEADY, judged=SOUND), replace(STEADY, judged=WORSE, broken="no runc")
@@ -75,11 +83,11 @@ TURN = QuorumTurn(node="b", at=at(0), candidate=QUORUM)
         (cluster(broken("a"), rebooting("b", 19)), True),
         (cluster(broken("a"), rebooting("b", 19), gone="b"), False),
         (cluster(broken("a"), TURN), True),
-        (cluster(broken("a"), says("b", Said.TRYING, 19)), True),
-        (cluster(rebooting("a"), rebooting("b"), says("c", Said.TRYING)), False),
+        (cluster(broken("a"), says("b", ReportKind.TRYING, 19)), True),
+        (cluster(rebooting("a"), rebooting("b"), says("c", ReportKind.TRYING)), False),
         (cluster(rebooting("a"), rebooting("b"), down="ab"), True),
         (cluster(rebooting("a", 10), rebooting("b", 10), down="ab"), False),
-        (cluster(says("a", Said.TRYING), TURN, down="ab"), True),
+        (cluster(says("a", ReportKind.TRYING), TURN, down="ab"), True),
     ],
 )
 def test_reboot_needs_room_in_the_budget_once_a_node_is_broken(found, waits):
@@ -155,7 +163,7 @@ def test_observing_node_reports_nothing():
 
 
 def test_report_of_a_reboot_keeps_the_nodes_other_reports():
-    failure = says("x", Said.WORSE)
+    failure = says("x", ReportKind.WORSE)
     entry = build_entry_for_plain_reboot(cluster(failure), "x", HEALTHY, at(1))
     assert [type(one) for one in entry.all_reports] == [Failed, Rebooting]
 
@@ -163,7 +171,7 @@ def test_report_of_a_reboot_keeps_the_nodes_other_reports():
 @pytest.mark.parametrize("entry", [broken("a"), rebooting("a"), stranded("a", serves=True)])
 def test_reports_pass_through_the_boards_text(entry):
     assert parse_board({"node.a": serialize_entry(entry)}, "").entries == (entry,)
-    assert do_others_wait(Looked(boot=LATER, entry=entry)) is not isinstance(entry, Failed)
+    assert do_others_wait(PollState(boot=LATER, entry=entry)) is not isinstance(entry, Failed)
 
 
 def pause_until_poll(trial, polled_in, reboot_waits=""):
@@ -171,9 +179,9 @@ def pause_until_poll(trial, polled_in, reboot_waits=""):
     known = LocalFleetState(
         trial=trial,
         wanted=None,
-        membership=Membership(seen=True, looked_at=at(0)),
-        asked=Asked(at=at(0), permission=permission, reboot_waits=reboot_waits),
-        last=Looked(boot=polled_in),
+        membership=BoardMembership(seen=True, looked_at=at(0)),
+        asked=LastAnswer(at=at(0), permission=permission, reboot_waits=reboot_waits),
+        last=PollState(boot=polled_in),
         share=0.9,
     )
     return seconds_until_next_poll(known, now=at(0))

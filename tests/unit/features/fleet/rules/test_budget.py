@@ -8,8 +8,8 @@ from tests.unit.features.fleet.rules.nodes import BLESSED, this_node, waiting_no
 from tests.unit.features.fleet.rules.own_entries import SOUND, others
 from tests.unit.features.fleet.rules.samples import NEW, at, board
 from trialboot.core.facts import Unknown
-from trialboot.core.gate.board import NodeFacts, Rules
-from trialboot.core.gate.entries import (
+from trialboot.core.rollout.board import NodeFacts, Rules
+from trialboot.core.rollout.entries import (
     Failed,
     Passed,
     Proven,
@@ -18,25 +18,25 @@ from trialboot.core.gate.entries import (
     Stalled,
     Trying,
 )
-from trialboot.core.words import Answer, Said
-from trialboot.features.fleet.rules.budget import budget_size, find_nodes_at_risk
-from trialboot.features.fleet.rules.cluster_nodes import parse_node_table
-from trialboot.features.fleet.rules.decision import decide_permission
-from trialboot.features.fleet.rules.evidence import DAY
-from trialboot.features.fleet.rules.messages import (
+from trialboot.core.shared_terms import Answer, ReportKind
+from trialboot.features.fleet.rules.board_entry import CROWDED, build_own_entry
+from trialboot.features.fleet.rules.board_format import (
     entry_key,
     format_patch_command,
     parse_board,
     serialize_entry,
 )
-from trialboot.features.fleet.rules.own_entry import CROWDED, build_own_entry
+from trialboot.features.fleet.rules.budget import budget_size, find_nodes_at_risk
+from trialboot.features.fleet.rules.cluster_nodes import parse_node_table
+from trialboot.features.fleet.rules.decision import decide_permission
 from trialboot.features.fleet.rules.poll import derive_node_facts, must_list_nodes
+from trialboot.features.fleet.rules.report_evidence import DAY
 from trialboot.features.fleet.rules.settings import SHIPPED, find_missing_settings
 
 GO, WAIT, FAILED = Answer.GO, Answer.WAIT, Answer.FAILED
 NOW, YESTERDAY, LONG_AGO = at(600), "2025-12-31T10:00:00Z", "2025-11-01T00:00:00Z"
 OLD = replace(NEW, parts=("kernel 1",))
-PROOFS = [replace(each, boot="b") for each in others(Said.SOUND)]
+PROOFS = [replace(each, boot="b") for each in others(ReportKind.SOUND)]
 
 
 def report(kind, node="a", **values):
@@ -168,7 +168,7 @@ def test_dead_node_vouches_for_nothing(facts):
     assert ask(cluster(*entries, budget="9", **facts)).answer is WAIT
 
 
-def test_doubts_on_node_after_node_are_a_failure_although_each_second_trial_passes():
+def test_inconclusive_failures_on_node_after_node_stop_an_update_although_second_trials_pass():
     series = [proven(f"d{n}", doubted=at(60 * n)) for n in range(3)]
     assert ask(cluster(*series[:2])).answer is GO
     assert ask(cluster(*series)).why == "its first trial was inconclusive on d0, and on 2 more"
@@ -186,7 +186,7 @@ def test_success_without_load_does_not_outweigh_the_failure_of_another_kind():
     ]
 
 
-def test_second_trial_without_load_does_not_answer_its_doubt():
+def test_second_trial_without_load_does_not_answer_its_inconclusive_failure():
     second = report(Failed, "x", doubts=1, retries=True)
     found = [ask(cluster(second, proven(doubted=at(0), idle=idle))) for idle in (True, False)]
     assert [each.answer for each in found] == [FAILED, GO]

@@ -15,24 +15,26 @@ from tests.unit.features.fleet.rules.samples import (
     says,
 )
 from trialboot.core.facts import Unknown
-from trialboot.core.gate.board import ENOUGH, Candidate, Gate, Permission, Rules
-from trialboot.core.gate.entries import ANY, Entry
-from trialboot.core.words import Answer, Said
+from trialboot.core.rollout.board import ENOUGH, BoardUpdate, Gate, Permission, Rules
+from trialboot.core.rollout.entries import ANY, Entry
+from trialboot.core.shared_terms import Answer, ReportKind
 from trialboot.features.fleet.rules.decision import (
     decide_permission,
     grant_by_operator_override,
 )
-from trialboot.features.fleet.rules.evidence import reports_for_change_parts
+from trialboot.features.fleet.rules.report_evidence import reports_for_change_parts
 
-BOTH = Candidate(parts=(FIRMWARE, KERNEL), like="ice")
+BOTH = BoardUpdate(parts=(FIRMWARE, KERNEL), like="ice")
 
 
-def answer(*entries: Entry, rules: Rules | None = None, candidate: Candidate = NEW) -> Permission:
+def answer(
+    *entries: Entry, rules: Rules | None = None, candidate: BoardUpdate = NEW
+) -> Permission:
     return decide_permission(board(*entries, rules=rules), "me", candidate, now=at(600))
 
 
 def proofs(count: int, minute: int = 0, like: str = "ice") -> list[Entry]:
-    return [says(f"{like}-{n}", Said.SOUND, minute, like=like) for n in range(count)]
+    return [says(f"{like}-{n}", ReportKind.SOUND, minute, like=like) for n in range(count)]
 
 
 def wait(why: str) -> Permission:
@@ -48,18 +50,18 @@ def turn(why: str) -> Permission:
 
 
 def test_reports_for_a_change_include_earlier_results_of_a_node() -> None:
-    before = says("a", Said.WORSE, 0, KERNEL)
-    now = replace(says("a", Said.TRYING, 5, FIRMWARE), earlier=(before,))
-    assert reports_for_change_parts(board(now, says("b", Said.SOUND, 1, FIRMWARE)), (KERNEL,)) == (
-        before,
-    )
+    before = says("a", ReportKind.WORSE, 0, KERNEL)
+    now = replace(says("a", ReportKind.TRYING, 5, FIRMWARE), earlier=(before,))
+    assert reports_for_change_parts(
+        board(now, says("b", ReportKind.SOUND, 1, FIRMWARE)), (KERNEL,)
+    ) == (before,)
 
 
 # --- the gate -----------------------------------------------------------------------------------
 
 
 def test_open_rollout_gate_gives_permission_despite_failures() -> None:
-    permission = answer(says("a", Said.WORSE), rules=Rules(gate=Gate.OPEN))
+    permission = answer(says("a", ReportKind.WORSE), rules=Rules(gate=Gate.OPEN))
     assert permission == Permission(answer=Answer.GO, why="the board's gate is open")
 
 
@@ -81,87 +83,90 @@ def test_node_claims_first_turn_on_empty_board() -> None:
 
 
 def test_node_waits_while_first_node_is_on_trial() -> None:
-    assert answer(says("a", Said.TRYING, 590)) == wait("a tries it first")
+    assert answer(says("a", ReportKind.TRYING, 590)) == wait("a tries it first")
 
 
 def test_success_permits_next_node_only_after_soak_time() -> None:
-    assert answer(says("a", Said.SOUND, 571)) == wait(
+    assert answer(says("a", ReportKind.SOUND, 571)) == wait(
         "a has passed its trial, and is still in its soak"
     )
-    assert answer(says("a", Said.SOUND, 570)) == turn("passed on 1: this node is next")
+    assert answer(says("a", ReportKind.SOUND, 570)) == turn("passed on 1: this node is next")
 
 
 def test_concurrent_trials_are_limited_to_number_of_successes() -> None:
-    trying = [says(f"trying-{n}", Said.TRYING, 590) for n in range(3)]
+    trying = [says(f"trying-{n}", ReportKind.TRYING, 590) for n in range(3)]
     assert answer(*proofs(4), *trying).is_granted
     assert answer(*proofs(3), *trying) == wait("trying-0 tries it first")
 
 
-def test_each_cohort_starts_with_a_single_node() -> None:
+def test_each_node_group_starts_with_a_single_node() -> None:
     elsewhere = proofs(ENOUGH + 1, like="mlx5")
     assert answer(*elsewhere) == turn("passed on 17: this node is next")
-    assert answer(*elsewhere, says("a", Said.TRYING, 590)) == wait("a tries it first")
-    assert answer(*elsewhere, says("a", Said.TRYING, 590, like="mlx5")).claims
+    assert answer(*elsewhere, says("a", ReportKind.TRYING, 590)) == wait("a tries it first")
+    assert answer(*elsewhere, says("a", ReportKind.TRYING, 590, like="mlx5")).claims
 
 
 def test_success_is_counted_only_if_it_covers_all_parts_of_candidate() -> None:
-    firmware = [says(f"{n}", Said.SOUND, 0, FIRMWARE) for n in range(ENOUGH)]
-    kernel = says("other", Said.TRYING, 590, like="mlx5")
+    firmware = [says(f"{n}", ReportKind.SOUND, 0, FIRMWARE) for n in range(ENOUGH)]
+    kernel = says("other", ReportKind.TRYING, 590, like="mlx5")
     assert answer(*firmware, candidate=BOTH) == turn("this node tries it first")
     assert answer(*firmware, kernel, candidate=BOTH) == wait("other tries it first")
-    assert answer(says("a", Said.SOUND, 0, FIRMWARE, KERNEL)).why == (
+    assert answer(says("a", ReportKind.SOUND, 0, FIRMWARE, KERNEL)).why == (
         "passed on 1: this node is next"
     )
 
 
-def test_first_node_of_cohort_gets_turn_even_if_its_change_has_extra_part() -> None:
-    busy = [says(f"busy-{n}", Said.TRYING, 590, like="mlx5") for n in range(3)]
+def test_first_node_of_node_group_gets_turn_even_if_its_change_has_extra_part() -> None:
+    busy = [says(f"busy-{n}", ReportKind.TRYING, 590, like="mlx5") for n in range(3)]
     assert answer(*proofs(4, like="mlx5"), *busy, candidate=BOTH).claims
 
 
 def test_entries_for_unrelated_changes_are_ignored() -> None:
-    other = (says("a", Said.TRYING, 0, "kernel 3"), says("b", Said.WORSE, 0, "kernel 3"))
+    other = (
+        says("a", ReportKind.TRYING, 0, "kernel 3"),
+        says("b", ReportKind.WORSE, 0, "kernel 3"),
+    )
     assert answer(*other) == turn("this node tries it first")
 
 
 def test_node_is_not_blocked_by_its_own_trial_or_success_entry() -> None:
-    assert answer(says("me", Said.TRYING, 590)).claims
-    assert answer(says("me", Said.SOUND, 599)).claims
-    assert answer(*proofs(ENOUGH - 1), says("me", Said.SOUND)).claims
+    assert answer(says("me", ReportKind.TRYING, 590)).claims
+    assert answer(says("me", ReportKind.SOUND, 599)).claims
+    assert answer(*proofs(ENOUGH - 1), says("me", ReportKind.SOUND)).claims
 
 
 # --- failures -----------------------------------------------------------------------------------
 
 
 def test_failure_blocks_candidates_that_share_any_part() -> None:
-    bad = replace(says("a", Said.WORSE, 0, KERNEL, "argument quiet"), why="no route")
+    bad = replace(says("a", ReportKind.WORSE, 0, KERNEL, "argument quiet"), why="no route")
     assert answer(bad) == failed("it failed on a: no route")
-    more = [says(node, Said.WORSE) for node in "bc"]
+    more = [says(node, ReportKind.WORSE) for node in "bc"]
     assert answer(bad, *more) == failed("it failed on a: no route, and on 2 more")
     assert answer(bad, more[0]) == failed("it failed on a: no route, and on 1 more")
 
 
-def test_failure_in_other_cohort_blocks_until_own_cohort_has_a_success() -> None:
-    bad = says("a", Said.WORSE, like="mlx5")
+def test_failure_in_other_node_group_blocks_until_own_node_group_has_a_success() -> None:
+    bad = says("a", ReportKind.WORSE, like="mlx5")
     assert answer(*proofs(9, like="e1000"), bad) == failed("it failed on a")
     assert answer(*proofs(1), bad).claims
 
 
 def test_widely_proven_change_is_stopped_only_at_failure_limit() -> None:
-    rules, bad = Rules(failures=3), [says(f"bad-{n}", Said.WORSE) for n in range(3)]
+    rules, bad = Rules(failures=3), [says(f"bad-{n}", ReportKind.WORSE) for n in range(3)]
     assert answer(*proofs(ENOUGH), *bad[:2], rules=rules).is_granted
     assert answer(*proofs(ENOUGH), *bad, rules=rules).answer is Answer.FAILED
     assert answer(*proofs(ENOUGH - 1), bad[0], rules=rules).answer is Answer.FAILED
 
 
-def test_failed_rehearsal_blocks_until_own_cohort_has_a_success() -> None:
-    refused = replace(says("a", Said.REFUSED), why="one program")
+def test_failed_rehearsal_blocks_until_own_node_group_has_a_success() -> None:
+    refused = replace(says("a", ReportKind.REFUSED), why="one program")
     assert answer(refused) == failed("a rehearsal on a refused it: one program")
     assert answer(*proofs(1), refused).claims
 
 
 def test_node_does_not_retry_its_own_failed_change() -> None:
-    bad = replace(says("me", Said.WORSE), why="no route")
+    bad = replace(says("me", ReportKind.WORSE), why="no route")
     assert answer(bad) == failed("it failed on this node: no route; «trialboot retry» forgives it")
     assert answer(bad, candidate=BOTH).claims
 
@@ -170,15 +175,17 @@ def test_node_does_not_retry_its_own_failed_change() -> None:
 
 
 def test_entry_with_unknown_candidate_matches_every_change() -> None:
-    unread = make_entry(node="a", said=Said.TRYING, at="", candidate=ANY)
+    unread = make_entry(node="a", said=ReportKind.TRYING, at="", candidate=ANY)
     assert answer(unread) == wait("a may be trying it: its entry does not say what it tries")
     assert answer(*proofs(2), unread).claims
-    assert answer(altered(unread, said=Said.WORSE), *proofs(2)).answer is Answer.FAILED
+    assert answer(altered(unread, said=ReportKind.WORSE), *proofs(2)).answer is Answer.FAILED
 
 
-def test_handwritten_note_without_cohort_can_block_but_not_fully_prove_a_change() -> None:
-    assert answer(*proofs(3), says("note.x", Said.WORSE, like="")) == failed("it failed on note.x")
-    good = [says(f"note.{n}", Said.SOUND, like="") for n in range(ENOUGH)]
+def test_handwritten_note_without_node_group_can_block_but_not_fully_prove_a_change() -> None:
+    assert answer(*proofs(3), says("note.x", ReportKind.WORSE, like="")) == failed(
+        "it failed on note.x"
+    )
+    good = [says(f"note.{n}", ReportKind.SOUND, like="") for n in range(ENOUGH)]
     assert answer(*good).claims
 
 
@@ -214,7 +221,7 @@ def test_node_configured_to_go_late_stops_waiting_for_others_after_its_delay() -
 def test_reboot_request_blocks_other_reboot_requests_for_48_hours_but_not_trials(
     hours: int, *, waits: bool
 ) -> None:
-    called = board(replace(says("a", Said.NEXT), at="2026-01-01T00:00:00Z"))
+    called = board(replace(says("a", ReportKind.NEXT), at="2026-01-01T00:00:00Z"))
     now = f"2026-01-{1 + hours // 24:02}T{hours % 24:02}:00:00Z"
     assert decide_permission(called, "me", NEW, now=now).claims
     asked = decide_permission(called, "me", NEW, now=now, calls=True)
@@ -241,4 +248,4 @@ def test_operator_override_leaves_granted_permission_unchanged(answer: Answer) -
 
 
 def test_success_without_timestamp_never_permits_next_node() -> None:
-    assert answer(replace(says("a", Said.SOUND), at="")).answer is Answer.WAIT
+    assert answer(replace(says("a", ReportKind.SOUND), at="")).answer is Answer.WAIT

@@ -16,11 +16,11 @@ from tests.unit.features.fleet.rules.nodes import (
 )
 from tests.unit.features.fleet.rules.own_entries import SOUND, TRYING, mine, others, soaking
 from tests.unit.features.fleet.rules.samples import FIRMWARE, KERNEL, NEW, altered, at, board, says
-from trialboot.core.gate.board import Rules
-from trialboot.core.words import Phase, Said
-from trialboot.features.fleet.rules.own_entry import build_own_entry, merge_reports_into_entry
+from trialboot.core.rollout.board import Rules
+from trialboot.core.shared_terms import Phase, ReportKind
+from trialboot.features.fleet.rules.board_entry import build_own_entry, merge_reports_into_entry
 from trialboot.features.fleet.rules.poll import (
-    Looked,
+    PollState,
     build_state_for_next_poll,
     decide_entry_and_permission,
     without_stale_running_boot_set,
@@ -28,7 +28,7 @@ from trialboot.features.fleet.rules.poll import (
 
 NOW = at(600)
 BOTH = replace(NEW, parts=(FIRMWARE, KERNEL))
-FAILURE = replace(mine(Said.WORSE, 30), why="bad")
+FAILURE = replace(mine(ReportKind.WORSE, 30), why="bad")
 FIRMWARE_ONLY = replace(NEW, parts=(FIRMWARE,))
 
 
@@ -58,7 +58,11 @@ def test_failure_keeps_its_first_time_and_reason():
 
 @pytest.mark.parametrize(
     ("said", "left"),
-    [(Said.WORSE, FIRMWARE_ONLY), (Said.REFUSED, FIRMWARE_ONLY), (Said.SOUND, BOTH)],
+    [
+        (ReportKind.WORSE, FIRMWARE_ONLY),
+        (ReportKind.REFUSED, FIRMWARE_ONLY),
+        (ReportKind.SOUND, BOTH),
+    ],
 )
 def test_only_failures_make_way_for_the_armed_candidate(said, left):
     report = says("me", said, 0, *BOTH.parts)
@@ -76,24 +80,26 @@ def test_idle_success_owes_no_recheck_once_the_node_has_moved_on():
 
 
 @pytest.mark.parametrize(("part", "doubts"), [(KERNEL, 0), (FIRMWARE, 1)])
-def test_stalled_soak_that_was_left_becomes_a_failure_or_a_doubt(part, doubts):
-    stalled = altered(mine(Said.SOUND, 20, part), soaking=True, boot="b", why="no pods")
+def test_stalled_soak_that_was_left_becomes_a_failure_of_either_kind(part, doubts):
+    stalled = altered(mine(ReportKind.SOUND, 20, part), soaking=True, boot="b", why="no pods")
     assert entry_after(stalled) == replace(
-        says("me", Said.WORSE, 20, part), why="no pods", doubts=doubts
+        says("me", ReportKind.WORSE, 20, part), why="no pods", doubts=doubts
     )
 
 
 def test_entry_keeps_its_four_newest_successes():
-    successes = [says("me", Said.SOUND, minute, f"kernel {minute}") for minute in (5, 4, 3, 2, 1)]
+    successes = [
+        says("me", ReportKind.SOUND, minute, f"kernel {minute}") for minute in (5, 4, 3, 2, 1)
+    ]
     assert merge_reports_into_entry(*reversed(successes)).all_reports == tuple(successes[:4])
 
 
 def test_report_stays_on_the_board_after_sixteen_proofs():
-    assert entry_after(SOUND, BLESSED, *others(Said.SOUND), claim=CLAIM) == SOUND
+    assert entry_after(SOUND, BLESSED, *others(ReportKind.SOUND), claim=CLAIM) == SOUND
 
 
 def test_trial_is_reported_despite_sixteen_proofs_without_load():
-    idle = board(*(replace(each, idle=True) for each in others(Said.SOUND)))
+    idle = board(*(replace(each, idle=True) for each in others(ReportKind.SOUND)))
     assert build_own_entry(idle, this_node(trials.TRYING), now=NOW) == TRYING
 
 
@@ -138,9 +144,9 @@ def test_retry_leaves_a_healthy_soak_alone():
 def test_next_poll_remembers_a_written_soak_as_it_is():
     found, this = board(soaking(20), rules=Rules(soak=7200)), this_node(BLESSED)
     result = decide_entry_and_permission(found, this, now=at(60))
-    assert build_state_for_next_poll(found, this, result, boot=BLESSED.boot, now=at(60)) == Looked(
-        boot=BLESSED.boot, entry=soaking(20), soak=7200
-    )
+    assert build_state_for_next_poll(
+        found, this, result, boot=BLESSED.boot, now=at(60)
+    ) == PollState(boot=BLESSED.boot, entry=soaking(20), soak=7200)
 
 
 def test_verdict_of_the_last_boot_is_not_used():

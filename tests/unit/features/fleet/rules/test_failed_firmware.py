@@ -5,52 +5,60 @@ from dataclasses import replace
 
 import pytest
 
-from tests.unit.core.nextboot.snapshots import BEFORE
 from tests.unit.core.trial.flat import flat_trial
-from tests.unit.core.trial.samples import choice
+from tests.unit.core.trial.samples import target
+from tests.unit.core.update.snapshots import BEFORE
 from tests.unit.features.fleet.rules.samples import FIRMWARE, KERNEL, altered, at, board, says
 from trialboot.core.facts import Unknown
-from trialboot.core.gate.board import Candidate, NodeFacts, Rules
-from trialboot.core.nextboot.facts import Driver
-from trialboot.core.trial.held_firmware import resolve_recalls
+from trialboot.core.rollout.board import BoardUpdate, NodeFacts, Rules
+from trialboot.core.shared_terms import Answer, Phase, ReportKind
+from trialboot.core.trial.held_back_firmware import resolve_recalls
 from trialboot.core.trial.state import Trial
-from trialboot.core.words import Answer, Phase, Said
+from trialboot.core.update.facts import Driver
+from trialboot.features.fleet.rules.board_entry import ThisNode, build_own_entry
+from trialboot.features.fleet.rules.board_format import parse_board, serialize_entry
 from trialboot.features.fleet.rules.decision import decide_permission
 from trialboot.features.fleet.rules.failed_firmware import list_firmware_failures
-from trialboot.features.fleet.rules.identity import compute_hardware_id, identify_changed_parts
-from trialboot.features.fleet.rules.messages import parse_board, serialize_entry
-from trialboot.features.fleet.rules.own_entry import ThisNode, build_own_entry
 from trialboot.features.fleet.rules.poll import must_list_nodes
+from trialboot.features.fleet.rules.update_identity import (
+    compute_hardware_id,
+    identify_changed_parts,
+)
 
 CPU = "microcode 06-55-07 0x2"
-ALONE, BOTH = says("a", Said.WORSE, 0, FIRMWARE), says("b", Said.WORSE, 0, FIRMWARE, KERNEL)
+ALONE, BOTH = (
+    says("a", ReportKind.WORSE, 0, FIRMWARE),
+    says("b", ReportKind.WORSE, 0, FIRMWARE, KERNEL),
+)
 
 
 def answer(found, *parts, like="ice", **more):
     return decide_permission(
-        found, "me", Candidate(parts=parts, like=like), now=at(600), **more
+        found, "me", BoardUpdate(parts=parts, like=like), now=at(600), **more
     ).answer
 
 
 def proofs(count, *parts, like="ice"):
-    tried = Candidate(parts=parts or (KERNEL,), like=like, loads_firmware=True)
-    return [altered(says(f"{like}{n}", Said.SOUND, n), candidate=tried) for n in range(count)]
+    tried = BoardUpdate(parts=parts or (KERNEL,), like=like, loads_firmware=True)
+    return [
+        altered(says(f"{like}{n}", ReportKind.SOUND, n), candidate=tried) for n in range(count)
+    ]
 
 
 @pytest.mark.parametrize(
     ("report", "found"),
     [
         (ALONE, [(True, "")]),
-        (says("a", Said.WORSE, 0, "initrd 1 ab", CPU), [(True, "")]),
+        (says("a", ReportKind.WORSE, 0, "initrd 1 ab", CPU), [(True, "")]),
         (BOTH, [(False, "2")]),
         (altered(ALONE, doubts=1), [(False, "")]),
-        (says("a", Said.TRYING, 0, CPU), [(False, "")]),
-        (says("a", Said.TRYING, 599, CPU), []),
+        (says("a", ReportKind.TRYING, 0, CPU), [(False, "")]),
+        (says("a", ReportKind.TRYING, 599, CPU), []),
         (altered(ALONE, shared=True), []),
         (altered(ALONE, node="me"), []),
-        (altered(ALONE, candidate=Candidate(parts=(), like="")), []),
-        (altered(BOTH, said=Said.REFUSED), []),
-        (says("a", Said.WORSE), []),
+        (altered(ALONE, candidate=BoardUpdate(parts=(), like="")), []),
+        (altered(BOTH, said=ReportKind.REFUSED), []),
+        (says("a", ReportKind.WORSE), []),
     ],
 )
 def test_failures_and_silences_with_firmware_are_listed(report, found):
@@ -65,7 +73,7 @@ def test_failures_and_silences_with_firmware_are_listed(report, found):
 def test_successes_clear_firmware_for_their_own_kind(report, count, limit, is_cleared):
     entries = (*proofs(count, FIRMWARE), *proofs(1, FIRMWARE, like="b"), *proofs(1, CPU, like="c"))
     idle = altered(*proofs(1, FIRMWARE, like="d"), idle=True)
-    unloaded = says("e", Said.SOUND, 0, FIRMWARE, like="e")
+    unloaded = says("e", ReportKind.SOUND, 0, FIRMWARE, like="e")
     found = board(report, idle, unloaded, *entries, rules=Rules(failures=limit))
     (failure,) = list_firmware_failures(found, "me", at(600))
     assert failure.works_on == ("b", "ice")[: 1 + is_cleared]
@@ -89,33 +97,33 @@ def test_kernel_is_not_blamed_for_firmware_that_fails_alone():
     assert answer(board(BOTH), KERNEL) is Answer.FAILED
     assert answer(board(altered(ALONE, doubts=1), BOTH), KERNEL) is Answer.FAILED
     assert answer(board(altered(ALONE, unless=(KERNEL,)), BOTH), FIRMWARE, KERNEL) is Answer.FAILED
-    larger = says("a", Said.WORSE, 0, FIRMWARE, CPU)
+    larger = says("a", ReportKind.WORSE, 0, FIRMWARE, CPU)
     assert answer(board(larger, BOTH), KERNEL) is Answer.FAILED
-    initrd = says("a", Said.WORSE, 0, "initrd 1 ab", CPU)
+    initrd = says("a", ReportKind.WORSE, 0, "initrd 1 ab", CPU)
     assert answer(board(initrd), "initrd 1 ab") is Answer.FAILED
 
 
 def test_firmware_that_failed_with_a_kernel_is_tried_alone_after_the_next_kernels_soak():
-    later = says("me", Said.SOUND, 9, "kernel 3")
+    later = says("me", ReportKind.SOUND, 9, "kernel 3")
     assert answer(board(BOTH, later), FIRMWARE) is Answer.GO
     assert answer(board(BOTH, altered(later, soaking=True)), FIRMWARE) is Answer.WAIT
     assert answer(board(altered(later, soaking=True)), "kernel 4") is Answer.GO
     assert answer(board(altered(later, soaking=True, why="cordoned")), FIRMWARE) is Answer.GO
     assert answer(board(BOTH, later), FIRMWARE, KERNEL) is Answer.FAILED
     assert answer(board(ALONE, later), FIRMWARE) is Answer.FAILED
-    assert answer(board(altered(BOTH, said=Said.REFUSED), later), FIRMWARE) is Answer.FAILED
+    assert answer(board(altered(BOTH, said=ReportKind.REFUSED), later), FIRMWARE) is Answer.FAILED
     for other in (
         altered(later, at=at(0)),
-        altered(later, said=Said.NEXT),
-        says("c", Said.SOUND, 9),
+        altered(later, said=ReportKind.NEXT),
+        says("c", ReportKind.SOUND, 9),
     ):
         assert answer(board(BOTH, other), FIRMWARE) is Answer.FAILED
 
 
 def test_own_failure_keeps_its_firmware_while_that_waits_for_its_trial():
-    trial = flat_trial(phase=Phase.ARMED, candidate=choice("new"))
+    trial = flat_trial(phase=Phase.ARMED, candidate=target("new"))
     this = ThisNode(node="b", trial=trial, claim=None, wanted=ALONE.candidate)
-    later = says("c", Said.SOUND, 9, "kernel 3")
+    later = says("c", ReportKind.SOUND, 9, "kernel 3")
     assert build_own_entry(board(BOTH, later), this, now=at(600)) == BOTH
     assert build_own_entry(board(BOTH), this, now=at(600)).candidate.parts == (KERNEL,)
 
@@ -130,14 +138,14 @@ def test_deleted_node_does_not_hold_back_mended_firmware():
 
 
 @pytest.mark.parametrize(
-    ("said", "expected"), [(Said.TRYING, Answer.WAIT), (Said.WORSE, Answer.FAILED)]
+    ("said", "expected"), [(ReportKind.TRYING, Answer.WAIT), (ReportKind.WORSE, Answer.FAILED)]
 )
 def test_microcode_does_not_ride_on_a_proven_kernel(said, expected):
     assert answer(board(*proofs(16), says("a", said, 599, CPU)), KERNEL, CPU) is expected
 
 
 def test_released_nodes_read_their_own_kind_in_a_new_entry():
-    entry = says("a", Said.WORSE, like="ice.xeon")
+    entry = says("a", ReportKind.WORSE, like="ice.xeon")
     text = serialize_entry(entry)
     assert json.loads(text)["like"] == "ice"
     assert parse_board({"node.a": text}, "1").entries == (entry,)
@@ -148,18 +156,18 @@ def test_released_nodes_read_their_own_kind_in_a_new_entry():
     [("ice.xeon", "ice", True), ("ice", "ice.xeon", True), ("ice.xeon", "ice.epyc", False)],
 )
 def test_failure_without_known_hardware_counts_for_any(own, failed, counts):
-    found = board(*proofs(3, like=own), says("a", Said.WORSE, like=failed))
+    found = board(*proofs(3, like=own), says("a", ReportKind.WORSE, like=failed))
     assert answer(found, KERNEL, like=own) is (Answer.FAILED if counts else Answer.GO)
 
 
 @pytest.mark.parametrize("like", ["ice", "ice.epyc"])
 def test_other_or_unknown_hardware_vouches_for_no_second_node(like):
-    found = board(*proofs(16, like=like), says("a", Said.TRYING, 599, like="ice.xeon"))
+    found = board(*proofs(16, like=like), says("a", ReportKind.TRYING, 599, like="ice.xeon"))
     assert answer(found, KERNEL, like="ice.xeon") is Answer.WAIT
 
 
 def test_worker_with_other_hardware_still_goes_before_the_control_plane():
-    worker = altered(says("w", Said.NEXT, 599, like="ice.epyc"), volunteers=True)
+    worker = altered(says("w", ReportKind.NEXT, 599, like="ice.epyc"), volunteers=True)
     asks = {"like": "ice.xeon", "control_plane": True}
     assert answer(board(worker), KERNEL, **asks) is Answer.WAIT
     assert answer(board(worker, *proofs(1, like="ice.epyc")), KERNEL, **asks) is Answer.GO

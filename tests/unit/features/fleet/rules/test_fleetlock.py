@@ -6,8 +6,8 @@ import pytest
 
 from trialboot.core.addresses import LockServer, is_valid_group_name, parse_lock_server
 from trialboot.core.facts import Unknown
-from trialboot.core.gate.board import Permission
-from trialboot.core.words import Answer
+from trialboot.core.rollout.board import Permission
+from trialboot.core.shared_terms import Answer
 from trialboot.features.fleet.rules.fleetlock import (
     build_request_body,
     derive_zincati_node_id,

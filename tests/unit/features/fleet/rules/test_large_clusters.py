@@ -7,19 +7,19 @@ import pytest
 
 from tests.unit.features.fleet.rules.nodes import NOT_SURE, RECALLED, this_node, waiting_node
 from tests.unit.features.fleet.rules.samples import at, board, says
-from trialboot.core.gate.board import Gate, NodeFacts, Rules
-from trialboot.core.words import Said
-from trialboot.features.fleet.rules.evidence import DAY
+from trialboot.core.rollout.board import Gate, NodeFacts, Rules
+from trialboot.core.shared_terms import ReportKind
+from trialboot.features.fleet.rules.poll_spacing import CLUSTER_RATE, decide_poll_spacing
 from trialboot.features.fleet.rules.pruning import find_obsolete_entries
-from trialboot.features.fleet.rules.spacing import CLUSTER_RATE, decide_spacing
+from trialboot.features.fleet.rules.report_evidence import DAY
 
-PASSED = says("me", Said.SOUND)
+PASSED = says("me", ReportKind.SOUND)
 
 
 @pytest.mark.parametrize("nodes", [200, 2000])
 def test_nodes_together_read_at_the_same_rate_and_at_different_times(nodes):
     pauses = [
-        decide_spacing(board(PASSED), waiting_node(), at(n), nodes=nodes, received=50_000)
+        decide_poll_spacing(board(PASSED), waiting_node(), at(n), nodes=nodes, received=50_000)
         for n in range(300)
     ]
     assert nodes * 50_000 / mean(pauses) == pytest.approx(CLUSTER_RATE, rel=0.1)
@@ -28,13 +28,16 @@ def test_nodes_together_read_at_the_same_rate_and_at_different_times(nodes):
 
 @pytest.mark.parametrize(("nodes", "received", "pause"), [(20, 10_000, 0), (5000, 10**9, DAY)])
 def test_spacing_spares_small_clusters_and_ends_within_a_day(nodes, received, pause):
-    assert decide_spacing(board(), waiting_node(), at(0), nodes=nodes, received=received) == pause
+    assert (
+        decide_poll_spacing(board(), waiting_node(), at(0), nodes=nodes, received=received)
+        == pause
+    )
 
 
 @pytest.mark.parametrize(
     ("found", "this"),
     [
-        (board(says("me", Said.NEXT)), waiting_node()),
+        (board(says("me", ReportKind.NEXT)), waiting_node()),
         (board(replace(PASSED, idle=True)), waiting_node()),
         (board(replace(PASSED, unwell=True)), waiting_node()),
         (board(rules=Rules(first=("me",))), waiting_node()),
@@ -45,21 +48,21 @@ def test_spacing_spares_small_clusters_and_ends_within_a_day(nodes, received, pa
     ],
 )
 def test_node_that_somebody_waits_for_is_not_spaced(found, this):
-    assert decide_spacing(found, this, at(0), nodes=2000, received=50_000) == 0
+    assert decide_poll_spacing(found, this, at(0), nodes=2000, received=50_000) == 0
 
 
 @pytest.mark.parametrize(
     ("entry", "is_obsolete"),
     [
         (PASSED, True),
-        (says("me", Said.NEXT), True),
-        (says("me", Said.SOUND, 0, "return to 1"), True),
-        (says("living", Said.SOUND), False),
-        (says("me", Said.SOUND, 1), False),
-        (says("me", Said.TRYING), False),
+        (says("me", ReportKind.NEXT), True),
+        (says("me", ReportKind.SOUND, 0, "return to 1"), True),
+        (says("living", ReportKind.SOUND), False),
+        (says("me", ReportKind.SOUND, 1), False),
+        (says("me", ReportKind.TRYING), False),
         (replace(PASSED, unwell=True), False),
         (replace(PASSED, doubted=at(0)), False),
-        (replace(PASSED, earlier=(says("me", Said.WORSE),)), False),
+        (replace(PASSED, earlier=(says("me", ReportKind.WORSE),)), False),
     ],
 )
 def test_only_old_harmless_entries_of_deleted_nodes_are_obsolete(entry, is_obsolete):

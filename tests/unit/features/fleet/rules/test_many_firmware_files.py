@@ -7,14 +7,14 @@ import pytest
 from tests.unit.core.trial.samples import AT, WORSE, seen
 from tests.unit.core.trial.updates import KERNEL, NIC, after, logged, passes, rolled_back, update
 from tests.unit.features.fleet.rules.samples import at, board, says
-from trialboot.core.candidate import Candidate
-from trialboot.core.gate.board import Claim, NodeFacts, Rules
-from trialboot.core.gate.entries import Proven, Trying
-from trialboot.core.words import Answer, Said
+from trialboot.core.board_update import BoardUpdate
+from trialboot.core.rollout.board import ClaimedTurn, NodeFacts, Rules
+from trialboot.core.rollout.entries import Proven, Trying
+from trialboot.core.shared_terms import Answer, ReportKind
+from trialboot.features.fleet.rules.board_entry import ThisNode, build_own_entry
+from trialboot.features.fleet.rules.board_format import MAX_BYTES, parse_board, serialize_entry
 from trialboot.features.fleet.rules.decision import decide_permission
 from trialboot.features.fleet.rules.failed_firmware import list_firmware_failures
-from trialboot.features.fleet.rules.messages import MAX_BYTES, parse_board, serialize_entry
-from trialboot.features.fleet.rules.own_entry import ThisNode, build_own_entry
 from trialboot.features.fleet.rules.recall import find_recall_of_known_good
 from trialboot.features.fleet.rules.trial_report import build_failure_report
 
@@ -24,11 +24,11 @@ NAMED = logged("ice.pkg is bad")
 
 def merged(digest, *files, like="gpu"):
     parts = (f"firmware x{len(files)} {digest}",)
-    return Candidate(parts=parts, like=like, unmerged=files, loads_firmware=True)
+    return BoardUpdate(parts=parts, like=like, unmerged=files, loads_firmware=True)
 
 
 ALL, REST = merged("a", NIC, *GPUS), merged("b", *GPUS)
-OTHER, PLAIN = merged("c", NIC, *GPUS[:20], like="other"), Candidate(parts=(NIC,), like="plain")
+OTHER, PLAIN = merged("c", NIC, *GPUS[:20], like="other"), BoardUpdate(parts=(NIC,), like="plain")
 
 
 def on_board(entry):
@@ -54,7 +54,7 @@ def held(found):
 @pytest.mark.parametrize("verdict", [NAMED, WORSE])
 def test_suspect_file_stops_each_node_that_has_it(verdict):
     found = board(fail(verdict)[1])
-    older_release = Candidate(parts=ALL.parts, like=ALL.like)
+    older_release = BoardUpdate(parts=ALL.parts, like=ALL.like)
     assert {answer(found, each) for each in (ALL, OTHER, PLAIN, older_release)} == {Answer.FAILED}
     assert answer(found, ALL, node="a") is Answer.FAILED
 
@@ -79,7 +79,7 @@ def test_folder_is_named_whole_or_not_at_all():
 
 
 def test_failure_of_one_file_stops_a_node_that_has_it_among_many():
-    assert answer(board(says("a", Said.WORSE, 0, NIC)), ALL) is Answer.FAILED
+    assert answer(board(says("a", ReportKind.WORSE, 0, NIC)), ALL) is Answer.FAILED
 
 
 def test_named_file_is_free_for_good_once_the_failed_node_tries_it_again():
@@ -99,13 +99,13 @@ def test_deleted_nodes_failure_ends_only_with_another_version_of_the_named_file(
 
 
 def test_kernel_is_not_blamed_for_the_same_files_that_fail_alone():
-    with_kernel = says("c", Said.WORSE, 0, *ALL.parts, KERNEL)
-    kernel = Candidate(parts=(KERNEL,), like="ice")
+    with_kernel = says("c", ReportKind.WORSE, 0, *ALL.parts, KERNEL)
+    kernel = BoardUpdate(parts=(KERNEL,), like="ice")
     assert answer(board(with_kernel), kernel) is Answer.FAILED
     assert answer(board(with_kernel, fail(NAMED)[1]), kernel) is Answer.GO
 
 
-def test_success_with_a_merged_part_clears_its_files_for_that_cohort():
+def test_success_with_a_merged_part_clears_its_files_for_that_node_group():
     passed = Proven(node="c", at=at(0), candidate=OTHER)
     found = board(fail(NAMED)[1], passed)
     (failure,) = list_firmware_failures(found, "b", at(600))
@@ -117,5 +117,5 @@ def test_recall_finds_a_file_among_many():
     rules = Rules(recall=("firmware ice-2.pkg",))
     assert [answer(board(rules=rules), x) for x in (ALL, REST)] == [Answer.FAILED, Answer.GO]
     trial = passes(update(*ALL.unmerged))
-    claim = Claim(fingerprint=trial.known_good.fingerprint, candidate=ALL, at=AT)
+    claim = ClaimedTurn(fingerprint=trial.known_good.fingerprint, candidate=ALL, at=AT)
     assert find_recall_of_known_good(rules, trial, claim).part == rules.recall[0]

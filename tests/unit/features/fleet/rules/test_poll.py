@@ -19,16 +19,16 @@ from tests.unit.features.fleet.rules.own_entries import (
 )
 from tests.unit.features.fleet.rules.samples import FIRMWARE, KERNEL, NEW, at, board, says
 from trialboot.core.facts import Unknown
-from trialboot.core.gate.armed import why_no_permission
-from trialboot.core.gate.board import Asked, Board, Permission, Rules
-from trialboot.core.gate.entries import Entry
+from trialboot.core.rollout.armed_update import why_no_permission
+from trialboot.core.rollout.board import Board, LastAnswer, Permission, Rules
+from trialboot.core.rollout.entries import Entry
+from trialboot.core.shared_terms import Answer, ReportKind
 from trialboot.core.trial.state import Trial
-from trialboot.core.words import Answer, Said
+from trialboot.features.fleet.rules.board_entry import ThisNode
 from trialboot.features.fleet.rules.decision import NEXT_LASTS
-from trialboot.features.fleet.rules.own_entry import ThisNode
 from trialboot.features.fleet.rules.poll import (
-    Looked,
     PollDecision,
+    PollState,
     build_state_for_next_poll,
     decide_entry_and_permission,
     has_own_entry_changed,
@@ -39,7 +39,7 @@ WAITING = ThisNode(node="me", trial=trials.WAITING, claim=None, wanted=NEW, sinc
 TOLD = ThisNode(node="me", trial=BLESSED, claim=CLAIM)
 CALLING = replace(WAITING, must_call=True)
 ALONE = flat_replace(trials.WAITING, alone=trials.NEW.boot_set.fingerprint)
-NEXT = says("me", Said.NEXT, 60)
+NEXT = says("me", ReportKind.NEXT, 60)
 LAPSED = int(NEXT_LASTS / 60)
 
 
@@ -60,17 +60,17 @@ def late(minutes: int) -> str:
 
 def test_poll_grants_or_denies_permission_based_on_board_entries() -> None:
     assert look(WAITING).permission.is_granted
-    taken = look(WAITING, says("worker-1", Said.TRYING, 590))
+    taken = look(WAITING, says("worker-1", ReportKind.TRYING, 590))
     assert (taken.permission.answer, taken.permission.why) == (
         Answer.WAIT,
         "worker-1 tries it first",
     )
-    assert look(WAITING, says("worker-1", Said.WORSE)).permission.answer is Answer.FAILED
+    assert look(WAITING, says("worker-1", ReportKind.WORSE)).permission.answer is Answer.FAILED
     assert look(replace(WAITING, late=7200.0)).permission.answer is Answer.WAIT
 
 
 def test_own_failure_no_longer_blocks_after_retry() -> None:
-    failed = says("me", Said.WORSE, 10)
+    failed = says("me", ReportKind.WORSE, 10)
     assert look(replace(WAITING, claim=CLAIM), failed).permission.answer is Answer.FAILED
     forgiven = replace(WAITING, trial=replace(trials.WAITING, forgiven_at=at(30)), claim=CLAIM)
     found = look(forgiven, failed)
@@ -108,18 +108,18 @@ def test_node_that_needs_reboot_requests_it_and_announces_that_on_board() -> Non
 
 
 def test_reboot_request_of_other_node_blocks_own_request_but_not_permission() -> None:
-    finding = look(CALLING, says("worker-1", Said.NEXT, 50))
+    finding = look(CALLING, says("worker-1", ReportKind.NEXT, 50))
     assert finding.permission.is_granted
     assert (finding.entry, finding.calls) == (None, False)
 
 
 def test_node_without_permission_does_not_request_reboot() -> None:
-    finding = look(CALLING, says("worker-1", Said.TRYING), NEXT)
+    finding = look(CALLING, says("worker-1", ReportKind.TRYING), NEXT)
     assert (finding.entry, finding.calls) == (NEXT, False)
 
 
 def test_reboot_for_widely_proven_change_is_requested_without_board_entry() -> None:
-    finding = look(CALLING, *others(Said.SOUND))
+    finding = look(CALLING, *others(ReportKind.SOUND))
     assert (finding.entry, finding.calls) == (None, True)
 
 
@@ -131,9 +131,9 @@ def test_expired_reboot_request_is_withdrawn_before_being_renewed() -> None:
 
 
 def test_reboot_request_entry_is_updated_to_match_armed_candidate() -> None:
-    before = says("me", Said.NEXT, 50, FIRMWARE)
+    before = says("me", ReportKind.NEXT, 50, FIRMWARE)
     finding = look(CALLING, before)
-    assert finding.entry == says("me", Said.NEXT, 50, KERNEL)
+    assert finding.entry == says("me", ReportKind.NEXT, 50, KERNEL)
 
 
 def test_failure_is_listed_before_reboot_request_in_entry() -> None:
@@ -142,7 +142,7 @@ def test_failure_is_listed_before_reboot_request_in_entry() -> None:
     finding = look(replace(CALLING, trial=failed, claim=claim))
     assert finding.entry is not None
     assert ([each.said for each in finding.entry.all_reports], finding.calls) == (
-        [Said.WORSE, Said.NEXT],
+        [ReportKind.WORSE, ReportKind.NEXT],
         True,
     )
 
@@ -166,8 +166,8 @@ STATES = {
 BOARDS: dict[str, tuple[Entry, ...]] = {
     "empty": (),
     "its own": (TRYING,),
-    "proven": tuple(others(Said.SOUND)),
-    "condemned by all": tuple(others(Said.WORSE)),
+    "proven": tuple(others(ReportKind.SOUND)),
+    "condemned by all": tuple(others(ReportKind.WORSE)),
 }
 
 
@@ -186,7 +186,7 @@ def test_node_has_nothing_new_to_publish_after_a_poll(
 
 
 def test_trial_result_needs_publishing_but_running_trial_does_not() -> None:
-    before = Looked(boot=trials.HERE)
+    before = PollState(boot=trials.HERE)
     for last in (None, before, replace(before, entry=TRYING)):
         for trial in (BLESSED, BROKEN, trials.BACK):
             assert has_own_entry_changed(last, replace(TOLD, trial=trial), now=at(12))
@@ -203,7 +203,7 @@ def test_running_boot_set_is_unknown_if_record_is_from_another_boot() -> None:
 
 # --- the law of the reboot ----------------------------------------------------------------------
 
-NOT_YET = "the fleet has not been asked yet whether it may be tried"
+NOT_YET = "the board has not been asked yet whether it may be tried"
 
 
 @pytest.mark.parametrize(
@@ -222,7 +222,7 @@ NOT_YET = "the fleet has not been asked yet whether it may be tried"
     ],
 )
 def test_armed_candidate_needs_explicit_permission_once_board_was_seen(
-    trial: Trial, asked: Asked | None, *, seen: bool, why: str
+    trial: Trial, asked: LastAnswer | None, *, seen: bool, why: str
 ) -> None:
     assert why_no_permission(trial, asked, seen=seen) == why
 

@@ -11,14 +11,13 @@ from tests.unit.features.fleet.rules.answers import GO, NO
 from tests.unit.features.fleet.rules.nodes import RECALLED
 from tests.unit.features.fleet.rules.own_entries import BLESSED, CLAIM, SOUND, soaking
 from tests.unit.features.fleet.rules.samples import NEW, at, says
-from trialboot.core.gate.board import Claim, Membership, Permission
-from trialboot.core.gate.entries import Entry
+from trialboot.core.rollout.board import BoardMembership, ClaimedTurn, Permission
+from trialboot.core.rollout.entries import Entry
+from trialboot.core.shared_terms import Answer, Phase, ReportKind
 from trialboot.core.trial.state import Trial
-from trialboot.core.trial.values import Choice
-from trialboot.core.verify.verdict import Verdict
-from trialboot.core.words import Answer, Phase, Said
-from trialboot.features.fleet.rules.evidence import DAY
-from trialboot.features.fleet.rules.poll import Looked
+from trialboot.core.trial.values import BootTarget
+from trialboot.core.verdict import Verdict
+from trialboot.features.fleet.rules.poll import PollState
 from trialboot.features.fleet.rules.poll_times import (
     RARELY,
     SHORTEST,
@@ -29,10 +28,11 @@ from trialboot.features.fleet.rules.poll_times import (
     seconds_until_slot_release,
     why_keep_fleetlock_slot,
 )
-from trialboot.features.fleet.rules.reservation import Reservation
+from trialboot.features.fleet.rules.report_evidence import DAY
 from trialboot.features.fleet.rules.soak import boot_digest
+from trialboot.features.fleet.rules.turn_reservation import Reservation
 
-SEEN = Membership(seen=True, looked_at=at(60))
+SEEN = BoardMembership(seen=True, looked_at=at(60))
 IDLE = LocalFleetState(
     trial=trials.STEADY, wanted=None, membership=SEEN, asked=None, last=None, share=0.5
 )
@@ -64,12 +64,12 @@ def test_missed_daily_poll_runs_immediately() -> None:
 
 @pytest.mark.parametrize("looked_at", ["", "2027-01-01T00:00:00Z"])
 def test_node_polls_immediately_if_last_poll_is_missing_or_in_future(looked_at: str) -> None:
-    known = replace(IDLE, membership=Membership(looked_at=looked_at))
+    known = replace(IDLE, membership=BoardMembership(looked_at=looked_at))
     assert seconds_until_next_poll(known, now=at(60)) == 0
 
 
 def test_newly_armed_candidate_triggers_poll_even_without_known_board() -> None:
-    for membership in (SEEN, Membership()):
+    for membership in (SEEN, BoardMembership()):
         known = replace(WAITING, asked=None, membership=membership)
         assert seconds_until_next_poll(known, now=at(60)) == 0
         other = replace(
@@ -113,7 +113,7 @@ def test_daily_poll_times_are_spread_evenly_by_node_identity() -> None:
 
 # --- FleetLock ----------------------------------------------------------------------------------
 
-PROVEN = replace(IDLE, trial=BLESSED, membership=Membership(claim=CLAIM, looked_at=at(1)))
+PROVEN = replace(IDLE, trial=BLESSED, membership=BoardMembership(claim=CLAIM, looked_at=at(1)))
 
 
 def until_back(known: LocalFleetState, uptime: float = 1800.0) -> float | None:
@@ -123,12 +123,12 @@ def until_back(known: LocalFleetState, uptime: float = 1800.0) -> float | None:
 def test_fleetlock_slot_is_released_once_per_boot_after_30_minutes() -> None:
     assert until_back(PROVEN, uptime=1799.0) == SOON
     assert until_back(PROVEN) == 0
-    assert until_back(replace(PROVEN, last=Looked(boot=trials.LATER))) == 0
-    assert until_back(replace(PROVEN, last=Looked(boot=trials.HERE))) is None
+    assert until_back(replace(PROVEN, last=PollState(boot=trials.LATER))) == 0
+    assert until_back(replace(PROVEN, last=PollState(boot=trials.HERE))) is None
 
 
 def test_slot_is_released_after_cancelled_reboot() -> None:
-    given = replace(PROVEN, last=Looked(boot=trials.HERE), asked=replace(GO, at=at(2)))
+    given = replace(PROVEN, last=PollState(boot=trials.HERE), asked=replace(GO, at=at(2)))
     assert until_back(given) == 0
     assert until_back(replace(given, membership=replace(SEEN, looked_at=at(2)))) is None
     ahead = replace(SEEN, looked_at="2036-01-01T00:00:00Z")
@@ -151,7 +151,7 @@ FAILED_HERE = replace(trials.RECOVERED, judged=trials.SOUND)
 
 
 def why(
-    trial: Trial, claim: Claim | None = CLAIM, *, minute: int = 50, uptime: float = 2000.0
+    trial: Trial, claim: ClaimedTurn | None = CLAIM, *, minute: int = 50, uptime: float = 2000.0
 ) -> str:
     return why_keep_fleetlock_slot(trial, claim, now=at(minute), uptime=uptime)
 
@@ -187,15 +187,15 @@ def test_slot_is_kept_without_a_sound_verdict(verdict: Verdict | None) -> None:
 
 
 @pytest.mark.parametrize("running", [None, trials.GOOD])
-def test_slot_is_kept_while_known_good_is_not_running(running: Choice | None) -> None:
+def test_slot_is_kept_while_known_good_is_not_running(running: BootTarget | None) -> None:
     assert why(replace(BLESSED, running=running)) == "what runs is not the known-good"
 
 
 def pause_with(report: Entry, soak: float, now: str) -> float:
     """Return the pause after a poll of a node that has accepted the change."""
     report = replace(report, boot=boot_digest(BLESSED))
-    last = Looked(boot=BLESSED.boot, entry=report, soak=soak)
-    membership = Membership(seen=True, looked_at=now, claim=CLAIM)
+    last = PollState(boot=BLESSED.boot, entry=report, soak=soak)
+    membership = BoardMembership(seen=True, looked_at=now, claim=CLAIM)
     return seconds_until_next_poll(
         replace(IDLE, trial=BLESSED, membership=membership, last=last), now=now
     )
@@ -222,7 +222,7 @@ def test_polls_thin_out_after_the_end_of_a_soak(
 
 def test_refusal_of_a_rehearsal_and_a_recall_are_news() -> None:
     for known in (
-        replace(IDLE, refused=says("", Said.REFUSED)),
+        replace(IDLE, refused=says("", ReportKind.REFUSED)),
         replace(IDLE, trial=RECALLED, asked=GO),
     ):
         assert seconds_until_next_poll(known, now=at(60)) == 0
@@ -234,7 +234,7 @@ def test_node_with_a_failing_application_keeps_polling_after_its_soak() -> None:
         IDLE,
         trial=BLESSED,
         membership=replace(SEEN, claim=CLAIM),
-        last=Looked(boot=BLESSED.boot, entry=entry),
+        last=PollState(boot=BLESSED.boot, entry=entry),
     )
     assert seconds_until_next_poll(known, now=at(60)) == RARELY
     failing = replace(known, has_failing_application=True)
@@ -247,13 +247,13 @@ def test_spacing_stretches_the_polls_of_waiting_and_updated_nodes() -> None:
         IDLE,
         trial=BLESSED,
         membership=replace(SEEN, claim=CLAIM),
-        last=Looked(boot=BLESSED.boot, entry=SOUND),
+        last=PollState(boot=BLESSED.boot, entry=SOUND),
     )
     for known in (WAITING, updated):
         assert seconds_until_next_poll(replace(known, asked=spaced), now=at(60)) == 5000
 
 
 def test_node_that_watches_a_success_polls_at_once_after_a_reset() -> None:
-    last = Looked(boot="the boot before", entry=replace(SOUND, boot="its digest"))
+    last = PollState(boot="the boot before", entry=replace(SOUND, boot="its digest"))
     known = replace(IDLE, trial=BLESSED, membership=replace(SEEN, claim=CLAIM), last=last)
     assert seconds_until_next_poll(known, now=at(60)) == 0

@@ -6,22 +6,22 @@ import pytest
 
 from tests.unit.core.trial import samples as trials
 from tests.unit.core.trial.flat import flat_replace
-from tests.unit.core.trial.outlooks import OUTLOOK, describe_reboot_obstacles
+from tests.unit.core.trial.next_boots import NEXT_BOOT, describe_reboot_obstacles
 from tests.unit.features.fleet.rules.nodes import BLESSED, CLAIM, RECALLED, this_node
 from tests.unit.features.fleet.rules.samples import KERNEL, NEW, altered, at, board, says
-from trialboot.core.gate.armed import why_no_permission
-from trialboot.core.gate.board import ENOUGH, Asked, Gate, Membership, Recall, Rules
-from trialboot.core.gate.entries import Entry
+from trialboot.core.rollout.armed_update import why_no_permission
+from trialboot.core.rollout.board import ENOUGH, BoardMembership, Gate, LastAnswer, Recall, Rules
+from trialboot.core.rollout.entries import Entry
+from trialboot.core.shared_terms import Answer, ReportKind
 from trialboot.core.trial.state import Trial
-from trialboot.core.words import Answer, Said
 from trialboot.features.fleet.rules.decision import decide_permission
+from trialboot.features.fleet.rules.etcd_quorum import new_quorum_turn
 from trialboot.features.fleet.rules.poll import PollDecision, decide_entry_and_permission
 from trialboot.features.fleet.rules.poll_times import (
     SOON,
     LocalFleetState,
     seconds_until_next_poll,
 )
-from trialboot.features.fleet.rules.quorum import new_quorum_turn
 from trialboot.features.fleet.rules.recall import find_recall_of_known_good, why_recall_impossible
 
 RUNNING = f"kernel {trials.NEW.boot_set.release}"
@@ -44,11 +44,11 @@ def going(node: str) -> Entry:
 
 
 def returned(count: int) -> list[Entry]:
-    return [altered(going(f"back-{number}"), said=Said.SOUND) for number in range(count)]
+    return [altered(going(f"back-{number}"), said=ReportKind.SOUND) for number in range(count)]
 
 
-def asked_of(result: PollDecision) -> Asked:
-    return Asked(at=at(60), permission=result.permission, return_turn=result.return_turn)
+def asked_of(result: PollDecision) -> LastAnswer:
+    return LastAnswer(at=at(60), permission=result.permission, return_turn=result.return_turn)
 
 
 def test_recalled_change_is_not_tried_even_with_an_open_gate() -> None:
@@ -83,7 +83,7 @@ def test_recall_is_refused_if_previous_known_good_has_same_kernel() -> None:
 
 def test_second_recalled_node_waits_until_first_is_rolled_back_and_sound() -> None:
     first = going("a")
-    assert [each.said for each in first.all_reports] == [Said.NEXT]
+    assert [each.said for each in first.all_reports] == [ReportKind.NEXT]
     assert may_go(poll("a", first))
     assert not may_go(poll("b", first))
     assert poll("a", first, trial=replace(BACK, judged=None)).entry == first
@@ -118,7 +118,7 @@ def test_recalled_node_loses_its_turn_if_it_is_not_rebooted_in_time() -> None:
 def test_may_reboot_command_refuses_until_recalled_node_has_its_turn() -> None:
     why = why_no_permission(RECALLED, asked_of(poll("b", going("a"))), seen=True)
     reasons = describe_reboot_obstacles(
-        RECALLED, OUTLOOK, package_run="", unfinished=False, stale=False, no_permission=why
+        RECALLED, NEXT_BOOT, package_run="", unfinished=False, stale=False, no_permission=why
     )
     assert "a is to be rebooted first" in reasons
     assert "not been asked" in why_no_permission(RECALLED, None, seen=True)
@@ -127,7 +127,7 @@ def test_may_reboot_command_refuses_until_recalled_node_has_its_turn() -> None:
 
 
 def test_recalled_node_polls_immediately_and_then_frequently() -> None:
-    membership = Membership(seen=True, looked_at=at(60))
+    membership = BoardMembership(seen=True, looked_at=at(60))
     known = LocalFleetState(
         trial=RECALLED, wanted=None, membership=membership, asked=None, last=None, share=0.5
     )
@@ -150,18 +150,22 @@ def test_turn_to_go_back_lasts_until_the_node_is_back_and_sound(trial: Trial) ->
 
 
 def test_return_is_dated_once_and_counts_for_a_week() -> None:
-    back = altered(going("a"), said=Said.SOUND, at=at(90))
+    back = altered(going("a"), said=ReportKind.SOUND, at=at(90))
     assert poll("a", going("a"), trial=BACK, now=at(90)).entry == back
     assert poll("a", back, trial=BACK, now="2026-01-08T00:00:00Z").entry == back
     assert poll("a", back, trial=BACK, now="2026-01-09T00:00:00Z").entry is None
 
 
-@pytest.mark.parametrize("own", [says("a", Said.NEXT), altered(going("a"), said=Said.SOUND)])
+@pytest.mark.parametrize(
+    "own", [says("a", ReportKind.NEXT), altered(going("a"), said=ReportKind.SOUND)]
+)
 def test_neither_a_request_nor_an_earlier_return_is_a_turn_to_go_back(own: Entry) -> None:
     assert not may_go(poll("a", own, going("b")))
 
 
-@pytest.mark.parametrize("other", [says("b", Said.NEXT), new_quorum_turn("b", BLESSED, at(50))])
+@pytest.mark.parametrize(
+    "other", [says("b", ReportKind.NEXT), new_quorum_turn("b", BLESSED, at(50))]
+)
 def test_worker_goes_back_whatever_other_reboots_are_due(other: Entry) -> None:
     assert may_go(poll("a", other))
 

@@ -17,10 +17,10 @@ from tests.unit.features.fleet.rules.rollout import (
     shortest,
 )
 from tests.unit.features.fleet.rules.samples import says
-from trialboot.core.gate.board import ENOUGH, Candidate
-from trialboot.core.words import Said
-from trialboot.features.fleet.rules import decision, evidence, own_entry, trial_report
-from trialboot.features.fleet.rules.own_entry import ThisNode
+from trialboot.core.rollout.board import ENOUGH, BoardUpdate
+from trialboot.core.shared_terms import ReportKind
+from trialboot.features.fleet.rules import board_entry, decision, report_evidence, trial_report
+from trialboot.features.fleet.rules.board_entry import ThisNode
 from trialboot.features.fleet.rules.poll import (
     build_state_for_next_poll,
     decide_entry_and_permission,
@@ -52,32 +52,32 @@ def _stuck(rollout: Rollout) -> list[str]:
     return next((shortest(found, fleet) for fleet in found if fleet not in reached), [])
 
 
-@pytest.mark.parametrize("cohorts", ["aa", "ab", "aaa", "aab", "aaB", "aaaa", "aabb", "aaBB"])
-def test_bad_candidate_is_booted_at_most_once_in_the_fleet(cohorts: str) -> None:
-    assert not _booted_twice(Rollout(cohorts, bad="ab"))
+@pytest.mark.parametrize("node_groups", ["aa", "ab", "aaa", "aab", "aaB", "aaaa", "aabb", "aaBB"])
+def test_bad_candidate_is_booted_at_most_once_in_the_fleet(node_groups: str) -> None:
+    assert not _booted_twice(Rollout(node_groups, bad="ab"))
 
 
-@pytest.mark.parametrize("cohorts", ["aa", "aB", "aaa", "aab", "aBB", "aabb", "aaBB"])
-def test_good_candidate_can_always_reach_all_nodes(cohorts: str) -> None:
-    assert not _stuck(Rollout(cohorts))
+@pytest.mark.parametrize("node_groups", ["aa", "aB", "aaa", "aab", "aBB", "aabb", "aaBB"])
+def test_good_candidate_can_always_reach_all_nodes(node_groups: str) -> None:
+    assert not _stuck(Rollout(node_groups))
 
 
-@pytest.mark.parametrize("cohorts", ["aa", "ab", "aab"])
-def test_false_alarms_never_block_rollout_permanently(cohorts: str) -> None:
-    assert not _stuck(Rollout(cohorts, moody="ab"))
+@pytest.mark.parametrize("node_groups", ["aa", "ab", "aab"])
+def test_false_alarms_never_block_rollout_permanently(node_groups: str) -> None:
+    assert not _stuck(Rollout(node_groups, moody="ab"))
 
 
-@pytest.mark.parametrize(("cohorts", "newer"), [("aa", "a"), ("ab", "ab"), ("abb", "a")])
+@pytest.mark.parametrize(("node_groups", "newer"), [("aa", "a"), ("ab", "ab"), ("abb", "a")])
 def test_failed_kernel_stays_blocked_while_nodes_move_to_newer_kernel(
-    cohorts: str, newer: str
+    node_groups: str, newer: str
 ) -> None:
-    assert not _booted_twice(Rollout(cohorts, bad="ab", newer=newer))
+    assert not _booted_twice(Rollout(node_groups, bad="ab", newer=newer))
 
 
-@pytest.mark.parametrize("cohorts", ["aa", "aB"])
-def test_newer_kernel_reaches_all_nodes_regardless_of_earlier_result(cohorts: str) -> None:
-    assert not _stuck(Rollout(cohorts, newer="ab"))
-    assert not _stuck(Rollout(cohorts, moody="ab", newer="ab"))
+@pytest.mark.parametrize("node_groups", ["aa", "aB"])
+def test_newer_kernel_reaches_all_nodes_regardless_of_earlier_result(node_groups: str) -> None:
+    assert not _stuck(Rollout(node_groups, newer="ab"))
+    assert not _stuck(Rollout(node_groups, moody="ab", newer="ab"))
 
 
 @pytest.mark.parametrize("nature", ["bad", "moody"])
@@ -102,19 +102,19 @@ def test_repeated_poll_is_idempotent_and_leaves_nothing_to_publish(nature: str) 
 
 
 @pytest.mark.parametrize("more", [SECOND, MORE], ids=["newer", "more"])
-def test_earlier_failures_do_not_block_the_next_candidate(more: Candidate) -> None:
+def test_earlier_failures_do_not_block_the_next_candidate(more: BoardUpdate) -> None:
     assert not _stuck(Rollout("aa", worse="a", newer="a", next=more))
     assert not _booted_twice(Rollout("aa", worse="a", newer="a", next=more))
 
 
 def test_rollout_does_not_stall_just_below_success_threshold() -> None:
-    proven = tuple(says(f"note.{n}", Said.SOUND, like="a") for n in range(ENOUGH - 1))
+    proven = tuple(says(f"note.{n}", ReportKind.SOUND, like="a") for n in range(ENOUGH - 1))
     assert not _stuck(Rollout("aa", moody="a", witnesses=proven))
 
 
 # --- a wrong rule is found out ------------------------------------------------------------------
 
-RULES = (decision, evidence, own_entry, trial_report, rollout)
+RULES = (decision, report_evidence, board_entry, trial_report, rollout)
 MUTANTS = {mutant.name: mutant for module in RULES for mutant in mutants_of(module)}
 BAD_TWICE = {
     "the board takes what was decided by an older one": (
@@ -126,7 +126,7 @@ BAD_TWICE = {
         "_has_requested_reboot_first(asked, other) -> return ()"
     ),
     "a failure is forgotten when its node tries a newer kernel": (
-        "own_entry.select_still_valid_reports: yield (each if replace(report, at=each.at, "
+        "board_entry.select_still_valid_reports: yield (each if replace(report, at=each.at, "
         "why=each.why) == each else report) -> pass"
     ),
     "a node on trial takes its entry back": (
@@ -164,5 +164,5 @@ def test_rollout_model_catches_mutant_that_stalls_good_candidate(name: str) -> N
 
 def test_rollout_model_catches_mutant_that_deadlocks_failed_nodes() -> None:
     rule = "unless and {*unless} <= {*candidate.parts}"
-    with MUTANTS[f"evidence._applies_to: {rule} -> False"].alive():
+    with MUTANTS[f"report_evidence._applies_to: {rule} -> False"].alive():
         assert _stuck(Rollout("aa", worse="a", newer="a", next=MORE))

@@ -3,10 +3,10 @@
 import pytest
 
 from tests.unit.features.fleet.rules.samples import NEW, at
-from trialboot.core.gate.board import Budget, Rules
-from trialboot.core.words import Answer
+from trialboot.core.rollout.board import Budget, Rules
+from trialboot.core.shared_terms import Answer
+from trialboot.features.fleet.rules.board_format import parse_board
 from trialboot.features.fleet.rules.decision import decide_permission
-from trialboot.features.fleet.rules.messages import parse_board
 from trialboot.features.fleet.rules.settings import find_recalled_change_part
 
 

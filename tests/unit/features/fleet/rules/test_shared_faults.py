@@ -16,25 +16,25 @@ from tests.unit.core.trial.faults import (
     play,
 )
 from tests.unit.features.fleet.rules.samples import NEW, altered, at, board, says
-from trialboot.core.gate.board import Board, Claim, Permission
-from trialboot.core.gate.entries import Entry
+from trialboot.core.rollout.board import Board, ClaimedTurn, Permission
+from trialboot.core.rollout.entries import Entry
+from trialboot.core.shared_terms import Answer, ReportKind
 from trialboot.core.trial.events import Retried
-from trialboot.core.words import Answer, Said
-from trialboot.features.fleet.rules.decision import decide_permission
-from trialboot.features.fleet.rules.messages import parse_board, serialize_entry
-from trialboot.features.fleet.rules.own_entry import (
+from trialboot.features.fleet.rules.board_entry import (
     ThisNode,
     build_own_entry,
     merge_reports_into_entry,
 )
-from trialboot.features.fleet.rules.poll import Looked, has_own_entry_changed
+from trialboot.features.fleet.rules.board_format import parse_board, serialize_entry
+from trialboot.features.fleet.rules.decision import decide_permission
+from trialboot.features.fleet.rules.poll import PollState, has_own_entry_changed
 from trialboot.features.fleet.rules.poll_times import why_keep_fleetlock_slot
 
-CLAIM = Claim(fingerprint=faults.NEW.boot_set.fingerprint, candidate=NEW, at=at(2))
+CLAIM = ClaimedTurn(fingerprint=faults.NEW.boot_set.fingerprint, candidate=NEW, at=at(2))
 NOW = at(20)
 
 
-def this(story: tuple[Step, ...], claim: Claim | None = CLAIM) -> ThisNode:
+def this(story: tuple[Step, ...], claim: ClaimedTurn | None = CLAIM) -> ThisNode:
     return ThisNode(node="n1", trial=play(*story).trial, claim=claim)
 
 
@@ -77,7 +77,7 @@ def test_next_node_gets_same_answer_even_if_first_node_reports_late(
     late, later_claim = written(trying, this(story)), written(trying, this(story, None))
     for found in (after_each_step(story), late, later_claim):
         assert answer(found).answer is expected
-        assert all(each.said is not Said.SOUND for each in found.reports_by("n1"))
+        assert all(each.said is not ReportKind.SOUND for each in found.reports_by("n1"))
     assert why in answer(after_each_step(story)).why
     assert why in answer(late).why
 
@@ -85,7 +85,9 @@ def test_next_node_gets_same_answer_even_if_first_node_reports_late(
 def test_external_fault_is_never_posted_as_failure_and_its_entry_is_removed() -> None:
     story = (*CUT_OFF_ON_BOTH, SOUND)
     boards = [after_each_step(story[:end]) for end in range(len(ON_TRIAL), len(story) + 1)]
-    assert {each.said for found in boards for each in found.reports_by("n1")} == {Said.TRYING}
+    assert {each.said for found in boards for each in found.reports_by("n1")} == {
+        ReportKind.TRYING
+    }
     assert not boards[-1].entries
 
 
@@ -94,14 +96,14 @@ def test_verdict_of_known_good_after_rollback_is_published_promptly_and_once(
     story: tuple[Step, ...],
 ) -> None:
     for polled, is_news in ((story[:-1], True), (story, False)):
-        last = Looked(
+        last = PollState(
             boot=this(story).trial.boot, entry=after_each_step(polled).entry_for_node("n1")
         )
         assert has_own_entry_changed(last, this(story), now=NOW) is is_news
 
 
 def test_two_nodes_with_persistent_external_fault_block_the_fleet() -> None:
-    first, second = (altered(says(name, Said.TRYING), shared=True) for name in ("a", "b"))
+    first, second = (altered(says(name, ReportKind.TRYING), shared=True) for name in ("a", "b"))
     assert answer(board(first)).answer is Answer.GO
     assert answer(board(first, second)) == Permission(
         answer=Answer.FAILED,
@@ -110,8 +112,8 @@ def test_two_nodes_with_persistent_external_fault_block_the_fleet() -> None:
 
 
 def test_entry_lists_failure_before_shared_fault_for_backward_compatibility() -> None:
-    failed = says("a", Said.WORSE, 0, "kernel 1")
-    entry = merge_reports_into_entry(altered(says("a", Said.TRYING, 5), shared=True), failed)
+    failed = says("a", ReportKind.WORSE, 0, "kernel 1")
+    entry = merge_reports_into_entry(altered(says("a", ReportKind.TRYING, 5), shared=True), failed)
     assert entry
     assert entry.all_reports[0] == failed
 
@@ -124,7 +126,7 @@ def test_other_nodes_still_wait_for_a_trial_if_its_shared_fault_flag_is_invalid(
     assert answer(found).answer is Answer.WAIT
 
 
-def report_in(found: Board) -> tuple[Said, str]:
+def report_in(found: Board) -> tuple[ReportKind, str]:
     entry: Entry | None = found.entry_for_node("n1")
     assert entry
     return entry.said, entry.why
@@ -133,10 +135,13 @@ def report_in(found: Board) -> tuple[Said, str]:
 def test_external_fault_during_soak_is_reported_as_trying_until_resolved() -> None:
     story = (*ON_TRIAL, SOUND, CUT_OFF)
     broken = after_each_step(story)
-    assert report_in(broken) == (Said.TRYING, "cut off")
+    assert report_in(broken) == (ReportKind.TRYING, "cut off")
     assert written(broken, this(story), at(600)) == broken
-    assert report_in(written(broken, this((*story, SOUND)))) == (Said.SOUND, "")
-    assert report_in(written(broken, this((*story, NO_CARD)), at(600))) == (Said.WORSE, "no card")
+    assert report_in(written(broken, this((*story, SOUND)))) == (ReportKind.SOUND, "")
+    assert report_in(written(broken, this((*story, NO_CARD)), at(600))) == (
+        ReportKind.WORSE,
+        "no card",
+    )
 
 
 @pytest.mark.parametrize(

@@ -16,19 +16,19 @@ from tests.unit.features.fleet.rules.nodes import (
 )
 from tests.unit.features.fleet.rules.samples import NEW, at, board, says
 from trialboot.core.facts import BootId
-from trialboot.core.gate.board import Membership, Permission, Rules
-from trialboot.core.gate.entries import Entry, Proven
+from trialboot.core.rollout.board import BoardMembership, Permission, Rules
+from trialboot.core.rollout.entries import Entry, Proven
+from trialboot.core.shared_terms import Answer, ReportKind
 from trialboot.core.trial.boot_end import BootEnd, Ending
 from trialboot.core.trial.state import Trial
-from trialboot.core.words import Answer, Said
-from trialboot.features.fleet.rules.decision import decide_permission
-from trialboot.features.fleet.rules.messages import parse_board, serialize_entry
-from trialboot.features.fleet.rules.own_entry import (
+from trialboot.features.fleet.rules.board_entry import (
     build_own_entry,
     is_soaking,
     merge_reports_into_entry,
 )
-from trialboot.features.fleet.rules.poll import Looked
+from trialboot.features.fleet.rules.board_format import parse_board, serialize_entry
+from trialboot.features.fleet.rules.decision import decide_permission
+from trialboot.features.fleet.rules.poll import PollState
 from trialboot.features.fleet.rules.poll_times import (
     RARELY,
     SOON,
@@ -78,7 +78,7 @@ def test_unconfirmed_soak_blocks_fleet_and_reason_names_unresponsive_node() -> N
 
 
 def test_soak_is_serialized_as_trying_until_confirmed_for_backward_compatibility() -> None:
-    beside_failure = merge_reports_into_entry(BEGUN, says("me", Said.WORSE, 0, "kernel 1"))
+    beside_failure = merge_reports_into_entry(BEGUN, says("me", ReportKind.WORSE, 0, "kernel 1"))
     assert beside_failure is not None
     assert json.loads(serialize_entry(beside_failure))["is"] == "trying"
     written = json.loads(serialize_entry(CONFIRMED))
@@ -86,7 +86,7 @@ def test_soak_is_serialized_as_trying_until_confirmed_for_backward_compatibility
 
 
 def test_success_from_older_trialboot_permits_next_node_after_soak_time() -> None:
-    old = says("old", Said.SOUND, 20)
+    old = says("old", ReportKind.SOUND, 20)
     assert [next_node(old, minute).is_granted for minute in (49, 50)] == [False, True]
 
 
@@ -125,7 +125,7 @@ def test_pod_problems_or_unsure_verdict_delay_soak_confirmation(
 
 def test_worse_verdict_is_a_failure_only_until_soak_is_confirmed() -> None:
     broken = replace(BLESSED, judged=trials.WORSE)
-    assert poll(BEGUN, 600, trial=broken).said is Said.WORSE
+    assert poll(BEGUN, 600, trial=broken).said is ReportKind.WORSE
     assert poll(CONFIRMED, 600, WELL, broken) == replace(CONFIRMED, unwell=True)
 
 
@@ -176,9 +176,9 @@ def test_next_poll_is_scheduled_no_later_than_end_of_soak(
     known = LocalFleetState(
         trial=trial,
         wanted=None,
-        membership=Membership(seen=True, looked_at=at(minute), claim=CLAIM),
+        membership=BoardMembership(seen=True, looked_at=at(minute), claim=CLAIM),
         asked=None,
-        last=Looked(boot=BLESSED.boot, entry=entry),
+        last=PollState(boot=BLESSED.boot, entry=entry),
         share=0.5,
     )
     assert seconds_until_next_poll(known, now=at(minute)) == pause
@@ -203,7 +203,7 @@ def test_empty_soaks_let_one_node_go_at_a_time() -> None:
     assert poll(BEGUN, 50, EMPTY) == IDLE
     many = [replace(IDLE, node=str(n), rechecked=True) for n in range(20)]
     assert why_third(*many) == "passed on 20: this node is next"
-    assert why_third(*many, says("a", Said.TRYING, 590)) == "a tries it first"
+    assert why_third(*many, says("a", ReportKind.TRYING, 590)) == "a tries it first"
 
 
 def test_third_node_waits_until_the_first_has_seen_the_drain_of_the_second() -> None:
@@ -216,19 +216,19 @@ def test_third_node_waits_until_the_first_has_seen_the_drain_of_the_second() -> 
 
 def test_idle_node_soaks_again_when_load_comes() -> None:
     assert poll(IDLE, 70) == replace(BEGUN, at=at(70), since=IDLE.at)
-    assert poll(IDLE, 70, trial=replace(BLESSED, judged=trials.WORSE)).said is Said.WORSE
+    assert poll(IDLE, 70, trial=replace(BLESSED, judged=trials.WORSE)).said is ReportKind.WORSE
 
 
 @pytest.mark.parametrize("entry", [IDLE, CONFIRMED])
 def test_trouble_takes_a_success_back_and_holds_all_until_it_ends(entry: Entry) -> None:
-    back, proofs = poll(entry, 70, STUCK), [says(str(n), Said.SOUND) for n in range(16)]
+    back, proofs = poll(entry, 70, STUCK), [says(str(n), ReportKind.SOUND) for n in range(16)]
     assert why_third(back, *proofs) == FleetWait.STALLED.describe("me", STUCK.trouble)
     assert poll(back, 80) == replace(CONFIRMED, at=at(50), since=entry.at)
 
 
 def test_board_without_budget_keeps_the_released_pace() -> None:
     now = "2026-01-03T01:00:00Z"
-    trying = [replace(says(str(n), Said.TRYING), at=now) for n in range(9)]
+    trying = [replace(says(str(n), ReportKind.TRYING), at=now) for n in range(9)]
     aged = replace(CONFIRMED, days=2)
     assert watch(CONFIRMED, WELL, now) == aged
     for seen, trial in ((EMPTY, BLESSED), (WELL, NOT_SURE)):
@@ -258,15 +258,18 @@ def test_node_that_never_has_applications_reports_no_load_and_awaits_none() -> N
     assert poll(poll(vacant, 60), 90) == replace(CONFIRMED, at=at(60), since=at(20))
 
 
-def test_worse_verdict_without_proof_is_a_doubt_until_proof_comes() -> None:
+def test_worse_verdict_without_proof_is_an_inconclusive_failure_until_proof_comes() -> None:
     locked_up = replace(BLESSED, judged=replace(trials.WORSE, in_doubt=True))
-    doubt = poll(BEGUN, 30, trial=locked_up)
-    assert poll(doubt, 40, trial=locked_up) == doubt
-    assert [next_node(doubt, minute).answer for minute in (89, 90)] == [Answer.WAIT, Answer.GO]
+    inconclusive = poll(BEGUN, 30, trial=locked_up)
+    assert poll(inconclusive, 40, trial=locked_up) == inconclusive
+    assert [next_node(inconclusive, minute).answer for minute in (89, 90)] == [
+        Answer.WAIT,
+        Answer.GO,
+    ]
     for trial in (replace(BLESSED, judged=trials.WORSE), CRASHED):
-        assert next_node(poll(doubt, 40, trial=trial), 600).answer is Answer.FAILED
+        assert next_node(poll(inconclusive, 40, trial=trial), 600).answer is Answer.FAILED
     strict = this_node(locked_up, second_trial=False)
-    assert build_own_entry(board(BEGUN), strict, now=at(30)) == replace(doubt, doubts=0)
+    assert build_own_entry(board(BEGUN), strict, now=at(30)) == replace(inconclusive, doubts=0)
 
 
 @pytest.mark.parametrize("trial", [BLESSED, replace(BLESSED, judged=trials.WORSE)])
@@ -276,14 +279,14 @@ def test_retry_withdraws_trouble_that_lasts(trial: Trial) -> None:
         assert build_own_entry(found, retried, now=at(71)) is None
 
 
-def test_days_in_another_cohort_do_not_widen_this_one() -> None:
-    other = replace(says("a", Said.SOUND, like="mlx"), days=6)
-    assert why_third(other, says("b", Said.TRYING, 590)) == "b tries it first"
+def test_days_in_another_node_group_do_not_widen_this_one() -> None:
+    other = replace(says("a", ReportKind.SOUND, like="mlx"), days=6)
+    assert why_third(other, says("b", ReportKind.TRYING, 590)) == "b tries it first"
 
 
 def test_trouble_outlasts_a_drain_and_the_next_update() -> None:
     stalled, moved_on = poll(BEGUN, 50, STUCK), this_node(BLESSED, claim=None)
     assert poll(stalled, 60, CORDONED) == stalled
-    failure = replace(says("me", Said.WORSE, 20), why=STUCK.trouble)
+    failure = replace(says("me", ReportKind.WORSE, 20), why=STUCK.trouble)
     for before in (stalled, failure):
         assert build_own_entry(board(before), moved_on, now=at(70)) == failure

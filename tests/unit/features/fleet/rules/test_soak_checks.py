@@ -5,7 +5,7 @@ from functools import partial
 
 import pytest
 
-from tests.unit.core.verify.cluster_views import down, pod, refused, unready, view
+from tests.unit.core.checks.cluster_views import down, pod, refused, unready, view
 from tests.unit.features.fleet.rules.applications import (
     AGENT,
     BASELINE,
@@ -17,8 +17,8 @@ from tests.unit.features.fleet.rules.applications import (
     seen,
 )
 from tests.unit.features.fleet.rules.samples import at
-from trialboot.core.verify.cluster.usual_work import learn_usual_work
-from trialboot.core.verify.sample.cluster_view import Crash, NodePod, PodContainer
+from trialboot.core.checks.application_health import learn_usual_application_health
+from trialboot.core.sample.cluster_view import Crash, NodePod, PodContainer
 from trialboot.features.fleet.rules.soak import SoakObservation
 from trialboot.features.fleet.rules.soak_checks import (
     add_passed_applications,
@@ -191,7 +191,9 @@ def test_crashes_of_an_application_that_was_steady_on_the_update_may_have_anothe
 
 
 def see_tasks(tasks: Pods, past: Pods = (), passed: tuple[str, ...] = ()) -> tuple[str, list[str]]:
-    usual = learn_usual_work(view(*past) if past else replace(view(), tasks=apps("r")), at(50))
+    usual = learn_usual_application_health(
+        view(*past) if past else replace(view(), tasks=apps("r")), at(50)
+    )
     found = check_workloads_during_soak(
         replace(view(), tasks=tasks),
         replace(BASELINE, passed=passed),

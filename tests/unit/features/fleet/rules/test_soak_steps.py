@@ -9,13 +9,13 @@ from tests.unit.features.fleet.rules.nodes import BLESSED, CLAIM, this_node
 from tests.unit.features.fleet.rules.own_entries import BROKEN, SOUND, TRYING, soaking
 from tests.unit.features.fleet.rules.samples import FIRMWARE, NEW, altered, at, board
 from trialboot.core.facts import BootId
-from trialboot.core.gate.board import Rules
-from trialboot.features.fleet.rules.own_entry import build_own_entry, is_soaking
+from trialboot.core.rollout.board import Rules
+from trialboot.features.fleet.rules.board_entry import build_own_entry, is_soaking
 from trialboot.features.fleet.rules.soak import (
     SoakObservation,
     advance_soak,
     boot_digest,
-    watch_success,
+    recheck_success,
 )
 
 REBOOTED = replace(BLESSED, boot=BootId("another"))
@@ -71,17 +71,17 @@ def test_step_of_a_soak(before, trial, seen, after):
 
 @pytest.mark.parametrize(("before", "trial", "seen", "after"), WATCHES.values(), ids=WATCHES)
 def test_step_of_a_watch(before, trial, seen, after):
-    assert watch_success(board(), before, trial, seen, NOW) == after
+    assert recheck_success(board(), before, trial, seen, NOW) == after
 
 
 def test_soak_of_zero_ends_stall_and_watch():
     rules = Rules(soak=0)
     assert advance_soak(STALLED, BLESSED, STUCK, rules, NOW) == CONFIRMED
-    assert watch_success(board(rules=rules), CONFIRMED, BLESSED, STUCK, NOW) == CONFIRMED
+    assert recheck_success(board(rules=rules), CONFIRMED, BLESSED, STUCK, NOW) == CONFIRMED
 
 
 def test_days_under_load_are_counted_up_to_six():
-    assert watch_success(board(), CONFIRMED, BLESSED, WELL, "2026-01-11T00:00:00Z") == replace(
+    assert recheck_success(board(), CONFIRMED, BLESSED, WELL, "2026-01-11T00:00:00Z") == replace(
         CONFIRMED, days=6
     )
 

@@ -4,11 +4,11 @@ import pytest
 
 from tests.unit.features.fleet.rules.nodes import BLESSED, this_node
 from tests.unit.features.fleet.rules.samples import altered, board, says
-from trialboot.core.words import Said
+from trialboot.core.shared_terms import ReportKind
 from trialboot.features.fleet.rules.soak import FailingApplication, SoakObservation
 from trialboot.features.fleet.rules.soak_trouble import find_own_soak_trouble
 
-STALLED = altered(says("me", Said.SOUND), soaking=True, boot="b", why="db fails")
+STALLED = altered(says("me", ReportKind.SOUND), soaking=True, boot="b", why="db fails")
 
 
 @pytest.mark.parametrize(
@@ -18,7 +18,7 @@ STALLED = altered(says("me", Said.SOUND), soaking=True, boot="b", why="db fails"
         (altered(STALLED, soaking=False, unwell=True), "db fails"),
         (altered(STALLED, boot="", why="it is cordoned"), ""),
         (altered(STALLED, node="other"), ""),
-        (altered(STALLED, candidate=says("me", Said.SOUND, 0, "kernel 1").candidate), ""),
+        (altered(STALLED, candidate=says("me", ReportKind.SOUND, 0, "kernel 1").candidate), ""),
     ],
 )
 def test_only_failing_work_on_the_last_update_is_trouble(report, trouble):

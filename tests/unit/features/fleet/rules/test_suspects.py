@@ -7,22 +7,22 @@ import pytest
 from tests.unit.core.trial.samples import AT, IN_DOUBT, WORSE, seen
 from tests.unit.core.trial.updates import KERNEL, NIC, after, logged, passes, rolled_back, update
 from tests.unit.features.fleet.rules.samples import at, board
-from trialboot.core.candidate import Candidate
-from trialboot.core.gate.board import NodeFacts
-from trialboot.core.gate.entries import Trying
-from trialboot.core.nextboot.firmware_parts import group_by_content
-from trialboot.core.record import to_json_value
+from trialboot.core.board_update import BoardUpdate
+from trialboot.core.record_codec import to_json_value
+from trialboot.core.rollout.board import NodeFacts
+from trialboot.core.rollout.entries import Trying
+from trialboot.core.shared_terms import Answer
 from trialboot.core.trial.events import Retried
-from trialboot.core.words import Answer
+from trialboot.core.update.firmware_parts import group_by_content
+from trialboot.features.fleet.rules.board_entry import ThisNode, build_own_entry
+from trialboot.features.fleet.rules.board_format import parse_board, serialize_entry
 from trialboot.features.fleet.rules.decision import decide_permission
 from trialboot.features.fleet.rules.failed_firmware import list_firmware_failures
-from trialboot.features.fleet.rules.messages import parse_board, serialize_entry
-from trialboot.features.fleet.rules.own_entry import ThisNode, build_own_entry
-from trialboot.features.fleet.rules.reservation import is_second_trial_armed
 from trialboot.features.fleet.rules.trial_report import build_failure_report
+from trialboot.features.fleet.rules.turn_reservation import is_second_trial_armed
 
 NEW, BOTH, MERGED = update(KERNEL), update(KERNEL, NIC), "firmware x20 ab"
-ALONE = Candidate(parts=(KERNEL,), like="ice", cni=("cni cilium 1",))
+ALONE = BoardUpdate(parts=(KERNEL,), like="ice", cni=("cni cilium 1",))
 
 
 def report(trial, *parts, number=0):

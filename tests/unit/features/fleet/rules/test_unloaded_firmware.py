@@ -5,13 +5,13 @@ from dataclasses import replace
 import pytest
 
 from tests.unit.features.fleet.rules.samples import FIRMWARE, KERNEL, at, board
-from trialboot.core.candidate import Candidate
-from trialboot.core.gate.board import Budget, NodeFacts, Rules
-from trialboot.core.gate.entries import Proven, Trying
+from trialboot.core.board_update import BoardUpdate
+from trialboot.core.rollout.board import Budget, NodeFacts, Rules
+from trialboot.core.rollout.entries import Proven, Trying
+from trialboot.features.fleet.rules.board_format import parse_board, serialize_entry
 from trialboot.features.fleet.rules.decision import decide_permission
-from trialboot.features.fleet.rules.messages import parse_board, serialize_entry
 
-OLDER = Candidate(parts=(FIRMWARE, KERNEL), like="ice")
+OLDER = BoardUpdate(parts=(FIRMWARE, KERNEL), like="ice")
 LOADS = replace(OLDER, loads_firmware=True)
 
 
@@ -20,7 +20,7 @@ def successes(tried, count=16, minute=0, name="w"):
     return parse_board({f"node.{x.node}": serialize_entry(x) for x in made}, "1").entries
 
 
-def count_turns(found, wanted):
+def count_allowed_turns(found, wanted):
     granted = 0
     for node in map(str, range(5)):
         if decide_permission(found, node, wanted, now=at(600)).is_granted:
@@ -32,13 +32,13 @@ def count_turns(found, wanted):
 @pytest.mark.parametrize("rules", [Rules(), Rules(budget=Budget(5))])
 def test_one_node_loads_the_file_first(rules):
     found = board(*successes(OLDER), rules=rules)
-    assert count_turns(found, LOADS) == 1
-    assert count_turns(found, Candidate(parts=(KERNEL,), like="ice")) == 5
-    assert count_turns(board(*successes(LOADS), rules=rules), LOADS) == 5
+    assert count_allowed_turns(found, LOADS) == 1
+    assert count_allowed_turns(found, BoardUpdate(parts=(KERNEL,), like="ice")) == 5
+    assert count_allowed_turns(board(*successes(LOADS), rules=rules), LOADS) == 5
 
 
 def test_nodes_do_not_wait_for_a_first_node_that_has_the_file_already():
-    assert count_turns(board(*successes(OLDER), rules=Rules(first=("w*",))), LOADS) == 1
+    assert count_allowed_turns(board(*successes(OLDER), rules=Rules(first=("w*",))), LOADS) == 1
 
 
 @pytest.mark.parametrize(("loaded_at", "goes"), [((), True), ((500,), False), ((1,), True)])

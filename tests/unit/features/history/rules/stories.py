@@ -7,8 +7,8 @@ from tests.unit.core.trial.samples import GOOD, NEW, SOUND, UNSURE, WORSE
 from trialboot.core.facts import BootId
 from trialboot.core.trial.events import Event, KeepFailed, SnapshotTaken
 from trialboot.core.trial.policy import Policy
-from trialboot.core.trial.values import Choice
-from trialboot.core.verify.verdict import Verdict
+from trialboot.core.trial.values import BootTarget
+from trialboot.core.verdict import Verdict
 
 A, B, C, D = map(BootId, ("boot-a", "boot-b", "boot-c", "boot-d"))
 
@@ -17,12 +17,12 @@ def at(minute: int) -> str:
     return f"2026-01-01T00:{minute:02}:00Z"
 
 
-def played(*steps: Choice | Verdict | Policy | Event) -> Node:
+def played(*steps: BootTarget | Verdict | Policy | Event) -> Node:
     """Play a node, a minute a step: boot sets are booted, verdicts given, and events told."""
     node, boots = Node(), iter((A, B, C, D))
     for minute, now in enumerate(steps, 1):
         match now:
-            case Choice():
+            case BootTarget():
                 node.start(next(boots), now, at(minute))
             case Verdict():
                 node.judge(now, at(minute), 100.0 if node.boot == A else None)

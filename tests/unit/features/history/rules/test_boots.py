@@ -9,7 +9,7 @@ from tests.unit.core.trial.incident import (
     BACK_BOOT,
     BAD_BOOT,
     GOOD_BOOT,
-    OUTLOOK,
+    NEXT_BOOT,
     TRIAL,
     Node,
     incident,
@@ -28,12 +28,12 @@ from tests.unit.features.history.rules.stories import (
     played,
 )
 from trialboot.core.facts import BootId, Unknown
+from trialboot.core.shared_terms import Outcome, Phase
 from trialboot.core.trial.events import Booted, Event
-from trialboot.core.trial.outlook import Outlook
+from trialboot.core.trial.next_boot import NextBoot
 from trialboot.core.trial.state import Trial
-from trialboot.core.trial.values import NO_BOOT, Condemned, Drilled, Failure, TimelineEntry
-from trialboot.core.verify.verdict import Check, CheckAnswer, Verdict
-from trialboot.core.words import Outcome, Phase
+from trialboot.core.trial.values import NO_BOOT, DrillFault, DrillResult, Failure, TimelineEntry
+from trialboot.core.verdict import Check, CheckAnswer, Verdict
 from trialboot.features.history.rules.boots import (
     MAX_BOOTS,
     MAX_CHANGES,
@@ -70,8 +70,8 @@ def test_failed_trial_is_recorded_with_changes_verdict_and_events() -> None:
     assert [past.boot for past in (before, trial, after)] == [GOOD_BOOT, BAD_BOOT, BACK_BOOT]
     assert (trial.trial, trial.seconds, trial.release[:1]) == (True, 111.7, "7")
     assert trial.known_good == before.release == after.release
-    assert trial.summary == OUTLOOK.sentence
-    assert trial.changes == OUTLOOK.changes
+    assert trial.summary == NEXT_BOOT.sentence
+    assert trial.changes == NEXT_BOOT.changes
     told = worse()
     (judged,) = trial.verdicts
     assert judged.verdict.reasons == told.reasons
@@ -90,13 +90,13 @@ def test_failed_trial_is_recorded_with_changes_verdict_and_events() -> None:
 
 def test_empty_history_is_backfilled_from_trial_record() -> None:
     node = Node()
-    node.trial, node.boot, node.outlook = TRIAL, TRIAL.boot, OUTLOOK
+    node.trial, node.boot, node.next_boot = TRIAL, TRIAL.boot, NEXT_BOOT
     node.remember("2026-12-21T05:00:00Z")
     trial, after = node.history
     assert (trial.boot, trial.end, after.end) == (BAD_BOOT, End.CONDEMNED, End.RECOVERED)
     assert trial.verdicts[0].verdict.reasons == TRIAL.condemned[0].reasons
     assert trial.at == "2026-12-21T03:57:13Z"
-    assert trial.changes == OUTLOOK.changes
+    assert trial.changes == NEXT_BOOT.changes
 
 
 def test_failure_missing_from_timeline_gets_minimal_history_entry() -> None:
@@ -110,7 +110,7 @@ def test_failure_missing_from_timeline_gets_minimal_history_entry() -> None:
 
 def test_manual_rollback_is_recorded_as_a_failure_but_not_as_a_trial() -> None:
     node = played(*ARMED)
-    failed = Condemned(
+    failed = Failure(
         fingerprint=GOOD.boot_set.fingerprint, release="6.1-good", why="by hand", at=at(5)
     )
     node.trial = flat_replace(
@@ -155,34 +155,36 @@ def test_stored_check_keeps_reasons_but_drops_notes_and_state() -> None:
 
 
 @pytest.mark.parametrize(
-    "outlook",
+    "next_boot",
     [
         None,
-        replace(OUTLOOK, wanted=Unknown("no permission")),
-        replace(OUTLOOK, wanted=GOOD),
-        replace(OUTLOOK, wanted=NEW, changes=Unknown("no permission")),
+        replace(NEXT_BOOT, wanted=Unknown("no permission")),
+        replace(NEXT_BOOT, wanted=GOOD),
+        replace(NEXT_BOOT, wanted=NEW, changes=Unknown("no permission")),
     ],
     ids=["nobody looked", "not known", "another one", "changes not known"],
 )
-def test_no_changes_are_recorded_unless_outlook_describes_candidate(
-    outlook: Outlook | None,
+def test_no_changes_are_recorded_unless_next_boot_describes_candidate(
+    next_boot: NextBoot | None,
 ) -> None:
     node = played(*ON_TRIAL)
-    node.outlook = outlook
+    node.next_boot = next_boot
     node.remember(at(5))
     assert node.history[-1].changes == ()
 
 
 def test_changes_beyond_limit_are_only_counted() -> None:
     node = played(*ON_TRIAL)
-    assert isinstance(OUTLOOK.changes, tuple)
-    node.outlook = replace(OUTLOOK, wanted=NEW, changes=OUTLOOK.changes[:1] * (MAX_CHANGES + 3))
+    assert isinstance(NEXT_BOOT.changes, tuple)
+    node.next_boot = replace(
+        NEXT_BOOT, wanted=NEW, changes=NEXT_BOOT.changes[:1] * (MAX_CHANGES + 3)
+    )
     node.remember(at(5))
     assert (len(node.history[-1].changes), node.history[-1].more_changes) == (MAX_CHANGES, 3)
 
 
 NOW = RunningBoot(
-    at=at(3), started=at(1), release="6.1-good", seconds=1.0, version="1", outlook=None
+    at=at(3), started=at(1), release="6.1-good", seconds=1.0, version="1", next_boot=None
 )
 
 
@@ -194,7 +196,9 @@ def test_recorded_outcome_is_kept_if_history_is_updated_without_a_verdict() -> N
 
 
 def test_drill_result_is_recorded_on_the_boot_after_the_drill() -> None:
-    drilled = Drilled(failure=Failure.PANIC, at=at(2), boot=A, survived=True, text="it survives")
+    drilled = DrillResult(
+        failure=DrillFault.PANIC, at=at(2), boot=A, survived=True, text="it survives"
+    )
     trial = Trial(boot=A, running=GOOD, judged=SOUND, drilled=drilled)
     history = update_history((), trial, NOW)
     history = update_history(history, replace(trial, boot=B), NOW)
@@ -225,6 +229,8 @@ def test_merged_history_keeps_its_newest_boots() -> None:
 def test_blessing_that_a_downgrade_cut_short_is_restored(has_story: bool, end: End) -> None:
     blessed = played(*ON_TRIAL, SOUND).history[-1]
     lost = replace(blessed, end=End.CUT_SHORT, story=blessed.story if has_story else ())
-    now = RunningBoot(at=lost.at, started=lost.at, release="", seconds=0, version="", outlook=None)
+    now = RunningBoot(
+        at=lost.at, started=lost.at, release="", seconds=0, version="", next_boot=None
+    )
     later = flat_trial(known_good=NEW.boot_set, boot=C)
     assert update_history((lost,), later, now) == (replace(lost, end=end),)

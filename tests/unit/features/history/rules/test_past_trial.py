@@ -8,11 +8,11 @@ from tests.unit.core.trial.incident import incident
 from tests.unit.features.history.rules.stories import STORIES, played
 from tests.unit.report.states import observed
 from trialboot.core.facts import BootId
-from trialboot.core.record import parse_record, to_json_value
+from trialboot.core.record_codec import parse_record, to_json_value
+from trialboot.core.shared_terms import Outcome
 from trialboot.core.trial.events import Judgement
-from trialboot.core.trial.execution.observed import Would
-from trialboot.core.verify.verdict import Verdict
-from trialboot.core.words import Outcome
+from trialboot.core.trial.execution.observe_mode import ArmedOutcome
+from trialboot.core.verdict import Verdict
 from trialboot.features.history.rules.boots import End, PastBoot
 from trialboot.features.history.rules.past_trial import (
     PastTrial,
@@ -150,10 +150,10 @@ def test_rollback_by_hand_is_not_said_to_have_happened_by_itself() -> None:
     )
 
 
-@pytest.mark.parametrize(("first", "index"), [(Would.ROLL_BACK, 0), (Would.KEEP, 1)])
-def test_observed_boots_are_chosen_like_trials(first: Would, index: int) -> None:
+@pytest.mark.parametrize(("first", "index"), [(ArmedOutcome.ROLL_BACK, 0), (ArmedOutcome.KEEP, 1)])
+def test_observed_boots_are_chosen_like_trials(first: ArmedOutcome, index: int) -> None:
     history = tuple(past(End.SOUND, name) for name in "abc")
-    changed = (observed(first, boot="a"), observed(Would.KEEP, boot="b"))
+    changed = (observed(first, boot="a"), observed(ArmedOutcome.KEEP, boot="b"))
     assert index_of_last_failure_or_trial(history, changed) == index
 
 

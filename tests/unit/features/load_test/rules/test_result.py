@@ -5,17 +5,17 @@ from dataclasses import replace
 import pytest
 
 from trialboot.core.facts import BootId, Unknown
-from trialboot.core.record import parse_record, to_json_value
-from trialboot.core.verify.verdict import Check, CheckAnswer
+from trialboot.core.record_codec import parse_record, to_json_value
+from trialboot.core.verdict import Check, CheckAnswer
 from trialboot.features.load_test.rules.result import (
     Accepted,
     AcceptedProgram,
     KeptObject,
     LoadTest,
     Manifest,
+    ObjectLoadResult,
     Probe,
     RefusedProgram,
-    Tried,
     downgrade_harmless_refusal_to_note,
     find_refusals,
     format_untried_objects_with_reasons,
@@ -47,7 +47,7 @@ KEPT = Manifest(
 
 
 def tried(result: Accepted | RefusedProgram | Unknown, kept: KeptObject = COMPILED) -> LoadTest:
-    one = Tried(name=kept.name, digest=kept.digest, result=result)
+    one = ObjectLoadResult(name=kept.name, digest=kept.digest, result=result)
     return LoadTest(boot=BOOT, release="6.18.5-cloud", objects=(one,))
 
 
@@ -160,7 +160,10 @@ def manifest(*controls: Accepted | RefusedProgram | Unknown, boot: BootId = KEPT
 
 
 def ran(*results: Accepted | RefusedProgram | Unknown, boot: BootId = BOOT) -> LoadTest:
-    tried = (Tried(name=f"/run/o{n}.o", digest=f"{n}", result=r) for n, r in enumerate(results))
+    tried = (
+        ObjectLoadResult(name=f"/run/o{n}.o", digest=f"{n}", result=r)
+        for n, r in enumerate(results)
+    )
     return LoadTest(boot=boot, release="6.12", objects=tuple(tried))
 
 

@@ -1,4 +1,4 @@
-"""Tests the notifications of observe mode, and of a trial that ends in doubt."""
+"""Tests the notifications of observe mode, and of a trial that ends inconclusively."""
 
 from dataclasses import replace
 
@@ -7,27 +7,30 @@ import pytest
 from tests.unit.report.states import AT, NEW, WORSE, condemned, observed, trial
 from trialboot.core.packages.change import PackageChange
 from trialboot.core.packages.transaction import Journal, RunState, Transaction
-from trialboot.core.trial.execution.observed import Would
+from trialboot.core.shared_terms import Phase
+from trialboot.core.trial.execution.observe_mode import ArmedOutcome
 from trialboot.core.trial.state import Trial
-from trialboot.core.words import Phase
 from trialboot.features.notify.rules.events import derive_notifications
-from trialboot.features.notify.rules.notification import Known
+from trialboot.features.notify.rules.notification import NotifiedState
 
-QUIET = Known(trial=Trial())
+QUIET = NotifiedState(trial=Trial())
 
 
-def sent(before: Known, after: Known, runs: Journal = ()) -> list[str]:
+def sent(before: NotifiedState, after: NotifiedState, runs: Journal = ()) -> list[str]:
     return [f"{one.event}: {one.text}" for one in derive_notifications(before, after, AT, runs)]
 
 
 @pytest.mark.parametrize(
     ("result", "line"),
     [
-        (Would.KEEP, "would-keep: an armed node would have kept 6.1-new"),
-        (Would.NOT_TRY, "would-not-try: an armed node would not have tried 6.1-new: no ice"),
+        (ArmedOutcome.KEEP, "would-keep: an armed node would have kept 6.1-new"),
+        (
+            ArmedOutcome.NOT_TRY,
+            "would-not-try: an armed node would not have tried 6.1-new: no ice",
+        ),
     ],
 )
-def test_result_is_sent_once_for_each_boot(result: Would, line: str) -> None:
+def test_result_is_sent_once_for_each_boot(result: ArmedOutcome, line: str) -> None:
     first, second = (replace(QUIET, observed=observed(result, "no ice", boot=b)) for b in "ab")
     assert (sent(QUIET, first), sent(first, first), sent(first, second)) == ([line], [], [line])
 
@@ -37,20 +40,22 @@ def test_bad_result_names_the_package_run_and_comes_before_the_alarm() -> None:
     run = Transaction(
         key="k", manager="apt", boot="b", opened_at=1.0, state=RunState.CLOSED, changes=(kernel,)
     )
-    after = Known(trial=Trial(judged=WORSE), observed=observed(Would.ROLL_BACK, "lost"))
+    after = NotifiedState(
+        trial=Trial(judged=WORSE), observed=observed(ArmedOutcome.ROLL_BACK, "lost")
+    )
     assert sent(QUIET, after, (run,)) == [
         "would-roll-back: an armed node would have rolled back 6.1-new, which came with apt: lost",
         "network-worse: the node is worse than it was: eBPF a is missing (and 1 more)",
     ]
 
 
-def test_doubt_is_not_called_a_failure_and_announces_the_second_trial() -> None:
-    doubt = (replace(condemned()[0], why="no trace", in_doubt=True),)
+def test_inconclusive_failure_is_not_called_a_failure_and_announces_the_second_trial() -> None:
+    inconclusive = (replace(condemned()[0], why="no trace", in_doubt=True),)
     back, well = (
-        Known(trial=trial(phase, candidate=NEW, condemned=doubt))
+        NotifiedState(trial=trial(phase, candidate=NEW, condemned=inconclusive))
         for phase in (Phase.CONDEMNED, Phase.RECOVERED)
     )
-    assert [*sent(Known(trial=trial(Phase.ARMED)), back), *sent(back, well)] == [
+    assert [*sent(NotifiedState(trial=trial(Phase.ARMED)), back), *sent(back, well)] == [
         "trial-failed: 6.1-new did not pass, and the node is back on 6.1-good: no trace",
         (
             "recovered: the node is back in service on 6.1-good, and a later reboot tries 6.1-new "

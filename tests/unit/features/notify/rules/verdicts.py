@@ -1,7 +1,7 @@
 """Verdicts for the tests of notifications."""
 
-from trialboot.core.verify.verdict import Verdict
-from trialboot.core.words import Outcome
+from trialboot.core.shared_terms import Outcome
+from trialboot.core.verdict import Verdict
 
 SOUND, WORSE, UNSURE = (
     Verdict(outcome=outcome, reasons=("no route", "no rule")) for outcome in Outcome

@@ -5,11 +5,11 @@ from dataclasses import replace
 import pytest
 
 from tests.unit.report import shown
-from tests.unit.report.states import NEW, outlook, state, trial
-from trialboot.cli.rehearse import code_of, render_rehearsal_screen
+from tests.unit.report.states import NEW, next_boot, state, trial
+from trialboot.cli.rehearse import rehearsal_exit_code, render_rehearsal_screen
 from trialboot.core.facts import Unknown
-from trialboot.core.nextboot.compare import list_objections
-from trialboot.core.words import Phase
+from trialboot.core.shared_terms import Phase
+from trialboot.core.update.compare import list_objections
 from trialboot.features.load_test.rules.result import (
     Accepted,
     LoadTest,
@@ -19,19 +19,19 @@ from trialboot.features.load_test.rules.result import (
 )
 from trialboot.features.rehearsal.rules.guest import Report
 from trialboot.features.rehearsal.rules.result import (
-    Lost,
+    LostFeature,
     Rehearsal,
     add_guest_results_to_rehearsal,
     list_rehearsal_failures_as_changes,
 )
-from trialboot.report.notice import build_login_notice_lines
+from trialboot.report.login_notice import build_login_notice_lines
 
 NAME = "bpf_set_retval as Cilium asks for it"
 REFUSED = RefusedProgram(
     program="probe", error="EINVAL", log=("R1 is not a scalar", "processed 1 insns")
 )
 EMPTY = Rehearsal(fingerprint="f", release="7.2", programs="x", at="2026-12-31T15:38:18Z")
-FOUND = replace(EMPTY, taken=2, probes=(Lost(name=NAME, why="EINVAL: R1 is not a scalar"),))
+FOUND = replace(EMPTY, taken=2, probes=(LostFeature(name=NAME, why="EINVAL: R1 is not a scalar"),))
 
 
 def guest(result):
@@ -62,8 +62,8 @@ def test_probe_counts_if_only_the_running_kernel_accepts_it(manifest, result, co
 def test_refused_probe_is_a_caution_on_each_screen_and_stops_nothing():
     rows = list_rehearsal_failures_as_changes(FOUND)
     assert not list_objections(rows)
-    seen = outlook(*rows, cni="Cilium v1.20.1")
-    armed = state(trial(Phase.ARMED, candidate=NEW), outlook=seen)
+    seen = next_boot(*rows, cni="Cilium v1.20.1")
+    armed = state(trial(Phase.ARMED, candidate=NEW), next_boot=seen)
     for lines in (shown.following(armed), shown.why(armed), shown.status(armed)):
         assert any("caution" in line.lower() and NAME in line for line in lines)
         assert any(line.startswith("To do: check that Cilium v1.20.1 can do") for line in lines)
@@ -82,4 +82,4 @@ def test_refused_probe_is_a_caution_on_each_screen_and_stops_nothing():
 )
 def test_only_a_kernel_that_has_taken_everything_is_called_accepted(found, word):
     assert shown.lines_of(render_rehearsal_screen(found))[0] == f"{word}: 7.2"
-    assert code_of(found) == 0
+    assert rehearsal_exit_code(found) == 0

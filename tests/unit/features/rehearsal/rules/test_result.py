@@ -8,23 +8,23 @@ import pytest
 
 from trialboot.core.boot_set import Fingerprint
 from trialboot.core.facts import BootId, Unknown
-from trialboot.core.nextboot.compare import list_objections
-from trialboot.core.nextboot.sentence import summarize_changes
-from trialboot.core.record import to_json_value
-from trialboot.core.words import Risk
+from trialboot.core.record_codec import to_json_value
+from trialboot.core.shared_terms import Risk
+from trialboot.core.update.change_summary import summarize_changes
+from trialboot.core.update.compare import list_objections
 from trialboot.features.load_test.rules.result import (
     Accepted,
     AcceptedProgram,
     KeptObject,
     LoadTest,
     Manifest,
-    Tried,
+    ObjectLoadResult,
 )
 from trialboot.features.load_test.rules.result import RefusedProgram as RefusedByVerifier
 from trialboot.features.rehearsal.rules.guest import (
-    Done,
     Guest,
     Report,
+    StepResult,
     build_qemu_command,
     find_failure_line_in_console,
     parse_guest_report,
@@ -35,7 +35,7 @@ from trialboot.features.rehearsal.rules.initrd_check import (
     parse_initrd_test_result,
 )
 from trialboot.features.rehearsal.rules.result import (
-    Lost,
+    LostFeature,
     LostProgram,
     Rehearsal,
     add_guest_results_to_rehearsal,
@@ -67,9 +67,9 @@ def _manifest(*kept: KeptObject) -> Manifest:
 
 
 def _report(
-    *results: Accepted | RefusedByVerifier | Unknown, steps: Sequence[Done] = ()
+    *results: Accepted | RefusedByVerifier | Unknown, steps: Sequence[StepResult] = ()
 ) -> Report:
-    tried = (Tried(name="sock.o", digest="sock", result=result) for result in results)
+    tried = (ObjectLoadResult(name="sock.o", digest="sock", result=result) for result in results)
     test = LoadTest(boot=BOOT, release="7.2", objects=tuple(tried))
     return Report(nonce="n", test=test, steps=tuple(steps))
 
@@ -82,7 +82,7 @@ UNTRIED = "1 of 2 objects could not be tried: sock.o (its maps are not known)"
 
 
 def test_all_objects_and_steps_are_accepted_if_first_guest_run_passes() -> None:
-    report = _report(YES, steps=[Done(name="rules of iptables")])
+    report = _report(YES, steps=[StepResult(name="rules of iptables")])
     assert has_guest_passed_all_tests(_manifest(_kept()), report)
     found = add_guest_results_to_rehearsal(FOUND, _manifest(_kept()), report)
     assert (found.taken, found.steps, found.refused, found.unknown) == (1, 1, (), "")
@@ -132,10 +132,16 @@ def test_untried_object_is_recorded_and_not_counted_as_accepted() -> None:
 
 
 def test_failed_network_step_is_a_caution_only_if_it_works_on_running_kernel() -> None:
-    lost, both = Done(name="netkit", why="Unknown device type"), Done(name="wg", why="no")
-    refuses, control = _report(steps=[lost, both]), _report(steps=[Done(name="netkit"), both])
+    lost, both = (
+        StepResult(name="netkit", why="Unknown device type"),
+        StepResult(name="wg", why="no"),
+    )
+    refuses, control = (
+        _report(steps=[lost, both]),
+        _report(steps=[StepResult(name="netkit"), both]),
+    )
     found = add_guest_results_to_rehearsal(FOUND, None, refuses, refuses, control)
-    assert found.lost == (Lost(name="netkit", why="Unknown device type"),)
+    assert found.lost == (LostFeature(name="netkit", why="Unknown device type"),)
     assert summarize_rehearsal(found) == (
         "Rehearsed: 7.2 refused 1 network feature. 1 network feature could not be tried: wg."
     )
@@ -180,7 +186,7 @@ def test_refusal_of_locally_compiled_program_is_caution_if_other_node_passed() -
     assert "compiles it on this node" in objection
     (row,) = list_rehearsal_failures_as_changes(found, proven="node-b")
     assert (row.risk, list_objections([row])) == (Risk.CAUTION, ())
-    assert "node-b keeps its network with this boot set" in row.why
+    assert "node-b keeps its network with this update" in row.why
 
 
 def test_initrd_unpack_failure_is_an_objection() -> None:

@@ -1,0 +1,1 @@
+"""Defines the baseline, and learns it from the samples of a sound boot."""

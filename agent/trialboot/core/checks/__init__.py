@@ -1,0 +1,1 @@
+"""Decides whether a boot keeps the node's baseline."""

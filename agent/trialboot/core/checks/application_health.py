@@ -1,0 +1,179 @@
+"""Sums up how the applications on a node fare. The soak compares that with the node's past."""
+
+from collections.abc import Collection, Sequence
+from dataclasses import replace
+from typing import Final
+
+from trialboot.core.boot_set import Fingerprint
+from trialboot.core.known_workloads import (
+    Application,
+    KnownWorkloads,
+    ReadyWorkload,
+    UsualApplicationHealth,
+    list_application_results,
+)
+from trialboot.core.sample.cluster_view import ClusterView, Crash, NodePod
+from trialboot.core.timestamp import NEVER, Timestamp, seconds_between
+
+START_SECONDS: Final = 300.0
+"""How long a pod may take to start."""
+_KEPT_SECONDS: Final = 30 * 24 * 3600
+"""How long an empty node remembers its applications. Evicted pods do not return by themselves."""
+_MEMORY_SECONDS: Final = 4 * 24 * 3600
+"""How long a node remembers a crash, or an application that worked and left: a long weekend."""
+_MAX_REMEMBERED: Final = 512
+_LONGEST_RUN: Final = 3 * 3600.0
+"""A crash after more seconds than these is too rare to say anything about an update."""
+
+
+def update_known_workloads(
+    known: KnownWorkloads,
+    view: ClusterView | None,
+    running: Fingerprint,
+    given_up: Collection[Fingerprint],
+    now: Timestamp,
+    *,
+    booted: Timestamp = NEVER,
+) -> KnownWorkloads:
+    """Return what is known after one more view of the node; `view` is None during a trial."""
+    if known.fingerprint in given_up:  # what failed there must not be excused under the next one
+        known = replace(known, usual=known.earlier)
+    if view is None or view.is_cordoned or running in given_up:  # a drain begins with a cordon
+        return known
+    usual = learn_usual_application_health(view, now, known.usual, booted)
+    return replace(known, fingerprint=running, usual=usual, earlier=known.before(running))
+
+
+def learn_usual_application_health(
+    view: ClusterView,
+    now: Timestamp,
+    before: UsualApplicationHealth | None = None,
+    booted: Timestamp = NEVER,
+) -> UsualApplicationHealth:
+    """Return the work of a node in service. An empty node keeps the applications of `before`."""
+    workloads = tuple(
+        ReadyWorkload(name=pod.workload, revision=pod.revision)
+        for pod in view.pods
+        if pod.workload
+        and _is_working(pod, START_SECONDS, now)
+        and not any(one.is_gate for one in pod.containers)
+    )
+    applications = tuple(group_applications(view, START_SECONDS, now, booted))
+    usual = UsualApplicationHealth(at=now, applications=applications, workloads=workloads)
+    if before is None:
+        return usual
+    is_empty = not select_applications_that_count_as_load(applications, before.applications)
+    if is_empty and seconds_between(before.at, now) < _KEPT_SECONDS:
+        # A failure that is no longer seen may be over, or be another kernel's: it excuses nothing.
+        kept = (
+            replace(one, revisions=one.revisions if one.works else (), has_just_crashed=False)
+            for one in before.applications
+        )
+        usual = replace(usual, at=before.at, applications=tuple(kept))
+    return replace(usual, remembered=_remember_good_results(before, usual, now))
+
+
+def _remember_good_results(
+    before: UsualApplicationHealth, usual: UsualApplicationHealth, now: Timestamp
+) -> tuple[tuple[str, Timestamp], ...]:
+    """Return what has worked lately, and is not here now. It may be scaled to zero."""
+    present, times = list_application_results(usual), dict(before.remembered)
+    left = [
+        (digest, at)
+        for digest, is_good in list_application_results(before).items()
+        if is_good and digest not in present
+        if seconds_between(at := times.get(digest, now), now) < _MEMORY_SECONDS
+    ]
+    return tuple(left[-_MAX_REMEMBERED:])
+
+
+def select_applications_that_count_as_load(
+    present: Collection[Application], usual: Collection[Application]
+) -> list[Application]:
+    """Return what counts as load. Pods that never restart do only where nothing else ran.
+
+    Some of them, such as Longhorn's, come to each node as those of a DaemonSet do.
+    """
+    had_others = not all(one.is_task for one in usual)
+    return [one for one in present if not (one.is_task and had_others)]
+
+
+def group_applications(
+    view: ClusterView, patience: float, now: Timestamp, booted: Timestamp
+) -> dict[Application, list[NodePod]]:
+    """Return the applications that have had a pod here for `patience` seconds, with their pods."""
+    # A task that is about to fail is ready for a moment, and a reboot fails all that it finds.
+    tasks = (
+        pod
+        for pod in view.tasks
+        if (
+            seconds_between(pod.bound_at, now) >= patience
+            if pod.is_ready
+            else pod.bound_at >= booted
+        )
+    )
+    by_revision: dict[tuple[str, str, bool], list[NodePod]] = {}
+    for pod in (*view.pods, *tasks):
+        if not pod.workload:
+            key = (pod.application, pod.revision, pod in view.tasks)
+            by_revision.setdefault(key, []).append(pod)
+    return {
+        Application(
+            name=name,
+            revisions=(revision,),
+            works=any(
+                _is_working(pod, patience, now) or _is_starting_again(pod, patience, now, booted)
+                for pod in own
+            ),
+            has_volumes=any(pod.has_volumes for pod in own),
+            is_task=is_task,
+            is_steady=_is_steady(own, now, booted),
+            has_just_crashed=any(count_recent_crashes(pod, now, booted) for pod in own),
+        ): own
+        for (name, revision, is_task), own in sorted(by_revision.items())
+        if any(seconds_between(pod.bound_at, now) >= patience for pod in own)
+    }
+
+
+def count_recent_crashes(pod: NodePod, now: Timestamp, booted: Timestamp) -> int:
+    """Return 0, 1, or 2 for a pod that keeps crashing. Twice its last run without one ends that.
+
+    The kubelet shows only the last run. If that began long after the pod or the boot, then the run
+    before it has ended in service too.
+    """
+    crash = _find_crash_in_this_boot(pod, booted)
+    if crash is None or crash.after_seconds > _LONGEST_RUN:
+        return 0
+    if seconds_between(crash.at, now) >= 2 * crash.after_seconds:
+        return 0
+    earlier_runs = seconds_between(max(pod.bound_at, booted), crash.at) - crash.after_seconds
+    return 2 if crash.restarts > 1 and earlier_runs >= 2 * START_SECONDS else 1
+
+
+def _find_crash_in_this_boot(pod: NodePod, booted: Timestamp) -> Crash | None:
+    """Return a pod's last crash. A shutdown also ends containers with an error."""
+    return pod.crash if pod.crash and pod.crash.at > booted else None
+
+
+def _is_steady(pods: Sequence[NodePod], now: Timestamp, booted: Timestamp) -> bool | None:
+    crashes = (_find_crash_in_this_boot(pod, booted) for pod in pods)
+    if any(one and seconds_between(one.at, now) < _MEMORY_SECONDS for one in crashes):
+        return False
+    working = (pod for pod in pods if _is_working(pod, START_SECONDS, now))
+    ages = (seconds_between(max(pod.bound_at, booted), now) for pod in working)
+    return True if any(age >= 2 * _LONGEST_RUN for age in ages) else None
+
+
+def _is_working(pod: NodePod, patience: float, now: Timestamp) -> bool:
+    """Return whether a pod is ready, and has not been restarted again in twice `patience`."""
+    return pod.is_ready and not _is_in_crash_loop(pod, patience, now)
+
+
+def _is_starting_again(pod: NodePod, patience: float, now: Timestamp, booted: Timestamp) -> bool:
+    """Return whether a pod has just had a proper run in this boot. Some end after each job."""
+    has_just_run = pod.ran_until > booted and seconds_between(pod.ran_until, now) < patience
+    return has_just_run and not _is_in_crash_loop(pod, patience, now)
+
+
+def _is_in_crash_loop(pod: NodePod, patience: float, now: Timestamp) -> bool:
+    return bool(pod.restarted_at) and seconds_between(pod.restarted_at, now) < 2 * patience

@@ -1,0 +1,409 @@
+"""Checks that the node can do its work: it is Ready, its pods run, and its resources are there.
+
+Pods and resources also depend on the cluster, which changes all the time. So they fail only a boot
+that lacks them from its start. A later loss is a note, and the next baseline no longer has its
+line.
+"""
+
+import re
+from collections import Counter
+from collections.abc import Collection, Iterator, Sequence
+from dataclasses import replace
+from typing import Final
+
+from trialboot.core.baseline.baseline import Baseline, item_matches_any_pattern
+from trialboot.core.baseline.cluster_items import (
+    NodeReady,
+    Resource,
+    RunningPods,
+    Workload,
+    has_recently_started_container,
+    is_crash_looping,
+    is_pod_up,
+)
+from trialboot.core.baseline.network_items import BaselineItem
+from trialboot.core.check_name import CheckName
+from trialboot.core.facts import Unknown
+from trialboot.core.failure_cause import describe_resource_shortfall
+from trialboot.core.sample.cluster_view import ClusterView, NodePod, PodContainer
+from trialboot.core.verdict import (
+    NOT_IN_BASELINE,
+    NOT_TRIED,
+    Check,
+    CheckAnswer,
+    Finding,
+    make_check,
+)
+
+CHECKS: Final = (CheckName.NODE, CheckName.WORKLOADS, CheckName.RESOURCES)
+_LACKS_IMAGE: Final = frozenset(
+    {"ErrImagePull", "ImagePullBackOff", "ErrImageNeverPull", "RegistryUnavailable"}
+)
+"""The kubelet's reasons for a container whose image cannot be pulled."""
+_LACKS_OBJECT: Final = re.compile(r'^(?:configmap|secret) ".*" not found| find key \S+ in ')
+"""The kubelet's messages for a container whose ConfigMap or Secret is gone or incomplete."""
+RUNTIME_REFUSES: Final = frozenset({"StartError", "RunContainerError", "ContainerCannotRun"})
+"""The kubelet's reasons for a container whose program was never started."""
+_EXITED: Final = "Error"
+"""The kubelet's reason for a program that has started, and has failed by itself."""
+_BACKS_OFF: Final = "CrashLoopBackOff"
+_ENDED: Final = (_EXITED, "Completed", "Unknown")
+NOT_CREATED: Final = frozenset({"ContainerCreating", "PodInitializing", "Unknown"})
+"""The kubelet's reasons while it sets up a pod and pulls an image; the last after a reboot."""
+_BUSY_CORES: Final = 0.25
+"""The average CPU use from which a container that is not ready counts as working."""
+_POLL_AT_REST: Final = 30.0
+"""The fewest seconds between two polls outside a trial: a whole fleet may be failing."""
+_STALE: Final = "the kubelet has not reported in this boot"
+_AT_REST: Final = "it was there earlier in this boot"
+
+
+def build_cluster_checks(
+    baseline: Baseline,
+    view: ClusterView | Unknown | None,
+    *,
+    strict: Collection[str],
+    pinned: tuple[str, ...] = (),
+) -> tuple[Check, ...]:
+    """Compare the API server's view with an amended baseline; `view` is None if it is not read.
+
+    `strict` are the checks whose losses came with this boot.
+    """
+    if not isinstance(view, ClusterView):
+        return tuple(_check_without_cluster_view(name, baseline, view, strict) for name in CHECKS)
+    node = _check_node_ready(baseline, view)
+    if not view.is_of_this_boot:
+        stale = Unknown(_STALE)
+        return node, *(_check_without_cluster_view(x, baseline, stale, strict) for x in CHECKS[1:])
+    workloads, resources = (("*",) if name in strict else pinned for name in CHECKS[1:])
+    return (
+        node,
+        _check_workloads(baseline, view, workloads, pinned),
+        _check_resources(baseline, view, resources),
+    )
+
+
+def is_cluster_view_refresh_due(
+    view: ClusterView | Unknown | None, last: Sequence[Check], age: float, *, on_trial: bool
+) -> bool:
+    """Return whether a view of this age must be read again; `last` are the checks made with it."""
+    if view is None:
+        return True
+    if not on_trial and age < _POLL_AT_REST:
+        return False
+    if isinstance(view, Unknown) or view.unready or (on_trial and view.is_of_this_boot):
+        return True
+    return any(check.answer is not CheckAnswer.PASS for check in last)
+
+
+def mark_pods_and_resources_as_awaited(checks: Sequence[Check]) -> tuple[Check, ...]:
+    """Return the checks with pods and resources that are not up marked as merely awaited.
+
+    Packets are sent without waiting for them, because a dead Service may be why they are not up.
+    They also show whether a node works without what was set up by hand. But they do wait for a
+    pod that its controller delays: it may be the one that forwards them.
+    """
+    return tuple(
+        replace(check, waits=True)
+        if check.is_runtime_only
+        or (
+            check.name in CHECKS[1:]
+            and check.answer is not CheckAnswer.PASS
+            and not (check.answer is CheckAnswer.NO_VERDICT and check.is_busy)
+        )
+        else check
+        for check in checks
+    )
+
+
+def with_node_ready_item_if_unready(
+    baseline: Baseline, view: ClusterView | Unknown | None
+) -> Baseline:
+    """Return the baseline with the line «node: Ready» if the Node is known not to be Ready.
+
+    Baselines of 0.3.0 and older lack the line, but none was learned from such a Node.
+    """
+    is_unready = isinstance(view, ClusterView) and view.unready
+    return replace(baseline, node_ready=(NodeReady(),)) if is_unready else baseline
+
+
+def _check_without_cluster_view(
+    name: CheckName, baseline: Baseline, view: Unknown | None, strict: Collection[str]
+) -> Check:
+    """Return a check that has nothing to compare with. Only a strict one waits for the server."""
+    if not any(getattr(baseline, part) for part in name.parts):
+        return make_check(name, idle=NOT_IN_BASELINE)
+    if view is None:
+        return make_check(name, idle="«node.enabled» is off")
+    why = f"{name}: {view.why}"
+    if name in strict:
+        return make_check(name, undecided=[why])
+    return replace(make_check(name), untried=(f"{NOT_TRIED}{why}",))
+
+
+def _check_node_ready(baseline: Baseline, view: ClusterView) -> Check:
+    if not baseline.node_ready:
+        return make_check(CheckName.NODE, idle=NOT_IN_BASELINE)
+    why = view.unready or ("" if view.is_of_this_boot else _STALE)
+    lost = Finding(NodeReady().subject, f"the Node is not Ready, it was before: {why}")
+    return make_check(CheckName.NODE, [lost] if why else [])
+
+
+def _split_into_failures_and_notes(
+    losses: Sequence[tuple[BaselineItem, str]], strict: tuple[str, ...]
+) -> tuple[list[Finding], list[str]]:
+    """Split losses into failures, for the lines that `strict` names, and notes."""
+    return (
+        [
+            Finding(one.subject, words)
+            for one, words in losses
+            if item_matches_any_pattern(one, strict)
+        ],
+        [
+            f"{words} ({_AT_REST})"
+            for one, words in losses
+            if not item_matches_any_pattern(one, strict)
+        ],
+    )
+
+
+def find_resource_shortfalls(
+    items: Sequence[Resource], view: ClusterView
+) -> list[tuple[BaselineItem, str]]:
+    """Return the resources of which fewer are allocatable than expected, each with a sentence."""
+    now = Counter(dict(view.resources))
+    return [
+        (one, describe_resource_shortfall(one.name, now[one.name], one.amount))
+        for one in items
+        if now[one.name] < one.amount
+    ]
+
+
+def _check_resources(baseline: Baseline, view: ClusterView, strict: tuple[str, ...]) -> Check:
+    losses = find_resource_shortfalls(baseline.resources, view)
+    idle = "" if baseline.resources else NOT_IN_BASELINE
+    return make_check(
+        CheckName.RESOURCES, *_split_into_failures_and_notes(losses, strict), idle=idle
+    )
+
+
+# --- pods ---------------------------------------------------------------------------------------
+
+
+def _check_workloads(
+    baseline: Baseline, view: ClusterView, strict: tuple[str, ...], pinned: tuple[str, ...]
+) -> Check:
+    """Check the DaemonSets' and static pods, and that containers start at all."""
+    losses: list[tuple[BaselineItem, str]] = list(
+        _find_container_start_failures(baseline.running_pods, view)
+    )
+    excused, untried, young, up = [], [], [], []
+    delayed = {
+        one: f"{one.name} waits for its controller, after the shutdown"
+        for one in baseline.workloads
+        if _awaits_controller(one, view) and item_matches_any_pattern(one, strict)
+    }
+    for expected in (one for one in baseline.workloads if one not in delayed):
+        pods = [pod for pod in view.pods if pod.workload == expected.name]
+        healthy = [pod for pod in pods if is_pod_up(pod) and not is_crash_looping(pod)]
+        if healthy:
+            up.append(expected.name)
+            if all(map(has_recently_started_container, healthy)) and item_matches_any_pattern(
+                expected, strict
+            ):
+                young.append(f"{expected.name} has just started")
+        elif any(map(_is_pod_blocked_until_verdict, pods)):
+            excused.append(f"{expected.name} waits for the end of the trial")
+        elif item_matches_any_pattern(expected, pinned):
+            losses.append((expected, f"{expected.name} {_describe_workload_fault(pods)}"))
+        elif excuse := why_workload_excused(expected, pods):
+            excused.append(f"{expected.name} {excuse}")
+        elif cause := _why_left_to_soak(pods[0], view):
+            untried.append(f"{NOT_TRIED}{expected.name} is left to the soak: {cause}")
+        else:
+            losses.append((expected, f"{expected.name} {_describe_workload_fault(pods)}"))
+    failed, notes = _split_into_failures_and_notes(losses, strict)
+    check = make_check(
+        CheckName.WORKLOADS,
+        failed,
+        [*notes, *excused],
+        [*young, *delayed.values()],
+        idle="" if baseline.workloads or baseline.running_pods else NOT_IN_BASELINE,
+        state=", ".join(up) if "*" in strict else "",
+    )
+    lost = {one.subject: _pods_of_item(one.subject, baseline, view) for one in failed}
+    refused = tuple(subject for subject, pods in lost.items() if any(map(_is_refused, pods)))
+    late = [pod for pods in lost.values() for pod in pods]
+    return replace(
+        check,
+        may_recover=bool(young) and not failed,
+        untried=tuple(untried),
+        clear=refused,
+        is_proof=bool(refused),
+        is_busy=bool(delayed)
+        or any(map(_is_pulling_or_building, late))
+        or _is_driver_due(late, baseline, view),
+    )
+
+
+def _awaits_controller(expected: Workload, view: ClusterView) -> bool:
+    """Return whether a DaemonSet has only pods that a graceful shutdown has ended.
+
+    Its controller replaces them after a pause, which doubles with each one, up to 15 minutes.
+    """
+    ended = {pod.is_shut_down for pod in view.pods if pod.workload == expected.name}
+    return expected.name.startswith("daemonset ") and ended == {True}
+
+
+def _is_pulling_or_building(pod: NodePod) -> bool:
+    """Return whether a pod that has not crashed pulls an image, or keeps a CPU busy."""
+    pending = pending_containers(pod)
+    # The kubelet pulls an image after it has set up the sandbox, and reports nothing meanwhile.
+    is_pulling = pod.has_sandbox and all(one.trouble in NOT_CREATED for one in pending)
+    is_building = any(one.age and one.cpu_seconds >= one.age * _BUSY_CORES for one in pending)
+    return (is_pulling or is_building) and not _has_crashed(pod)
+
+
+def _is_driver_due(late: Sequence[NodePod], baseline: Baseline, view: ClusterView) -> bool:
+    """Return whether devices are missing while pods start up, as when one downloads a driver."""
+    is_starting = any(map(_has_running_container, late)) and not any(map(_has_crashed, late))
+    return is_starting and bool(find_resource_shortfalls(baseline.resources, view))
+
+
+def pending_containers(pod: NodePod) -> list[PodContainer]:
+    """Return the containers of a pod without the init containers that are done."""
+    return [
+        one
+        for one in pod.containers
+        if one.is_lasting or one.age is not None or one.last_end != "Completed"
+    ]
+
+
+def _has_running_container(pod: NodePod) -> bool:
+    return any(one.age is not None for one in pod.containers)
+
+
+def _has_crashed(pod: NodePod) -> bool:
+    return any(one.restarts or one.trouble == _BACKS_OFF for one in pod.containers)
+
+
+def _is_pod_blocked_until_verdict(pod: NodePod) -> bool:
+    """Return whether a pod cannot be ready before the verdict, so that waiting would deadlock."""
+    return any(one.is_gate and one.age is not None for one in pod.containers)
+
+
+def why_workload_excused(expected: Workload, pods: Sequence[NodePod]) -> str:
+    """Return why it is not this boot's fault that a workload is not up; empty if it may be."""
+    if not pods:
+        return "has no pod on this node any more"
+    if any(pod.revision != expected.revision for pod in pods):
+        return "is not ready, but its image or template has changed"
+    return next((lack for pod in pods if (lack := _why_pod_blocked_externally(pod))), "")
+
+
+def _why_pod_blocked_externally(pod: NodePod) -> str:
+    """Return what a pod waits for that only others can provide; empty if nothing."""
+    for container in pod.containers:
+        if container.trouble in _LACKS_IMAGE or _LACKS_OBJECT.search(container.message):
+            return f"waits for its image or its configuration ({container.trouble})"
+    return ""
+
+
+def _has_exited(container: PodContainer) -> bool:
+    """Return whether a container's program ran in this boot, and failed by itself."""
+    is_down = container.trouble in {_EXITED, _BACKS_OFF}
+    return is_down and container.has_started and container.last_end == _EXITED
+
+
+def _has_run(pod: NodePod) -> bool:
+    """Return whether the runtime has started a program of a pod in this boot."""
+    return _has_running_container(pod) or any(map(_has_exited, pod.containers))
+
+
+def _describe_workload_fault(pods: Sequence[NodePod]) -> str:
+    """Return what is wrong with the pods of a workload, as the end of a sentence."""
+    if not pods:
+        return "has no pod on this node, it had before"
+    pod, *_ = pods
+    if is_pod_up(pod):
+        return "does not stay up, it did before"
+    return f"is not ready, it was before{describe_container_failure(pod)}"
+
+
+def describe_container_failure(pod: NodePod) -> str:
+    """Return the kubelet's words on the first container that does not run, after a colon."""
+    for one in pod.containers:
+        if one.trouble in _ENDED and not one.has_started:  # the last shutdown ended it
+            return f": container {one.name} has not been started in this boot"
+        if one.trouble:
+            return f": container {one.name}: {one.trouble}{one.message and f': {one.message}'}"
+    return ""
+
+
+def _find_container_start_failures(
+    items: Sequence[RunningPods], view: ClusterView
+) -> Iterator[tuple[BaselineItem, str]]:
+    """Yield a loss if pods that ran before are still here, and none in the pod network starts."""
+    pods = [pod for pod in view.pods if not (pod.in_host_network or pod.is_shut_down)]
+    if any(map(_has_run, pods)):
+        return
+    for expected in items:
+        known = [
+            pod
+            for pod in pods
+            if pod.uid in expected.uids and not _why_pod_blocked_externally(pod)
+        ]
+        if known:
+            words = f"no container of the pod network starts, {len(known)} of its pods ran before"
+            first, *_ = known
+            yield expected, f"{words}: {first.name}{describe_container_failure(first)}"
+
+
+def _pods_of_item(subject: str, baseline: Baseline, view: ClusterView) -> list[NodePod]:
+    names = {one.name for one in baseline.workloads if one.subject == subject}
+    uids = {uid for one in baseline.running_pods if one.subject == subject for uid in one.uids}
+    return [pod for pod in view.pods if pod.workload in names or pod.uid in uids]
+
+
+def _is_refused(pod: NodePod) -> bool:
+    """Return whether the runtime could not even start a container of a pod."""
+    return any(
+        one.age is None and {one.trouble, one.last_end} & RUNTIME_REFUSES for one in pod.containers
+    )
+
+
+# --- what the cordon causes ---------------------------------------------------------------------
+
+
+def update_workloads_left_to_soak(view: ClusterView, *, is_control: bool) -> tuple[str, ...]:
+    """Return the workloads that trials leave to the soak, after a verdict under the cordon.
+
+    A pod may need one that was drained and cannot return. The known-good's boot after a rollback
+    (`is_control`) shows that: the pod is not ready there either. One that is ready counts again.
+    """
+    waiting = {pod.workload for pod in view.pods if is_control and _may_wait_for_others(pod)}
+    ready = {pod.workload for pod in view.pods if is_pod_up(pod) and not is_crash_looping(pod)}
+    return tuple(sorted({*view.left_to_soak, *waiting} - ready - {""}))
+
+
+def _why_left_to_soak(pod: NodePod, view: ClusterView) -> str:
+    """Return the evidence that the cordon keeps a pod from being ready; empty without any."""
+    if pod.workload in view.left_to_soak and _may_wait_for_others(pod):
+        return "under the cordon it was not ready on the known-good either"
+    has_no_dns = view.dns_service is not None and not view.dns_service.backends
+    is_dns_drained = has_no_dns and not any(other.is_dns for other in view.pods)
+    if is_dns_drained and _has_run_in_pod_network(pod):
+        return "the cluster's DNS has no ready pod"
+    return ""
+
+
+def _has_run_in_pod_network(pod: NodePod) -> bool:
+    return _has_run(pod) and not pod.in_host_network and not _is_refused(pod)
+
+
+def _may_wait_for_others(pod: NodePod) -> bool:
+    """Return whether the node has done its part for a pod. Init containers load drivers."""
+    has_failed_init = any(
+        one.restarts or _has_exited(one) for one in pending_containers(pod) if not one.is_lasting
+    )
+    return _has_run_in_pod_network(pod) and not (has_failed_init or _is_pulling_or_building(pod))

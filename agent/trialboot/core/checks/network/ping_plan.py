@@ -1,0 +1,431 @@
+"""Decides which pings a node sends, and turns their errors into results.
+
+Each address comes from the cluster, or from the node's own files and routes.
+"""
+
+from collections.abc import Iterable, Iterator, Mapping, Sequence
+from dataclasses import dataclass, replace
+from typing import Final
+
+from trialboot.core.baseline.baseline import line_matches_any_pattern
+from trialboot.core.checks.network.active_proof import ProbeAddress, ProbeMethod
+from trialboot.core.checks.network.peers import (
+    Peer,
+    default_gateways,
+    is_pingable_address,
+    own_addresses_in_pod_network,
+    own_node_addresses,
+    possible_wireguard_addresses,
+    remote_bridge_addresses,
+    remote_tunnel_addresses,
+    route_mtu_for_address,
+)
+from trialboot.core.checks.network.pings import (
+    DNS_PODS,
+    FAMILIES,
+    Group,
+    Ping,
+    index_pings_by_group_and_family,
+    subject_for_ping_group,
+    targets_in_ping_baseline,
+)
+from trialboot.core.facts import Unknown
+from trialboot.core.sample.cluster_view import ClusterView, Service
+from trialboot.core.sample.facts import Network
+
+MAX_MEMBERS: Final = 32
+"""The maximum number of pods that are pinged, and likewise of other nodes."""
+_MAX_FULL_SIZE: Final = 8
+"""The maximum number of nodes that get a packet of the full MTU."""
+_MAX_DNS_PODS: Final = 4
+_MAX_PACKET_BYTES: Final = 65535
+_FLOWS: Final = 3
+"""Flows to a Service at once: each may go to another backend, which may be down."""
+_MAX_ASKING_PODS: Final = 3
+_ANY_POD, _REMOTE_POD = "from any pod", "from a pod on another node"
+"""Where the DNS has answered from. A network policy may let a node reach only its own pods."""
+_AT: Final = " at "
+"""Separates a node from the size in the name of a full-size ping."""
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class PingOrder:
+    """What a verification asks of the pings."""
+
+    api: Service | None = None
+    """The API server's Service, if the server answers and the Service has a ready backend."""
+    dns: Service | None = None
+    """The Service of the cluster's DNS, likewise."""
+    ignore: tuple[str, ...] = ()
+    """The operator's patterns. A group that they name is not pinged."""
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class LocalPod:
+    """A pod of this node."""
+
+    addresses: tuple[str, ...]
+    programs: tuple[str, ...]
+    endpoint: str = ""
+    """The name of its link if it is the CNI's own endpoint. Such a pod always sends pings."""
+    link: str = ""
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class LocalTopology:
+    """What the node itself knows about where pings can go."""
+
+    network: Network
+    pods: tuple[LocalPod, ...] = ()
+    nodes: tuple[Peer, ...] = ()
+    """The nodes that the CNI lists in its own files. This node may be among them."""
+    before: tuple[str, ...] = ()
+    """What answered on the last sound boot."""
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class PlannedPing:
+    """One member of a group. It has answered if any of its ways works."""
+
+    group: Group
+    names: tuple[str, ...]
+    ways: tuple[ProbeAddress, ...]
+    control: tuple[ProbeAddress, ...] = ()
+    """Plain packets from the node to the same host. If they are lost too, there is no result."""
+    sender: str = ""
+    """The link of the pod that sends the ways; empty for the node itself."""
+    proves: tuple[tuple[str, tuple[ProbeAddress, ...]], ...] = ()
+    """More names, each of which applies if the ping and one of these ways are answered."""
+    is_guess: bool = False
+    """Nothing says that it should answer, so its silence is no result."""
+
+
+Errors = Mapping[tuple[str, ProbeAddress], str]
+"""The error of each way by its sender; empty if it was answered, missing if it was not sent."""
+
+
+def build_ping_request(
+    cluster: ClusterView | Unknown | None, ignore: tuple[str, ...]
+) -> PingOrder:
+    """Return the order for the pings, with the Services that can be expected to answer."""
+    if not isinstance(cluster, ClusterView):
+        return PingOrder(ignore=ignore)
+    api, dns = (
+        service if service and service.backends and is_pingable_address(service.address) else None
+        for service in (cluster.api_service, cluster.dns_service)
+    )
+    return PingOrder(api=api, dns=dns, ignore=ignore)
+
+
+def plan_pings(order: PingOrder, around: LocalTopology) -> tuple[PlannedPing, ...]:
+    """Return all pings that the node sends."""
+    planned = [
+        PlannedPing(group=Group.PODS, names=pod.programs, ways=(_make_icmp_echo_probe(address),))
+        for pod in around.pods[:MAX_MEMBERS]
+        for address in pod.addresses
+    ]
+    dns_pods = _remote_dns_pods(order.dns, around)
+    for family in FAMILIES:
+        nodes = _plan_pings_to_other_nodes(order, around, dns_pods, family)
+        planned += (
+            *nodes,
+            *_plan_full_mtu_pings(nodes, around, family),
+            *_plan_egress_pings(order, around, family),
+        )
+    if order.api:
+        ways = _make_service_probes(ProbeMethod.CONNECT, order.api)
+        planned.append(PlannedPing(group=Group.API, names=("connects",), ways=ways))
+        # Cilium may translate Services for the host at the socket, and for pods on their links.
+        planned += (
+            PlannedPing(group=Group.POD_API, names=(link,), ways=ways, control=ways, sender=link)
+            for pod in around.pods
+            if (link := pod.endpoint)
+        )
+    if order.dns:
+        planned.append(_plan_dns_ping(order.dns, dns_pods))
+    return _without_ignored(planned, order)
+
+
+def plan_queries_from_pods(
+    order: PingOrder, around: LocalTopology, sent: Iterable[Ping]
+) -> tuple[PlannedPing, ...]:
+    """Return DNS queries from a few pods, for the groups in which the node got no answer.
+
+    A network policy may admit pods to the DNS pods, but no node. Each query is named by its pod's
+    programs, so it is owed only while such a pod is here.
+    """
+    if not order.dns:
+        return ()
+    family = _ip_family(order.dns.address)
+    known = set(targets_in_ping_baseline(around.before, Group.DNS, family))
+    names = {pod.link: tuple(f"asked by {one}" for one in pod.programs) for pod in around.pods}
+    senders = sorted(filter(names.get, names), key=lambda link: known.isdisjoint(names[link]))
+    remote = _remote_dns_pods(order.dns, around)[:_MAX_DNS_PODS]
+    queries = {
+        Group.DNS: _make_service_probes(ProbeMethod.DNS, order.dns),
+        Group.NODES: tuple(_make_dns_query_probe(pod.addresses[0], order.dns) for pod in remote),
+    }
+    groups = index_pings_by_group_and_family(sent)
+    silent = {key for key, pings in groups.items() if not any(one.answered for one in pings)}
+    return tuple(
+        PlannedPing(
+            group=group,
+            names=names[link],
+            ways=ways,
+            sender=link,
+            is_guess=group is Group.NODES or known.isdisjoint(names[link]),
+        )
+        for group, ways in queries.items()
+        if ways and (group, family) in silent
+        for link in senders[:_MAX_ASKING_PODS]
+    )
+
+
+def _without_ignored(planned: Iterable[PlannedPing], order: PingOrder) -> tuple[PlannedPing, ...]:
+    return tuple(
+        ping
+        for ping in planned
+        if not line_matches_any_pattern(
+            subject_for_ping_group(ping.group, _ip_family_for_ping(ping)), order.ignore
+        )
+    )
+
+
+def group_probes_by_sender(plan: Iterable[PlannedPing]) -> dict[str, list[ProbeAddress]]:
+    """Return what each sender has to try, each way once. The node itself is the empty sender."""
+    ways: dict[str, list[ProbeAddress]] = {}
+    for ping in plan:
+        ways.setdefault("", []).extend(ping.control)
+        ways.setdefault(ping.sender, []).extend(ping.ways)
+        ways[ping.sender].extend(way for _, more in ping.proves for way in more)
+    return {sender: list(dict.fromkeys(own)) for sender, own in ways.items() if own}
+
+
+def collect_ping_results(plan: Iterable[PlannedPing], errors: Errors) -> tuple[Ping, ...]:
+    """Return the results of the pings that were sent, and whose control was answered."""
+
+    def any_answered(sender: str, ways: Iterable[ProbeAddress]) -> bool:
+        return any(errors.get((sender, way)) == "" for way in ways)
+
+    valid = [
+        ping
+        for ping in plan
+        if (ping.sender, ping.ways[0]) in errors
+        and (not ping.control or any_answered("", ping.control))
+        and (not ping.is_guess or any_answered(ping.sender, ping.ways))
+    ]
+    results = []
+    for ping in _keep_first_egress_target_only(valid):
+        answered = any_answered(ping.sender, ping.ways)
+        proven = (
+            name for name, ways in ping.proves if answered and any_answered(ping.sender, ways)
+        )
+        results.append(
+            Ping(
+                group=ping.group,
+                family=_ip_family_for_ping(ping),
+                names=(*ping.names, *proven),
+                answered=answered,
+                why="" if answered else _format_ping_error(ping, errors),
+            )
+        )
+    return tuple(results)
+
+
+def _keep_first_egress_target_only(plan: Sequence[PlannedPing]) -> Iterator[PlannedPing]:
+    """Yield the pings, but those for the egress only for its first target in each family.
+
+    The API server may know a route to the pod network, and would hide a loss at the gateway.
+    """
+    first: dict[str, tuple[ProbeAddress, ...]] = {}
+    for ping in plan:
+        is_egress = ping.group is Group.EGRESS
+        if (
+            not is_egress
+            or first.setdefault(_ip_family_for_ping(ping), ping.control) == ping.control
+        ):
+            yield ping
+
+
+def _format_ping_error(ping: PlannedPing, errors: Errors) -> str:
+    way = ping.ways[0]
+    error = errors[ping.sender, way]
+    if ping.group is Group.EGRESS:
+        return f"{ping.names[0]} {way.address}: {error}"
+    return f"{way.address} port {way.port}: {error}" if way.port else ""
+
+
+# --- other nodes --------------------------------------------------------------------------------
+
+
+def _plan_pings_to_other_nodes(
+    order: PingOrder, around: LocalTopology, dns_pods: Sequence[Peer], family: str
+) -> list[PlannedPing]:
+    """Return a ping for each node that routes or the CNI name, and for each remote DNS pod."""
+    network, own = around.network, _local_addresses(around)
+    known = targets_in_ping_baseline(around.before, Group.NODES, family)
+    guessed = possible_wireguard_addresses(network, known)
+    ends = (*remote_tunnel_addresses(network), *remote_bridge_addresses(network, known), *guessed)
+    peers = [
+        *(Peer(name=address, addresses=(address,)) for address in ends),
+        *(node for node in around.nodes if own and own.isdisjoint(node.addresses)),
+    ]
+    planned = [
+        PlannedPing(
+            group=Group.NODES,
+            names=(peer.name,),
+            ways=tuple(map(_make_icmp_echo_probe, addresses)),
+            is_guess=peer.name in guessed and peer.name not in known,
+        )
+        for peer in sorted(peers, key=lambda peer: (peer.name not in known, peer.name))
+        if (addresses := _pingable_addresses_in_family(peer.addresses, family))
+    ][:MAX_MEMBERS]
+    if order.dns:
+        planned += (
+            PlannedPing(
+                group=Group.NODES,
+                names=(pod.name, DNS_PODS),
+                ways=(
+                    _make_icmp_echo_probe(address),
+                    _make_dns_query_probe(address, order.dns),
+                ),  # a policy may allow only this
+            )
+            for pod in dns_pods[:_MAX_DNS_PODS]
+            for address in _pingable_addresses_in_family(pod.addresses, family)
+        )
+    return planned
+
+
+def _plan_full_mtu_pings(
+    nodes: Sequence[PlannedPing], around: LocalTopology, family: str
+) -> Iterator[PlannedPing]:
+    """Yield a ping of the full MTU for some nodes, never smaller than one that answered before.
+
+    If the MTU has shrunk, the request leaves in fragments. The answer then arrives only if the
+    other node has the smaller MTU too, or if this node still accepts the large frames.
+    """
+    earlier = (
+        name.rpartition(_AT)
+        for name in targets_in_ping_baseline(around.before, Group.FULL_SIZE, family)
+    )
+    sizes = {node: int(size) for node, _, size in earlier if size.isdecimal()}
+    for node in sorted(nodes, key=lambda x: (x.names[0] not in sizes, x.is_guess))[
+        :_MAX_FULL_SIZE
+    ]:
+        name, small = (
+            node.names[0],
+            tuple(way for way in node.ways if way.means is ProbeMethod.ECHO),
+        )
+        mtu = route_mtu_for_address(around.network, small[0].address)
+        if size := min(max(mtu, sizes.get(name, 0)), _MAX_PACKET_BYTES):
+            yield PlannedPing(
+                group=Group.FULL_SIZE,
+                names=(f"{name}{_AT}{size}",),
+                ways=tuple(_make_icmp_echo_probe(way.address, size=size) for way in small),
+                control=small,
+            )
+
+
+# --- Services -----------------------------------------------------------------------------------
+
+
+def _remote_dns_pods(dns: Service | None, around: LocalTopology) -> list[Peer]:
+    """Return the ready DNS pods on other nodes, each under the name of its node."""
+    local = _local_addresses(around)
+    return [
+        Peer(name=backend.node or backend.address, addresses=(backend.address,))
+        for backend in (dns.backends if dns else ())
+        if is_pingable_address(backend.address) and backend.address not in local
+    ]
+
+
+def _plan_dns_ping(dns: Service, remote: Sequence[Peer]) -> PlannedPing:
+    """Return the query to the DNS Service, named by the pods that can answer it.
+
+    An answer from a pod of this node says nothing about the day when all DNS pods are elsewhere.
+    """
+    ways = _make_service_probes(ProbeMethod.DNS, dns)
+    if len(remote) == len(dns.backends):
+        proves = ((_ANY_POD, ways),)
+        return PlannedPing(group=Group.DNS, names=(_REMOTE_POD,), ways=ways, proves=proves)
+    direct = tuple(_make_dns_query_probe(pod.addresses[0], dns) for pod in remote[:_MAX_DNS_PODS])
+    proves = ((_REMOTE_POD, direct),)
+    return PlannedPing(group=Group.DNS, names=(_ANY_POD,), ways=ways, proves=proves)
+
+
+def _make_service_probes(means: ProbeMethod, service: Service) -> tuple[ProbeAddress, ...]:
+    name = service.address if means is ProbeMethod.DNS else ""
+    return tuple(
+        ProbeAddress(means=means, address=service.address, port=service.port, name=name, flow=flow)
+        for flow in range(_FLOWS)
+    )
+
+
+def _make_dns_query_probe(address: str, dns: Service) -> ProbeAddress:
+    return ProbeAddress(means=ProbeMethod.DNS, address=address, port=dns.port, name=dns.address)
+
+
+# --- from the pod network to the outside --------------------------------------------------------
+
+
+def _plan_egress_pings(
+    order: PingOrder, around: LocalTopology, family: str
+) -> Iterator[PlannedPing]:
+    """Yield pings from addresses of the pod network to hosts outside it.
+
+    Without masquerading, their answers find no way back.
+    """
+    sources = {
+        one.link: one.address
+        for one in own_addresses_in_pod_network(around.network)
+        if _pingable_addresses_in_family([one.address], family)
+    }
+    senders = [
+        p.endpoint
+        for p in around.pods
+        if p.endpoint and _pingable_addresses_in_family(p.addresses, family)
+    ]
+    for target, way in _egress_targets(order, around, family):
+        for link in (*sources, *senders):
+            yield PlannedPing(
+                group=Group.EGRESS,
+                names=(f"from {link} to {target}",),
+                ways=(replace(way, source=sources.get(link, "")),),
+                control=(way,),
+                sender="" if link in sources else link,
+            )
+
+
+def _egress_targets(
+    order: PingOrder, around: LocalTopology, family: str
+) -> Iterator[tuple[str, ProbeAddress]]:
+    """Yield the default gateway, then an API server for a gateway that ignores pings."""
+    for address in _pingable_addresses_in_family(default_gateways(around.network), family)[:1]:
+        yield "the gateway", _make_icmp_echo_probe(address)
+    if order.api:
+        servers = {backend.address for backend in order.api.backends} - _local_addresses(around)
+        for address in _pingable_addresses_in_family(sorted(servers), family)[:1]:
+            yield (
+                "the API server",
+                ProbeAddress(means=ProbeMethod.TCP, address=address, port=order.api.port),
+            )
+
+
+def _local_addresses(around: LocalTopology) -> frozenset[str]:
+    return own_node_addresses(around.network).union(*(pod.addresses for pod in around.pods))
+
+
+def _make_icmp_echo_probe(address: str, *, size: int = 0) -> ProbeAddress:
+    return ProbeAddress(means=ProbeMethod.ECHO, address=address, size=size)
+
+
+def _pingable_addresses_in_family(addresses: Iterable[str], family: str) -> list[str]:
+    return [one for one in addresses if is_pingable_address(one) and _ip_family(one) == family]
+
+
+def _ip_family_for_ping(ping: PlannedPing) -> str:
+    return _ip_family(ping.ways[0].address)
+
+
+def _ip_family(address: str) -> str:
+    return FAMILIES[":" in address]

@@ -1,0 +1,228 @@
+"""Judges the node's pings by those of the last sound boot.
+
+A ping is any packet that asks for an answer: an ICMP echo, a TCP connection or a DNS query.
+`ping_plan.py` decides which are sent. Pings are judged in groups, and a group fails only if none
+of its members answers, although known ones did before.
+"""
+
+import re
+from collections.abc import Collection, Iterable, Iterator
+from dataclasses import dataclass
+from typing import Final, NamedTuple
+
+from trialboot.core.facts import Unknown
+from trialboot.core.python_compat import TextEnum
+
+_PREFIX: Final = "ping "
+"""The prefix that distinguishes a stored ping from a stored target of the active proof."""
+FAMILIES: Final = ("IPv4", "IPv6")
+_ADDRESS: Final = re.compile(r"[0-9.]+|.*:.*")
+_MAX_NAMES: Final = 4
+"""How many members a sentence names."""
+
+
+class Group(TextEnum):
+    """What is pinged. The values are stored in `proof.json`."""
+
+    PODS = "pod of this node"
+    NODES = "tunnel of another node"
+    FULL_SIZE = "full-size packet"
+    API = "API Service"
+    DNS = "cluster DNS"
+    EGRESS = "egress"
+    POD_API = "API Service from the pod network"
+
+
+class _PingGroupSpec(NamedTuple):
+    """How a group is stored, named and judged."""
+
+    stored: str
+    """Its name in `reached.json`, which never changes."""
+    title: str
+    """Its name in the baseline. The operator's `ignore` refers to it, so it never changes."""
+    silence: str
+    """The sentence for a group in which nothing answers."""
+    enough: int = 1
+    """How many known members must be silent for a failure."""
+
+
+_RULES: Final = {
+    Group.PODS: _PingGroupSpec("pods", "own pods", "no pod of this node answers a ping"),
+    # A single node may be down itself.
+    Group.NODES: _PingGroupSpec(
+        "nodes", "other nodes", "no pod network of another node answers", enough=2
+    ),
+    Group.FULL_SIZE: _PingGroupSpec(
+        "full-size", "full MTU", "other nodes answer small packets, but none of the full MTU"
+    ),
+    Group.API: _PingGroupSpec("api", "API Service", "the API server's Service does not connect"),
+    Group.DNS: _PingGroupSpec("dns", "cluster DNS", "the cluster's DNS does not answer"),
+    Group.EGRESS: _PingGroupSpec(
+        "egress",
+        "pod egress",
+        "packets from the pod network get no answer from outside, though the node's own do",
+    ),
+    Group.POD_API: _PingGroupSpec(
+        "pod-api",
+        "API Service from pods",
+        "the API server's Service does not connect from the pod network",
+    ),
+}
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class Ping:
+    """One member of a group that was pinged, and whether it has answered."""
+
+    group: Group
+    family: str
+    """`IPv4` or `IPv6`."""
+    names: tuple[str, ...]
+    """What identifies it on another boot, such as the programs in a pod, or a node's address.
+
+    Sentences use the first name.
+    """
+    answered: bool
+    why: str = ""
+    """The address that was tried and its error, if the names do not tell the address."""
+
+
+def subject_for_ping_group(group: Group, family: str) -> str:
+    """Return how the baseline, `ignore` and `Check.broken` name a group."""
+    return f"reach: {_RULES[group].title} over {family}"
+
+
+def subjects_for_ping_groups(*groups: Group) -> tuple[str, ...]:
+    """Return the subjects of groups, for both address families."""
+    return tuple(subject_for_ping_group(group, family) for group in groups for family in FAMILIES)
+
+
+OTHER_NODES: Final = subjects_for_ping_groups(Group.NODES)
+"""The subjects that may fail because the other nodes are down."""
+DNS_PODS: Final = "DNS pods"
+"""A name that all DNS pods on other nodes share, because they move between nodes."""
+
+
+def groups_of_absent_peers(pings: Iterable[Ping]) -> tuple[str, ...]:
+    """Return the subjects of the other nodes, unless a ready DNS pod shows that one is up."""
+    return () if any(DNS_PODS in ping.names for ping in pings) else OTHER_NODES
+
+
+def is_ping_failure_possibly_external(subject: str) -> bool:
+    """Return whether a group of pings can fail on a node that works, for a cause outside it.
+
+    A node that reaches no other node that is up, or whose pods have no way out, cannot do its
+    work. The API server's Service is tried only while the server itself answers.
+    """
+    return subject in subjects_for_ping_groups(Group.DNS, Group.FULL_SIZE)
+
+
+def judge_pings(
+    pings: Iterable[Ping], before: tuple[str, ...] | Unknown | None
+) -> tuple[list[str], list[str], list[str]]:
+    """Return what failed, what is undecided, and notes.
+
+    A group fails only if nothing in it answers, and enough of the same members answered on the
+    last sound boot.
+    """
+    failed, undecided, notes = [], [], []
+    for (group, family), asked in index_pings_by_group_and_family(pings).items():
+        if any(ping.answered for ping in asked):
+            continue
+        words = f"{_RULES[group].silence} over {family} ({_describe_unanswered_pings(asked)})"
+        if isinstance(before, Unknown):
+            undecided.append(f"{words}; whether that worked before is not known: {before.why}")
+            continue
+        known = [ping for ping in asked if not set(_baseline_lines(ping)).isdisjoint(before or ())]
+        if _count_distinct_ping_targets(known) < _RULES[group].enough:
+            notes.append(f"{words}; too little is known from before")
+        else:
+            failed.append(f"{words}; that worked on the last sound boot")
+    return failed, undecided, notes
+
+
+def _count_distinct_ping_targets(pings: list[Ping]) -> int:
+    """Count the members that certainly differ.
+
+    Routes name a node by an address and the cluster by its name, so one node can appear as both.
+    """
+    names = {ping.names[0] for ping in pings}
+    addresses = set(filter(_ADDRESS.fullmatch, names))
+    return max(len(addresses), len(names - addresses))
+
+
+def update_ping_baseline(pings: Iterable[Ping], before: tuple[str, ...]) -> tuple[str, ...]:
+    """Return a line for each name that answered on a sound boot, and was never silent in it.
+
+    The earlier lines of a group are kept while the group has no members, as on a drained node.
+    """
+    groups = index_pings_by_group_and_family(pings)
+    kept = [
+        line
+        for line in before
+        if is_ping_baseline_line(line)
+        and not any(line.startswith(_baseline_line_prefix(*group)) for group in groups)
+    ]
+    for asked in groups.values():
+        silent = {line for ping in asked if not ping.answered for line in _baseline_lines(ping)}
+        answered = {line for ping in asked if ping.answered for line in _baseline_lines(ping)}
+        kept += answered - silent
+    return tuple(kept)
+
+
+def targets_in_ping_baseline(
+    before: tuple[str, ...], group: Group, family: str
+) -> tuple[str, ...]:
+    """Return the names in a group that answered on the last sound boot."""
+    prefix = _baseline_line_prefix(group, family)
+    return tuple(line.removeprefix(prefix) for line in before if line.startswith(prefix))
+
+
+def baseline_lines_for_pings(before: tuple[str, ...]) -> Iterator[tuple[str, str]]:
+    """Yield the subject and the baseline's line of each group that answered before."""
+    for group in Group:
+        for family in FAMILIES:
+            if names := targets_in_ping_baseline(before, group, family):
+                subject = subject_for_ping_group(group, family)
+                yield subject, f"{subject}: {', '.join(names)}"
+
+
+def without_ping_groups(before: tuple[str, ...], subjects: Collection[str]) -> tuple[str, ...]:
+    """Return the stored lines without those of the groups that have these subjects."""
+    prefixes = tuple(
+        _baseline_line_prefix(group, family)
+        for group in Group
+        for family in FAMILIES
+        if subject_for_ping_group(group, family) in subjects
+    )
+    return tuple(line for line in before if not line.startswith(prefixes))
+
+
+def is_ping_baseline_line(line: str) -> bool:
+    """Return whether a stored line is about a ping, not about a target of the operator's."""
+    return line.startswith(_PREFIX)
+
+
+def index_pings_by_group_and_family(pings: Iterable[Ping]) -> dict[tuple[Group, str], list[Ping]]:
+    """Return the pings by group and address family."""
+    groups: dict[tuple[Group, str], list[Ping]] = {}
+    for ping in pings:
+        groups.setdefault((ping.group, ping.family), []).append(ping)
+    return groups
+
+
+def _baseline_line_prefix(group: Group, family: str) -> str:
+    return f"{_PREFIX}{_RULES[group].stored} {family} "
+
+
+def _baseline_lines(ping: Ping) -> list[str]:
+    return [f"{_baseline_line_prefix(ping.group, ping.family)}{name}" for name in ping.names]
+
+
+def _describe_unanswered_pings(asked: list[Ping]) -> str:
+    """Return the errors of silent pings, or their number and names if they have no errors."""
+    if errors := [ping.why for ping in asked if ping.why]:
+        return "; ".join(errors)
+    names = sorted({name for ping in asked for name in ping.names[:1]})
+    shown = ", ".join(names if len(names) <= _MAX_NAMES else (*names[:_MAX_NAMES], "..."))
+    return f"{len(asked)} asked: {shown}" if shown else f"{len(asked)} asked"

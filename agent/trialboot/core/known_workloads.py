@@ -1,0 +1,99 @@
+"""Defines what a node remembers of its pods. The daemon reads it, so it imports no check."""
+
+from dataclasses import dataclass
+from hashlib import sha256
+from typing import ClassVar
+
+from trialboot.core.boot_set import Fingerprint
+from trialboot.core.timestamp import Timestamp
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class ReadyWorkload:
+    """A DaemonSet's pod or a static pod that was ready."""
+
+    STORED_AS: ClassVar[str] = "Workload"
+    SKIPS_UNKNOWN: ClassVar[bool] = True
+
+    name: str
+    revision: str
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class Application:
+    """The pods of one revision of a Deployment, StatefulSet or other owner on this node."""
+
+    LEFT_OUT: ClassVar[frozenset[str]] = frozenset({"is_task", "is_steady", "has_just_crashed"})
+
+    name: str
+    revisions: tuple[str, ...]
+    """One at most. Releases up to 0.6.0 stored several, without saying which of them worked."""
+    works: bool
+    """One of its pods is ready, and does not keep restarting."""
+    has_volumes: bool
+    is_task: bool = False
+    """Its pods never restart."""
+    is_steady: bool | None = None
+    """Whether it runs for hours without a crash; None until that is known."""
+    has_just_crashed: bool = False
+
+    @property
+    def digest(self) -> str:
+        """Its name and revision in a short form that is the same on all nodes."""
+        text = " ".join((self.name, *self.revisions))
+        return sha256(text.encode()).hexdigest()[:8]
+
+    @property
+    def crash_digest(self) -> str:
+        """The digest under which nodes ask whether it is steady, and not only whether it works."""
+        return sha256(f"{self.digest} is steady".encode()).hexdigest()[:8]
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class UsualApplicationHealth:
+    """What a node ran while it was in service."""
+
+    STORED_AS: ClassVar[str] = "UsualWork"
+    LEFT_OUT: ClassVar[frozenset[str]] = frozenset({"remembered"})
+
+    at: Timestamp
+    """When the applications were seen."""
+    applications: tuple[Application, ...] = ()
+    workloads: tuple[ReadyWorkload, ...] = ()
+    """The DaemonSets' and static pods that were ready, except those that wait for trialboot."""
+    remembered: tuple[tuple[str, Timestamp], ...] = ()
+    """The digests that had a good result and have none now, each with the time when that ended."""
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class KnownWorkloads:
+    """What the verifications have seen of this node's pods."""
+
+    STORED_AS: ClassVar[str] = "KnownWork"
+
+    fingerprint: Fingerprint | None = None
+    """The last boot set that was in service."""
+    usual: UsualApplicationHealth | None = None
+    earlier: UsualApplicationHealth | None = None
+    """The work under the boot set before that one."""
+    left_to_soak: tuple[str, ...] = ()
+
+    def before(self, fingerprint: Fingerprint) -> UsualApplicationHealth | None:
+        """Return the work from before a boot set ran; None if it is not known."""
+        return self.earlier if fingerprint == self.fingerprint else self.usual
+
+    @property
+    def has_failing_application(self) -> bool:
+        """Whether an application failed, or had just crashed, when it was last seen."""
+        present = self.usual.applications if self.usual else ()
+        return any(e.revisions and (e.has_just_crashed or not e.works) for e in present)
+
+
+def list_application_results(work: UsualApplicationHealth | None) -> dict[str, bool]:
+    """Return whether each application has worked, and whether it was steady, by the digests."""
+    results = {digest: True for digest, _ in work.remembered} if work else {}
+    for one in work.applications if work else ():
+        results[one.digest] = one.works
+        if one.is_steady is not None:
+            results[one.crash_digest] = one.is_steady
+    return results

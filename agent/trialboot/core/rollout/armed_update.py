@@ -1,0 +1,92 @@
+"""Determines which candidate is armed on this node, and whether the fleet lets a reboot try it."""
+
+from trialboot.core.facts import Unknown
+from trialboot.core.rollout.board import BoardMembership, BoardUpdate, LastAnswer, WaitingOneShot
+from trialboot.core.shared_terms import Phase
+from trialboot.core.trial.machine.second_trial import first_inconclusive_failure
+from trialboot.core.trial.next_boot import NextBoot
+from trialboot.core.trial.state import Decision, Trial, is_exempt_from_permission
+from trialboot.core.trial.values import BootTarget
+from trialboot.core.update.part import PartKind, parse_part, select_parts
+from trialboot.core.update.update import Dependency
+
+
+def armed_candidate_if_pinned(decision: Decision) -> BootTarget | None:
+    """Return the armed candidate; None if none is, or if the known-good is not pinned."""
+    trial = decision.trial
+    return trial.candidate if trial.phase is Phase.ARMED and trial.pinned else None
+
+
+def wanted_boot_set_as_fleet_candidate(next_boot: NextBoot) -> BoardUpdate | None:
+    """Return `NextBoot.wanted` as named in the fleet; None if nothing changes, or if not known."""
+    parts = next_boot.parts
+    if not parts:
+        return None
+    update = next_boot.wanted.update if isinstance(next_boot.wanted, BootTarget) else None
+    is_merged = any(parse_part(part).merged for part in parts)
+    return BoardUpdate(
+        parts=parts,
+        like=next_boot.like,
+        cni=Dependency.CNI.select(update.dependencies) if update else (),
+        unmerged=tuple(x for x in update.parts if x not in parts) if update and is_merged else (),
+        loads_firmware=bool(select_parts(parts, PartKind.FIRMWARE)),
+    )
+
+
+def is_awaiting_permission(
+    trial: Trial,
+    waiting: WaitingOneShot | Unknown | None,
+    membership: BoardMembership,
+    *,
+    asks: bool,
+) -> bool:
+    """Return whether the armed candidate waits for a reboot with permission.
+
+    It also waits if the `WaitingOneShot` record is lost, provided that this node asks the fleet
+    and never had permission for it: no reboot can have tried it, so it must not count as failed.
+    The same holds if the record is damaged, because it is deleted when the boot loader gets the
+    one-shot.
+    """
+    if trial.phase is not Phase.ARMED or trial.candidate is None:
+        return False
+    fingerprint, claim = trial.candidate.boot_set.fingerprint, membership.claim
+    if isinstance(waiting, Unknown) or (waiting and waiting.fingerprint == fingerprint):
+        return True
+    inconclusive = first_inconclusive_failure(trial, fingerprint)
+    if (
+        claim and inconclusive and claim.at < inconclusive.at
+    ):  # the first trial has used that permission
+        claim = None
+    return asks and (claim is None or claim.fingerprint != fingerprint)
+
+
+def candidate_if_armed(trial: Trial) -> BootTarget | None:
+    """Return the candidate that waits for a reboot; None if none does."""
+    return trial.candidate if trial.phase is Phase.ARMED else None
+
+
+def why_no_permission(trial: Trial, asked: LastAnswer | None, *, seen: bool) -> str:
+    """Return why a reboot would not try the armed candidate; empty if it would, or none is armed.
+
+    `seen` means that this node has seen a board, so a missing answer counts as a refusal. For a
+    node that wants a reboot without a trial, this is why it is not its turn.
+    """
+    if seen and trial.wants_reboot:
+        return _why_not_our_turn_to_reboot(asked)
+    candidate = candidate_if_armed(trial)
+    if candidate is None or not seen or is_exempt_from_permission(trial):
+        return ""
+    if asked is None or not has_fleet_answer_for_candidate(candidate, asked):
+        return "the board has not been asked yet whether it may be tried"
+    return "" if asked.permission.is_granted else asked.permission.why
+
+
+def _why_not_our_turn_to_reboot(asked: LastAnswer | None) -> str:
+    if asked is None or asked.return_turn is None:
+        return "the board has not been asked yet whose turn it is to reboot"
+    return "" if asked.return_turn.is_granted else asked.return_turn.why
+
+
+def has_fleet_answer_for_candidate(candidate: BootTarget, asked: LastAnswer | None) -> bool:
+    """Return whether the last answer is about this candidate."""
+    return asked is not None and asked.fingerprint == candidate.boot_set.fingerprint

@@ -1,0 +1,266 @@
+"""Defines what the nodes of a fleet report to one another, and what this node remembers of it.
+
+The fleet's whole state is one ConfigMap, the board. It holds settings, and an entry for each node
+that tries a candidate or has a result.
+"""
+
+from __future__ import annotations  # Python 3.10 resolves no name in quotes within tuple[...]
+
+from dataclasses import dataclass, field, replace
+from math import ceil
+from typing import ClassVar, Final
+
+from trialboot.core.board_update import BoardUpdate as BoardUpdate  # noqa: PLC0414  one place for all types
+from trialboot.core.boot_set import Fingerprint
+from trialboot.core.facts import EntryId, Unknown
+from trialboot.core.python_compat import TextEnum
+from trialboot.core.rollout.entries import Entry, Soaking
+from trialboot.core.shared_terms import Answer
+from trialboot.core.timestamp import NEVER, Timestamp, seconds_between
+
+ENOUGH: Final = 16
+"""The number of successes of one node group that stay on the board."""
+CONFIRMATION_GRACE: Final = 180.0
+"""Seconds after the end of a soak at which a node that has not confirmed it counts as silent."""
+
+
+class Gate(TextEnum):
+    """The operator's switch for the whole fleet."""
+
+    ASKS = "asks"
+    OPEN = "open"
+    CLOSED = "closed"
+
+
+@dataclass(frozen=True, slots=True)
+class Budget:
+    """How many nodes may be at risk at once."""
+
+    amount: int
+    is_percent: bool = False
+
+    def __str__(self) -> str:
+        """Return it as the board has it."""
+        return f"{self.amount}{'%' if self.is_percent else ''}"
+
+    def of(self, nodes: int) -> int:
+        """Return the number for a cluster. A share is two at least: one drain loads the other."""
+        return max(2, ceil(nodes * self.amount / 100)) if self.is_percent else self.amount
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class Rules:
+    """The operator's settings on the board."""
+
+    gate: Gate | Unknown = Gate.ASKS
+    """While the gate is unknown, no node gets permission."""
+    soak: float = 1800.0
+    """Seconds for which a node must run a change in service before it confirms its success."""
+    failures: int = 1
+    """The number of failures that stop a change proven by `ENOUGH` nodes. One stops any other."""
+    first: tuple[str, ...] = ()
+    """Patterns for the names of the nodes that may try a change which no node has proven."""
+    recall: tuple[str, ...] = ()
+    """The withdrawn parts, or their first words, such as `kernel 6.12.9-amd64`."""
+    budget: Budget | None = None
+    """None on a board without the key, where a rollout widens as it did up to 0.5.0."""
+    servers_wait: float | None = None
+    """Seconds for which a change must have run before a majority of the control plane gets it."""
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class NodeFacts:
+    """What the Node objects show. They are read only when an answer needs them."""
+
+    servers: frozenset[str] | Unknown = frozenset()
+    """The control plane nodes."""
+    unready: tuple[str, ...] = ()
+    """Those of them that are not Ready."""
+    gone: frozenset[str] = frozenset()
+    """The nodes with an entry whose Node is deleted."""
+    down: frozenset[str] = frozenset()
+    """The other nodes with an entry that are not Ready."""
+    count: int | None = None
+    """The number of Nodes; None if they were not listed, so that `gone` and `down` are empty."""
+    is_draining: bool = False
+    """This node holds the control plane's turn, and is cordoned."""
+
+
+NO_NODE_FACTS: Final = NodeFacts()
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class Board:
+    """The fleet's whole state."""
+
+    rules: Rules
+    entries: tuple[Entry, ...]
+    version: str
+    """The `resourceVersion` that was read. A write names it, and fails if it is outdated."""
+    unread: tuple[str, ...] = ()
+    """One sentence for each value that could not be read and was interpreted conservatively."""
+    size: int = 0
+    """The total size of all values, in bytes. A ConfigMap holds at most 1 MiB."""
+    nodes: NodeFacts = NO_NODE_FACTS
+
+    def entry_for_node(self, node: str) -> Entry | None:
+        """Return a node's entry; None if it has none."""
+        return next((entry for entry in self.entries if entry.node == node), None)
+
+    def with_entry(self, node: str, entry: Entry | None) -> Board:
+        """Return the board as it will be once a node has written or removed its entry."""
+        others = tuple(each for each in self.entries if each.node != node)
+        return replace(self, entries=(*others, entry) if entry else others)
+
+    @property
+    def reports(self) -> list[Entry]:
+        """The reports of all nodes. The first of each still carries its earlier ones."""
+        return [each for entry in self.entries for each in (entry, *entry.earlier)]
+
+    def reports_by(self, node: str) -> tuple[Entry, ...]:
+        """Return all reports of a node as a flat tuple."""
+        entry = self.entry_for_node(node)
+        return entry.all_reports if entry else ()
+
+    def reports_by_others(self, node: str) -> tuple[Entry, ...]:
+        """Return all reports of the other nodes as a flat tuple."""
+        return tuple(each for each in self.reports if each.node != node)
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class Permission:
+    """The answer, with its reason in one sentence."""
+
+    STORED_AS: ClassVar[str] = "Leave"
+    LEFT_OUT: ClassVar[frozenset[str]] = frozenset({"is_queued"})
+
+    answer: Answer
+    why: str
+    claims: bool = False
+    """This node must write its own `trying` entry before it may proceed."""
+    is_queued: bool = field(default=False, compare=False)
+    """The node only waits for a free turn."""
+
+    @property
+    def is_granted(self) -> bool:
+        """Whether this node may try its candidate now."""
+        return self.answer in {Answer.GO, Answer.OFF}
+
+
+# --- what this node remembers -------------------------------------------------------------------
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class ClaimedTurn:
+    """The last candidate for which this node had permission. It must report the result."""
+
+    STORED_AS: ClassVar[str] = "Claim"
+
+    fingerprint: Fingerprint
+    candidate: BoardUpdate
+    at: Timestamp
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class BoardMembership:
+    """What a node remembers of its fleet across reboots."""
+
+    STORED_AS: ClassVar[str] = "Membership"
+
+    seen: bool = False
+    """The board existed at the last poll. From then on, a missing answer counts as a refusal."""
+    looked_at: Timestamp = NEVER
+    claim: ClaimedTurn | None = None
+    has_policies: bool | None = None
+    """Whether the API server can stop a node from writing others' entries; None if not asked."""
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class WaitingOneShot:
+    """A one-shot that waits for a reboot with permission. Until then the boot loader has none."""
+
+    STORED_AS: ClassVar[str] = "Waiting"
+
+    entry: EntryId
+    fingerprint: Fingerprint
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class Recall:
+    """Why this node gives up its known-good: the board recalls a part, or its soak stays bad."""
+
+    LEFT_OUT: ClassVar[frozenset[str]] = frozenset({"trouble", "in_doubt"})
+
+    fingerprint: Fingerprint
+    part: str
+    trouble: str = ""
+    """What is wrong in the soak; empty if the operator has recalled `part`."""
+    in_doubt: bool = False
+    """A second trial is to follow."""
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class LastAnswer:
+    """The last answer, for people and metrics."""
+
+    STORED_AS: ClassVar[str] = "Asked"
+    STORED_KEYS: ClassVar[dict[str, str]] = {"permission": "leave"}
+    LEFT_OUT: ClassVar[frozenset[str]] = frozenset(
+        {
+            "soak",
+            "mistakes",
+            "recall",
+            "return_turn",
+            "must_reserve",
+            "reserved_at",
+            "was_missed",
+            "control_plane",
+            "quorum_waits",
+            "has_given_up",
+            "lacks_budget",
+            "soak_trouble",
+            "spacing",
+            "reboot_waits",
+        }
+    )
+
+    at: Timestamp
+    permission: Permission
+    fingerprint: Fingerprint | None = None
+    """The candidate for which permission was requested; None if nothing waits."""
+    candidate: BoardUpdate | None = None
+    entries: tuple[Entry, ...] = ()
+    """The fleet's reports on this candidate."""
+    soak: float = 0.0
+    """As in `Rules`."""
+    mistakes: tuple[str, ...] = ()
+    """As `Board.unread`."""
+    recall: Recall | None = None
+    return_turn: Permission | None = None
+    """Whether it is this node's turn for the reboot in `Trial.wants_reboot`; None without one."""
+    must_reserve: bool = False
+    """`may-reboot` may only say yes once this node has reserved its turn."""
+    reserved_at: Timestamp = NEVER
+    """When the reservation was last renewed; empty without one."""
+    was_missed: bool = False
+    """A reboot has not tried the candidate, so the next one needs a reservation in any case."""
+    control_plane: bool = False
+    """This is a control plane node, so each reboot needs the control plane's turn."""
+    quorum_waits: str = ""
+    """Why that turn is not free; or empty."""
+    reboot_waits: str = ""
+    """Why broken nodes keep this node from any reboot; or empty."""
+    has_given_up: bool = False
+    """Reboots keep missing the candidate, so this node asks for no more."""
+    lacks_budget: bool = False
+    """The board has no `budget`."""
+    soak_trouble: str = ""
+    """What does not work on this node since it passed its trial; or empty."""
+    spacing: float = 0.0
+    """Seconds until the next poll that nobody waits for. It is 0 in a small cluster."""
+
+
+def is_soak_confirmation_overdue(entry: Entry, soak: float, now: Timestamp) -> bool:
+    """Return whether a node's soak is over, and it has neither confirmed it nor said why not."""
+    is_due = seconds_between(entry.at, now) >= soak + CONFIRMATION_GRACE
+    return isinstance(entry, Soaking) and not entry.why and is_due

@@ -1,0 +1,37 @@
+"""Distinguishes a `may-reboot` that is polled from one that a reboot follows."""
+
+from dataclasses import dataclass
+from typing import ClassVar, Final
+
+from trialboot.core.timestamp import NEVER, Timestamp, seconds_between
+
+LONGEST_GAP: Final = 150.0
+"""Seconds without a question that end a series. kured asks each minute."""
+POLLED_AFTER: Final = 300.0
+"""Seconds from the first yes of a series after which no reboot is expected any more."""
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class MayRebootPolls:
+    """The current series of questions."""
+
+    STORED_AS: ClassVar[str] = "Questions"
+
+    first_yes: Timestamp = NEVER
+    last: Timestamp = NEVER
+
+
+def count_may_reboot_poll(
+    before: MayRebootPolls, now: Timestamp, *, is_yes: bool
+) -> MayRebootPolls:
+    """Return the series after one more question."""
+    first_yes = before.first_yes if seconds_between(before.last, now) < LONGEST_GAP else NEVER
+    return MayRebootPolls(first_yes=first_yes or (now if is_yes else NEVER), last=now)
+
+
+def is_may_reboot_polled(before: MayRebootPolls, now: Timestamp) -> bool:
+    """Return whether the caller has kept asking for a long time after a yes."""
+    return (
+        seconds_between(count_may_reboot_poll(before, now, is_yes=True).first_yes, now)
+        >= POLLED_AFTER
+    )

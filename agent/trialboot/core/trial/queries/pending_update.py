@@ -1,0 +1,98 @@
+"""Tracks since when this node has had an update that it does not run, and why."""
+
+from collections.abc import Mapping
+from dataclasses import dataclass
+from typing import ClassVar, Final
+
+from trialboot.core.facts import Unknown
+from trialboot.core.python_compat import TextEnum
+from trialboot.core.timestamp import Timestamp
+from trialboot.core.trial.next_boot import NextBoot
+from trialboot.core.trial.queries.wait_sentences import describe_as_behind
+from trialboot.core.trial.queries.waits import WaitKind, list_update_waits
+from trialboot.core.trial.state import Trial
+from trialboot.core.trial.values import BootTarget
+
+
+class Wait(TextEnum):
+    """Why a node does not run its update. Records and metrics use these names: keep them."""
+
+    REBOOT = "reboot"
+    """Nothing holds it back, but nobody has rebooted the node."""
+    FLEET = "fleet"
+    HOLD = "hold"
+    REFUSED = "refused"
+    """A pre-check has failed."""
+    OBSTACLE = "obstacle"
+    """This host cannot try it."""
+    TRIAL = "trial"
+    """A trial or its rollback is under way."""
+    DOUBT = "doubt"
+    """It waits for its second trial."""
+    FAILED = "failed"
+    RECALLED = "recalled"
+    STRANDED = "stranded"
+    UNKNOWN = "unknown"
+    """What runs, or what would boot, is not known."""
+
+
+_LABELS: Final[Mapping[WaitKind, Wait]] = {
+    WaitKind.REPORT_ONLY: Wait.OBSTACLE,
+    WaitKind.STRANDED: Wait.STRANDED,
+    WaitKind.STRANDED_OFF_KNOWN_GOOD: Wait.STRANDED,
+    WaitKind.TRIAL: Wait.TRIAL,
+    WaitKind.ROLLBACK: Wait.TRIAL,
+    WaitKind.HOLD: Wait.HOLD,
+    WaitKind.SECOND_TRIAL: Wait.DOUBT,
+    WaitKind.RECALLED: Wait.RECALLED,
+    WaitKind.FAILED: Wait.FAILED,
+    WaitKind.OBSTACLE: Wait.OBSTACLE,
+    WaitKind.REFUSED: Wait.REFUSED,
+    WaitKind.FLEET: Wait.FLEET,
+}
+"""The released name of each reason that can keep a node from a known update."""
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class PendingUpdate:
+    """An update that is installed and does not run."""
+
+    STORED_AS: ClassVar[str] = "Behind"
+    SKIPS_UNKNOWN: ClassVar[bool] = True
+
+    since: Timestamp
+    """When the node fell behind. Neither a newer update nor a failed trial changes it."""
+    release: str
+    """The kernel release of the newest update; empty if it is not known."""
+    reason: Wait
+    why: str
+
+
+def track_pending_update(
+    before: PendingUpdate | None,
+    trial: Trial,
+    next_boot: NextBoot,
+    *,
+    no_permission: str = "",
+    clock_is_right: bool = True,
+) -> PendingUpdate | None:
+    """Return the record after a snapshot or a decision; None if the node is up to date."""
+    wanted, running = next_boot.wanted, next_boot.running
+    since = before.since if before else next_boot.taken_at
+    if clock_is_right:  # it may have been ahead when the node fell behind
+        since = min(since, next_boot.taken_at)
+    release = wanted.boot_set.release if isinstance(wanted, BootTarget) else ""
+    if isinstance(wanted, Unknown) or isinstance(running, Unknown):
+        why = next(each.why for each in (wanted, running) if isinstance(each, Unknown))
+        unknown = PendingUpdate(since=since, release=release, reason=Wait.UNKNOWN, why=why)
+        return unknown if before or trial.pinned or next_boot.evidence else None
+    # Under a pin, the next reboot leaves whatever is not the known-good.
+    stays = not trial.pinned or trial.known_good == running.boot_set
+    if wanted.boot_set == running.boot_set and stays:
+        return None
+    for wait in list_update_waits(trial, wanted, no_permission):
+        why = describe_as_behind(wait)
+        return PendingUpdate(since=since, release=release, reason=_LABELS[wait.kind], why=why)
+    return PendingUpdate(
+        since=since, release=release, reason=Wait.REBOOT, why="it waits for a reboot"
+    )

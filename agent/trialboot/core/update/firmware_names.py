@@ -1,0 +1,54 @@
+"""Names changed firmware and microcode by content: `firmware PATH HASH`, `microcode CPU REV`.
+
+These names are equal on all hosts, and stay the same from one kernel to the next.
+"""
+
+from collections.abc import Iterable
+from typing import Final
+
+from trialboot.core.facts import Unknown
+from trialboot.core.shared_terms import SHOWN_DIGITS
+from trialboot.core.update.change import Change, Kind
+from trialboot.core.update.part import GONE, Part, PartKind
+from trialboot.core.update.snapshot import BootDetail
+
+_MAY_BE_USED: Final = frozenset({Kind.FIRMWARE_USED, Kind.FIRMWARE_NOT_KNOWN})
+
+
+def name_used_firmware(after: BootDetail, rows: Iterable[Change]) -> list[str]:
+    """Name the changed files that a driver of either boot requests, or may request."""
+    return name_firmware_files(after, (row.subject for row in rows if row.kind in _MAY_BE_USED))
+
+
+def name_firmware_files(boot: BootDetail, paths: Iterable[str]) -> list[str]:
+    """Name these files as a boot set has them."""
+    files = dict(boot.firmware.files)
+    return [name_firmware_file(path, files.get(path, GONE)) for path in paths]
+
+
+def name_firmware_file(path: str, content: str) -> str:
+    """Name a file by the hash of its content."""
+    return str(Part(PartKind.FIRMWARE, path, content[:SHOWN_DIGITS]))
+
+
+def name_microcode_revision(boot: BootDetail) -> str:
+    """Name the revision that a boot set has for this processor."""
+    processor, _, revision = boot.microcode_revision.rpartition(" ")
+    return str(Part(PartKind.MICROCODE, processor, revision))
+
+
+def find_changed_microcode_files(before: BootDetail, after: BootDetail) -> dict[str, str]:
+    """Return each vendor's file that differs between two initrds, with its new hash."""
+    if isinstance(before.microcode, Unknown) or isinstance(after.microcode, Unknown):
+        return {}
+    new = dict(after.microcode)
+    changed = sorted({*before.microcode} ^ {*after.microcode})
+    return {name: new.get(name, GONE)[:SHOWN_DIGITS] for name, _ in changed}
+
+
+def name_changed_microcode(before: BootDetail, after: BootDetail) -> list[str]:
+    """Name this processor's new revision or, if that is not known, each changed file."""
+    files, revision = find_changed_microcode_files(before, after), after.microcode_revision
+    if files and revision:
+        return [] if revision == before.microcode_revision else [name_microcode_revision(after)]
+    return [str(Part(PartKind.MICROCODE, name, content)) for name, content in files.items()]

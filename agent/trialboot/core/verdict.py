@@ -1,0 +1,176 @@
+"""Defines checks and the verdict (sound, worse or unsure) that is made from them."""
+
+from collections.abc import Iterable, Sequence
+from dataclasses import dataclass
+from typing import ClassVar, Final, NamedTuple
+
+from trialboot.core.check_name import CheckName
+from trialboot.core.facts import ProgramSize
+from trialboot.core.python_compat import TextEnum
+from trialboot.core.shared_terms import Outcome
+
+MAX_REASONS: Final = 12
+"""The maximum number of sentences shown for one check; the rest are only counted."""
+NOT_TRIED: Final = "not tried: "
+"""The prefix of a reason that does not count against the boot."""
+NOT_IN_BASELINE: Final = "the baseline has nothing of the kind"
+"""Why a check of the baseline is idle."""
+
+
+class CheckAnswer(TextEnum):
+    """The answer of one check. `no_verdict` is neither good nor bad: it could not be decided."""
+
+    PASS = "pass"  # noqa: S105  an answer, not a password
+    FAIL = "fail"
+    NO_VERDICT = "no_verdict"
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class Check:
+    """One question about the booted system, with its answer and the reasons for it.
+
+    While a boot is watched, a check passes if nothing counts against the boot. At the end,
+    `mark_untested_checks` uses `idle` and `untried` to decide whether the check really passed.
+    """
+
+    STORED_KEYS: ClassVar[dict[str, str]] = {"conclusive": "proof", "may_recover": "mends"}
+    LEFT_OUT: ClassVar[frozenset[str]] = frozenset(
+        {"idle", "untried", "clear", "is_proof", "is_busy", "is_runtime_only", "refusals"}
+    )
+
+    name: str
+    """A `CheckName`, or the name of a check from another release."""
+    answer: CheckAnswer
+    reasons: tuple[str, ...] = ()
+    """Sentences for the operator: place, role, before, now. They are shown unchanged."""
+    notes: tuple[str, ...] = ()
+    """Differences that are harmless."""
+    broken: tuple[str, ...] = ()
+    """The subjects of the items that do not hold; empty for checks outside the baseline."""
+    state: str = ""
+    """Text that must stay the same for the node to count as settled, if passing is not enough."""
+    waits: bool = False
+    """Undecided because something may still appear. Its absence at the deadline is not a fault."""
+    conclusive: bool = False
+    """A failure that time does not cure, such as a program that the kernel refuses."""
+    may_recover: bool = False
+    """A failure that will end, or turn into a different one, before `OVERTIME` has passed."""
+    idle: str = ""
+    """Why there was nothing to check: the check is off, or this node has nothing of the kind."""
+    untried: tuple[str, ...] = ()
+    """What should have been checked, but could not be tried."""
+    clear: tuple[str, ...] = ()
+    """The broken subjects whose cause is clear, so that waiting for long would not help."""
+    is_proof: bool = False
+    """The kernel or the node itself shows this failure. What is late or silent is no proof."""
+    is_busy: bool = False
+    """Work that this check waits for visibly goes on, such as a pull or a driver's build."""
+    is_runtime_only: bool = False
+    """All that is broken may have been set up by hand, so that any reboot loses it."""
+    refusals: tuple[str, ...] = ()
+    """The reasons that quote a refusal by the kernel. They explain the other failures."""
+
+
+def is_check_idle(check: Check) -> bool:
+    """Return whether a check had nothing to look at: it has no verdict and gives no reason."""
+    return check.answer is CheckAnswer.NO_VERDICT and not check.reasons
+
+
+def broken_subjects(checks: Iterable[Check]) -> set[str]:
+    """Return the subjects of the broken items; for a check outside the baseline, its name."""
+    failed = [check for check in checks if check.answer is CheckAnswer.FAIL]
+    return {subject for check in failed for subject in check.broken or (check.name,)}
+
+
+def works_without_runtime_setup(checks: Sequence[Check]) -> bool:
+    """Return whether a node lacks only what any reboot loses, and its pings were judged too."""
+    rest = [check for check in checks if not check.is_runtime_only]
+    return not broken_subjects(rest) and any(check.name == CheckName.PROOF for check in rest)
+
+
+class Finding(NamedTuple):
+    """One baseline item that does not hold: its subject, and the sentence about it."""
+
+    subject: str
+    words: str
+
+
+def make_check(
+    name: CheckName,
+    failed: Sequence[Finding] = (),
+    notes: Sequence[str] = (),
+    undecided: Sequence[str] = (),
+    *,
+    idle: str = "",
+    state: str = "",
+    waits: bool = False,
+    conclusive: bool = False,
+) -> Check:
+    """Build a check: it fails if anything `failed`; otherwise `undecided` leaves it open."""
+    answer = (
+        CheckAnswer.FAIL if failed else CheckAnswer.NO_VERDICT if undecided else CheckAnswer.PASS
+    )
+    return Check(
+        name=name,
+        answer=answer,
+        reasons=(
+            *truncate_reasons([one.words for one in failed], f"the check «{name}»"),
+            *undecided,
+        ),
+        notes=tuple(notes),
+        broken=tuple(finding.subject for finding in failed),
+        state=state,
+        waits=waits and answer is CheckAnswer.NO_VERDICT,
+        conclusive=conclusive,
+        idle=idle,
+    )
+
+
+def truncate_reasons(words: Sequence[str], of: str) -> tuple[str, ...]:
+    """Return the first `MAX_REASONS` sentences, and how many more there are."""
+    left = len(words) - MAX_REASONS
+    more = [f"... and {left} more of {of}"] if left > 0 else []
+    return (*words[:MAX_REASONS], *more)
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class Verdict:
+    """The judgement of one boot."""
+
+    LEFT_OUT: ClassVar[frozenset[str]] = frozenset(
+        {"elsewhere", "in_doubt", "kernel_errors", "rests_on_log", "shared_errors", "is_bearable"}
+    )
+
+    outcome: Outcome
+    reasons: tuple[str, ...]
+    """The cause comes first, except in verdicts of 0.6.0 and older: see `core.failure_cause`."""
+    checks: tuple[Check, ...] = ()
+    notes: tuple[str, ...] = ()
+    evidence: tuple[str, ...] = ()
+    """What may explain the reasons, though no check judges it: log lines, missing modules."""
+    headroom: tuple[ProgramSize, ...] = ()
+    """The programs that took the verifier the most instructions, the largest first."""
+    refused_programs: str = ""
+    """`Manifest.seen` of the CNI's programs, if this kernel refuses one and that is conclusive."""
+    elsewhere: bool = False
+    """It is worse, but all that is broken may have its cause outside this node."""
+    is_bearable: bool = False
+    """It is worse for a cause on this node, but this boot broke nothing that the node needs."""
+    in_doubt: bool = False
+    """It is worse, but no failure is proof."""
+    kernel_errors: tuple[str, ...] = ()
+    """The kernel's lines that count against this boot. The first reasons quote them."""
+    rests_on_log: bool = False
+    """The failure is conclusive only because of `kernel_errors`."""
+    shared_errors: tuple[str, ...] = ()
+    """After a rollback: the `kernel_errors` of the failed trial that this boot logs too."""
+
+
+def is_verdict_without_api_server(verdict: Verdict) -> bool:
+    """Return whether a verdict that is not sound was made without the API server."""
+    return verdict.outcome is not Outcome.SOUND and any(
+        (check.name == CheckName.CLUSTER and check.answer is CheckAnswer.FAIL)
+        or (check.answer is CheckAnswer.NO_VERDICT and bool(check.reasons))
+        for check in verdict.checks
+        if check.name in {CheckName.CLUSTER, CheckName.NODE}
+    )

@@ -1,1 +1,0 @@
-"""Decides whether a boot keeps what the node promises."""

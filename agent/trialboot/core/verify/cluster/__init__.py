@@ -1,1 +1,0 @@
-"""Checks what the API server reports of the node and its pods."""

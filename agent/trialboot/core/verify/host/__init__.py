@@ -1,1 +1,0 @@
-"""Checks the host's devices, mounts and kernel, and judges the operator's checks."""

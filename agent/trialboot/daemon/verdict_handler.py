@@ -1,0 +1,204 @@
+"""Runs the verification of this boot's network, and passes each verdict on to the trial."""
+
+from collections.abc import Callable
+from typing import Final
+
+from trialboot.core.errors import TrialbootError
+from trialboot.core.shared_terms import Outcome
+from trialboot.core.trial.events import Judgement
+from trialboot.core.trial.execution.verdict_timing import (
+    SHORTEST_PAUSE,
+    is_repeated_sound_verdict,
+    is_verdict_valid_during_shutdown,
+    make_judgement_for_worker_failure,
+    may_retry_after_worker_failure,
+    needs_recheck_when_api_returns,
+    seconds_to_next_verification,
+    verification_began_too_early,
+)
+from trialboot.daemon import journal
+from trialboot.daemon.bus import ask_systemd, is_going_down
+from trialboot.daemon.loop import DueTime
+from trialboot.daemon.scheduler import CANCELED, DaemonContext, Worker
+from trialboot.daemon.settings import CurrentConfig
+from trialboot.daemon.snapshots import SnapshotScheduler
+from trialboot.daemon.trial import TrialRunner
+from trialboot.daemon.verifications import VerificationTimes
+from trialboot.records import status_records, verdict_records
+
+BOOT_CHECK: Final = "trialboot-boot-check.service"
+VERIFY: Final = "trialboot-verify.service"
+KEEP_OBJECTS: Final = "trialboot-keep-objects.service"
+"""Keeps the CNI's compiled programs for the load test of the next boot; its result is not used."""
+QUIET_ROUNDS: Final = 3
+"""While nothing changes, only one in so many verdicts is followed by other workers."""
+
+
+class VerdictHandler:
+    """Handles the result of a verification; `verifications` schedules the next one."""
+
+    def __init__(
+        self,
+        tools: DaemonContext,
+        snapshots: SnapshotScheduler,
+        runner: TrialRunner,
+        settings: CurrentConfig,
+    ) -> None:
+        self._host, self._bus, self._publisher, scheduler = tools
+        self._snapshots = snapshots
+        self._runner = runner
+        self._settings = settings
+        self.verifications = VerificationTimes(self._host, self._first_verification_delay)
+        self.worker = Worker(
+            VERIFY,
+            self.verifications.due,
+            self._on_verification_ended,
+            # A package run changes the network. But the first verdict on a boot, and any that can
+            # end a trial, do not wait for the run to end, because the node has no pods until then.
+            must_wait=lambda: runner.verdict_can_wait and snapshots.has_unsettled_changes,
+            on_start=self._on_verification_started,
+        )
+        scheduler.add_worker(self.worker)
+        self._keep_objects = DueTime(self._host)
+        scheduler.add_worker(Worker(KEEP_OBJECTS, self._keep_objects, may_be_masked=True))
+        scheduler.reconcilers.append(self._verify_again_once_boot_is_known)
+        runner.node.listeners.append(self._verify_again_if_api_server_is_back)
+        self.add_suspects: Callable[[Judgement], Judgement] = lambda judgement: judgement
+        """Adds the packages that may have caused a verdict. Only the history knows them."""
+        self._began_unknown = False
+        """The verification may have begun before the running boot set was known."""
+        self._cancellations = 0
+        """How many verifications were stopped since the last verdict."""
+        self._was_cut_off = False
+        """The last attempt to reach the API server has failed."""
+        self._quiet_rounds = 0
+        """How many routine verdicts in a row have brought nothing new."""
+
+    def _on_verification_ended(self, result: str) -> None:
+        """Pass on the verdict of a verification, unless it must be repeated."""
+        judgement = self._read_verification_result(result)
+        if judgement is None:
+            self._discard_judgement_and_reverify(SHORTEST_PAUSE)
+            return
+        self._cancellations = 0
+        trial = self._runner.decision.trial
+        if verification_began_too_early(
+            self._runner.judged_trial, self._runner.boot, began_unknown=self._began_unknown
+        ):
+            journal.log("what runs was not known when this verification began: once more")
+            self._discard_judgement_and_reverify(0)
+            return
+        journal.log_verdict(judgement.verdict)
+        if not self._host.exists(status_records.BOOT_DURATION):
+            self._store_boot_duration()
+        self._runner.process_event(self.add_suspects(judgement))
+        repeat = self._settings.config.verify.repeat_seconds
+        unlearned = verdict_records.UNLEARNED.load(self._host)
+        is_broken = bool(self._runner.decision.trial.broken)
+        self.verifications.record_end(
+            seconds_to_next_verification(repeat, unlearned, is_broken=is_broken)
+        )
+        is_quiet = (
+            self.verifications.is_routine
+            and not self._publisher.trouble_lines
+            and is_repeated_sound_verdict(
+                trial, self._runner.decision.trial, self._runner.next_boot
+            )
+        )
+        self._quiet_rounds = self._quiet_rounds + 1 if is_quiet else 0
+        if self._quiet_rounds % QUIET_ROUNDS == 0:
+            self._start_workers_after(judgement)
+
+    def _start_workers_after(self, judgement: Judgement) -> None:
+        """Keep the CNI's programs, and look for changes that no hook or watch has reported."""
+        if judgement.verdict.outcome is Outcome.SOUND:
+            self._keep_objects.mark()
+        # A package run delays snapshots, but it may never end. While the running boot set is
+        # unknown, a trial may be in progress, and needs the snapshot.
+        if (
+            not self._snapshots.runs.active_package_manager
+            or not self._runner.is_running_boot_set_known
+        ):
+            self._snapshots.due.mark()
+
+    def _verify_again_if_api_server_is_back(self, result: str) -> None:
+        """Verify again if the API server is back, and this boot was not sound without it."""
+        answered = result == "done"
+        is_back, self._was_cut_off = answered and self._was_cut_off, not answered
+        trial = self._runner.decision.trial
+        if is_back and not self.worker.run and needs_recheck_when_api_returns(trial):
+            journal.log("the API server answers again: this boot is judged once more")
+            self.verifications.request()
+
+    def _read_verification_result(self, result: str) -> Judgement | None:
+        """Return the judgement, or an unsure one if there is none; None to verify again."""
+        record = verdict_records.JUDGEMENT.load(self._host)
+        judgement = record if result == "done" and isinstance(record, Judgement) else None
+        if not is_verdict_valid_during_shutdown(judgement) and is_going_down(self._bus):
+            journal.log("the system goes down: what was being verified is not judged")
+            return None
+        if judgement:
+            self._publisher.clear_trouble("verify")
+            return judgement
+        why = self._publisher.add_worker_trouble("verify", result, record)
+        is_canceled = result == CANCELED
+        self._cancellations += is_canceled
+        is_excused = may_retry_after_worker_failure(
+            self._runner.judged_trial,
+            cancellations=self._cancellations if is_canceled else 0,
+            seconds_left=self._settings.config.verify.deadline_seconds - self._host.uptime(),
+        )
+        return (
+            None
+            if is_excused
+            else make_judgement_for_worker_failure(self._runner.boot, self._host.timestamp(), why)
+        )
+
+    def _store_boot_duration(self) -> None:
+        """Store how long this boot took, from power-on to its first verdict."""
+        try:
+            seconds = self._bus.firmware_and_loader_seconds() + self._host.uptime()
+            status_records.BOOT_DURATION.save(self._host, seconds)
+        except TrialbootError as error:
+            journal.log(f"not known how long this boot took: {error}")
+
+    def _discard_judgement_and_reverify(self, pause: float) -> None:
+        """Delete the stored judgement, for which boot-check waits, and verify after a pause.
+
+        At a shutdown this boot's last verdict takes its place: the CNI's objects are kept by it.
+        """
+        trial, boot = self._runner.decision.trial, self._runner.boot
+        if trial.judged and trial.boot == boot and is_going_down(self._bus):
+            last = Judgement(boot=boot, at=self._host.timestamp(), verdict=trial.judged)
+            verdict_records.JUDGEMENT.save(self._host, last)
+        else:
+            verdict_records.delete_stored_verdict(self._host)
+        self.verifications.record_end(pause)
+
+    def _on_verification_started(self) -> None:
+        self._began_unknown = not self._runner.is_running_boot_set_known
+        self.verifications.record_start()
+        self._publisher.write_state_file()
+
+    def _verify_again_once_boot_is_known(self) -> None:
+        if self._began_unknown and self._runner.is_running_boot_set_known and not self.worker.run:
+            self._began_unknown = False
+            self.verifications.request()
+
+    def _first_verification_delay(self) -> float:
+        """Return how many seconds the first verification may wait for system startup to finish.
+
+        It waits only as long as that delays no verdict: there is none before
+        `minimum_settle_seconds` of uptime. If boot-check is running, startup waits for the
+        verdict, so the verification must not wait for startup.
+        """
+        bus = self._bus
+        if ask_systemd(
+            lambda: bus.has_startup_finished() or bus.unit_job_path(BOOT_CHECK),
+            "the system has started",
+            otherwise=True,
+        ):
+            return 0.0
+        times = self._settings.config.verify
+        latest = max(times.minimum_settle_seconds - times.settle_seconds, 0.0)
+        return latest - self._host.uptime()

@@ -1,0 +1,172 @@
+"""Compares the applications that fail under an update with how they fare without it.
+
+A node with the update lists the digests of its failing applications on the board. The nodes that
+have run the same revisions without the update, the control group, answer with a
+`ComparisonReport`. So no node reads another's pods, and a healthy cluster writes nothing.
+"""
+
+from collections.abc import Iterator
+from dataclasses import replace
+from hashlib import sha256
+from typing import Final
+
+from trialboot.core.board_update import BoardUpdate
+from trialboot.core.known_workloads import list_application_results
+from trialboot.core.rollout.board import Board
+from trialboot.core.rollout.entries import (
+    CONTROL,
+    ComparisonReport,
+    Entry,
+    Failed,
+    Passed,
+    Soaking,
+)
+from trialboot.core.timestamp import Timestamp, seconds_between
+from trialboot.features.fleet.rules.board_entry import ThisNode
+from trialboot.features.fleet.rules.report_evidence import (
+    DAY,
+    RECENT_DAYS,
+    find_kernel_release,
+    list_blamed_applications,
+    shares_part,
+)
+from trialboot.features.fleet.rules.soak import FailingApplication, SoakObservation
+
+MAX_FAILING: Final = 16
+MAX_ANSWERS: Final = 32
+"""The most digests in a list of a soak's report or a `ComparisonReport`: entries are small."""
+PAST_LASTS: Final = RECENT_DAYS * DAY
+"""Seconds on an update after which a node's time before it is no control: too much has changed."""
+_MAX_NAMES: Final = 3
+
+
+def compare_with_nodes_without_update(
+    board: Board, candidate: BoardUpdate, seen: SoakObservation, *, is_past_stale: bool = False
+) -> SoakObservation:
+    """Return an observation with what its failing applications say about the update.
+
+    One that has worked without the update is blamed on it. If its failure has another possible
+    cause, it only keeps the node at risk. One that has never worked says nothing. With
+    `is_past_stale`, what only this node remembers is too old to blame the update.
+    """
+    if not seen.failing:
+        return seen
+    worked, broken = _collect_answers(board)
+    # The node that gave an answer may have forgotten it since, or be gone.
+    known = {
+        d
+        for e in board.reports
+        if shares_part(e, candidate.parts)
+        for d in list_blamed_applications(e)
+    }
+    update = _digest_update(candidate)
+    confirmed = [
+        one for one in seen.failing if one.digest in known or one.digest + update in worked
+    ]
+    worse = [one for one in seen.failing if one.worked_before or one in confirmed]
+    blamed = [
+        one
+        for one in (confirmed if is_past_stale else worse)
+        if not (one.has_other_cause or one.digest + update in broken)
+    ]
+    return replace(
+        seen,
+        trouble=seen.trouble or _describe_failures(blamed),
+        risk=_describe_failures(worse),
+        # Their order must not depend on `broken`, or an answer would displace its own question.
+        failing=tuple(sorted(seen.failing, key=lambda one: one not in worse)[:MAX_FAILING]),
+        blamed=tuple(sorted(one.digest for one in blamed[:MAX_FAILING])),
+    )
+
+
+def is_last_soak_long_ago(board: Board, this: ThisNode, now: Timestamp) -> bool:
+    """Return whether a node is past the first soak of its last update, and got that long ago."""
+    claim, good = this.claim, this.trial.known_good
+    if not (claim and good) or good.fingerprint != claim.fingerprint:
+        return False
+    soaks = any(isinstance(e, Soaking) and not e.since for e in board.reports_by(this.node))
+    return not soaks and seconds_between(claim.at, now) >= PAST_LASTS
+
+
+def build_comparison_report(
+    board: Board, this: ThisNode, now: Timestamp
+) -> ComparisonReport | None:
+    """Return this node's answers, except those that others have given; None without any."""
+    results = dict(_list_answers(board, this, now))
+    if not results:
+        return None
+    given_worked, given_broken = _collect_answers(board.with_entry(this.node, None))
+    worked = sorted({key for key, works in results.items() if works} - given_worked)
+    broken = sorted({key for key, works in results.items() if not works} - given_broken)
+    report = ComparisonReport(
+        node=this.node,
+        at=next((e.at for e in board.reports_by(this.node) if is_comparison_report(e)), now),
+        candidate=CONTROL,
+        worked=tuple(worked[:MAX_ANSWERS]),
+        broken=tuple(broken[:MAX_ANSWERS]),
+    )
+    return report if worked or broken else None
+
+
+def is_comparison_report(report: Entry) -> bool:
+    """Return whether a report holds a node's answers, and is about no update of its own."""
+    return isinstance(report, ComparisonReport)
+
+
+def _list_answers(board: Board, this: ThisNode, now: Timestamp) -> Iterator[tuple[str, bool]]:
+    """Yield the key of each question that this node can answer, and whether it has worked."""
+    for report in board.reports_by_others(this.node):
+        if isinstance(report, Passed) and report.failing:
+            results = _list_results_without(board, this, report, now)
+            update = _digest_update(report.candidate)
+            yield from ((one + update, results[one]) for one in report.failing if one in results)
+
+
+def _list_results_without(
+    board: Board, this: ThisNode, report: Entry, now: Timestamp
+) -> dict[str, bool]:
+    """Return how applications fared here at a time when the node surely lacked an update."""
+    work, trial = this.work, this.trial
+    if this.claim and shares_part(report, this.claim.candidate.parts):
+        past, is_stale = (
+            work.before(this.claim.fingerprint),
+            is_last_soak_long_ago(board, this, now),
+        )
+        return {
+            one: works
+            for one, works in list_application_results(past).items()
+            if not (works and is_stale)
+        }
+    results = list_application_results(work.usual)
+    for own in board.reports_by(this.node):  # two kernels with one bug must not excuse each other
+        if isinstance(own, Passed) or (isinstance(own, Failed) and own.unwell):
+            results = {one: works for one, works in results.items() if one not in own.blamed}
+    kernel = find_kernel_release(report.candidate)
+    boot_sets = (trial.running and trial.running.boot_set, trial.known_good, trial.previous)
+    if kernel and trial.running and all(one.release != kernel for one in boot_sets if one):
+        return {
+            one: True for one, works in list_application_results(work.earlier).items() if works
+        } | results
+    awaits_it = isinstance(this.wanted, BoardUpdate) and shares_part(report, this.wanted.parts)
+    return results if awaits_it else {}
+
+
+def _collect_answers(board: Board) -> tuple[set[str], set[str]]:
+    """Return the keys that any node reports as `worked`, and as `broken`."""
+    reports = [each for each in board.reports if isinstance(each, ComparisonReport)]
+    return {key for e in reports for key in e.worked}, {key for e in reports for key in e.broken}
+
+
+def _digest_update(candidate: BoardUpdate) -> str:
+    return sha256("\n".join(sorted(candidate.parts)).encode(errors="replace")).hexdigest()[:4]
+
+
+def _describe_failures(applications: list[FailingApplication]) -> str:
+    """Name the first applications. A count would change the node's entry with each further one."""
+    unmounted = [one for one in applications if one.awaits_volume]
+    names = ", ".join([*{one.name: None for one in unmounted or applications}][:_MAX_NAMES])
+    if unmounted:
+        return f"pods with volumes do not start: {names}"
+    if applications and all(one.is_crash for one in applications):
+        return f"applications have crashed that were steady without the update: {names}"
+    return names and f"applications are not ready, or keep restarting: {names}"

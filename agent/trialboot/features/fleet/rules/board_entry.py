@@ -1,0 +1,462 @@
+"""Derives this node's entry on the board from its trial.
+
+The entry holds the new reports and the earlier ones that are still valid. A failure stays valid
+until the operator withdraws it. If space is short, the newest failures are kept first and
+successes last.
+"""
+
+from collections.abc import Iterable, Iterator, Sequence
+from dataclasses import dataclass, field, replace
+from functools import lru_cache
+from typing import Final
+
+from trialboot.core.facts import Unknown
+from trialboot.core.known_workloads import KnownWorkloads
+from trialboot.core.rollout.armed_update import (
+    candidate_if_armed,
+    wanted_boot_set_as_fleet_candidate,
+)
+from trialboot.core.rollout.board import ENOUGH, Board, BoardUpdate, ClaimedTurn, Gate
+from trialboot.core.rollout.entries import (
+    ComparisonReport,
+    Entry,
+    Failed,
+    Passed,
+    Proven,
+    RehearsalFailed,
+    Rejected,
+    Requested,
+    Soaking,
+    Stalled,
+    Trying,
+    Undecided,
+)
+from trialboot.core.shared_terms import Outcome, Phase, ReportKind, short_fingerprint
+from trialboot.core.timestamp import NEVER, Timestamp
+from trialboot.core.trial.boot_end import BootEnd
+from trialboot.core.trial.machine.probation import why_crashes_block_fleet
+from trialboot.core.trial.machine.second_trial import open_inconclusive_failures
+from trialboot.core.trial.next_boot import NextBoot
+from trialboot.core.trial.state import Trial
+from trialboot.core.update.pre_checks import objection_for_change
+from trialboot.features.fleet.rules.board_format import MAX_BYTES, serialize_entry
+from trialboot.features.fleet.rules.broken_nodes import build_boot_report, is_boot_report
+from trialboot.features.fleet.rules.decision import is_unexpired_reboot_request
+from trialboot.features.fleet.rules.etcd_quorum import is_quorum_turn, new_quorum_turn
+from trialboot.features.fleet.rules.recall import (
+    is_report_on_non_trial_reboot,
+    own_report_on_non_trial_reboot,
+)
+from trialboot.features.fleet.rules.report_evidence import (
+    RECENT_DAYS,
+    count_days_with_update,
+    count_distinct_nodes,
+    find_kernel_part,
+    gather_evidence,
+    is_confirmed_success,
+    is_firmware_due_alone,
+    is_soak_waiting_for_load,
+    list_blamed_applications,
+)
+from trialboot.features.fleet.rules.soak import (
+    SoakObservation,
+    is_success_still_checked,
+    restart_age_after_reset,
+    stop_rechecking_success,
+)
+from trialboot.features.fleet.rules.suspects import (
+    is_report_withdrawn,
+    is_retried_without_firmware,
+)
+from trialboot.features.fleet.rules.trial_report import LEAVE_LASTS as LEAVE_LASTS  # noqa: PLC0414  part of this interface
+from trialboot.features.fleet.rules.trial_report import (
+    build_failure_report,
+    build_trial_result_report,
+    build_trial_started_report,
+)
+from trialboot.features.fleet.rules.without_budget import is_budget_unlimited
+
+MAX_SUCCESSES: Final = 4
+"""The successes that an entry keeps, for nodes that are a few updates behind."""
+CROWDED: Final = 450_000
+"""The size of a board, in bytes, above which nodes drop all successes that they can spare."""
+
+_ORDER: Final = (
+    ReportKind.TRYING,
+    ReportKind.WORSE,
+    ReportKind.REFUSED,
+    ReportKind.NEXT,
+    ReportKind.SOUND,
+)
+"""The order of reports: first whom to wait for, then failures.
+
+Releases up to 0.2.0 read only the first report.
+"""
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class ThisNode:
+    """What is known of this node when it polls the board."""
+
+    node: str
+    trial: Trial
+    """It must have seen the running boot, or a failure may look like an unused permission."""
+    claim: ClaimedTurn | None
+    wanted: BoardUpdate | Unknown = Unknown("nothing is armed")
+    """What the armed candidate changes. While it waits, no failure is held against it."""
+    refused: Entry | None = None
+    """The report of a rehearsal on this node: see `build_rehearsal_refusal_report`."""
+    since: Timestamp = NEVER
+    """When the candidate was armed."""
+    late: float = 0.0
+    """As in `decision.ask`."""
+    must_call: bool = False
+    """The candidate waits, and nothing on this host asks for a reboot any more."""
+    observed: SoakObservation | None = None
+    """What this poll has seen of the node's work; None outside a soak."""
+    is_control_plane: bool | None = None
+    """None while the node's role is not known."""
+    reserved: Timestamp = NEVER
+    """When this node last renewed its reservation; empty without a valid one."""
+    in_vain: str = ""
+    """Why no further reboot is requested for the candidate; or empty."""
+    leaves: bool = False
+    """`may-reboot` asks for the control plane's turn."""
+    is_undrainable: bool = False
+    """A drain of this node was given up, and its blockers are still there."""
+    second_trial: bool = True
+    """The setting `boot.second_trial`."""
+    last: Entry | None = None
+    """As `PollState.entry`."""
+    work: KnownWorkloads = field(default_factory=KnownWorkloads)
+    ends: tuple[BootEnd, ...] = ()
+    """How its last boots have ended."""
+
+    @property
+    def reset(self) -> BootEnd | None:
+        """The end without a shutdown that has led to this boot; None if there was none."""
+        found = (end for end in self.ends if end.found_in == self.trial.boot and end.is_abrupt)
+        return next(found, None)
+
+
+def build_own_entry(board: Board, this: ThisNode, *, now: Timestamp) -> Entry | None:
+    """Return a node's complete entry; None if it has nothing to report.
+
+    Reports that are already on the board stay unchanged. A node that has lost the record of its
+    trial withdraws nothing.
+    """
+    trial, node = this.trial, this.node
+    if trial.report_only:
+        return board.entry_for_node(node)
+    wanted = this.wanted if trial.phase is Phase.ARMED else None
+    waits = None if isinstance(wanted, Unknown) else wanted
+    said = [
+        # Such a failure stays whole, so that other nodes keep its firmware out of their kernel.
+        each
+        if waits
+        and (
+            is_firmware_due_alone(board, each, waits)
+            or is_retried_without_firmware(each, waits, trial)
+        )
+        else narrow_failure_to_allow_candidate(each, waits)
+        for each in board.reports_by(node)
+        if not is_report_on_non_trial_reboot(each)
+    ]
+    result, reserved = (
+        build_trial_result_report(
+            board, said, trial, this.claim, now, seen=this.observed, second_trial=this.second_trial
+        )
+        if this.claim
+        else None,
+        _build_reservation_report(this, waits),
+    )
+    if result and reserved and result.boot_set == reserved.boot_set:
+        result = None
+    if isinstance(result, Passed):
+        result = restart_age_after_reset(result, this.reset)
+    elif isinstance(result, Failed):  # the trial's record does not have the digests
+        before = (
+            list_blamed_applications(each) for each in said if each.boot_set == result.boot_set
+        )
+        result = replace(result, blamed=next(before, ()))
+    due = (
+        reserved or _pending_reboot_request(said, trial, now),
+        result
+        if not result or is_retried_without_firmware(result, waits, trial)
+        else narrow_failure_to_allow_candidate(result, waits),
+        this.refused,
+    )
+    named = (replace(entry, node=node) for entry in due if entry)
+    new = list(_drop_redundant_reports(board, this, said, named, now))
+    reboots = (
+        own_report_on_non_trial_reboot(board, node, trial, now),
+        build_boot_report(board, node, trial, now),
+    )
+    return merge_reports_into_entry(
+        *new, *select_still_valid_reports(said, new, board, trial, now), *filter(None, reboots)
+    )
+
+
+def is_soaking(board: Board, node: str, claim: ClaimedTurn | None, now: Timestamp) -> bool:
+    """Return whether a node's success with its last candidate is still soaking, or watched."""
+    own = (each for each in board.reports_by(node) if claim and each.candidate == claim.candidate)
+    return any(
+        isinstance(each, Passed)
+        and (
+            is_success_still_checked(each, board.rules, now)
+            or not is_confirmed_success(each, board.rules, now)
+        )
+        for each in own
+    )
+
+
+def _build_reservation_report(this: ThisNode, waits: BoardUpdate | None) -> Entry | None:
+    """Return the report of a node that has reserved its turn; None without a reservation."""
+    candidate = candidate_if_armed(this.trial)
+    if not (this.reserved and waits and candidate):
+        return None
+    fingerprint = candidate.boot_set.fingerprint
+    return build_trial_started_report(
+        this.trial, ClaimedTurn(fingerprint=fingerprint, candidate=waits, at=this.reserved)
+    )
+
+
+def build_entry_for_permitted_trial(
+    board: Board, this: ThisNode, claim: ClaimedTurn
+) -> Entry | None:
+    """Return a node's entry once it has permission for a candidate, with its earlier reports.
+
+    The result of its last claim may not be on the board yet.
+    """
+    told = build_own_entry(board, this, now=claim.at)
+    entry = replace(build_trial_started_report(this.trial, claim), node=this.node)
+    before = (
+        [each for each in told.all_reports if not is_report_on_non_trial_reboot(each)]
+        if told
+        else []
+    )
+    turn = [new_quorum_turn(this.node, this.trial, claim.at)] if this.is_control_plane else []
+    answers = (each for each in board.reports_by(this.node) if isinstance(each, ComparisonReport))
+    return merge_reports_into_entry(
+        entry,
+        *turn,
+        *answers,
+        *select_still_valid_reports(before, (entry,), board, this.trial, claim.at),
+    )
+
+
+def _drop_redundant_reports(
+    board: Board, this: ThisNode, said: Sequence[Entry], due: Iterable[Entry], now: Timestamp
+) -> Iterator[Entry]:
+    """Yield the due reports: existing ones with their old time, and new ones only if needed."""
+    for entry in due:
+        about = (entry.said, entry.candidate)
+        before = next((each for each in said if (each.said, each.candidate) == about), None)
+        if isinstance(entry, Passed):
+            if _is_success_needed(board, this, entry, before, now):
+                yield entry
+        elif before and not _says_more(entry, before):
+            yield replace(entry, at=before.at, why=before.why)
+        elif before or not _is_redundant_report(board, entry, now):
+            yield entry
+
+
+def _says_more(new: Entry, before: Entry) -> bool:
+    """Return whether a report has a later failure or more of a result than the one before it."""
+    if isinstance(new, Failed) and isinstance(before, Failed):
+        return before.at < new.at or (before.shared, bool(before.why)) < (
+            new.shared,
+            bool(new.why),
+        )
+    return (isinstance(before, Undecided), bool(before.why)) < (
+        isinstance(new, Undecided),
+        bool(new.why),
+    )
+
+
+def _is_success_needed(
+    board: Board, this: ThisNode, entry: Passed, before: Entry | None, now: Timestamp
+) -> bool:
+    """Return whether a success belongs on the board. One that has left it does not soak again."""
+    if before:
+        is_recent = count_days_with_update(entry, now) < RECENT_DAYS and board.size <= CROWDED
+        is_spare = isinstance(entry, Proven) and _is_spare_success(board, entry, now)
+        return is_recent or bool(this.is_control_plane) or not is_spare
+    known = this.last.all_reports if this.last else ()
+    has_soaked = any(isinstance(e, Proven) and e.boot_set == entry.boot_set for e in known)
+    return not has_soaked or not _is_spare_success(board, entry.as_kind(Proven), now)
+
+
+def _is_spare_success(board: Board, own: Proven, now: Timestamp) -> bool:
+    """Return whether `ENOUGH` older successes of the node group say all that this one says."""
+    if own.doubted or own.unwell or is_soak_waiting_for_load(own) or len(board.entries) < ENOUGH:
+        return False
+    proven = gather_evidence(board, own.node, own.candidate, now).proven
+    older = (e for e in proven if e.at <= own.at and e.days >= min(own.days, RECENT_DAYS))
+    return count_distinct_nodes(each for each in older if not each.idle) >= ENOUGH
+
+
+def _pending_reboot_request(said: Iterable[Entry], trial: Trial, now: Timestamp) -> Entry | None:
+    """Return the node's reboot request, as long as its candidate waits; None without one."""
+    call = next((each for each in said if isinstance(each, Requested)), None)
+    lasts = call and trial.phase is Phase.ARMED and is_unexpired_reboot_request(call, now)
+    return call if lasts else None
+
+
+def _is_redundant_report(board: Board, entry: Entry, now: Timestamp) -> bool:
+    """Return whether enough other nodes have reported the same, or nobody has to wait for it."""
+    if isinstance(entry, Failed):
+        told = (
+            e
+            for e in board.reports_by_others(entry.node)
+            if isinstance(e, Failed) and e.doubts == entry.doubts
+        )
+        parts, like = {*entry.candidate.parts}, entry.candidate.like
+        same = (e for e in told if e.candidate.like == like and parts <= {*e.candidate.parts})
+        is_settled = not (entry.unwell or entry.retries)
+        return is_settled and count_distinct_nodes(same) >= max(ENOUGH, board.rules.failures)
+    evidence = gather_evidence(board, entry.node, entry.candidate, now)
+    if isinstance(entry, Trying) and (entry.why or entry.doubted):
+        return False
+    is_open = board.rules.gate is Gate.OPEN and entry.said is ReportKind.TRYING
+    return is_open or is_budget_unlimited(board.rules, evidence)
+
+
+# --- the report of a rehearsal ------------------------------------------------------------------
+
+
+def build_rehearsal_refusal_report(trial: Trial, next_boot: NextBoot | None) -> Entry | None:
+    """Return the report of a rehearsal's refusal, without the node's name; None without one.
+
+    A boot set that the operator has allowed does not count as refused.
+    """
+    if trial.refused is None or next_boot is None or isinstance(next_boot.wanted, Unknown):
+        return None
+    candidate, rows = wanted_boot_set_as_fleet_candidate(next_boot), next_boot.changes
+    is_same = next_boot.wanted.boot_set.fingerprint == trial.refused.fingerprint
+    if candidate is None or isinstance(rows, Unknown) or not is_same:
+        return None
+    why = next(filter(None, map(objection_for_change, rows)), "")
+    at = trial.refused.at
+    digits = short_fingerprint(trial.refused.fingerprint)
+    entry = RehearsalFailed(node="", at=at, candidate=candidate, why=why, boot_set=digits)
+    return entry if why else None
+
+
+# --- reports that stay valid --------------------------------------------------------------------
+
+
+def merge_reports_into_entry(*said: Entry) -> Entry | None:
+    """Join a node's reports into one entry, as many as fit; None if there are none."""
+    if not said:
+        return None
+    newest = sorted(said, key=lambda each: each.at, reverse=True)
+    surplus = [each for each in newest if each.said is ReportKind.SOUND][MAX_SUCCESSES:]
+    first, *rest = sorted((each for each in newest if each not in surplus), key=_report_sort_key)
+    if not rest:
+        return first
+    room, earlier = MAX_BYTES - _size(first) - len(',"earlier":[]'), []
+    for each in sorted(rest, key=lambda each: not (is_quorum_turn(each) or is_boot_report(each))):
+        if (size := _size(each)) <= room:
+            earlier.append(each)
+            room -= size + 1
+    return replace(first, earlier=tuple(earlier))
+
+
+@lru_cache(256)  # one poll joins the same reports several times
+def _size(report: Entry) -> int:
+    return len(serialize_entry(report).encode())
+
+
+def _report_sort_key(report: Entry) -> int:
+    """Return a report's place in its entry. A fault from elsewhere must not hide a failure."""
+    if isinstance(report, ComparisonReport):
+        return len(_ORDER) + 1
+    if is_quorum_turn(report) or is_boot_report(report):
+        return len(_ORDER)
+    is_elsewhere = isinstance(report, Undecided)
+    said = ReportKind.TRYING if isinstance(report, Soaking) else report.said
+    return _ORDER.index(ReportKind.SOUND if is_elsewhere else said)
+
+
+def select_still_valid_reports(
+    said: Iterable[Entry], new: Sequence[Entry], board: Board, trial: Trial, now: Timestamp
+) -> Iterator[Entry]:
+    """Yield the node's earlier reports that are still valid and not replaced by `new` ones."""
+    failures = {
+        short_fingerprint(failed.fingerprint): failed
+        for failed in (*open_inconclusive_failures(trial), *trial.condemned)
+    }
+    for each in (old for old in said if not any(_supersedes_report(one, old) for one in new)):
+        if failed := failures.get(each.boot_set):
+            if report := build_failure_report(trial, failed, each):
+                yield each if replace(report, at=each.at, why=each.why) == each else report
+        elif isinstance(each, Stalled) and each.at > trial.forgiven_at:
+            yield _failure_from_stalled_soak(each)
+        elif isinstance(each, Proven):
+            has_room = board.size <= CROWDED and not _is_spare_success(board, each, now)
+            if has_room and is_confirmed_success(each, board.rules, now):
+                yield stop_rechecking_success(each)
+        elif isinstance(each, Rejected) and not _is_failure_withdrawn(each, trial):
+            yield _without_present_trouble(each)
+
+
+def _without_present_trouble(report: Rejected) -> Entry:
+    """Return the report on a failure that the node itself no longer has a record of."""
+    if not isinstance(report, Failed):
+        return report
+    return replace(report, retries=False, unwell=False, serves=report.shared)
+
+
+def _failure_from_stalled_soak(report: Entry) -> Entry:
+    """Return the lasting report on a change that the node has left without having recovered.
+
+    Without a kernel it is inconclusive, because such a change comes along with each later one.
+    """
+    doubts = 0 if find_kernel_part(report.candidate) else 1
+    return report.as_kind(Failed, boot_set="", doubts=doubts)
+
+
+def _supersedes_report(new: Entry, before: Entry) -> bool:
+    """Return whether a node's new report replaces an earlier one.
+
+    `trying` does not replace the result of the same change in another boot set, and a rehearsal
+    does not replace the result of a boot.
+    """
+    if new.said is ReportKind.REFUSED and before.said is not ReportKind.REFUSED:
+        return False
+    if new.boot_set and new.boot_set == before.boot_set:
+        return True
+    return (
+        new.said not in {ReportKind.TRYING, ReportKind.NEXT} and new.candidate == before.candidate
+    )
+
+
+def _is_failure_withdrawn(bad: Entry, trial: Trial) -> bool:
+    """Return whether a failure is withdrawn: forgiven, or its boot set is armed or sound."""
+    if (trial.forgiven_at and bad.at <= trial.forgiven_at) or is_report_withdrawn(bad, trial):
+        return True
+    is_sound = trial.judged is not None and trial.judged.outcome is Outcome.SOUND
+    well = (
+        candidate_if_armed(trial),
+        trial.running if is_sound and not why_crashes_block_fleet(trial) else None,
+    )
+    return any(
+        target and short_fingerprint(target.boot_set.fingerprint) == bad.boot_set
+        for target in well
+    )
+
+
+def narrow_failure_to_allow_candidate(bad: Entry, wanted: BoardUpdate | None) -> Entry:
+    """Narrow a failure report so that it does not block the candidate now armed on the same node.
+
+    Otherwise nodes on which the same change has failed would wait for one another. The same change
+    in another boot set, for example with a rebuilt initrd, stays blocked.
+    """
+    parts = bad.candidate.parts
+    if wanted is None or wanted.parts == parts or not isinstance(bad, Rejected):
+        return bad
+    rest = tuple(sorted({*parts}.difference(wanted.all_parts)))
+    if rest:
+        return replace(bad, candidate=replace(bad.candidate, parts=rest))
+    return replace(bad, unless=tuple(part for part in wanted.parts if part not in parts))

@@ -1,0 +1,70 @@
+"""Decides which control plane node may go down: one at a time, so that etcd keeps its quorum.
+
+The control plane has one turn, whatever a reboot is for. A node holds it by a report under a part
+of its own, and gives it back itself. To the others, only the deletion of its Node ends it.
+"""
+
+from typing import Final
+
+from trialboot.core.facts import Unknown
+from trialboot.core.rollout.board import Board
+from trialboot.core.rollout.entries import QUORUM, Entry, QuorumTurn
+from trialboot.core.shared_terms import Outcome
+from trialboot.core.timestamp import Timestamp, seconds_between
+from trialboot.core.trial.state import Trial
+from trialboot.core.trial.values import AT_REST
+from trialboot.features.fleet.rules.soak import boot_digest
+from trialboot.features.fleet.rules.turn_reservation import RESERVATION_LASTS
+from trialboot.features.fleet.rules.waits import FleetWait
+
+UNUSED_TURN_LASTS: Final = 180.0
+"""Seconds for which an uncordoned node that has no change to try keeps the turn after a yes."""
+
+
+def is_quorum_turn(report: Entry) -> bool:
+    """Return whether a report holds the control plane's turn."""
+    return isinstance(report, QuorumTurn)
+
+
+def why_quorum_waits(board: Board, node: str) -> str:
+    """Return why a control plane node must not go down now; empty if it may.
+
+    Releases up to 0.4.0 report their trials without their role. If the Nodes cannot be read, each
+    trial may therefore be that of a control plane node.
+    """
+    servers = board.nodes.servers
+    for report in board.reports_by_others(node):
+        if not report.is_under_way or report.node in board.nodes.gone:
+            continue
+        if is_quorum_turn(report) or (not isinstance(servers, Unknown) and report.node in servers):
+            return FleetWait.SERVER_AWAY.describe(report.node)
+        if isinstance(servers, Unknown):
+            return FleetWait.SERVER_UNKNOWN.describe(report.node, servers.why)
+    down = [name for name in board.nodes.unready if name != node]
+    return FleetWait.SERVER_UNREADY.describe(down[0]) if down else ""
+
+
+def new_quorum_turn(node: str, trial: Trial, now: Timestamp) -> Entry:
+    """Return the report with which a node takes or renews the turn."""
+    return QuorumTurn(node=node, at=now, candidate=QUORUM, boot=boot_digest(trial))
+
+
+def keep_quorum_turn(
+    board: Board, node: str, trial: Trial, now: Timestamp, *, is_due: bool
+) -> Entry | None:
+    """Return a control plane node's turn after a poll; None if it has none, or gives it back.
+
+    `is_due`: it has reserved or requested its reboot. A node on trial or in a rollback takes the
+    turn without asking, because nothing delays a rollback.
+    """
+    held = next((each for each in board.reports_by(node) if isinstance(each, QuorumTurn)), None)
+    is_same_boot = held is not None and held.boot == boot_digest(trial)
+    if is_due or trial.phase not in AT_REST:
+        return held if held and (is_same_boot or not is_due) else new_quorum_turn(node, trial, now)
+    if held is None or (trial.running is None and trial.judged is None):
+        return held
+    if is_same_boot:
+        lasts = RESERVATION_LASTS if board.nodes.is_draining else UNUSED_TURN_LASTS
+        return held if seconds_between(held.at, now) < lasts else None
+    is_sound = trial.judged is not None and trial.judged.outcome is Outcome.SOUND
+    return None if is_sound or held.at <= trial.forgiven_at else held

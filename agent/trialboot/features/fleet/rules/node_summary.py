@@ -1,0 +1,186 @@
+"""Defines the summary of its trial that a node publishes on its Node, for kubectl.
+
+Three labels are for `kubectl get nodes`; an annotation has the details for `kubectl trialboot`.
+A summary contains no time of a poll or verdict, so a node at rest never rewrites it. No node
+reads a summary.
+"""
+
+import json
+import re
+from collections.abc import Mapping
+from dataclasses import asdict, dataclass, fields, replace
+from hashlib import sha256
+from typing import Any, Final
+
+from trialboot.core.board_update import BoardUpdate
+from trialboot.core.drain import Blocker, parse_blockers
+from trialboot.core.facts import Unknown
+from trialboot.core.safe_text import shorten
+from trialboot.core.secret_masking import mask_json
+from trialboot.core.shared_terms import Phase, phase_display_name, short_fingerprint
+from trialboot.core.timestamp import NEVER, Timestamp, parse_rfc3339_time
+from trialboot.core.trial.blame import find_failure
+from trialboot.core.trial.machine.probation import why_crashes_block_fleet
+from trialboot.core.trial.next_boot import NextBoot
+from trialboot.core.trial.queries.next_reboot import why_change_held_back
+from trialboot.core.trial.queries.pending_update import PendingUpdate
+from trialboot.core.trial.state import Trial, is_exempt_from_permission
+from trialboot.core.trial.values import AT_REST, BootTarget
+
+PHASE: Final = "trialboot.io/phase"
+KNOWN_GOOD: Final = "trialboot.io/known-good"
+WAITING: Final = "trialboot.io/waiting"
+SUMMARY: Final = "trialboot.io/summary"
+RETRY: Final = "trialboot.io/retry"
+"""The annotation with which an operator requests a retry. Its value is `NodeSummary.token`."""
+
+_NOT_IN_LABEL: Final = re.compile(r"[^-A-Za-z0-9_.]")
+_LONGEST_LABEL: Final = 63
+_LONGEST_REASON: Final = 300
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class NodeSummary:
+    """What a node runs, and what it wants to boot. The field names are keys of the annotation."""
+
+    phase: Phase = Phase.STEADY
+    known_good: str = ""
+    """The kernel release of the known-good; empty if none is pinned."""
+    release: str = ""
+    """The kernel release of the boot set that waits, is on trial or has failed; or empty."""
+    parts: tuple[str, ...] = ()
+    like: str = ""
+    """`parts` and `like` are those of that boot set's `BoardUpdate`."""
+    waits: bool = False
+    """That boot set has not been tried yet."""
+    held: str = ""
+    """Why a reboot would not try it, whatever the board says."""
+    alone: bool = False
+    """The board has no say: the operator has exempted it, or a FleetLock server decides."""
+    since: Timestamp = NEVER
+    late: int = 0
+    """`since` and `late` are as in `decision.ask`."""
+    failure: str = ""
+    """Why that boot set has failed, or why the known-good holds the fleet."""
+    returns: str = ""
+    """As `Trial.wants_reboot`."""
+    token: str = ""
+    """Changes with each failure and each retry, so that a request for a retry applies once."""
+    in_doubt: bool = False
+    """`failure` is a first inconclusive failure, so that a second trial follows."""
+    behind_since: Timestamp = NEVER
+    behind_reason: str = ""
+    """`behind_since` and `behind_reason` are those of `PendingUpdate`; empty without one."""
+    blockers: tuple[Blocker, ...] = ()
+    """The pods that block this node's drain."""
+
+    @property
+    def candidate(self) -> BoardUpdate:
+        """The change as the board names it."""
+        return BoardUpdate(parts=self.parts, like=self.like)
+
+
+def build_node_summary(
+    trial: Trial,
+    next_boot: NextBoot | None,
+    *,
+    late: float = 0.0,
+    has_lock: bool = False,
+    in_vain: str = "",
+    behind: PendingUpdate | None = None,
+) -> NodeSummary:
+    """Return a node's summary. `in_vain` is why no reboot is requested for its candidate."""
+    good = trial.known_good if trial.pinned else None
+    crashes = trial.probation.crashes if trial.probation else 0
+    history = (trial.forgiven_at, crashes, *(failed.at for failed in trial.condemned))
+    summary = NodeSummary(
+        phase=trial.phase,
+        known_good=good.release if good else "",
+        failure=shorten(why_crashes_block_fleet(trial), _LONGEST_REASON),
+        returns=shorten(trial.wants_reboot, _LONGEST_REASON),
+        token=short_fingerprint(sha256(repr(history).encode()).hexdigest()),
+        behind_since=behind.since if behind else NEVER,
+        behind_reason=str(behind.reason) if behind else "",
+    )
+    change = _find_pending_or_failed_boot_set(trial, next_boot)
+    if change is None:
+        return summary
+    summary = replace(summary, release=change.boot_set.release)
+    if (
+        next_boot
+        and isinstance(next_boot.wanted, BootTarget)
+        and next_boot.wanted.boot_set == change.boot_set
+    ):
+        summary = replace(summary, parts=next_boot.parts, like=next_boot.like)
+    if failed := find_failure(trial.condemned, change):
+        return replace(
+            summary, failure=shorten(failed.why, _LONGEST_REASON), in_doubt=failed.in_doubt
+        )
+    if trial.phase not in AT_REST:
+        return summary
+    is_exempt = is_exempt_from_permission(trial)
+    held = why_change_held_back(trial, next_boot, no_permission="" if is_exempt else in_vain)
+    return replace(
+        summary,
+        waits=True,
+        held=shorten(held, _LONGEST_REASON),
+        alone=has_lock or is_exempt,
+        since=trial.armed_at,
+        late=int(late),
+    )
+
+
+def _find_pending_or_failed_boot_set(
+    trial: Trial, next_boot: NextBoot | None
+) -> BootTarget | None:
+    """Return the boot set that waits, is on trial or has failed; None without one."""
+    if trial.phase not in {Phase.STEADY, Phase.RECOVERED} or next_boot is None:
+        return trial.candidate
+    wanted, good = next_boot.wanted, trial.known_good
+    if isinstance(wanted, Unknown) or good is None or not trial.pinned or next_boot.changes == ():
+        return None
+    return None if wanted.boot_set.fingerprint == good.fingerprint else wanted
+
+
+def build_node_labels(summary: NodeSummary | None) -> dict[str, str]:
+    """Return the value of each of our labels; an empty one is not to be set."""
+    if summary is None:
+        return dict.fromkeys((PHASE, KNOWN_GOOD, WAITING), "")
+    return {
+        PHASE: phase_display_name(summary.phase),
+        KNOWN_GOOD: kernel_release_to_label_value(summary.known_good),
+        WAITING: kernel_release_to_label_value(summary.release) if summary.waits else "",
+    }
+
+
+def kernel_release_to_label_value(release: str) -> str:
+    """Return a kernel release as a valid label value: `6.12.9+deb13` becomes `6.12.9_deb13`."""
+    return _NOT_IN_LABEL.sub("_", release)[:_LONGEST_LABEL].strip("-_.")
+
+
+def format_summary_annotation(summary: NodeSummary) -> str:
+    """Return the value of the annotation: JSON, without the empty fields."""
+    filled = {key: value for key, value in asdict(summary).items() if value}
+    return json.dumps(mask_json(filled), separators=(",", ":"))
+
+
+def parse_summary(text: str) -> NodeSummary | None:
+    """Parse the annotation; None if it is not a summary. Keys of later releases are ignored."""
+    try:
+        found = json.loads(text)
+        phase = Phase(found["phase"])
+    except (ValueError, RecursionError, KeyError, TypeError):
+        return None
+    values = _filter_valid_summary_fields(found)
+    times = {key: parse_rfc3339_time(values.get(key, "")) for key in ("since", "behind_since")}
+    blockers = parse_blockers(found.get("blockers"))
+    return NodeSummary(**{**values, "phase": phase, **times, "blockers": blockers})
+
+
+def _filter_valid_summary_fields(found: Mapping[str, Any]) -> dict[str, Any]:
+    """Return the values that have the name and the type of a field."""
+    parts = found.get("parts")
+    is_list = isinstance(parts, list) and all(isinstance(part, str) for part in parts)
+    kinds = {field.name: type(field.default) for field in fields(NodeSummary)}
+    values = {key: value for key, value in found.items() if type(value) is kinds.get(key)}
+    return {**values, "parts": tuple(found["parts"]) if is_list else ()}

@@ -1,0 +1,53 @@
+"""Spaces the polls that nobody waits for, so that all nodes together read at a fixed rate.
+
+Each poll reads a row for every node. At fixed intervals, the traffic would grow with the square of
+the cluster. Shutdowns and reservations always read the board, so the budget does not rely on this.
+"""
+
+from typing import Final
+
+from trialboot.core.rollout.answer_age import FRESH
+from trialboot.core.rollout.board import Board, Gate
+from trialboot.core.rollout.entries import Proven, Returned
+from trialboot.core.shared_terms import Outcome
+from trialboot.core.timestamp import Timestamp
+from trialboot.core.trial.state import is_exempt_from_permission
+from trialboot.features.fleet.rules.board_entry import ThisNode
+from trialboot.features.fleet.rules.decision import is_named_first
+from trialboot.features.fleet.rules.poll_times import jitter_fraction
+from trialboot.features.fleet.rules.report_evidence import DAY, is_soak_waiting_for_load
+
+CLUSTER_RATE: Final = 4000
+"""Bytes a second for these polls in a whole cluster."""
+
+
+def decide_poll_spacing(
+    board: Board, this: ThisNode, now: Timestamp, *, nodes: int, received: int
+) -> float:
+    """Return `LastAnswer.spacing` after a poll that has received so many bytes.
+
+    The pauses are random, so that some node soon notices a free turn or a recall.
+    """
+    mean = nodes * received / CLUSTER_RATE
+    if mean < FRESH or _is_urgent(board, this):
+        return 0.0
+    return float(round(min(DAY, FRESH + 2 * mean * jitter_fraction(f"{this.node} {now}"))))
+
+
+def _is_urgent(board: Board, this: ThisNode) -> bool:
+    """Return whether this node needs a repair, or other nodes or the operator may wait for it."""
+    trial = this.trial
+    is_settled = all(
+        isinstance(each, Returned)
+        or (isinstance(each, Proven) and not (each.unwell or is_soak_waiting_for_load(each)))
+        for each in board.reports_by(this.node)
+    )
+    return bool(
+        not is_settled
+        or this.is_control_plane
+        or trial.wants_reboot
+        or (trial.judged and trial.judged.outcome is not Outcome.SOUND)
+        or is_exempt_from_permission(trial)
+        or is_named_first(board.rules, this.node)
+        or board.rules.gate is Gate.OPEN
+    )

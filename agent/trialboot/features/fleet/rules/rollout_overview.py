@@ -1,0 +1,513 @@
+"""Derives where each node stands in a rollout, from the Node objects and the board.
+
+A waiting node publishes only what it wants to try. Its answer is computed here, by the rule that
+the node applies itself, so it is as current as the board.
+"""
+
+from collections.abc import Iterator, Sequence
+from dataclasses import dataclass, replace
+from functools import partial
+from typing import Final
+
+from trialboot.core.python_compat import TextEnum
+from trialboot.core.rollout.board import (
+    Board,
+    NodeFacts,
+    Permission,
+    Rules,
+    is_soak_confirmation_overdue,
+)
+from trialboot.core.rollout.entries import (
+    ANY,
+    Broken,
+    Entry,
+    Passed,
+    Proven,
+    Rejected,
+    Soaking,
+    Stalled,
+    Undecided,
+)
+from trialboot.core.shared_terms import Answer, Phase, ReportKind
+from trialboot.core.timestamp import NEVER, Timestamp, add_seconds, seconds_between
+from trialboot.core.trial.execution.reboot_cordon import AHEAD, OBSERVING
+from trialboot.core.trial.node_state import TRIAL_BEGINS
+from trialboot.core.update.part import name_kernel_part
+from trialboot.features.fleet.rules.application_comparison import is_comparison_report
+from trialboot.features.fleet.rules.bad_soak import BAD_SOAK_LASTS
+from trialboot.features.fleet.rules.board_format import NOTE
+from trialboot.features.fleet.rules.broken_nodes import is_boot_report
+from trialboot.features.fleet.rules.budget import OVERDUE, find_nodes_at_risk, is_reboot_overdue
+from trialboot.features.fleet.rules.cluster_nodes import ClusterNode
+from trialboot.features.fleet.rules.decision import (
+    decide_permission,
+    is_named_first,
+    is_unexpired_reboot_request,
+)
+from trialboot.features.fleet.rules.etcd_quorum import is_quorum_turn
+from trialboot.features.fleet.rules.new_update_limit import YOUNG_SOAKS
+from trialboot.features.fleet.rules.node_summary import NodeSummary
+from trialboot.features.fleet.rules.recall import is_report_on_non_trial_reboot
+from trialboot.features.fleet.rules.report_evidence import (
+    DAY,
+    count_inconclusive_failures,
+    is_confirmed_success,
+    reports_for_change_parts,
+    shares_part,
+)
+from trialboot.features.fleet.rules.settings import find_recalled_change_part
+from trialboot.features.fleet.rules.soak_trouble import describe_soak_trouble
+
+
+class RolloutStage(TextEnum):
+    """Where a node stands, the most urgent first."""
+
+    STRANDED = "stranded"
+    BROKEN = "broken"
+    """A boot has broken it, and there is no update to roll back."""
+    SILENT = "not reporting"
+    GONE = "gone"
+    """Its Node was deleted before it had a result, which counts as inconclusive."""
+    UNSURE = "unsure"
+    STALLED = "stalled"
+    """It cannot confirm its soak."""
+    UNHEALTHY = "unhealthy"
+    """Its work fails since its trial, and it has not rolled back yet."""
+    ROLLING_BACK = "rolling back"
+    """It has given up an update that is not recalled, and waits for its reboot."""
+    FAILED = "failed"
+    WORSE = "worse"
+    """Its last verdict is worse, with no change to blame."""
+    IN_DOUBT = "inconclusive"
+    """Its trial has failed without proof, and will be repeated."""
+    TRYING = "trying"
+    SOAKING = "soaking"
+    RECALLED = "recalled"
+    BLOCKED = "blocked"
+    """Its change has failed on another node, or is recalled."""
+    CLEARED = "cleared"
+    """Its next reboot tries its change."""
+    WAITING = "waiting"
+    HELD = "held"
+    """Its change is not armed, for a reason on the node."""
+    STEADY = "steady"
+    UNARMED = "not armed"
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class NodeRolloutStatus:
+    """A node's stage, with the change that it is about and the reason."""
+
+    node: ClusterNode
+    stage: RolloutStage
+    parts: tuple[str, ...] = ()
+    why: str = ""
+    since: Timestamp = NEVER
+    until: Timestamp = NEVER
+    """The earliest end of a soak or of a wait; empty if that is not known."""
+    is_queued: bool = False
+    """As in `Permission`."""
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class ChangeProgress:
+    """How far one change has come, as the names of nodes."""
+
+    parts: tuple[str, ...]
+    is_recalled: bool
+    proven: frozenset[str]
+    trying: frozenset[str]
+    """Including the nodes in their soak."""
+    waiting: frozenset[str]
+    failed: frozenset[str]
+
+
+_BY_REASON: Final = {
+    "Stranded": RolloutStage.STRANDED,
+    "KnownGoodDamaged": RolloutStage.STRANDED,
+    "TrialUnsure": RolloutStage.UNSURE,
+    "TrialFailed": RolloutStage.FAILED,
+    TRIAL_BEGINS: RolloutStage.TRYING,
+    AHEAD: RolloutStage.TRYING,
+}
+"""The reasons of the Node's condition that name a stage. All releases write them."""
+_WORSE: Final = frozenset({"NetworkWorse", "FaultElsewhere", "RecoveredUnsure"})
+_WAITS: Final = frozenset(
+    {RolloutStage.BLOCKED, RolloutStage.CLEARED, RolloutStage.WAITING, RolloutStage.HELD}
+)
+_NOT_BACK: Final = "it has not rolled back yet"
+_GONE: Final = "its Node is deleted: an inconclusive failure, if nodes may read Nodes"
+
+
+def derive_node_statuses(
+    nodes: Sequence[ClusterNode], board: Board | None, now: Timestamp
+) -> list[NodeRolloutStatus]:
+    """Return each node's standing by name, and that of deleted nodes whose change still waits."""
+    board = board and with_node_facts(board, nodes)
+    found = [_derive_node_status(node, board, now) for node in nodes]
+    found = [*_with_permissions(found, board, now)]
+    wanted = [*{part for each in found if each.stage in _WAITS for part in each.parts}]
+    for name in board.nodes.gone if board else ():
+        turns = (
+            e
+            for e in (board.reports_by(name) if board else ())
+            if e.is_under_way or isinstance(e, Soaking)
+        )
+        if report := next((e for e in turns if shares_part(e, wanted)), None):
+            gone, parts = ClusterNode(name=name), report.candidate.parts
+            found.append(
+                NodeRolloutStatus(node=gone, stage=RolloutStage.GONE, parts=parts, why=_GONE)
+            )
+    return sorted(found, key=lambda each: each.node.name)
+
+
+def with_node_facts(board: Board, nodes: Sequence[ClusterNode]) -> Board:
+    """Return the board with what the Node objects show."""
+    servers = [node for node in nodes if node.is_control_plane]
+    authors = frozenset(e.node for e in board.entries if not e.node.startswith(NOTE))
+    facts = NodeFacts(
+        servers=frozenset(node.name for node in servers),
+        unready=tuple(node.name for node in servers if not node.is_ready),
+        gone=authors - {node.name for node in nodes},
+        down=authors & {node.name for node in nodes if not node.is_ready},
+        count=len(nodes),
+    )
+    return replace(board, nodes=facts)
+
+
+def _with_permissions(
+    found: Sequence[NodeRolloutStatus], board: Board | None, now: Timestamp
+) -> Iterator[NodeRolloutStatus]:
+    """Add the board's answer to each waiting node. Nodes that ask alike share one."""
+    known: dict[object, NodeRolloutStatus] = {}
+    at_risk = find_nodes_at_risk(board, ANY, now) if board else {}
+    for each in found:
+        node, summary = each.node, each.node.summary
+        if each.stage is not RolloutStage.WAITING or summary is None:
+            yield each
+            continue
+        own = (
+            (e for e in board.reports_by(node.name) if shares_part(e, summary.parts))
+            if board
+            else iter(())
+        )
+        is_special = node.is_control_plane or any(own) or node.name in at_risk
+        asks = replace(
+            summary, token="", behind_since=NEVER, since=summary.since if summary.late else NEVER
+        )
+        key = node.name if is_special else (asks, board and is_named_first(board.rules, node.name))
+        if key not in known:
+            known[key] = _status_of_waiting_node(each, summary, board, now)
+        yield replace(known[key], node=node)
+
+
+def find_unmatched_settings(found: Sequence[NodeRolloutStatus], board: Board) -> Iterator[str]:
+    """Yield a sentence for each item of `first` and `recall` that matches nothing."""
+    nodes = [each.node for each in found if each.stage is not RolloutStage.GONE]
+    for pattern in board.rules.first:
+        if not any(is_named_first(Rules(first=(pattern,)), node.name) for node in nodes):
+            yield f"first: «{pattern}» matches no node"
+    parts = {
+        part for e in board.entries for each in e.all_reports for part in each.candidate.parts
+    }
+    parts |= {part for each in found for part in each.parts}
+    parts |= {part for node in nodes if node.summary for part in node.summary.parts}
+    parts |= {name_kernel_part(node.kernel) for node in nodes}
+    for recall in board.rules.recall:
+        if not find_recalled_change_part(Rules(recall=(recall,)), parts):
+            yield f"recall: «{recall}» matches no update that a node runs or waits for"
+
+
+def _is_about_change(report: Entry) -> bool:
+    others = (is_report_on_non_trial_reboot, is_quorum_turn, is_comparison_report, is_boot_report)
+    return not any(is_other(report) for is_other in others)
+
+
+def _derive_node_status(
+    node: ClusterNode, board: Board | None, now: Timestamp
+) -> NodeRolloutStatus:
+    said = (
+        each for each in (board.reports_by(node.name) if board else ()) if _is_about_change(each)
+    )
+    reports = sorted(said, key=lambda each: each.at, reverse=True)
+    if node.summary and node.summary.returns and node.reason not in _BY_REASON:
+        return _status_of_returning_node(node, node.summary, board)
+    stages = (
+        *_status_if_on_trial(node, reports, now),
+        *_status_if_broken(node, board.reports_by(node.name) if board else (), now),
+        *_status_if_soaking(node, reports, board.rules if board else Rules(), now),
+    )
+    if stages:
+        return stages[0]
+    if node.summary:
+        return _status_from_summary(node, node.summary, board)
+    return _status_from_reports(node, reports, now)
+
+
+def _status_if_broken(
+    node: ClusterNode, reports: Sequence[Entry], now: Timestamp
+) -> Iterator[NodeRolloutStatus]:
+    """Yield the standing of a node that a reboot has broken, or that is not back from one."""
+    for report in filter(is_boot_report, reports):
+        found = NodeRolloutStatus(
+            node=node, stage=RolloutStage.BROKEN, why=report.why, since=report.at
+        )
+        if isinstance(report, Broken):
+            yield found
+        elif not node.is_ready and is_reboot_overdue(report, now):
+            yield replace(found, stage=RolloutStage.SILENT, why="it is not back from a reboot")
+
+
+def _status_of_returning_node(
+    node: ClusterNode, summary: NodeSummary, board: Board | None
+) -> NodeRolloutStatus:
+    """Return the standing of a node that asks for a reboot into its previous known-good."""
+    running = (name_kernel_part(node.kernel),)
+    parts = running if summary.waits else summary.parts or running  # a fix may wait already
+    is_recalled = board and find_recalled_change_part(board.rules, (*parts, *running))
+    what = "its drain or reboot has not finished" if node.is_cordoned else "it needs a reboot"
+    return NodeRolloutStatus(
+        node=node,
+        stage=RolloutStage.RECALLED if is_recalled else RolloutStage.ROLLING_BACK,
+        parts=parts,
+        why=f"{what}: {summary.returns}",
+    )
+
+
+def _status_if_on_trial(
+    node: ClusterNode, reports: Sequence[Entry], now: Timestamp
+) -> Iterator[NodeRolloutStatus]:
+    """Yield the standing of a node that has its turn, is on trial, or has just failed it."""
+    turn = next((each for each in reports if each.is_under_way), None)
+    stage, summary = _BY_REASON.get(node.reason), node.summary
+    if stage is None and (turn is None or (summary and summary.failure)):
+        return
+    if stage is RolloutStage.FAILED and summary and summary.in_doubt:
+        stage = RolloutStage.IN_DOUBT
+    about = turn or next((each for each in reports if each.said is ReportKind.WORSE), None)
+    parts = about.candidate.parts if about and (turn or stage is not RolloutStage.TRYING) else ()
+    found = NodeRolloutStatus(
+        node=node,
+        stage=stage or RolloutStage.TRYING,
+        parts=(summary and summary.parts) or parts,
+        why=node.message
+        if stage not in {None, RolloutStage.TRYING}
+        else _describe_rollout_turn(turn, stage),
+        since=turn.at if turn else NEVER,
+    )
+    is_overdue = not node.is_ready and seconds_between(found.since, now) >= OVERDUE
+    if found.stage is RolloutStage.TRYING and is_overdue:
+        found = replace(found, stage=RolloutStage.SILENT, why="it is not back from its trial")
+    yield found
+
+
+def _describe_rollout_turn(turn: Entry | None, stage: RolloutStage | None) -> str:
+    return (turn and turn.why) or ("" if stage else "it has its turn")
+
+
+def _status_if_soaking(
+    node: ClusterNode, reports: Sequence[Entry], rules: Rules, now: Timestamp
+) -> Iterator[NodeRolloutStatus]:
+    """Yield the standing of a node whose success does not count yet."""
+    for report in reports:
+        trouble = describe_soak_trouble(report)
+        if report.said is not ReportKind.SOUND or (
+            is_confirmed_success(report, rules, now) and not trouble
+        ):
+            continue
+        soak = NodeRolloutStatus(
+            node=node, stage=RolloutStage.SOAKING, parts=report.candidate.parts
+        )
+        end = add_seconds(report.at, rules.soak)
+        goes_back = isinstance(report, Stalled) and not report.relapsed
+        patience = BAD_SOAK_LASTS + OVERDUE if goes_back else 0
+        if not node.is_ready or is_soak_confirmation_overdue(report, rules.soak, now):
+            yield replace(
+                soak,
+                stage=RolloutStage.SILENT,
+                why="it has not confirmed its soak",
+                since=min(end, now),
+            )
+        elif find_recalled_change_part(rules, soak.parts):
+            yield replace(soak, stage=RolloutStage.RECALLED, why=_NOT_BACK)
+        elif (
+            isinstance(report, Soaking)
+            and report.why
+            and seconds_between(report.at, now) >= rules.soak + patience
+        ):
+            yield replace(soak, stage=RolloutStage.STALLED, why=report.why)
+        elif trouble:
+            yield replace(soak, stage=RolloutStage.UNHEALTHY, why=trouble)
+        else:
+            yield replace(soak, why=report.why, until=NEVER if report.why else end)
+
+
+def _status_from_summary(
+    node: ClusterNode, summary: NodeSummary, board: Board | None
+) -> NodeRolloutStatus:
+    """Return the standing of a node at rest."""
+    release = (name_kernel_part(summary.release),) if summary.release else ()
+    found = NodeRolloutStatus(node=node, stage=RolloutStage.STEADY, parts=summary.parts or release)
+    recalled = (
+        find_recalled_change_part(board.rules, (name_kernel_part(summary.known_good),))
+        if board
+        else ""
+    )
+    if summary.failure and not summary.waits:
+        is_recalled = board is not None and find_recalled_change_part(board.rules, found.parts)
+        if is_recalled:
+            return replace(found, why="it has rolled back from a recalled update")
+        stage = RolloutStage.IN_DOUBT if summary.in_doubt else RolloutStage.FAILED
+        return replace(found, stage=stage, why=summary.failure)
+    if recalled:
+        return replace(found, stage=RolloutStage.RECALLED, parts=(recalled,), why=_NOT_BACK)
+    if node.reason in _WORSE:
+        return replace(found, stage=RolloutStage.WORSE, why=node.message)
+    return replace(found, stage=RolloutStage.WAITING) if summary.waits else found
+
+
+def _status_of_waiting_node(
+    found: NodeRolloutStatus, summary: NodeSummary, board: Board | None, now: Timestamp
+) -> NodeRolloutStatus:
+    """Return the standing of a node with a change that it has not tried."""
+    if summary.held or summary.phase is not Phase.ARMED:
+        return replace(found, stage=RolloutStage.HELD, why=summary.held or "it is not armed yet")
+    if board is None or summary.alone:
+        return replace(found, stage=RolloutStage.CLEARED, why="the board has no say")
+    if not summary.parts:
+        return replace(found, stage=RolloutStage.WAITING, why="what it changes is not known yet")
+    answer = partial(_predict_permission, board, found.node, summary)
+    permission = answer(now, confirmed=False)
+    if permission.is_granted:
+        why = "it may take the next turn" if permission.claims else permission.why
+        return replace(found, stage=RolloutStage.CLEARED, why=why)
+    if permission.answer is Answer.FAILED:
+        return replace(found, stage=RolloutStage.BLOCKED, why=permission.why)
+    ends = (
+        end
+        for end in _times_when_permission_may_change(board, summary, now)
+        if answer(end, confirmed=True).is_granted
+    )
+    return replace(
+        found,
+        stage=RolloutStage.WAITING,
+        why=permission.why,
+        until=next(ends, NEVER),
+        is_queued=permission.is_queued,
+    )
+
+
+def _predict_permission(
+    board: Board, node: ClusterNode, summary: NodeSummary, now: Timestamp, *, confirmed: bool
+) -> Permission:
+    """Return a node's answer at a time; with `confirmed`, if each soak ends well and in time."""
+    if confirmed:
+        board = replace(
+            board, entries=tuple(_as_if_confirmed(each, now) for each in board.entries)
+        )
+    return decide_permission(
+        board,
+        node.name,
+        summary.candidate,
+        now=now,
+        late=summary.late,
+        since=summary.since,
+        control_plane=node.is_control_plane,
+    )
+
+
+def _as_if_confirmed(entry: Entry, now: Timestamp) -> Entry:
+    """Return an entry as it will be if its node stays healthy, and reports its soak and days."""
+    entry = replace(entry, earlier=tuple(_as_if_confirmed(each, now) for each in entry.earlier))
+    if isinstance(entry, Passed) and not entry.why:
+        return entry.as_kind(Proven, days=int(seconds_between(entry.at, now) / DAY))
+    return entry
+
+
+def _times_when_permission_may_change(
+    board: Board, summary: NodeSummary, now: Timestamp
+) -> list[Timestamp]:
+    """Return the future times at which the answer may change by itself, in their order."""
+    successes = [
+        each
+        for each in reports_for_change_parts(board, summary.parts)
+        if each.said is ReportKind.SOUND
+    ]
+    if any(is_soak_confirmation_overdue(each, board.rules.soak, now) for each in successes):
+        return []
+    delays = (
+        board.rules.soak,
+        summary.late,
+        board.rules.servers_wait or 0,
+        YOUNG_SOAKS * board.rules.soak,
+        DAY,
+    )
+    ends = {add_seconds(each.at, delay) for each in successes for delay in delays}
+    return sorted(end for end in (*ends, add_seconds(summary.since, summary.late)) if end > now)
+
+
+def _status_from_reports(
+    node: ClusterNode, reports: Sequence[Entry], now: Timestamp
+) -> NodeRolloutStatus:
+    """Return the standing of a node without a summary, from its newest report."""
+    found = NodeRolloutStatus(node=node, stage=RolloutStage.STEADY)
+    if node.reason in {"", OBSERVING}:
+        return replace(found, stage=RolloutStage.UNARMED)
+    if node.reason in _WORSE:
+        return replace(found, stage=RolloutStage.WORSE, why=node.message)
+    for last in reports[:1]:
+        about = replace(found, parts=last.candidate.parts)
+        if isinstance(last, Rejected | Undecided):
+            return replace(about, stage=RolloutStage.FAILED, why=last.why)
+        if is_unexpired_reboot_request(last, now):
+            return replace(about, stage=RolloutStage.CLEARED, why="it has requested its reboot")
+    return found
+
+
+def summarize_changes(
+    found: Sequence[NodeRolloutStatus], board: Board | None, now: Timestamp
+) -> list[ChangeProgress]:
+    """Return the changes that nodes are busy with, and the last finished one; the newest first."""
+    board = board or Board(rules=Rules(), entries=(), version="")
+    said = (
+        each for entry in board.entries for each in entry.all_reports if _is_about_change(each)
+    )
+    reports = sorted(said, key=lambda each: each.at, reverse=True)
+    own = (each.parts for each in found if each.stage is not RolloutStage.RECALLED)
+    changes = dict.fromkeys(filter(None, (*(each.candidate.parts for each in reports), *own)))
+    every = [_summarize_change(parts, found, reports, board.rules, now) for parts in changes]
+    done = [each for each in every if not (each.trying or each.waiting or each.failed)]
+    return [each for each in every if each not in done[1:]]
+
+
+def _summarize_change(
+    parts: tuple[str, ...],
+    found: Sequence[NodeRolloutStatus],
+    reports: Sequence[Entry],
+    rules: Rules,
+    now: Timestamp,
+) -> ChangeProgress:
+    said = [each for each in reports if each.candidate.parts == parts]
+    stages = {each.node.name: each.stage for each in found if each.parts == parts}
+    proven = {each.node for each in said if is_confirmed_success(each, rules, now)}
+    failed = {
+        each.node
+        for each in said
+        if isinstance(each, Rejected | Undecided) and count_inconclusive_failures(each) != 1
+    }
+    failed |= {
+        name
+        for name, stage in stages.items()
+        if stage in {RolloutStage.FAILED, RolloutStage.STRANDED, RolloutStage.ROLLING_BACK}
+    }
+    waiting = {name for name, stage in stages.items() if stage in _WAITS}
+    idle = {RolloutStage.STEADY, RolloutStage.WORSE, RolloutStage.RECALLED, RolloutStage.GONE}
+    busy = {name for name, stage in stages.items() if stage not in idle}
+    return ChangeProgress(
+        parts=parts,
+        is_recalled=bool(find_recalled_change_part(rules, parts)),
+        proven=frozenset(proven - busy),
+        trying=frozenset(busy - waiting - failed),
+        waiting=frozenset(waiting),
+        failed=frozenset(failed),
+    )

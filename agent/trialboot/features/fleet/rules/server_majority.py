@@ -1,0 +1,109 @@
+"""Keeps a young update off the majority of the control plane, so that a late hang spares etcd.
+
+An update is young until it has run for `servers_wait` on a node that is still well. If each window
+brings a newer one, that never happens in time, so the servers take turns at being the minority.
+"""
+
+from collections.abc import Collection, Iterator, Sequence
+from typing import Final
+
+from trialboot.core.facts import Unknown
+from trialboot.core.rollout.board import Board, BoardUpdate, Permission
+from trialboot.core.rollout.entries import Passed, Proven, Trying
+from trialboot.core.timestamp import NEVER, Timestamp, seconds_between
+from trialboot.features.fleet.rules.new_update_limit import has_run_for, running_since
+from trialboot.features.fleet.rules.report_evidence import (
+    DAY,
+    count_distinct_nodes,
+    find_kernel_part,
+    list_tested_parts,
+    select_successes_of_healthy_nodes,
+    shares_part,
+)
+from trialboot.features.fleet.rules.waits import FleetWait
+
+YIELD_LASTS: Final = 15 * DAY
+"""Seconds after its own update for which a server lets others go first: two weekly windows."""
+_FEWEST_WITH_MINORITY: Final = 3
+
+
+def wait_for_majority_of_servers(
+    board: Board, node: str, candidate: BoardUpdate, now: Timestamp, *, is_chosen: bool
+) -> Iterator[Permission]:
+    """Yield why a server must not get an update yet. One that `is_chosen` yields to no other.
+
+    A minority of the servers may run young updates. So may the only one that could show what an
+    update does.
+    """
+    wait = board.rules.servers_wait
+    if not wait:
+        return
+    others = (each for each in board.reports_by_others(node) if each.node not in board.nodes.gone)
+    running = [each for each in others if isinstance(each, Trying | Passed)]
+    successes = select_successes_of_healthy_nodes(board, running, now)
+    old = [each for each in successes if has_run_for(wait, each, now)]
+    aged = _find_aged_parts(old, running, candidate)
+    young = [part for part in candidate.parts if part not in aged]
+    servers = () if isinstance(board.nodes.servers, Unknown) else board.nodes.servers
+    passed = (each for each in board.reports_by(node) if isinstance(each, Passed))
+    kernels = (each for each in passed if find_kernel_part(each.candidate))
+    own = max(kernels, key=lambda each: each.at, default=None)
+    has_no_minority = 0 < len(servers) < _FEWEST_WITH_MINORITY
+    if not young or (has_no_minority and _has_missed_kernel(own, old, candidate)):
+        return
+    last = {each.node: each for each in sorted(running, key=lambda each: each.at)}
+    exposed = [
+        each
+        for each in running
+        if each.node in servers
+        and not aged.issuperset(each.candidate.parts)
+        and (
+            shares_part(each, young)
+            or (each is last[each.node] and not has_run_for(wait, each, now))
+        )
+    ]
+    awaited = [each for each in running if shares_part(each, young)] or exposed
+    if awaited and 2 * (count_distinct_nodes(exposed) + 1) >= len(servers):
+        yield FleetWait.MAJORITY.answer(min(awaited, key=running_since).node)
+    may_yield = (
+        find_kernel_part(candidate) and not is_chosen and own and has_run_for(wait, own, now)
+    )
+    if may_yield and (behind := _find_server_behind(own, running, servers, now)):
+        yield FleetWait.SERVER_BEHIND.answer(behind)
+
+
+def _find_aged_parts(
+    old: Sequence[Proven], running: Sequence[Trying | Passed], candidate: BoardUpdate
+) -> set[str]:
+    """Return the parts of old successes, but no firmware that was first loaded after them.
+
+    While no node is known to load a file, none could end the wait for it.
+    """
+    aged = {part for each in old for part in list_tested_parts(each, candidate)}
+    loaded = {part for each in running for part in list_tested_parts(each, candidate)}
+    return aged | ({part for each in old for part in each.candidate.parts} - loaded)
+
+
+def _has_missed_kernel(own: Passed | None, old: Sequence[Proven], candidate: BoardUpdate) -> bool:
+    """Return whether a server has waited for a kernel that this one has replaced."""
+    had = {*candidate.parts, *(own.candidate.parts if own else ())}
+    later = (each for each in old if running_since(each) > (own.at if own else NEVER))
+    missed = {find_kernel_part(each.candidate) for each in later} - {"", *had}
+    return bool(missed and find_kernel_part(candidate))
+
+
+def _find_server_behind(
+    own: Passed | None,
+    running: Sequence[Trying | Passed],
+    servers: Collection[str],
+    now: Timestamp,
+) -> str:
+    """Return a server without an update since this one's last kernel, if a minority got that."""
+    if not isinstance(own, Proven) or own.unwell:
+        return ""
+    since = running_since(own)
+    same = {own.node, *(e.node for e in running if shares_part(e, own.candidate.parts))}
+    if seconds_between(since, now) >= YIELD_LASTS or 2 * len(same & {*servers}) >= len(servers):
+        return ""
+    later = {each.node for each in running if running_since(each) > since}
+    return min({*servers} - same - later, default="")

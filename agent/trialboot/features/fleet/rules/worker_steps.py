@@ -1,0 +1,213 @@
+"""Holds all that the two fleet workers decide between reading the board and writing it."""
+
+from dataclasses import dataclass, replace
+
+from trialboot.core.board_update import BoardUpdate
+from trialboot.core.facts import BootId, Unknown
+from trialboot.core.rollout.armed_update import candidate_if_armed
+from trialboot.core.rollout.board import Board, ClaimedTurn, LastAnswer, Permission
+from trialboot.core.rollout.entries import Entry, Passed
+from trialboot.core.shared_terms import Answer
+from trialboot.core.timestamp import NEVER, Timestamp, seconds_between
+from trialboot.core.trial.state import Trial, is_exempt_from_permission
+from trialboot.core.trial.values import BootTarget
+from trialboot.features.fleet.rules.application_comparison import (
+    compare_with_nodes_without_update,
+    is_last_soak_long_ago,
+)
+from trialboot.features.fleet.rules.bad_soak import (
+    find_bad_soak,
+    find_bad_soak_to_follow,
+    find_interrupted_soak,
+)
+from trialboot.features.fleet.rules.board_entry import (
+    ThisNode,
+    build_entry_for_permitted_trial,
+    build_own_entry,
+    is_soaking,
+)
+from trialboot.features.fleet.rules.decision import grant_by_operator_override
+from trialboot.features.fleet.rules.poll import (
+    PollState,
+    build_state_for_next_poll,
+    decide_entry_and_permission,
+)
+from trialboot.features.fleet.rules.poll_times import LocalFleetState
+from trialboot.features.fleet.rules.recall import find_recall_of_known_good
+from trialboot.features.fleet.rules.report_evidence import reports_for_change_parts
+from trialboot.features.fleet.rules.turn_reservation import (
+    RESERVED,
+    Reservation,
+    expects_no_fleet_answer_at_shutdown,
+    increment_unanswered_shutdowns,
+    is_second_trial_armed,
+    reservation_time_if_still_valid,
+    update_reservation,
+    why_stop_requesting_reboots,
+)
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class PollResult:
+    """What one poll writes on the board, and then stores."""
+
+    entry: Entry | None
+    asked: LastAnswer
+    looked: PollState
+    reservation: Reservation | None
+
+
+def describe_this_node(
+    node: str,
+    known: LocalFleetState,
+    clock: Timestamp,
+    *,
+    wanted: BoardUpdate | Unknown,
+    is_control_plane: bool | None,
+    late: float = 0.0,
+    second_trial: bool = True,
+) -> ThisNode:
+    """Return what a node's records mean for the board. `clock` is its own time."""
+    return ThisNode(
+        node=node,
+        trial=known.trial,
+        claim=known.membership.claim,
+        wanted=wanted,
+        refused=known.refused,
+        since=known.trial.armed_at,
+        late=late,
+        second_trial=second_trial,
+        is_control_plane=is_control_plane,
+        reserved=reservation_time_if_still_valid(known.reservation, clock),
+        in_vain=why_stop_requesting_reboots(known.reservation),
+        last=known.last.entry if known.last else None,
+    )
+
+
+def must_request_reboot(this: ThisNode, held: Reservation | None, *, was_missed: bool) -> bool:
+    """Return whether a candidate needs a reboot that no package will ask for."""
+    is_futile = expects_no_fleet_answer_at_shutdown(
+        held, control_plane=bool(this.is_control_plane)
+    )
+    return not is_futile and (was_missed or is_second_trial_armed(this.trial))
+
+
+def must_reserve_turn(
+    this: ThisNode, held: Reservation | None, *, was_missed: bool, is_armed: bool
+) -> bool:
+    """Return whether a yes of `may-reboot` needs a turn. Observe mode writes nothing."""
+    if candidate_if_armed(this.trial):
+        return bool(this.is_control_plane or held or was_missed)
+    return bool(this.is_control_plane) and is_armed
+
+
+def must_observe_pods(board: Board, this: ThisNode, now: Timestamp) -> bool:
+    """Return whether a poll needs this node's pods, because it soaks or watches a change."""
+    after = board.with_entry(this.node, build_own_entry(board, this, now=now))
+    return is_soaking(after, this.node, this.claim, now)
+
+
+def has_soaked(board: Board, this: ThisNode, now: Timestamp) -> bool:
+    """Return whether this node has run its last update in service for the time of a soak."""
+    own = (e for e in board.reports_by(this.node) if isinstance(e, Passed) and e.boot)
+    last = (each for each in own if this.claim and each.candidate == this.claim.candidate)
+    return any(seconds_between(each.at, now) >= board.rules.soak for each in last)
+
+
+def decide_poll(
+    board: Board,
+    this: ThisNode,
+    held: Reservation | None,
+    *,
+    renews: bool,
+    boot: BootId,
+    clock: Timestamp,
+    now: Timestamp,
+) -> PollResult:
+    """Decide a poll. With `renews` it reserves the turn. `now` is the API server's time."""
+    trial, armed = this.trial, candidate_if_armed(this.trial)
+    interrupted = find_interrupted_soak(
+        board, this.node, trial, this.reset, second_trial=this.second_trial
+    )
+    if interrupted:  # its report stays, so that each poll finds this until the daemon has acted
+        this = replace(this, observed=None)
+    elif this.claim and this.observed:
+        seen = compare_with_nodes_without_update(
+            board,
+            this.claim.candidate,
+            this.observed,
+            is_past_stale=is_last_soak_long_ago(board, this, now),
+        )
+        this = replace(this, observed=seen)
+    found = decide_entry_and_permission(board, this, now=now)
+    if renews or this.reserved:
+        reserved = clock if renews else this.reserved
+        is_given = armed and found.permission.is_granted
+        this = replace(this, reserved=reserved if is_given else NEVER, leaves=renews)
+        found = decide_entry_and_permission(board, this, now=now)
+    settled, subject = board.with_entry(this.node, found.entry), _select_subject(this)
+    has_turn = renews and this.is_control_plane and not found.quorum_waits
+    recall = (
+        find_recall_of_known_good(board.rules, trial, this.claim)
+        or interrupted
+        or find_bad_soak(settled, this.node, trial, now, second_trial=this.second_trial)
+        or find_bad_soak_to_follow(settled, this.node, trial, this.observed, now)
+    )
+    asked = LastAnswer(
+        at=clock,
+        permission=found.permission,
+        fingerprint=armed.boot_set.fingerprint if armed else None,
+        candidate=subject,
+        entries=reports_for_change_parts(settled, subject.parts) if subject else (),
+        soak=board.rules.soak,
+        mistakes=board.unread,
+        recall=recall,
+        return_turn=found.return_turn,
+        reserved_at=clock if has_turn else this.reserved,
+        control_plane=bool(this.is_control_plane),
+        quorum_waits=found.quorum_waits,
+        reboot_waits=found.reboot_waits,
+    )
+    return PollResult(
+        entry=found.entry,
+        asked=asked,
+        looked=build_state_for_next_poll(settled, this, found, boot=boot, now=now),
+        reservation=update_reservation(held, trial, this.reserved),
+    )
+
+
+def _select_subject(this: ThisNode) -> BoardUpdate | None:
+    """Return the candidate to report on: the armed one, the refused one, or the last tried."""
+    if candidate_if_armed(this.trial) is None:
+        last = this.refused or this.claim
+        return last.candidate if last else None
+    return this.wanted if isinstance(this.wanted, BoardUpdate) else None
+
+
+def decide_shutdown(
+    board: Board, this: ThisNode, claim: ClaimedTurn
+) -> tuple[Permission, Entry | None]:
+    """Return the answer for a reboot at the claim's time, and the entry to write before it."""
+    permission = decide_entry_and_permission(board, this, now=claim.at).permission
+    permission = apply_go_alone(this.trial, permission)
+    if permission.claims or (this.is_control_plane and permission.is_granted):
+        return permission, build_entry_for_permitted_trial(board, this, claim)
+    return permission, board.entry_for_node(this.node)
+
+
+def decide_unanswered_shutdown(
+    known: LocalFleetState, armed: BootTarget, why: str, clock: Timestamp, *, is_unreached: bool
+) -> tuple[Permission, Reservation | None]:
+    """Return the answer for a reboot that could not use the board, and its reservation."""
+    held = known.reservation
+    if reservation_time_if_still_valid(held, clock):
+        return RESERVED, held
+    if is_unreached and known.asked and known.asked.permission.is_granted:
+        held = increment_unanswered_shutdowns(held, known.trial, armed, clock)
+    return apply_go_alone(known.trial, Permission(answer=Answer.AWAY, why=why)), held
+
+
+def apply_go_alone(trial: Trial, permission: Permission) -> Permission:
+    """Return the effective answer: the operator's `go-alone` overrules the fleet."""
+    is_exempt = is_exempt_from_permission(trial)
+    return grant_by_operator_override(permission) if is_exempt else permission

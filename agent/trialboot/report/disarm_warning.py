@@ -1,0 +1,59 @@
+"""Warns before the boot loader is given back to a host whose own default is known to be bad."""
+
+from trialboot.core.errors import HostError
+from trialboot.core.shared_terms import Answer
+from trialboot.core.update.change_summary import format_truncated_name_list
+from trialboot.host.host import Host
+from trialboot.records import trial_records
+from trialboot.report.blame import failure_reasons
+from trialboot.report.next_boot import failure_of_own_default
+from trialboot.report.state import StateSources, build_state_json
+from trialboot.report.state_file import read_state
+from trialboot.report.state_types import State
+
+
+def read_warning_before_leaving(host: Host) -> list[str]:
+    """Return the lines that `disarm` and a removal print first; usually none."""
+    try:
+        state = read_state(host)
+    except HostError:  # the daemon has not run in this boot
+        trial = trial_records.read_trial(host)
+        state = build_state_json(
+            StateSources(at=host.timestamp(), mode="observe", trial=trial, next_boot=None)
+        )
+    if not (why := _why_own_default_is_bad(state)):
+        return []
+    good = state["known_good"]["release"] if state["known_good"] else "a kernel that works"
+    return [
+        f"WARNING: {why}",
+        (
+            "Nothing will roll that boot back. Before you reboot, undo that update, install a "
+            f"fixed one, or make {good} the boot loader's default."
+        ),
+    ]
+
+
+def _why_own_default_is_bad(state: State) -> str:
+    next_boot, refused, fleet = state["next"], state["refused"], state["fleet"]
+    failed, verb = failure_of_own_default(state), "will"
+    if state["condemned"] and (not next_boot or not next_boot["wanted"] or next_boot["outdated"]):
+        failed, verb = failed or state["condemned"][-1], "may"
+    if failed:
+        what = "was recalled" if failed.get("recalled") else "has failed here"
+        cause = failure_reasons(failed)[0]
+        name, wanted = failed["release"], next_boot and next_boot["wanted"]
+        if failed.get("applies") and wanted and wanted["release"] != name:
+            name = f"{wanted['release']} with a part of an earlier update"
+        return f"the next boot {verb} load {name}, which {what}: {cause}"
+    if next_boot and (held := next_boot["held_firmware"]):
+        names = format_truncated_name_list(held)
+        return f"the next boot will load the installed {names}, which was in a boot that failed"
+    if second := state["second_trial"]:
+        return f"the next boot will load {second['release']}, which did not pass: {second['why']}"
+    if refused and refused["objections"]:
+        cause = refused["objections"][0]
+        return f"the next boot will load {refused['release']}, which failed a pre-check: {cause}"
+    if state["candidate"] and fleet and fleet["answer"] == Answer.FAILED:
+        release = state["candidate"]["release"]
+        return f"the next boot will load {release}, whose rollout has stopped: {fleet['why']}"
+    return ""

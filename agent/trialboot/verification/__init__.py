@@ -1,0 +1,1 @@
+"""Answers whether this boot keeps the node's baseline."""

@@ -1,0 +1,75 @@
+"""Tries addresses from the network namespace of any process, in a service that runs there.
+
+systemd starts the service in that namespace, so that our code need not enter a pod's network.
+"""
+
+from collections.abc import Sequence
+from typing import BinaryIO, Final
+
+from trialboot.core.checks.network.active_proof import DefaultGateway, ProbeAddress
+from trialboot.core.errors import HostError
+from trialboot.core.facts import Unknown
+from trialboot.host.host import Host
+from trialboot.host.netns import Namespace, enter_namespace, own_network_namespace_inode
+from trialboot.readers.pod_networks import parse_api_service_from_environ
+from trialboot.readers.reachability import SILENCE, probe_addresses
+from trialboot.records.packet_records import PACKET_ORDER, PACKET_RESULT, PacketOrder, ProbeResults
+from trialboot.verification.sub_workers import run_sub_worker
+
+_MAX_WAIT_SECONDS: Final = 90.0
+"""Seconds: a little more than the service may take (TimeoutStartSec=)."""
+_MAX_ENVIRONMENT_BYTES: Final = 1 << 20
+
+
+def probe_from_namespace(
+    host: Host,
+    namespace: Namespace,
+    gateway_link: DefaultGateway,
+    ways: Sequence[ProbeAddress],
+    seconds: float,
+) -> ProbeResults | Unknown:
+    """Try addresses from a network namespace, for at most twice `seconds`."""
+    asked = PacketOrder(
+        inode=namespace.inode, gateway_link=gateway_link, ways=tuple(ways), seconds=seconds
+    )
+    PACKET_ORDER.save(host, asked)
+    return run_sub_worker(
+        host,
+        "reach",
+        lambda host: _enter_namespace_and_probe(host, namespace),
+        PACKET_RESULT,
+        limit=_MAX_WAIT_SECONDS,
+        instance=str(namespace.pid),
+    )
+
+
+def _enter_namespace_and_probe(host: Host, namespace: Namespace) -> None:
+    """Do the work of the service in this process. Raises `HostError`, `StoreError`."""
+    environment = host.path(f"/proc/{namespace.pid}/environ")
+    try:
+        with environment.open("rb") as file, enter_namespace(host, namespace):
+            probe_requested_addresses(host, file)
+    except OSError as error:
+        raise HostError(error.strerror or str(error)) from error
+
+
+def probe_requested_addresses(host: Host, environment: BinaryIO) -> None:
+    """Try the requested addresses from this thread's network namespace, and store the result.
+
+    `environment` belongs to the process that owns the namespace. Raises `HostError`, `StoreError`.
+    """
+    asked = PACKET_ORDER.load(host)
+    if not isinstance(asked, PacketOrder):
+        raise HostError(asked.why if asked else "nothing is asked")
+    if own_network_namespace_inode(host) != asked.inode:
+        raise HostError("its process has ended, and this is another network")
+    errors = probe_addresses(host, asked.ways, asked.gateway_link, asked.seconds)
+    silent = [way for way in asked.ways if errors[way]]  # an answer may be lost once
+    again = probe_addresses(host, silent, asked.gateway_link, asked.seconds)
+    # A router reports an error once a second: a later silence does not replace it.
+    errors |= {way: error for way, error in again.items() if error != SILENCE}
+    answered = ProbeResults(
+        errors=tuple(errors[way] for way in asked.ways),
+        service=parse_api_service_from_environ(environment.read(_MAX_ENVIRONMENT_BYTES)),
+    )
+    PACKET_RESULT.save(host, answered)

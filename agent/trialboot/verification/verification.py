@@ -1,0 +1,271 @@
+"""Verifies a boot: samples the node until there is a verdict."""
+
+from collections import deque
+from collections.abc import Callable
+from dataclasses import replace
+
+from trialboot.config import Config
+from trialboot.core.baseline.baseline import Baseline
+from trialboot.core.check_name import CheckName
+from trialboot.core.checks.baseline_wait import has_pod_network
+from trialboot.core.checks.cluster_checks import mark_pods_and_resources_as_awaited
+from trialboot.core.checks.earlier_failures import broken_items_at_last_verdict
+from trialboot.core.checks.kernel_errors import KernelEvidence
+from trialboot.core.checks.network.crash_loops import (
+    StartingAgent,
+    track_starting_agents,
+    with_termination_messages,
+)
+from trialboot.core.checks.network.running_agents import is_unit_unhealthy
+from trialboot.core.facts import ApiServer, Unknown
+from trialboot.core.sample.cluster_view import ClusterView
+from trialboot.core.sample.cni import REFUSAL
+from trialboot.core.sample.facts import Observation, empty_if_unknown
+from trialboot.core.shared_terms import ComparisonResult, Outcome, Phase
+from trialboot.core.trial.events import Judgement
+from trialboot.core.trial.execution.reboot_cordon import AHEAD
+from trialboot.core.trial.machine.known_good_comparison import last_candidate_faults
+from trialboot.core.trial.state import Decision, Trial, is_network_drill_active
+from trialboot.core.trial.this_boot import EVERY_CHECK, list_passed_checks
+from trialboot.core.verdict import Check
+from trialboot.host.host import Host
+from trialboot.readers import units
+from trialboot.readers.cni.inventory import read_cni_inventory
+from trialboot.readers.links_and_routes import trigger_gateway_mac_resolution
+from trialboot.records import node_records, status_records, trial_records
+from trialboot.records.observation_records import SETTLED
+from trialboot.verification.amendments import read_baseline_amendments
+from trialboot.verification.baseline_store import (
+    is_baseline_outdated_by_new_cni,
+    load_newest_baseline,
+    load_preexisting_faults,
+)
+from trialboot.verification.cluster_poll import ClusterPoller
+from trialboot.verification.judge_readings import (
+    MAX_READINGS,
+    Expectations,
+    FeatureChecks,
+    Judge,
+    PendingVerdict,
+    Reading,
+    Recording,
+    count_deciding_samples,
+    finish_verdict,
+    share_equal_parts,
+)
+from trialboot.verification.kernel_evidence import read_kernel_evidence
+from trialboot.verification.sample import take_host_sample
+from trialboot.verification.slow_checks import SlowChecks
+
+Look = Callable[[Host], Observation]
+"""Takes one sample. The API server is polled unless the sample has its view."""
+
+
+def read_expectations(host: Host, config: Config) -> Expectations:
+    """Read what this boot is compared with. Raises `ConfigError`."""
+    decision = trial_records.read_decision(host)
+    trial = decision.trial if isinstance(decision, Decision) else Trial()
+    baseline, amendments = load_newest_baseline(host), read_baseline_amendments(host)
+    is_observed = (
+        baseline is not None and status_records.load_observed(host).unproven == host.boot_id()
+    )
+    ends_trial = (
+        isinstance(decision, Unknown)
+        or is_observed
+        or trial.phase in {Phase.TRIAL, Phase.CONDEMNED}
+        or is_network_drill_active(trial)
+    )
+    is_candidate = is_observed or trial.phase is Phase.TRIAL
+    if not ends_trial and is_baseline_outdated_by_new_cni(
+        baseline, read_cni_inventory(host), amendments
+    ):
+        baseline = None
+    passed = () if ends_trial else _list_checks_passed_in_this_boot(host, trial, baseline)
+    on_trial = EVERY_CHECK not in passed
+    # The API server knows this node if a delivery record exists, even an unreadable one.
+    delivered = node_records.load_delivered_state(host) if config.node.enabled else None
+    answered_before = isinstance(delivered, node_records.DeliveredNodeState) and (
+        is_observed or (ends_trial and delivered.desired.reason == AHEAD)
+    )
+    must_answer = is_candidate or _was_api_unreachable_in_failed_trial(trial)
+    settled = SETTLED.load(host) if on_trial else None
+    return Expectations(
+        baseline=baseline,
+        amendments=amendments,
+        on_trial=on_trial,
+        passed=passed,
+        is_candidate=is_candidate,
+        asks_cluster=delivered is not None and (must_answer if ends_trial else on_trial),
+        answered_before=answered_before,
+        before=trial.judged if trial.boot == host.boot_id() else None,
+        is_observed=is_observed,
+        old_faults=load_preexisting_faults(host) if on_trial else (),
+        doubted=last_candidate_faults(trial)
+        if _follows_inconclusive_failure(trial)
+        else frozenset(),
+        usual_seconds=settled if isinstance(settled, float) else 0.0,
+    )
+
+
+def _list_checks_passed_in_this_boot(
+    host: Host, trial: Trial, baseline: Baseline | Unknown | None
+) -> tuple[str, ...]:
+    """Return the checks that have passed; all if there is no earlier boot to compare with."""
+    if not isinstance(baseline, Baseline) or baseline.boot == host.boot_id():
+        return (EVERY_CHECK,)
+    return list_passed_checks(trial) if trial.boot == host.boot_id() else ()
+
+
+def _follows_inconclusive_failure(trial: Trial) -> bool:
+    """Return whether a second trial follows, whatever this boot of the known-good shows."""
+    return trial.phase is Phase.CONDEMNED and any(
+        last.in_doubt and last.control is ComparisonResult.DOUBTED for last in trial.condemned[-1:]
+    )
+
+
+def _was_api_unreachable_in_failed_trial(trial: Trial) -> bool:
+    """Return whether this boot is compared with a candidate that never reached the API server."""
+    return trial.phase is Phase.CONDEMNED and CheckName.CLUSTER in last_candidate_faults(trial)
+
+
+def verify_this_boot(
+    host: Host,
+    config: Config,
+    progress: Callable[[PendingVerdict], None],
+    look: Look = take_host_sample,
+    expectations: Expectations | None = None,
+    *,
+    features: FeatureChecks = lambda *_: (),
+    record: Callable[[Recording], None] = lambda _: None,
+) -> tuple[Judgement, Observation]:
+    """Take samples until there is a verdict, and `record` what decided it. Raises `HostError`.
+
+    Also returns the last sample: on a sound boot, the baseline is learned from it.
+    """
+    expectations = expectations or read_expectations(host, config)
+    judge = Judge(expectations, config.verify, broken_items_at_last_verdict(expectations.before))
+    sampler = _Sampler(host, config, expectations, look)
+    slow_checks = SlowChecks(
+        host,
+        config,
+        expectations.before,
+        old_faults=expectations.old_faults,
+        on_trial=expectations.on_trial,
+    )
+    most = min(count_deciding_samples(config.verify), MAX_READINGS)
+    readings: deque[Reading] = deque(maxlen=most)
+    last: tuple[Check, ...] = ()
+    while True:
+        reading = replace(sampler.read(last), failures=judge.failures)
+        checks, more = judge.run_checks(reading, features)
+        seen = reading.seen
+        slow = slow_checks.run_if_due(mark_pods_and_resources_as_awaited(checks), seen.cluster)
+        reading = replace(reading, features=more, slow=slow, absent=slow_checks.absent)
+        is_complete = len(readings) < most
+        readings.append(share_equal_parts(reading, readings[-1] if readings else None))
+        if verdict := judge.add_sample(reading, checks):
+            break
+        progress(judge.pending)
+        last = judge.pending.sample.checks
+        trigger_gateway_mac_resolution(seen.network)
+        host.sleep(config.verify.interval_seconds)
+    sampler.close()
+    kernel = KernelEvidence()
+    if expectations.on_trial or verdict.outcome is not Outcome.SOUND:
+        kernel = read_kernel_evidence(host, expectations.known_baseline)
+    record(
+        Recording(
+            expectations=expectations,
+            readings=tuple(readings),
+            is_complete=is_complete,
+            kernel=kernel,
+        )
+    )
+    verdict = finish_verdict(verdict, expectations, seen, kernel)
+    return Judgement(boot=host.boot_id(), at=host.timestamp(), verdict=verdict), seen
+
+
+class _Sampler:
+    """Takes the readings of one verification."""
+
+    def __init__(self, host: Host, config: Config, expectations: Expectations, look: Look) -> None:
+        self._host, self._config, self._expectations, self._look = host, config, expectations, look
+        self._began = host.monotonic()
+        # The machine's uptime counts towards settling, never towards the deadline: a run in the
+        # middle of a boot waits as long as the first one.
+        self._credit = min(host.uptime(), config.verify.minimum_settle_seconds)
+        self._links: set[str] = set()
+        self._starting: tuple[StartingAgent, ...] = ()
+        self._silent_since: float | None = None
+        self._server_delay = 0.0
+        # A boot may stay worse for weeks, on all nodes: only its first verdict is urgent.
+        is_urgent = not expectations.before or (
+            expectations.is_candidate and not expectations.is_observed
+        )
+        self._cluster = ClusterPoller(
+            host,
+            is_enabled=config.node.enabled,
+            on_trial=expectations.on_trial,
+            is_urgent=is_urgent,
+        )
+
+    def read(self, last: tuple[Check, ...]) -> Reading:
+        """Return the next reading; `last` are the checks of the one before."""
+        host, baseline = self._host, self._expectations.known_baseline
+        seen = self._look(host)
+        expected = baseline.cni.agents if baseline else ()
+        cni = units.with_exiting_kubelet(host, seen.cni, expected)
+        view = seen.cluster or self._cluster.poll_if_due(
+            is_cluster_node=bool(baseline and baseline.node_ready) or has_pod_network(seen.cni),
+            last=last,
+        )
+        # The slow checks take none of the settling time.
+        at = host.monotonic() - self._began + self._credit
+        links = {link.name for link in empty_if_unknown(seen.network.links)}
+        # No link of the first sample is young: the node may have been up for long.
+        young = frozenset(links - self._links if self._links else ())
+        self._links |= links
+        seen = replace(seen, cni=with_termination_messages(cni, view), cluster=view, young=young)
+        reading = complete_reading(host, self._config, self._expectations, seen, at)
+        self._starting = track_starting_agents(self._starting, seen, reading.server, at, expected)
+        self._measure_server_delay(reading)
+        return replace(reading, starting=self._starting, server_delay=self._server_delay)
+
+    def _measure_server_delay(self, reading: Reading) -> None:
+        server = reading.server
+        is_silent = server is not None and (isinstance(server, Unknown) or not server.answered)
+        if is_silent and self._silent_since is None:
+            self._silent_since = reading.at
+        elif not is_silent and self._silent_since is not None:
+            self._server_delay += reading.at - self._silent_since
+            self._silent_since = None
+
+    def close(self) -> None:
+        """End the service that has polled the API server for the readings."""
+        self._cluster.close()
+
+
+def complete_reading(
+    host: Host, config: Config, expectations: Expectations, seen: Observation, at: float
+) -> Reading:
+    """Add to a sample the API server's answer, and what the operator named."""
+    services = units.read_unit_states(host, config.verify.units)
+    # Only the logs of failing services are read, because each read starts a process.
+    ill = [unit.name for unit in empty_if_unknown(services) if is_unit_unhealthy(unit)]
+    return Reading(
+        at=at,
+        seen=seen,
+        server=_load_api_server_reachability(host, expectations, seen),
+        units=services,
+        unit_refusals=units.read_kernel_refusals_from_journal(host, ill, REFUSAL),
+        processes=units.count_processes_by_name(host, config.verify.processes),
+    )
+
+
+def _load_api_server_reachability(
+    host: Host, expectations: Expectations, seen: Observation
+) -> ApiServer | Unknown | None:
+    """Return whether the API server has answered in this boot; None if that is no question."""
+    if not expectations.asks_cluster or isinstance(seen.cluster, ClusterView):
+        return None
+    return node_records.API_SERVER.load(host) or Unknown("nobody has asked it yet")

@@ -1,1 +1,0 @@
-"""Answers whether this boot keeps the node's promises."""

@@ -1,0 +1,58 @@
+"""Tests which finding of a bad boot is named as its cause."""
+
+import pytest
+
+from trialboot.core.failure_cause import (
+    describe_resource_shortfall,
+    is_about_node_pool,
+    is_refused_by_verifier,
+    is_refused_probe,
+    summarize_cause,
+    without_count_of_others,
+)
+
+
+@pytest.mark.parametrize(
+    ("findings", "summary"),
+    [
+        ((), ""),
+        (("eth0 is down",), "eth0 is down"),
+        (("eth0 is down", "a route is gone"), "eth0 is down (and 1 more)"),
+        (
+            ("cni.service failed", "the kernel refused it: R1 | processed 2 insns (limit 9)"),
+            "the kernel refused a program: R1 (and 1 more)",
+        ),
+    ],
+)
+def test_kernel_refusal_is_the_cause_or_else_the_first_finding(
+    findings: tuple[str, ...], summary: str
+) -> None:
+    assert summarize_cause(findings) == summary
+
+
+def test_resource_shortfall_is_read_back_as_about_a_pool():
+    assert is_about_node_pool(describe_resource_shortfall("nvidia.com/gpu", 0, 8))
+    assert not is_about_node_pool("link eth0 is gone")
+
+
+PROBE = "load test: 7.2 refuses «a probe» (EINVAL), 6.12 accepted it"
+
+
+@pytest.mark.parametrize(
+    ("findings", "expected"),
+    [
+        (["link a is gone", "the kernel refused cilium-agent: load program: EINVAL"], True),
+        (["load test: a.o: program p is refused by 7.2 (E2BIG), 6.12 accepted it"], True),
+        (["the kernel refused kube-proxy: Extension MARK revision 0 not supported"], False),
+        (["the kernel refused a: load program: x", "the kernel reports: ice: bad file"], False),
+        (["link a is gone", PROBE], False),
+        ([], False),
+    ],
+)
+def test_only_a_refused_program_as_the_cause_points_at_the_cni(findings, expected):
+    assert is_refused_by_verifier(findings) is expected
+
+
+def test_refused_probe_is_evidence_and_never_the_cause():
+    assert is_refused_probe(PROBE)
+    assert without_count_of_others(summarize_cause(["link a is gone", PROBE])) == "link a is gone"

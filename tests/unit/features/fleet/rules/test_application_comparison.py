@@ -1,0 +1,153 @@
+"""An application counts against an update if its revision has worked without that update."""
+
+from dataclasses import replace
+
+import pytest
+
+from tests.unit.core.checks.cluster_views import view
+from tests.unit.features.fleet.rules.applications import BASELINE, FALL, apps, broken
+from tests.unit.features.fleet.rules.nodes import BLESSED, CLAIM, WAITING, this_node, waiting_node
+from tests.unit.features.fleet.rules.own_entries import SOUND
+from tests.unit.features.fleet.rules.samples import FIRMWARE, NEW, at, board
+from trialboot.core.checks.application_health import learn_usual_application_health
+from trialboot.core.known_workloads import KnownWorkloads
+from trialboot.core.rollout.entries import Failed, Proven, Soaking, Stalled
+from trialboot.features.fleet.rules.application_comparison import (
+    MAX_FAILING,
+    build_comparison_report,
+)
+from trialboot.features.fleet.rules.board_format import entry_key, parse_board, serialize_entry
+from trialboot.features.fleet.rules.budget import RiskReason, find_nodes_at_risk
+from trialboot.features.fleet.rules.decision import decide_permission
+from trialboot.features.fleet.rules.settings import SHIPPED
+from trialboot.features.fleet.rules.soak import boot_digest
+from trialboot.features.fleet.rules.soak_checks import check_workloads_during_soak
+from trialboot.features.fleet.rules.worker_steps import decide_poll, decide_shutdown, has_soaked
+
+NOW = at(100)
+WORKED, BROKEN = (
+    learn_usual_application_health(view(*pods), NOW) for pods in (apps("d"), broken("d"))
+)
+PASSED = replace(SOUND, boot=boot_digest(BLESSED))
+SOAKING = PASSED.as_kind(Soaking, at=at(90))
+NEXT = replace(NEW, parts=("kernel 3",))
+
+
+def shipped(*entries):
+    return parse_board(SHIPPED | {entry_key(e.node): serialize_entry(e) for e in entries}, "1")
+
+
+def poll(this, *entries, now=NOW):
+    found = shipped(*entries)
+    return decide_poll(found, this, None, renews=False, boot="b", clock=now, now=now).entry
+
+
+def canary(*entries, failing="d", past=None, now=NOW):
+    """Return the entry of a node with the update, on which some applications fail."""
+    pods = view(*broken(failing), *apps("xyz"), gpus=2)
+    seen = check_workloads_during_soak(pods, BASELINE, usual=past, ignored=(), soak=1800, now=NOW)
+    return poll(this_node(BLESSED, observed=seen), *entries, now=now)
+
+
+def control(name, usual, *entries):
+    return poll(waiting_node(name, work=KnownWorkloads(usual=usual)), *entries)
+
+
+ASKING = canary(PASSED)
+YES, NO = control("a", WORKED, ASKING), control("b", BROKEN, ASKING)
+
+
+def test_healthy_cluster_writes_nothing():
+    assert (canary(PASSED, failing=""), control("a", WORKED, PASSED, YES)) == (PASSED, None)
+
+
+def test_revision_that_has_worked_nowhere_does_not_count():
+    assert canary(ASKING, NO) == replace(PASSED, failing=(WORKED.applications[0].digest,))
+
+
+def test_one_application_that_works_elsewhere_stalls_even_an_old_success():
+    found = canary(replace(ASKING, days=6), YES)
+    assert (type(found), found.why, found.relapsed) == (Stalled, f"{FALL}d", False)
+    assert find_nodes_at_risk(shipped(found), NEW, NOW) == {"me": RiskReason.UNWELL}
+    assert canary(found) == found, "the answer may leave the board"
+
+
+@pytest.mark.parametrize("before", [replace(ASKING, days=6), canary(ASKING, YES)])
+def test_application_that_also_fails_without_the_update_only_keeps_the_node_at_risk(before):
+    found = canary(before, YES, NO)
+    assert (type(found), found.why, found.blamed) == (Proven, f"{FALL}d", ())
+    assert find_nodes_at_risk(shipped(replace(found, days=6)), NEW, NOW) == {
+        "me": RiskReason.UNWELL
+    }
+    answers = [decide_permission(b(found), "x", NEW, now=NOW) for b in (shipped, board)]
+    assert [each.is_granted for each in answers] == [True, False]
+    assert not find_nodes_at_risk(shipped(canary(found, failing="")), NEW, NOW)
+
+
+def test_application_that_failed_on_this_node_before_does_not_count():
+    assert canary(ASKING, YES, past=BROKEN) == PASSED
+
+
+def test_blamed_application_holds_the_update_and_the_next_one_before_the_soak_ends():
+    found = shipped(canary(SOAKING, YES), *(replace(PASSED, node=name) for name in "pq"))
+    assert not decide_permission(found, "x", NEW, now=NOW).is_granted
+    answers = [decide_permission(found, "me", NEXT, now=at(minute)) for minute in (179, 180)]
+    assert [each.is_granted for each in answers] == [False, True]
+
+
+def test_answer_is_given_once_and_only_for_its_update():
+    assert control("c", WORKED, ASKING, YES) is None
+    assert control("a", WORKED, ASKING, replace(YES, at=at(1))) == replace(YES, at=at(1))
+    assert canary(ASKING, control("a", WORKED, replace(ASKING, candidate=NEXT))) == ASKING
+
+
+def test_answer_stays_through_a_reboot_and_hides_no_trial_from_older_releases():
+    _, entry = decide_shutdown(shipped(ASKING, YES), waiting_node("a"), replace(CLAIM, at=NOW))
+    assert (entry.is_under_way, entry.earlier) == (True, (YES,))
+
+
+def test_blamed_application_survives_truncation_of_failure_list():
+    found = canary(PASSED, failing=[*map(str, range(100)), "d"], past=WORKED)
+    assert (len(found.failing), found.blamed) == (MAX_FAILING, ASKING.failing)
+    assert found.blamed[0] in found.failing
+
+
+WORK = KnownWorkloads(fingerprint=CLAIM.fingerprint, usual=BROKEN, earlier=WORKED)
+ONLY_FIRMWARE = replace(NEW, parts=(FIRMWARE,))
+WITNESSES = {
+    "it has the update, and its past speaks": (this_node(BLESSED), NEW.parts[0], (1, 0)),
+    "it never had that kernel": (this_node(BLESSED), "kernel 3", (0, 1)),
+    "it runs that kernel": (this_node(BLESSED), f"kernel {BLESSED.known_good.release} #1", None),
+    "it ran it before": (this_node(BLESSED), f"kernel {BLESSED.previous.release} #1", None),
+    "it may have that firmware": (this_node(BLESSED), FIRMWARE, None),
+    "it waits for it": (this_node(WAITING, wanted=ONLY_FIRMWARE), FIRMWARE, (0, 1)),
+}
+
+
+@pytest.mark.parametrize(("this", "part", "counts"), WITNESSES.values(), ids=WITNESSES)
+def test_only_what_ran_without_the_update_is_a_control(this, part, counts):
+    asking = replace(ASKING, node="a", candidate=replace(NEW, parts=(part,)))
+    found = build_comparison_report(board(asking), replace(this, work=WORK), NOW)
+    assert (found and (len(found.worked), len(found.broken))) == counts
+
+
+@pytest.mark.parametrize("own", [SOAKING, SOAKING.as_kind(Failed, unwell=True)])
+def test_two_kernels_with_one_bug_do_not_excuse_each_other(own):
+    found = board(replace(own, blamed=ASKING.failing), replace(ASKING, node="a", candidate=NEXT))
+    assert not build_comparison_report(found, this_node(BLESSED, work=WORK), NOW).broken
+
+
+def test_applications_pass_only_after_the_time_of_this_updates_soak():
+    reports = (PASSED, SOAKING, replace(PASSED, boot=""), replace(PASSED, candidate=NEXT))
+    found = [has_soaked(board(each), this_node(BLESSED), NOW) for each in reports]
+    assert found == [True, False, False, False]
+
+
+def test_days_after_a_rollout_only_a_node_without_the_update_can_get_it_blamed():
+    later, updated = "2026-01-03T00:10:00Z", this_node(BLESSED, node="a", work=WORK)
+    assert build_comparison_report(board(ASKING), updated, later) is None
+    assert build_comparison_report(board(ASKING), replace(updated, trial=WAITING), later).worked
+    alone = canary(ASKING, past=WORKED, now=later)
+    assert (alone.unwell, alone.blamed) == (True, ())
+    assert canary(ASKING, YES, now=later).blamed
+    assert canary(SOAKING, past=WORKED, now=later).blamed, "a first soak may be late, or long"

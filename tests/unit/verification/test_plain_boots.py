@@ -1,0 +1,107 @@
+"""A boot without an update, judged by the real verify worker and the state machine."""
+
+from dataclasses import replace
+
+import pytest
+
+from tests.unit.core.checks.cluster_views import pod, refused, unready, view
+from tests.unit.core.checks.host_states import SERVER, card, gpu, kernel
+from tests.unit.core.checks.nodes import cni
+from tests.unit.core.trial.samples import GOOD, NEW
+from tests.unit.verification.simulated_node import (
+    APP,
+    DEAD_UPLINK,
+    K3S,
+    PROXY,
+    WELL,
+    Moment,
+    learned,
+)
+from trialboot.core.facts import ApiServer, Unknown
+from trialboot.features.bundle.replay import replay_bundle
+from trialboot.records import node_records
+
+AGENT = pod("agent")
+WITH_AGENT = Moment(replace(K3S, cluster=view(PROXY, APP, AGENT)))
+NO_DRIVER = replace(SERVER, devices=(card(""), card("", port=1), gpu()))
+UP, AWAY = (ApiServer(address="api", answered=x, is_own=False) for x in (True, False))
+
+
+def changed(moment=WITH_AGENT, **parts):
+    return replace(moment, node=replace(moment.node, **parts))
+
+
+NO_RUNTIME = changed(cluster=view(PROXY, refused(APP), refused(AGENT)))
+FAULTS = {
+    "runtime": NO_RUNTIME,
+    "driver": changed(host=NO_DRIVER),
+    "cni": changed(cni=cni("flannel")),
+}
+
+
+def rebooted(root, running=GOOD, api=UP):
+    node = learned(root, WITH_AGENT)
+    node.boot(running, api=api)
+    return node
+
+
+@pytest.mark.parametrize("shows", [WITH_AGENT, *FAULTS.values()], ids=["well", *FAULTS])
+def test_plain_boot_is_judged_as_strictly_and_as_quickly_as_a_trial(tmp_path, shows):
+    plain, trial = rebooted(tmp_path / "plain"), rebooted(tmp_path / "trial", NEW)
+    found = [(one.verify(shows).reasons, one.clock.seconds) for one in (plain, trial)]
+    assert found[0] == found[1]
+    assert plain.trial.cordon is (shows is not WITH_AGENT)
+    assert replay_bundle(plain.last_bundle()).reasons == found[0][0]
+
+
+@pytest.mark.parametrize("shows", FAULTS.values(), ids=FAULTS)
+def test_what_a_boot_has_lost_counts_until_it_is_back(tmp_path, shows):
+    node = rebooted(tmp_path)
+    assert [node.verify(shows).outcome for _ in range(3)] == ["worse"] * 3
+    node.boot(GOOD, api=UP)
+    assert (node.verify(shows).outcome, node.trial.cordon) == ("worse", True)
+    assert (node.verify(WITH_AGENT).outcome, node.trial.cordon) == ("sound", False)
+
+
+@pytest.mark.parametrize("shows", [NO_RUNTIME, FAULTS["driver"]])
+def test_what_is_removed_from_a_running_node_is_only_noted(tmp_path, shows):
+    node = rebooted(tmp_path)
+    node.verify(WITH_AGENT)
+    assert (node.verify(shows).outcome, node.trial.cordon) == ("sound", False)
+
+
+def test_later_faults_do_not_cordon_a_boot_that_has_never_been_sound(tmp_path):
+    node, waiting = rebooted(tmp_path), changed(cluster=view(PROXY, APP, unready(AGENT)))
+    assert node.verify(waiting).elsewhere
+    later = node.verify(changed(waiting, host=NO_DRIVER, links=DEAD_UPLINK.node.links))
+    assert (later.outcome, later.elsewhere, node.trial.cordon) == ("worse", False, False)
+    assert not any("no driver" in reason for reason in later.reasons)
+
+
+def test_soft_lockup_cordons_nothing(tmp_path):
+    node = rebooted(tmp_path)
+    paused = changed(host=replace(SERVER, kernel=kernel(14, oops_count=0, warn_count=0)))
+    assert (node.verify(paused).outcome, node.trial.cordon) == ("worse", False)
+
+
+@pytest.mark.parametrize("late", [300, 560, 2000])
+def test_blackout_cordons_nothing_however_late_the_api_server_is(tmp_path, late):
+    node = rebooted(tmp_path, api=AWAY)
+
+    def shows(seconds):
+        node_records.API_SERVER.save(node.host, UP if seconds >= late else AWAY)
+        if seconds >= late + 300:  # the kubelet's longest back-off
+            return WITH_AGENT
+        return changed(FAULTS["cni"], cluster=Unknown("away") if seconds < late else view())
+
+    cordons = []
+    while node.verify(shows).outcome != "sound":
+        cordons.append(node.trial.cordon)
+    assert not any(cordons)
+    assert bool(cordons) is (late > 600)
+
+
+def test_fault_is_not_the_boots_if_that_boot_has_taught_the_baseline(tmp_path):
+    node = learned(tmp_path, WELL)
+    node.trial = replace(node.trial, judged=None)  # as after the loss of the trial's record
+    assert (node.verify(DEAD_UPLINK).outcome, node.trial.cordon) == ("worse", False)
