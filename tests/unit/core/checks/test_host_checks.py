@@ -27,6 +27,7 @@ from trialboot.core.baseline.host_items import (
     learn_baseline_mounts,
     learn_baseline_raids,
 )
+from trialboot.core.check_name import CheckName
 from trialboot.core.checks.host_checks import build_host_checks
 from trialboot.core.facts import Unknown
 from trialboot.core.sample.host_facts import HostState
@@ -62,7 +63,7 @@ def remarkable(change: Change, *, on_trial: bool = True, pin: bool = False) -> l
     checks = build_host_checks(
         learned(before),
         replace(before, **change.now),
-        on_trial=on_trial,
+        strict=set(CheckName) if on_trial else (),
         pinned=("*",) if pin else (),
     )
     return [check for check in checks if check.answer is not CheckAnswer.PASS or check.notes]
@@ -370,7 +371,7 @@ SUBJECTS = ["device: network 8086:1572", "mount: /data", f"raid: {UUID}", "kerne
 
 
 def test_host_checks_are_idle_with_baseline_from_older_release() -> None:
-    checks = build_host_checks(EMPTY, BROKEN, on_trial=True, pinned=())
+    checks = build_host_checks(EMPTY, BROKEN, strict=set(CheckName), pinned=())
     assert [check.name for check in checks] == ["devices", "mounts", "raids", "kernel"]
     assert {(check.answer, check.idle) for check in checks} == {
         (CheckAnswer.PASS, "the baseline has nothing of the kind")
@@ -380,7 +381,7 @@ def test_host_checks_are_idle_with_baseline_from_older_release() -> None:
 @pytest.mark.parametrize("ignored", SUBJECTS)
 def test_each_host_baseline_line_can_be_ignored(ignored: str) -> None:
     expected = apply_amendments(learned(SERVER), Amendments(ignore=(ignored,)))
-    checks = build_host_checks(expected, BROKEN, on_trial=True, pinned=())
+    checks = build_host_checks(expected, BROKEN, strict=set(CheckName), pinned=())
     broken = [subject for check in checks for subject in check.broken]
     assert broken == [subject for subject in SUBJECTS if subject != ignored]
 

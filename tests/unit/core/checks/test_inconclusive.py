@@ -190,7 +190,11 @@ ENFORCED = Check(name="policy", answer=CheckAnswer.PASS)
     [
         (("kube-router",), True, ENFORCED),
         ((), True, replace(LATE, name="policy", reasons=(UNENFORCED,), broken=(POLICY,))),
-        ((), False, replace(ENFORCED, notes=(f"{UNENFORCED} (no change is on trial)",))),
+        (
+            (),
+            False,
+            replace(ENFORCED, notes=(f"{UNENFORCED} (they were there earlier in this boot)",)),
+        ),
         (
             Unknown("EPERM"),
             True,

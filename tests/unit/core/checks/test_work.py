@@ -25,6 +25,7 @@ from trialboot.core.baseline.baseline import (
     baseline_lines_with_subjects,
     with_non_network_items,
 )
+from trialboot.core.check_name import CheckName
 from trialboot.core.checks.application_health import (
     count_recent_crashes,
     learn_usual_application_health,
@@ -284,7 +285,7 @@ STORIES: dict[str, Story] = {
     "at rest a lost pod is a note": same(
         node(),
         with_pods(unready(CSI), ETCD),
-        notes=(f"{CSI_UNREADY} (no change is on trial)",),
+        notes=(f"{CSI_UNREADY} (it was there earlier in this boot)",),
         on_trial=False,
     ),
     "at rest a pinned pod fails": elsewhere(
@@ -349,7 +350,9 @@ STORIES: dict[str, Story] = {
     "at rest a lost GPU is a note": same(
         node(),
         node(resources=()),
-        notes=("0 of nvidia.com/gpu are allocatable, 8 before (no change is on trial)",),
+        notes=(
+            "0 of nvidia.com/gpu are allocatable, 8 before (it was there earlier in this boot)",
+        ),
         on_trial=False,
     ),
     # --- the host
@@ -408,33 +411,35 @@ def test_baseline_lines_are_kept_while_api_server_is_unavailable(
 
 def test_checks_without_baseline_lines_are_idle() -> None:
     for seen in (HEALTHY, AWAY):
-        checks = build_cluster_checks(learned_from(CILIUM), seen, on_trial=True)
+        checks = build_cluster_checks(learned_from(CILIUM), seen, strict=set(CheckName))
         assert [check.idle for check in checks] == ["the baseline has nothing of the kind"] * 3
 
 
 def test_cluster_checks_with_baseline_lines_are_not_idle() -> None:
     for learned in (node(), node(pods=(APP,)), node(pods=(ETCD,))):
-        checks = build_cluster_checks(learned_from(learned), HEALTHY, on_trial=True)
+        checks = build_cluster_checks(learned_from(learned), HEALTHY, strict=set(CheckName))
         assert [check.idle for check in checks] == [""] * 3
 
 
 def test_unavailable_disabled_or_stale_cluster_data_is_not_counted_as_pass() -> None:
-    away = build_cluster_checks(learned_from(node()), AWAY, on_trial=False)
+    away = build_cluster_checks(learned_from(node()), AWAY, strict=())
     assert away[0].untried == ("not tried: node: no answer",)
-    off = build_cluster_checks(learned_from(node()), None, on_trial=True)
+    off = build_cluster_checks(learned_from(node()), None, strict=set(CheckName))
     assert off[0].idle == "«node.enabled» is off"
-    stale = build_cluster_checks(learned_from(node()), STALE, on_trial=True)
+    stale = build_cluster_checks(learned_from(node()), STALE, strict=set(CheckName))
     assert stale[1].reasons == (f"workloads: {NO_REPORT}",)
 
 
 def test_just_started_pod_is_named_in_reason() -> None:
-    checks = build_cluster_checks(learned_from(node()), view(running(CSI, 1), ETCD), on_trial=True)
+    checks = build_cluster_checks(
+        learned_from(node()), view(running(CSI, 1), ETCD), strict=set(CheckName)
+    )
     assert checks[1].reasons == ("daemonset ns/csi has just started",)
 
 
 def test_workload_failure_is_clear_only_if_container_runtime_refused_it() -> None:
     checks = build_cluster_checks(
-        learned_from(node()), view(refused(CSI), unready(ETCD), APP), on_trial=True
+        learned_from(node()), view(refused(CSI), unready(ETCD), APP), strict=set(CheckName)
     )
     assert (checks[1].clear, checks[1].is_proof) == (("workload: daemonset ns/csi",), True)
     assert workloads(view(unready(CSI), joined(unready(CSI), refused(CSI)))).is_proof
@@ -442,7 +447,7 @@ def test_workload_failure_is_clear_only_if_container_runtime_refused_it() -> Non
 
 
 def workloads(seen: ClusterView) -> Check:
-    return build_cluster_checks(learned_from(node()), seen, on_trial=True)[1]
+    return build_cluster_checks(learned_from(node()), seen, strict=set(CheckName))[1]
 
 
 def after_init(one: NodePod, **init: object) -> NodePod:
@@ -524,7 +529,8 @@ def test_drained_dns_counts_although_a_pod_tolerates_the_cordon() -> None:
 
 def test_running_workloads_must_stop_changing_only_during_trial() -> None:
     trial, rest = (
-        build_cluster_checks(learned_from(node()), HEALTHY, on_trial=on)[1] for on in (True, False)
+        build_cluster_checks(learned_from(node()), HEALTHY, strict=strict)[1]
+        for strict in (set(CheckName), ())
     )
     assert (trial.state, rest.state) == ("daemonset ns/csi, static ns/etcd", "")
     assert not trial.may_recover
@@ -533,7 +539,7 @@ def test_running_workloads_must_stop_changing_only_during_trial() -> None:
 def test_baseline_promises_no_pod_network_if_all_pods_use_host_network() -> None:
     learned = learned_from(with_pods(ETCD))
     assert not learned.running_pods
-    assert build_cluster_checks(learned, AWAY, on_trial=True)[1].reasons == (
+    assert build_cluster_checks(learned, AWAY, strict=set(CheckName))[1].reasons == (
         "workloads: no answer",
     )
 
@@ -541,11 +547,11 @@ def test_baseline_promises_no_pod_network_if_all_pods_use_host_network() -> None
 def test_failing_workload_and_resource_checks_are_marked_as_waiting() -> None:
     broken = replace(view(unready(CSI), ETCD), unready="PLEG")
     waiting = mark_pods_and_resources_as_awaited(
-        build_cluster_checks(learned_from(node()), broken, on_trial=True)
+        build_cluster_checks(learned_from(node()), broken, strict=set(CheckName))
     )
     assert [check.waits for check in waiting] == [False, True, True]
     healthy = mark_pods_and_resources_as_awaited(
-        build_cluster_checks(learned_from(node()), HEALTHY, on_trial=True)
+        build_cluster_checks(learned_from(node()), HEALTHY, strict=set(CheckName))
     )
     assert not any(check.waits for check in healthy)
 

@@ -252,7 +252,8 @@ WRONG: Final = {
             "if is_second else failed -> failed"
         ),
         "no pause ever ends": (
-            "second_trial.end_pause_if_due: failed is None or not failed.in_doubt -> True"
+            "second_trial.end_pause_if_due: failed is None or not failed.in_doubt or "
+            "still_has_shared_fault(trial, failed) -> True"
         ),
     },
     Family.LOST: {

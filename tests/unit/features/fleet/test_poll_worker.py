@@ -12,9 +12,9 @@ from tests.fakes.folder import NOON, folder_host, write
 from tests.fakes.lockserver import LockServer
 from tests.fakes.pki import PKI
 from tests.unit.core.trial import samples as trials
+from tests.unit.core.trial.flat import flat_replace
 from tests.unit.core.trial.next_boots import NEXT_BOOT
 from tests.unit.features.fleet.member_host import (
-    ARMED,
     MINE,
     WAITING,
     armed_host,
@@ -279,7 +279,7 @@ def test_no_reboot_is_requested_if_reboot_required_flag_exists(
 
 
 def test_clock_years_ahead_does_not_cause_reboot_request(host: Host, server: ApiServer) -> None:
-    remembers(host, replace(WAITING, story=(replace(ARMED, at="2026-01-01T11:00:00Z"),)))
+    remembers(host, flat_replace(WAITING, armed_at="2026-01-01T11:00:00Z"))
     server.date = "Thu, 01 Jan 2026 12:00:00 GMT"
     ahead = replace(host, now=lambda: NOON + timedelta(days=4000))
     poll_worker.work(ahead)
@@ -289,7 +289,7 @@ def test_clock_years_ahead_does_not_cause_reboot_request(host: Host, server: Api
 def test_no_reboot_is_requested_if_candidate_was_armed_in_this_boot(
     host: Host, server: ApiServer
 ) -> None:
-    remembers(host, replace(WAITING, story=(replace(ARMED, at=host.timestamp()),)))
+    remembers(host, flat_replace(WAITING, armed_at=host.timestamp()))
     poll_worker.work(host)
     assert not has_called(host, server)
 
@@ -312,7 +312,7 @@ def test_first_node_writes_board_entry_three_times_per_trial(
 ) -> None:
     configure(host, "")
     records.save(host, fleet_records.MEMBERSHIP, BoardMembership(seen=True, has_policies=True))
-    remembers(host, replace(WAITING, story=(replace(ARMED, at=host.timestamp()),)))
+    remembers(host, flat_replace(WAITING, armed_at=host.timestamp()))
     poll_worker.work(host)
     ask_worker.work(goes_down(host))
     assert said(server) is ReportKind.TRYING
