@@ -108,6 +108,8 @@ class PackageWorld(Site):
         """The number of each host's last package run."""
         self._runs = 0
         self._was_away = False
+        self._restarted: dict[Host, int] = {}
+        """The boots whose running verification is replaced, because the API server is back."""
         self._accident = layout.accident
         for number in range(layout.nodes):
             self.add_host(self.updates[0], "kind", is_server=number < layout.servers)
@@ -234,8 +236,18 @@ class PackageWorld(Site):
         was_away, self._was_away = self._was_away, self.api.is_away()
         is_back = was_away and not self._was_away
         for host in (one for one in self.hosts if is_back and one.is_up):
+            if host.is_verifying and host.faults.get(Fault.API_AWAY, 0) < host.node.started:
+                host.is_verifying = False  # it was played as if the server never came back
+                self._restarted[host] = host.epoch
             self.in_this_boot(host, MINUTE, partial(self._verify, host))
             self.in_this_boot(host, _NOTICED_WITHIN, partial(self._check_service, host))
+
+    def _judge(self, host: Host, found: verdicts.Verified, scene: Scene) -> None:
+        is_outdated = Fault.API_AWAY in scene.faults and self._restarted.get(host) == host.epoch
+        if is_outdated:
+            del self._restarted[host]
+        else:
+            super()._judge(host, found, scene)
 
     # --- the laws -------------------------------------------------------------------------------
 

@@ -51,7 +51,8 @@ def test_same_seed_gives_same_year():
 def test_good_update_arrives_after_an_accident(accident):
     fate = play(Year(3, Rebooter.KURED, servers=0), Plan(accident=accident))
     assert (fate.accidents, fate.trials) == ([accident], TRIALS.get(accident, 1) + 2)
-    assert fate.days <= 2
+    # What a boot has lost counts until it is back, and the disk is replaced after ten days.
+    assert fate.days <= (11 if accident == "disk dies in the reboot" else 2)
 
 
 @pytest.mark.parametrize(
