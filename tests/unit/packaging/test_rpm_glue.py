@@ -335,7 +335,7 @@ def test_every_rpm_scriptlet_ends_with_exit_0() -> None:
     spec = (ROOT / "packaging/rpm/trialboot.spec").read_text()
     scriptlets = re.split(r"\n%(?!{)", spec[spec.index("\n%post\n") :])
     bodies = [part.partition("\n")[2] for part in scriptlets if part.strip()]
-    assert len(bodies) == 11
+    assert len(bodies) == 12
     for body in bodies:
         commands = [line for line in body.splitlines() if line and not line.startswith("#")]
         assert commands[-1] == "exit 0"

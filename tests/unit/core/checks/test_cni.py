@@ -183,3 +183,7 @@ def test_pod_links_temporary_links_and_per_peer_links_are_recognized_by_name(
 )
 def test_bpf_verifier_bugs_are_detected_in_kernel_log(line: str, *, found: bool) -> None:
     assert bool(SPLAT.search(line)) is found
+
+
+def test_only_cilium_and_calico_ship_compiled_programs() -> None:
+    assert {profile.name for profile in PROFILES if profile.objects} == {"cilium", "calico"}

@@ -12,7 +12,7 @@ from tests.unit.features.fleet.rules.nodes import RECALLED
 from tests.unit.features.fleet.rules.own_entries import BLESSED, CLAIM, SOUND, soaking
 from tests.unit.features.fleet.rules.samples import NEW, at, says
 from trialboot.core.rollout.board import BoardMembership, ClaimedTurn, Permission
-from trialboot.core.rollout.entries import Entry
+from trialboot.core.rollout.entries import Entry, Soaking
 from trialboot.core.shared_terms import Answer, Phase, ReportKind
 from trialboot.core.trial.state import Trial
 from trialboot.core.trial.values import BootTarget
@@ -253,7 +253,9 @@ def test_spacing_stretches_the_polls_of_waiting_and_updated_nodes() -> None:
         assert seconds_until_next_poll(replace(known, asked=spaced), now=at(60)) == 5000
 
 
-def test_node_that_watches_a_success_polls_at_once_after_a_reset() -> None:
-    last = PollState(boot="the boot before", entry=replace(SOUND, boot="its digest"))
-    known = replace(IDLE, trial=BLESSED, membership=replace(SEEN, claim=CLAIM), last=last)
+@pytest.mark.parametrize("report", [SOUND, SOUND.as_kind(Soaking)])
+def test_node_that_watches_a_success_polls_even_before_its_verdict_after_a_reset(report) -> None:
+    last = PollState(boot="the boot before", entry=replace(report, boot="its digest"))
+    trial = replace(BLESSED, judged=None)
+    known = replace(IDLE, trial=trial, membership=replace(SEEN, claim=CLAIM), last=last)
     assert seconds_until_next_poll(known, now=at(60)) == 0
