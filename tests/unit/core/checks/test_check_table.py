@@ -42,4 +42,4 @@ def test_unlisted_loss_is_offered_only_if_all_of_its_check_are(name):
 
 
 def test_check_of_a_later_release_is_treated_like_the_operators():
-    assert (describe_check("clock"), traits_of("clock")) == ("clock", CheckName.OPERATOR.traits)
+    assert (describe_check("later"), traits_of("later")) == ("later", CheckName.OPERATOR.traits)
