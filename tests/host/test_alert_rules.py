@@ -16,7 +16,6 @@ from tests.fakes.recipes import alert_filters_of
 from tests.unit.packaging.alert_rules import GATE, ROOT, RULES, promtool, rules
 from tests.unit.packaging.fleet import (
     ARMED,
-    BESIDE_BROKEN_NODES,
     FAILED,
     HEALTHY,
     JUST_STARTED,
@@ -227,7 +226,7 @@ def test_alert_for_stopped_fleet_fires_once_per_cluster(tmp_path: Path) -> None:
 
 
 def test_alert_fires_once_per_cluster_if_broken_nodes_hold_reboots(tmp_path: Path) -> None:
-    story = [(10, HEALTHY), (40, BESIDE_BROKEN_NODES)]
+    story = [(10, HEALTHY), (40, STATES["held"])]
     play(tmp_path, {"worker-7": story, "worker-8": story}, quiet=39, then=["TrialbootRebootsHeld"])
 
 
@@ -403,6 +402,7 @@ def test_no_alert_pauses_a_needed_reboot_with_the_values_of_any_release(
 def test_every_rule_has_a_test_a_severity_and_a_runbook_entry() -> None:
     others = {"TrialbootNotBack", "TrialbootNoBudget", "TrialbootReleaseFails"}
     others |= {"TrialbootOneKernel", "TrialbootNotTried", "TrialbootRebootsPaused"}
+    others |= {"TrialbootRebootsHeld"}
     others |= {f"TrialbootFleet{name}" for name in ("Stopped", "Silent", "Waits")}
     assert set(rules()) == {*TROUBLES, *others}
     headings = re.findall(r"(?m)^### (\w+)$", RUNBOOK.read_text(encoding="utf-8"))

@@ -243,6 +243,9 @@ def test_every_dashboard_filter_has_label_values(prometheus: Prometheus) -> None
         assert prometheus.get(f"label/{found[2]}/values", **{"match[]": selector})
 
 
+WITHOUT_KERNEL = {"TrialbootGone", "TrialbootNoBudget", "TrialbootRebootsHeld"}
+
+
 def test_every_alert_rule_fires_and_names_node_and_kernel(prometheus: Prometheus) -> None:
     eventually(lambda: all(rule["alerts"] for rule in prometheus.rules()))
     rules = prometheus.rules()
@@ -253,7 +256,7 @@ def test_every_alert_rule_fires_and_names_node_and_kernel(prometheus: Prometheus
             assert "error" not in said, said
             assert "no value" not in said, said
             assert alert["labels"].get("instance", "") in alert["annotations"]["summary"], said
-            has_no_kernel = rule["name"] in {"TrialbootGone", "TrialbootNoBudget"}
+            has_no_kernel = rule["name"] in WITHOUT_KERNEL
             assert OLD in said or NEW in said or has_no_kernel, said
         for selector in SELECTOR.findall(rule["query"]):
             assert prometheus.ask(selector), (rule["name"], selector)

@@ -94,7 +94,8 @@ class VerdictHandler:
         self._runner.process_event(self.add_suspects(judgement))
         repeat = self._settings.config.verify.repeat_seconds
         unlearned = verdict_records.UNLEARNED.load(self._host)
-        is_broken = bool(self._runner.decision.trial.broken)
+        # A boot that is not known yet is verified again anyway, as soon as it is.
+        is_broken = bool(self._runner.decision.trial.broken) and not self._began_unknown
         self.verifications.record_end(
             seconds_to_next_verification(repeat, unlearned, is_broken=is_broken)
         )

@@ -138,10 +138,6 @@ def waits_for_fleet(answer: Answer, *, trying_since: str = "") -> dict[str, Any]
 NOON: Final = "2026-01-01T12:00:00Z"
 REFUSED: Final = Refused(fingerprint=FAILED.fingerprint, release=NEW, objections=("o",), at=AT)
 HEALTHY: Final = node()
-BESIDE_BROKEN_NODES: Final = node(
-    asked=LastAnswer(at=NOON, permission=Permission(answer=Answer.GO, why=""), reboot_waits="w"),
-    is_member=True,
-)
 UNTRIED: Final = node(
     judged=replace(
         SOUND,
@@ -198,6 +194,11 @@ STATES: Final[Mapping[str, dict[str, Any]]] = {
             permission=Permission(answer=Answer.GO, why="w"),
             lacks_budget=True,
             spacing=600,
+        )
+    ),
+    "held": node(
+        asked=LastAnswer(
+            at=NOON, permission=Permission(answer=Answer.GO, why=""), reboot_waits="w"
         )
     ),
     "behind": behind(Wait.HOLD),
