@@ -94,17 +94,15 @@ class VerdictHandler:
         self._runner.process_event(self.add_suspects(judgement))
         repeat = self._settings.config.verify.repeat_seconds
         unlearned = verdict_records.UNLEARNED.load(self._host)
-        # A boot that is not known yet is verified again anyway, as soon as it is.
-        is_broken = bool(self._runner.decision.trial.broken) and not self._began_unknown
+        after = self._runner.decision.trial
+        is_broken = bool(after.broken) and after.phase is not Phase.CONDEMNED  # or it reboots now
         self.verifications.record_end(
             seconds_to_next_verification(repeat, unlearned, is_broken=is_broken)
         )
         is_quiet = (
             self.verifications.is_routine
             and not self._publisher.trouble_lines
-            and is_repeated_sound_verdict(
-                trial, self._runner.decision.trial, self._runner.next_boot
-            )
+            and is_repeated_sound_verdict(trial, after, self._runner.next_boot)
         )
         self._quiet_rounds = self._quiet_rounds + 1 if is_quiet else 0
         if self._quiet_rounds % QUIET_ROUNDS == 0:
