@@ -4,7 +4,7 @@ from collections.abc import Callable
 from typing import Final
 
 from trialboot.core.errors import TrialbootError
-from trialboot.core.shared_terms import Outcome
+from trialboot.core.shared_terms import Outcome, Phase
 from trialboot.core.trial.events import Judgement
 from trialboot.core.trial.execution.verdict_timing import (
     SHORTEST_PAUSE,
