@@ -107,7 +107,7 @@ class PackageWorld(Site):
         self._installed: dict[Host, int] = {}
         """The number of each host's last package run."""
         self._runs = 0
-        self._was_away = False
+        self._was_away, self._back_at = False, 0.0
         self._restarted: dict[Host, int] = {}
         """The boots whose running verification is replaced, because the API server is back."""
         self._accident = layout.accident
@@ -234,7 +234,8 @@ class PackageWorld(Site):
     def _watch_api_server(self) -> None:
         """Let each node that was cut off verify its boot again, as its daemon does."""
         was_away, self._was_away = self._was_away, self.api.is_away()
-        is_back = was_away and not self._was_away
+        if is_back := was_away and not self._was_away:
+            self._back_at = self.agenda.seconds
         for host in (one for one in self.hosts if is_back and one.is_up):
             if host.is_verifying and host.faults.get(Fault.API_AWAY, 0) < host.node.started:
                 host.is_verifying = False  # it was played as if the server never came back
@@ -270,7 +271,7 @@ class PackageWorld(Site):
             self.excuses.add("the fault took the API server down")
         elif host.is_in_service and host.node.lacks_room:
             self.excuses.add("a broken node stayed in service, because too few others were")
-        elif host.is_in_service:
+        elif host.is_in_service and self.agenda.seconds >= self._back_at + _NOTICED_WITHIN:
             self._break_law("service", f"{host.name} is in service with the fault")
         self.in_this_boot(host, 5 * HOUR, partial(self._check_service, host))
 
