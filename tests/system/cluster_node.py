@@ -235,7 +235,7 @@ def running(place: Path, folder: Path, name: str, switch: Switch, number: int) -
 def proven(joining: Path, folder: Path) -> Iterator[Path]:
     """Lend an armed node that has learned its baseline and has a known-good, switched off."""
     with copied(joining, folder) as place, Switch() as switch:
-        Installed(place).hasten("contract", 5.0)
+        Installed(place).hasten("baseline", 5.0)
         write(place, "etc/trialboot/trialboot.d/alone.toml", "node.enabled = false\n")
         with running(place, folder, "proven", switch, 9) as node:
             node.machine.wait_for(("trialboot", "status"), "known-good  6", timeout=120)

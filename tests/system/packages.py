@@ -11,7 +11,12 @@ from tests.system.terminal import Terminal
 from trialboot.core.packages.hook_note import HookNote
 
 SPOOL = "var/lib/trialboot/spool"
-_VERDICT_RULES = "usr/lib/python3/dist-packages/trialboot/core/verify"
+_CORE = "usr/lib/python3/dist-packages/trialboot/core"
+_WAITS = {
+    "baseline": ("baseline.py", "contract.py"),
+    "agents": ("running_agents.py", "running.py"),
+}
+"""The module of each rule that waits for agents, and its name up to 0.7.0."""
 
 STARTED_BY_BOOT = {
     "trialboot-ask.service",
@@ -79,8 +84,8 @@ class Installed:
         self.write(f"/etc/trialboot/checks.d/{name}", f"#!/bin/sh\n{script}\n", 0o755)
 
     def hasten(self, rule: str, seconds: float) -> None:
-        """Have a rule of `core/checks` wait so long for agents: it is minutes or half of one."""
-        (file,) = (self.place / _VERDICT_RULES).rglob(f"{rule}.py")
+        """Have a rule of `_WAITS` wait so long for agents: it is minutes or half of one."""
+        file = next(x for name in _WAITS[rule] for x in (self.place / _CORE).rglob(name))
         path = f"/{file.relative_to(self.place)}"
         less = rf"s/^\(ST[A-Z]*_SECONDS: Final =\) .*/\1 {seconds}/w /dev/stdout"
         assert self.run("sed", "-i", less, path) != ""

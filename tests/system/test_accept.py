@@ -79,7 +79,7 @@ def cluster(installed: Lend, tmp_path: Path) -> Iterator[tuple[Node, ApiServer]]
         kubelet.install(place, api.pki, api.url)
         write(place, "etc/trialboot/trialboot.toml", SETTINGS)
         write(place, CARD, PLUGGED_IN)
-        for rule in ("contract", "running"):
+        for rule in ("baseline", "agents"):
             Installed(place).hasten(rule, 5.0)
         with api, running(place, tmp_path, NAME, switch, 11) as node:
             yield node, api

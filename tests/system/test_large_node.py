@@ -119,7 +119,7 @@ def test_systemd_units_stay_below_memory_limits_on_large_node(
 ) -> None:
     with furnished(installed("bookworm"), tmp_path) as place, Switch() as switch:
         write(place, "etc/trialboot/trialboot.toml", SETTINGS)
-        Installed(place).hasten("contract", 5.0)
+        Installed(place).hasten("baseline", 5.0)
         enlarge(place)
         with running(place, tmp_path, "n1", switch, 11) as node:
             machine = node.machine

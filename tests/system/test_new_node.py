@@ -23,7 +23,7 @@ def test_new_node_starts_no_trial_until_baseline_is_learned(
             node.install(f"linux-image-{NEW}")
             assert "contract" in node.machine.wait_for(MAY_REBOOT, "code=3", timeout=120)
             node.shut_down()
-            Installed(place).hasten("contract", 5.0)
+            Installed(place).hasten("baseline", 5.0)
             node.boot()
             assert node.booted.release == OLD
             node.machine.wait_for(MAY_REBOOT, "code=0", timeout=120)

@@ -26,7 +26,7 @@ def set_up(place: Path) -> None:
     """Make a node observe and notify, and its CNI fail on the bad kernel."""
     write(place, "etc/trialboot/trialboot.toml", OBSERVE)
     write(place, "etc/trialboot/notify.d/10-log", NOTIFY).chmod(0o755)
-    Installed(place).hasten("contract", 5.0)
+    Installed(place).hasten("baseline", 5.0)
     agent = place / TOOLS[1:] / "cilium-agent"
     agent.write_text(agent.read_text().replace("export SCALAR", f"{FAULT}export SCALAR"))
     restart = "[Service]\nRestart=on-failure\nRestartSec=3\n"

@@ -33,7 +33,7 @@ def node(bare: Lend, tmp_path: Path) -> Iterator[Node]:
     with roots.copy(bare("bookworm"), tmp_path / "root") as base, Switch() as switch:
         shutil.copy(RELEASES["0.2.0"].package(), base / "srv/released.deb")
         Installed(base).apt("install", "/srv/released.deb")
-        Installed(base).hasten("contract", 5.0)
+        Installed(base).hasten("baseline", 5.0)
         with cluster_node.furnished(base, tmp_path / "n1") as place:
             settings = f"{CONFIGURATION}[node]\nenabled = false\n"
             (place / "etc/trialboot/trialboot.toml").write_text(settings)
@@ -79,7 +79,7 @@ def test_playbooks_of_older_releases_work_after_upgrade(node: Node, tmp_path: Pa
     node.install(f"linux-image-{NEW}")
     machine.wait_for(MAY_REBOOT, "code=0", timeout=60)
     node.install(PACKAGE)
-    Installed(node.place).hasten("contract", 5.0)
+    Installed(node.place).hasten("baseline", 5.0)
     machine.wait_for(MAY_REBOOT, "code=0", timeout=60)
     for version in ("0.2.0", "0.3.0"):
         code, said = play(node, tmp_path, version, "upgrade.yml")

@@ -26,13 +26,14 @@ def test_readme_installs_in_observe_mode_and_then_arms(bare: Lend, tmp_path: Pat
         built = write(place, f"srv/build/trialboot_{__version__}_all.deb", "")
         shutil.copy(place / PACKAGE[1:], built)
         with running(place, tmp_path, "n1", switch, 11) as node:
-            script = f"cd /srv\n{install.removeprefix('make deb && ')}"
-            assert "READY TO ARM" in node.machine.run(("sh", "-ec", script), timeout=300)
-            assert node.state()["mode"] == "observe"
+            first, _, rest = install.removeprefix("make deb && ").partition("\n")
+            node.machine.run(("sh", "-ec", f"cd /srv\n{first}"), timeout=300)
             node.shut_down()
-            Installed(place).hasten("contract", 5.0)
+            Installed(place).hasten("baseline", 5.0)  # this node's CNI has only just started
             node.boot()
             node.machine.wait_for(("trialboot", "status"), "OBSERVING", timeout=120)
+            assert "READY TO ARM" in node.machine.run(("sh", "-ec", rest), timeout=300)
+            assert node.state()["mode"] == "observe"
             node.machine.run(("sh", "-ec", arm), timeout=300)
             state = node.state()
             assert (state["mode"], state["known_good"]["release"]) == ("armed", KERNELS[0])

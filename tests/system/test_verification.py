@@ -134,8 +134,8 @@ def node(debian: Installed, tmp_path: Path) -> Iterator[Machine]:
     """A running node of a cluster with our package in it, whose daemon is still to be started."""
     # Disabled is not enough: where boot-complete.target is reached, it is wanted by that.
     debian.run("systemctl", "mask", "trialbootd.service")
-    debian.hasten("contract", 0.1)
-    debian.hasten("running", 0.1)
+    debian.hasten("baseline", 0.1)
+    debian.hasten("agents", 0.1)
     debian.write("/etc/trialboot/trialboot.toml", CONFIGURATION)
     debian.write("/srv/bpf_loader.py", Path(bpf_loader.__file__).read_text())
     debian.write("/srv/attach.py", ATTACH)

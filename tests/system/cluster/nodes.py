@@ -46,7 +46,7 @@ def template(folder: Path) -> Iterator[Path]:
 
 def hasten(node: Node) -> None:
     """Make the trialboot of a node learn its baseline sooner."""
-    Installed(node.place).hasten("contract", _BASELINE_SECONDS)
+    Installed(node.place).hasten("baseline", _BASELINE_SECONDS)
 
 
 def number_of(name: str) -> int:

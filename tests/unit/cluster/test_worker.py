@@ -408,6 +408,7 @@ def test_broken_node_cordons_itself_only_while_half_of_the_nodes_stay_in_service
 def test_broken_node_that_cannot_see_the_others_cordons_itself(
     host: Host, server: ApiServer
 ) -> None:
+    server.fail_next(403, path="includeObject", times=9)
     node_records.save_desired_state(host, replace(TRIAL, needs_room=True))
     node.work(host)
     assert server.nodes["node-a"]["spec"]["unschedulable"]
