@@ -303,7 +303,7 @@ def parse_config_files(files: Mapping[str, bytes]) -> ConfigWithOrigins:
 
 
 def _with_implied_settings(by_key: dict[str, Any]) -> dict[str, Any]:
-    """Let `cordon_after_boot` follow `cordon_at_rest`, which decided both up to 0.7.0."""
+    """Default `cordon_after_boot` to `cordon_at_rest`, which decided both up to 0.7.0."""
     if "verify.cordon_at_rest" not in by_key:
         return by_key
     return {"verify.cordon_after_boot": by_key["verify.cordon_at_rest"], **by_key}
