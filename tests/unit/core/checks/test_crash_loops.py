@@ -173,7 +173,7 @@ def test_long_error_keeps_its_root_cause() -> None:
         ),
     ],
 )
-def test_restarts_inside_are_not_told_as_those_of_the_container_or_service(
+def test_restarts_inside_are_not_reported_as_those_of_the_container_or_service(
     more: dict[str, str], reason: str
 ) -> None:
     young = agent("flanneld", age=20, restarts=3, is_restarted_inside=True, **more)

@@ -260,7 +260,7 @@ def test_downgrading_harmless_refusals_leaves_a_passed_check_unchanged(*, change
     assert downgrade_harmless_refusal_to_note(passed, WHOLE, changed=changed) == passed
 
 
-def test_cni_without_objects_is_told_as_not_tried() -> None:
+def test_cni_without_objects_is_reported_as_not_tried() -> None:
     kept = replace(KEPT, objects=(), cnis_without_objects=("calico",), left_out=("no a.o", "b"))
     check = judge_load_test(kept, None, BOOT)
     assert (check.answer, check.idle) == (CheckAnswer.PASS, "")
