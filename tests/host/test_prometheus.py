@@ -203,6 +203,7 @@ def test_dashboard_lists_exactly_the_nodes_needing_attention(
     query, _ = QUERIES[0]
     fine = {"healthy", "trial", "upgraded", "unkept", "failed-run", "unprotected", *UNIFORM}
     fine |= {"stopped", "silent", "untried", "in-doubt", "observing", "no-budget", "small-boot"}
+    fine |= {"held"}  # It is healthy. The table lists the broken node for which it waits.
     wanted = {*NODES} - fine
 
     def named() -> set[str]:
