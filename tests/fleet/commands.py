@@ -12,7 +12,7 @@ from tests.fakes.folder import Clock, folder_host, write
 from tests.fleet.member import Member
 from trialboot.cli.kured import kured_command
 from trialboot.cli.may_reboot import may_reboot_command
-from trialboot.core.rollout.armed_update import why_no_permission
+from trialboot.core.rollout.armed_update import find_fleet_refusal
 from trialboot.core.trial.queries.may_reboot import reboot_obstacles
 from trialboot.host.host import Host
 from trialboot.records.request_records import REBOOT_INTENT
@@ -68,7 +68,7 @@ class CommandMember(Member):
 
     def _list_sources(self) -> StateSources:
         trial, asked, is_member = self.trial, self.asked, self.membership.seen
-        no_permission = why_no_permission(trial, asked, seen=is_member)
+        no_permission = find_fleet_refusal(trial, asked, seen=is_member)
         return StateSources(
             at=self._agenda.timestamp(),
             mode="armed",

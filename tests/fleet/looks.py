@@ -10,6 +10,7 @@ from trialboot.config import Config
 from trialboot.core.errors import TrialbootError
 from trialboot.core.facts import BootId
 from trialboot.core.record_codec import stored_class_name
+from trialboot.core.shared_terms import FleetRefusal
 from trialboot.core.trial.events import Recalled
 from trialboot.core.trial.next_boot import NextBoot
 from trialboot.core.trial.state import Decision
@@ -74,8 +75,8 @@ class Looks:
         self._has_ended = True
 
     @property
-    def why_no_permission(self) -> str:
-        return self._looks.why_no_permission
+    def refusal(self) -> FleetRefusal | None:
+        return self._looks.refusal
 
     def pass_time(self) -> None:
         """Let the kernel say how long it runs."""

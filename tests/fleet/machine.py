@@ -112,13 +112,13 @@ class Machine(Node):
         self._looks.on_worker_ended()
 
     def may_reboot(self, *, reserve: bool = False) -> bool:
-        if not self._is_reboot_useful_and_safe(""):
+        if not self._is_reboot_useful_and_safe(None):
             return False
         self._looks.poll()
-        if reserve and not self._looks.why_no_permission:
+        if reserve and not self._looks.refusal:
             request_records.REBOOT_INTENT.save(self.host, self.host.timestamp())
             self._looks.poll()
-        return self._is_reboot_useful_and_safe(self._looks.why_no_permission)
+        return self._is_reboot_useful_and_safe(self._looks.refusal)
 
     def is_reboot_required(self) -> bool:
         return self.host.exists(reboot_flag.FLAG)

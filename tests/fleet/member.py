@@ -17,8 +17,8 @@ from trialboot.core.facts import Unknown
 from trialboot.core.known_workloads import KnownWorkloads, list_application_results
 from trialboot.core.rollout.armed_update import (
     candidate_if_armed,
+    find_fleet_refusal,
     wanted_boot_set_as_fleet_candidate,
-    why_no_permission,
 )
 from trialboot.core.rollout.board import (
     BoardMembership,
@@ -29,7 +29,7 @@ from trialboot.core.rollout.board import (
 )
 from trialboot.core.rollout.entries import ComparisonReport, Entry, Failed, Proven, Soaking
 from trialboot.core.sample.cluster_view import ClusterView
-from trialboot.core.shared_terms import Answer, ReportKind
+from trialboot.core.shared_terms import Answer, FleetRefusal, ReportKind
 from trialboot.core.timestamp import NEVER, add_seconds, seconds_between
 from trialboot.core.trial.node_state import DesiredState
 from trialboot.core.trial.values import AT_REST, BootTarget
@@ -149,10 +149,11 @@ class Member(Node):
             return False
         self._api.count_days_with_update(now)
         asked = self.poll(reserve=reserve)
-        if why_not := why_no_permission(self.trial, asked, seen=True) or asked.quorum_waits:
+        quorum = FleetRefusal(asked.quorum_waits) if asked.quorum_waits else None
+        if refusal := find_fleet_refusal(self.trial, asked, seen=True) or quorum:
             has_failed = asked.permission.answer is Answer.FAILED
             self._api.refused[kind] = now + (6 * HOUR if has_failed else 9 * MINUTE)
-        return self._is_reboot_useful_and_safe(why_not)
+        return self._is_reboot_useful_and_safe(refusal)
 
     def is_reboot_required(self) -> bool:
         has_flag = self._has_flag or self.is_reboot_requested

@@ -18,7 +18,7 @@ from trialboot.core.facts import BootId, EntryId
 from trialboot.core.rollout.armed_update import armed_candidate_if_pinned, is_awaiting_permission
 from trialboot.core.rollout.board import BoardMembership, LastAnswer, WaitingOneShot
 from trialboot.core.rollout.turn import OneShotAction, ShutdownFacts, decide_candidate_at_shutdown
-from trialboot.core.shared_terms import Phase
+from trialboot.core.shared_terms import FleetRefusal, Phase
 from trialboot.core.trial.actions import Action, BootOnce, ForgetOnce
 from trialboot.core.trial.boot_end import BootEnd, Ending
 from trialboot.core.trial.events import Event, Judgement, Recalled, SnapshotTaken
@@ -194,9 +194,9 @@ class Node(ABC):
     @abstractmethod
     def _ask_at_shutdown(self) -> LastAnswer | None: ...
 
-    def _is_reboot_useful_and_safe(self, why_not: str) -> bool:
+    def _is_reboot_useful_and_safe(self, refusal: FleetRefusal | None) -> bool:
         trial, next_boot = self.trial, self.next_boot
-        if will_next_boot_set_differ(trial, next_boot, no_permission=why_not) is not True:
+        if will_next_boot_set_differ(trial, next_boot, no_permission=refusal) is not True:
             return False
         unfinished = bool(self.decision.todo)
         return not reboot_obstacles(
@@ -205,7 +205,7 @@ class Node(ABC):
             package_run="",
             unfinished=unfinished,
             stale=False,
-            no_permission=why_not,
+            no_permission=refusal,
         )
 
     def _is_waiting(self) -> bool:

@@ -24,13 +24,13 @@ from trialboot.core.checks.network.pings import baseline_lines_for_pings
 from trialboot.core.errors import HostError, TrialbootError
 from trialboot.core.facts import Unknown
 from trialboot.core.sample.facts import empty_if_unknown
-from trialboot.core.shared_terms import Outcome
+from trialboot.core.shared_terms import FleetRefusal, Outcome
 from trialboot.core.trial.events import Judgement
 from trialboot.core.trial.next_boot import NextBoot
 from trialboot.core.trial.queries.may_reboot import reboot_obstacles
 from trialboot.core.trial.state import Trial
 from trialboot.core.verdict import Verdict
-from trialboot.features.fleet.stored_state import read_why_candidate_lacks_permission
+from trialboot.features.fleet.stored_state import read_fleet_refusal
 from trialboot.features.load_test.verdict import (
     add_notes_on_bpf_verifier_limit,
     verify_with_load_test,
@@ -174,12 +174,16 @@ def compute_state_without_daemon(host: Host) -> State:
     next_boot = take_snapshot_and_read_next_boot(host, trial)
     config = read_config(host)
     # A FleetLock server is only asked at shutdown.
-    no_permission = "" if config.fleet.lock else read_why_candidate_lacks_permission(host, trial)
+    no_permission = None if config.fleet.lock else read_fleet_refusal(host, trial)
     return _build_state_from_next_boot(host, str(config.mode), trial, next_boot, no_permission)
 
 
 def _build_state_from_next_boot(
-    host: Host, mode: str, trial: Trial, next_boot: NextBoot | None, no_permission: str = ""
+    host: Host,
+    mode: str,
+    trial: Trial,
+    next_boot: NextBoot | None,
+    no_permission: FleetRefusal | None = None,
 ) -> State:
     """Return the state with this next-boot summary, as if no package manager ran."""
     return report.build_state_json(

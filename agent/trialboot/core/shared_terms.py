@@ -3,7 +3,7 @@
 A command that only reads the state needs nothing else from the core.
 """
 
-from typing import Final
+from typing import Final, NamedTuple
 
 from trialboot.core.python_compat import TextEnum
 
@@ -115,6 +115,15 @@ class RebootRefusal(TextEnum):
     TURN = "turn"
     """A reboot is safe, but other nodes go first."""
     OTHER = "other"
+
+
+class FleetRefusal(NamedTuple):
+    """The fleet does not let this node try its candidate, or have the reboot that it wants."""
+
+    why: str
+    """It is shown, never compared."""
+    is_for_broken_nodes: bool = False
+    """Broken nodes use up the budget, which also keeps this node from any other reboot."""
 
 
 class Answer(TextEnum):

@@ -12,10 +12,11 @@ from trialboot.core.errors import HostError, TrialbootError
 from trialboot.core.facts import BootId
 from trialboot.core.rollout.armed_update import (
     candidate_if_armed,
+    find_fleet_refusal,
     has_fleet_answer_for_candidate,
-    why_no_permission,
 )
 from trialboot.core.rollout.board import LastAnswer
+from trialboot.core.shared_terms import FleetRefusal
 from trialboot.core.trial.events import Recalled
 from trialboot.core.trial.next_boot import NextBoot
 from trialboot.core.trial.state import Decision, is_exempt_from_permission
@@ -205,10 +206,10 @@ class FleetPollScheduler:
             self._recall(make_recall_event(recall, self._host.timestamp()))
 
     @property
-    def why_no_permission(self) -> str:
-        """Why a reboot would not try the armed candidate; empty if it would, or none is armed."""
+    def refusal(self) -> FleetRefusal | None:
+        """Why a reboot would not try the armed candidate; None if it would, or none is armed."""
         needs_answer = self.is_member or self._needs_fleetlock_slot
-        return why_no_permission(self._present()[0].trial, self.last_answer, seen=needs_answer)
+        return find_fleet_refusal(self._present()[0].trial, self.last_answer, seen=needs_answer)
 
     @property
     def _needs_fleetlock_slot(self) -> bool:
@@ -229,7 +230,7 @@ class FleetPollScheduler:
         """Raise the reboot-required flag while it is this node's turn and nobody else does."""
         last, trial = self._read_local_state().last, self._present()[0].trial
         calls = last is not None and last.calls and last.boot == self._boot
-        returns = trial.wants_reboot and trial.boot == self._boot and not self.why_no_permission
+        returns = trial.wants_reboot and trial.boot == self._boot and not self.refusal
         # Without a board it asks in one boot only, so that a lost one-shot causes no loop.
         repeats = not self.is_member and trial.boot == self._boot and is_second_trial_armed(trial)
         try:

@@ -4,6 +4,7 @@ from contextlib import suppress
 from dataclasses import replace
 
 from trialboot.core.errors import StoreError
+from trialboot.core.shared_terms import FleetRefusal
 from trialboot.core.trial.next_boot import NextBoot
 from trialboot.core.trial.queries.pending_update import track_pending_update
 from trialboot.core.trial.state import Trial
@@ -20,7 +21,9 @@ class PendingUpdateClock:
         self._clock = ClockWatch(host)
         self.behind = self._stored = status_records.load_pending_update(host)
 
-    def update(self, trial: Trial, next_boot: NextBoot, no_permission: str) -> bool:
+    def update(
+        self, trial: Trial, next_boot: NextBoot, no_permission: FleetRefusal | None
+    ) -> bool:
         """Bring `behind` up to date; return whether the stored record has changed."""
         is_ahead = self.behind is not None and self.behind.since > next_boot.taken_at
         self.behind = behind = track_pending_update(

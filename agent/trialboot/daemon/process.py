@@ -195,9 +195,7 @@ class Daemon:
         self._fleet.reschedule_if_changed()
         if runner.next_boot is None or self._snapshots.stale or self._snapshots.disturbed:
             return
-        if self._behind.update(
-            runner.decision.trial, runner.next_boot, self._fleet.why_no_permission
-        ):
+        if self._behind.update(runner.decision.trial, runner.next_boot, self._fleet.refusal):
             runner.node.update_labels()
         if self._behind.behind != before:
             self._publisher.write_state_file()
@@ -260,7 +258,7 @@ class Daemon:
             node_records.load_delivered_state(self._host),
         )
         boot_duration = status_records.BOOT_DURATION.load(self._host)
-        no_permission, asked = self._fleet.why_no_permission, self._fleet.last_answer
+        no_permission, asked = self._fleet.refusal, self._fleet.last_answer
         # After «disarm» the loader is still ours, until the next snapshot.
         unfinished = bool(decision.todo) or (runner.mode is Mode.OBSERVE and trial.pinned)
         return StateSources(

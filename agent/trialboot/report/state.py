@@ -20,7 +20,7 @@ from trialboot.core.packages.transaction import (
 )
 from trialboot.core.protection import Protection
 from trialboot.core.rollout.board import LastAnswer
-from trialboot.core.shared_terms import ComparisonResult, Phase
+from trialboot.core.shared_terms import ComparisonResult, FleetRefusal, Phase
 from trialboot.core.suspects import Differences
 from trialboot.core.timestamp import NEVER, Timestamp
 from trialboot.core.trial.blame import describe_new_version
@@ -149,7 +149,7 @@ class StateSources:
     """This node asks the fleet's board before it tries a change."""
     ends: BootEnds | None = None
     probation_seconds: float = 0.0
-    no_permission: str = ""
+    no_permission: FleetRefusal | None = None
     """Why the armed candidate has no permission; empty if it has, or none is armed."""
     behind: PendingUpdate | None = None
     observed: ObservedBoots | None = None

@@ -12,6 +12,7 @@ from trialboot.core.protection import Protection
 from trialboot.core.shared_terms import (
     WAITS_FOR_BASELINE,
     Area,
+    FleetRefusal,
     Level,
     Outcome,
     Phase,
@@ -118,7 +119,9 @@ def view(made: Trial, **other: Any) -> report.StateSources:
         "counters": {"blessed": 1},
     }
     against = (_as_reason(why, other) for why in other.get("against_reboot", ()))
-    return report.StateSources(**{**parts, **other, "against_reboot": tuple(against)})
+    why = other.get("no_permission")
+    typed = {"against_reboot": tuple(against), "no_permission": FleetRefusal(why) if why else None}
+    return report.StateSources(**{**parts, **other, **typed})
 
 
 def _as_reason(why: str | WaitReason, other: dict[str, Any]) -> WaitReason:

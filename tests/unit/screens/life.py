@@ -31,8 +31,8 @@ from trialboot.core.menus.grub import format_environment
 from trialboot.core.packages.transaction import Journal
 from trialboot.core.rollout.armed_update import (
     candidate_if_armed,
+    find_fleet_refusal,
     wanted_boot_set_as_fleet_candidate,
-    why_no_permission,
 )
 from trialboot.core.rollout.board import Board, BoardMembership, LastAnswer, Rules
 from trialboot.core.shared_terms import ReportKind
@@ -471,7 +471,7 @@ class Life(Node):
         """Give the state as the daemon has it."""
         trial, todo = self.decision.trial, self.decision.todo
         delivered, asked = None, self.asked()
-        no_permission = why_no_permission(trial, asked, seen=self.board is not None)
+        no_permission = find_fleet_refusal(trial, asked, seen=self.board is not None)
         if self.desired:
             delivered = node_records.DeliveredNodeState(
                 desired=self.desired, cordoned=self.desired.cordoned, foreign=False

@@ -2,7 +2,7 @@
 
 from trialboot.core.facts import Unknown
 from trialboot.core.rollout.board import BoardMembership, BoardUpdate, LastAnswer, WaitingOneShot
-from trialboot.core.shared_terms import Phase
+from trialboot.core.shared_terms import FleetRefusal, Phase
 from trialboot.core.trial.machine.second_trial import first_inconclusive_failure
 from trialboot.core.trial.next_boot import NextBoot
 from trialboot.core.trial.state import Decision, Trial, is_exempt_from_permission
@@ -65,26 +65,28 @@ def candidate_if_armed(trial: Trial) -> BootTarget | None:
     return trial.candidate if trial.phase is Phase.ARMED else None
 
 
-def why_no_permission(trial: Trial, asked: LastAnswer | None, *, seen: bool) -> str:
-    """Return why a reboot would not try the armed candidate; empty if it would, or none is armed.
+def find_fleet_refusal(
+    trial: Trial, asked: LastAnswer | None, *, seen: bool
+) -> FleetRefusal | None:
+    """Return why a reboot would not try the armed candidate; None if it would, or none is armed.
 
     `seen` means that this node has seen a board, so a missing answer counts as a refusal. For a
     node that wants a reboot without a trial, this is why it is not its turn.
     """
     if seen and trial.wants_reboot:
-        return _why_not_our_turn_to_reboot(asked)
+        return _find_refusal_of_reboot(asked)
     candidate = candidate_if_armed(trial)
     if candidate is None or not seen or is_exempt_from_permission(trial):
-        return ""
+        return None
     if asked is None or not has_fleet_answer_for_candidate(candidate, asked):
-        return "the board has not been asked yet whether it may be tried"
-    return "" if asked.permission.is_granted else asked.permission.why
+        return FleetRefusal("the board has not been asked yet whether it may be tried")
+    return asked.permission.refusal
 
 
-def _why_not_our_turn_to_reboot(asked: LastAnswer | None) -> str:
+def _find_refusal_of_reboot(asked: LastAnswer | None) -> FleetRefusal | None:
     if asked is None or asked.return_turn is None:
-        return "the board has not been asked yet whose turn it is to reboot"
-    return "" if asked.return_turn.is_granted else asked.return_turn.why
+        return FleetRefusal("the board has not been asked yet whose turn it is to reboot")
+    return asked.return_turn.refusal
 
 
 def has_fleet_answer_for_candidate(candidate: BootTarget, asked: LastAnswer | None) -> bool:

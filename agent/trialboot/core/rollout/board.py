@@ -15,7 +15,7 @@ from trialboot.core.boot_set import Fingerprint
 from trialboot.core.facts import EntryId, Unknown
 from trialboot.core.python_compat import TextEnum
 from trialboot.core.rollout.entries import Entry, Soaking
-from trialboot.core.shared_terms import Answer
+from trialboot.core.shared_terms import Answer, FleetRefusal
 from trialboot.core.timestamp import NEVER, Timestamp, seconds_between
 
 ENOUGH: Final = 16
@@ -132,7 +132,7 @@ class Permission:
     """The answer, with its reason in one sentence."""
 
     STORED_AS: ClassVar[str] = "Leave"
-    LEFT_OUT: ClassVar[frozenset[str]] = frozenset({"is_queued"})
+    LEFT_OUT: ClassVar[frozenset[str]] = frozenset({"is_queued", "is_for_broken_nodes"})
 
     answer: Answer
     why: str
@@ -140,11 +140,18 @@ class Permission:
     """This node must write its own `trying` entry before it may proceed."""
     is_queued: bool = field(default=False, compare=False)
     """The node only waits for a free turn."""
+    is_for_broken_nodes: bool = False
+    """As in `FleetRefusal`."""
 
     @property
     def is_granted(self) -> bool:
         """Whether this node may try its candidate now."""
         return self.answer in {Answer.GO, Answer.OFF}
+
+    @property
+    def refusal(self) -> FleetRefusal | None:
+        """The answer as a refusal; None if it is granted."""
+        return None if self.is_granted else FleetRefusal(self.why, self.is_for_broken_nodes)
 
 
 # --- what this node remembers -------------------------------------------------------------------

@@ -8,10 +8,11 @@ from trialboot.core.errors import HostError
 from trialboot.core.facts import Unknown
 from trialboot.core.known_workloads import KnownWorkloads
 from trialboot.core.rollout.armed_update import (
+    find_fleet_refusal,
     wanted_boot_set_as_fleet_candidate,
-    why_no_permission,
 )
 from trialboot.core.rollout.board import LastAnswer
+from trialboot.core.shared_terms import FleetRefusal
 from trialboot.core.trial.next_boot import NextBoot
 from trialboot.core.trial.state import Trial
 from trialboot.core.trial.values import BootTarget
@@ -84,12 +85,12 @@ def read_change_for_armed_candidate(host: Host, armed: BootTarget) -> BoardUpdat
     return candidate or Unknown("what it changes was not read since it was armed")
 
 
-def read_why_candidate_lacks_permission(host: Host, trial: Trial) -> str:
-    """Return why a reboot would not try the armed candidate; empty if it would, or none is armed.
+def read_fleet_refusal(host: Host, trial: Trial) -> FleetRefusal | None:
+    """Return why a reboot would not try the armed candidate; None if it would, or none is armed.
 
     A FleetLock server gives its answer only to the reboot itself.
     """
-    return why_no_permission(
+    return find_fleet_refusal(
         trial, read_last_fleet_answer(host), seen=fleet_records.load_fleet_membership(host).seen
     )
 

@@ -28,7 +28,7 @@ from tests.unit.core.trial.samples import (
 )
 from trialboot.config import parse_config
 from trialboot.core.packages.change import PackageChange
-from trialboot.core.shared_terms import ComparisonResult
+from trialboot.core.shared_terms import ComparisonResult, FleetRefusal
 from trialboot.core.trial.events import Blessed
 from trialboot.core.trial.execution.reboot_cordon import desired_state_after_boot
 from trialboot.core.trial.machine.step import step
@@ -226,8 +226,10 @@ def obstacles(trial, next_boot=NEXT_BOOT, **more):
 
 
 def test_broken_node_may_reboot_for_its_fix():
-    assert obstacles(WAITING, no_permission="n2 goes first")
-    assert obstacles(replace(WAITING, broken="x"), no_permission="n2 goes first") == ()
+    assert obstacles(WAITING, no_permission=FleetRefusal("n2 goes first"))
+    assert (
+        obstacles(replace(WAITING, broken="x"), no_permission=FleetRefusal("n2 goes first")) == ()
+    )
     assert obstacles(STRANDED)
     assert obstacles(replace(STRANDED, broken="x")) == ()
     assert obstacles(replace(STRANDED, broken="x", running=NEW))
@@ -236,8 +238,10 @@ def test_broken_node_may_reboot_for_its_fix():
 
 def test_broken_peers_are_one_reason_against_a_reboot():
     assert obstacles(WAITING, reboot_waits="full") == ("full",)
-    reasons = obstacles(WAITING, no_permission="full", reboot_waits="full")
-    assert sum("full" in reason for reason in reasons) == 1
+    same = FleetRefusal("full, in other words", is_for_broken_nodes=True)
+    assert obstacles(WAITING, no_permission=same, reboot_waits="full") == (same.why,)
+    other = FleetRefusal("paused")
+    assert obstacles(WAITING, no_permission=other, reboot_waits="full") == ("paused", "full")
 
 
 SHARED = (replace(RECOVERED.condemned[0], comparison=Comparison(result=ComparisonResult.OVER)),)

@@ -24,6 +24,7 @@ from tests.unit.core.trial.samples import (
     WAITING,
     condemned,
 )
+from trialboot.core.shared_terms import FleetRefusal
 from trialboot.core.trial.queries.pending_update import PendingUpdate, Wait, track_pending_update
 from trialboot.core.trial.state import Trial
 
@@ -60,7 +61,9 @@ def test_clock_starts_with_the_update_in_both_modes(trial: Trial) -> None:
 )
 def test_newer_update_or_reason_keeps_the_clock(trial: Trial, reason: Wait, why: str) -> None:
     next_boot = replace(NEXT_BOOT, running=trial.running)
-    behind = track_pending_update(OLDER, trial, next_boot, no_permission="not its turn")
+    behind = track_pending_update(
+        OLDER, trial, next_boot, no_permission=FleetRefusal("not its turn")
+    )
     assert behind == PendingUpdate(since=OLDER.since, release="6.1-new", reason=reason, why=why)
 
 

@@ -16,7 +16,7 @@ from tests.unit.core.trial.samples import (
     WAITING,
 )
 from trialboot.core.facts import Unknown
-from trialboot.core.shared_terms import RebootRefusal
+from trialboot.core.shared_terms import FleetRefusal, RebootRefusal
 from trialboot.core.trial.queries.may_reboot import reboot_obstacles
 from trialboot.core.trial.queries.next_reboot import find_held_back_reason, why_change_held_back
 from trialboot.core.trial.queries.pending_update import Wait, track_pending_update
@@ -88,5 +88,5 @@ def test_each_kind_has_a_sentence(kind):
 
 def test_armed_candidate_waits_for_the_fleet_even_if_the_next_boot_is_unknown():
     next_boot = replace(NEXT_BOOT, wanted=Unknown("no menu"))
-    reason = find_held_back_reason(WAITING, next_boot, no_permission="b goes first")
+    reason = find_held_back_reason(WAITING, next_boot, no_permission=FleetRefusal("b goes first"))
     assert reason == WaitReason(WaitKind.FLEET, "b goes first")

@@ -11,7 +11,7 @@ from dataclasses import replace
 
 from trialboot.core.facts import Unknown
 from trialboot.core.packages.half_installed import HalfInstalled, list_half_installed_packages
-from trialboot.core.shared_terms import Area, Outcome, Phase, Risk
+from trialboot.core.shared_terms import Area, FleetRefusal, Outcome, Phase, Risk
 from trialboot.core.trial.blame import find_failure
 from trialboot.core.trial.next_boot import NextBoot
 from trialboot.core.trial.queries.next_reboot import find_held_back_reason
@@ -35,7 +35,7 @@ def reboot_obstacles(
     package_run: str,
     unfinished: bool,
     stale: bool,
-    no_permission: str = "",
+    no_permission: FleetRefusal | None = None,
     armed: bool = False,
     without_change: bool = False,
     reboot_waits: str = "",
@@ -45,7 +45,7 @@ def reboot_obstacles(
     - `package_run`: the name of the running package manager, or empty.
     - `unfinished`: a decision has not been fully performed yet.
     - `stale`: something has changed since the next-boot summary was taken.
-    - `no_permission`: why the fleet makes an armed candidate wait; empty if it may be tried. For
+    - `no_permission`: why the fleet makes an armed candidate wait; None if it may be tried. For
       a node that wants a reboot without a trial: why it is not its turn.
     - `armed`: the operator wants each change tried.
     - `without_change`: the setting of that name.
@@ -105,10 +105,12 @@ def _phase_obstacles(trial: Trial) -> Iterator[WaitReason]:
         yield reason
 
 
-def _turn_obstacles(trial: Trial, no_permission: str, reboot_waits: str) -> Iterator[WaitReason]:
+def _turn_obstacles(
+    trial: Trial, no_permission: FleetRefusal | None, reboot_waits: str
+) -> Iterator[WaitReason]:
     if trial.wants_reboot and no_permission:
-        yield WaitReason(WaitKind.TURN, no_permission)
-    if reboot_waits and reboot_waits != no_permission:
+        yield WaitReason(WaitKind.TURN, no_permission.why)
+    if reboot_waits and not (no_permission and no_permission.is_for_broken_nodes):
         yield WaitReason(WaitKind.TURN, reboot_waits)
 
 
@@ -141,7 +143,7 @@ def _unprotected_boot_obstacles(trial: Trial, next_boot: NextBoot | None) -> Ite
 def _next_boot_obstacles(
     trial: Trial,
     next_boot: NextBoot | None,
-    no_permission: str,
+    no_permission: FleetRefusal | None,
     *,
     without_change: bool,
     is_current: bool,

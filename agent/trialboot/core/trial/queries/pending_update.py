@@ -6,6 +6,7 @@ from typing import ClassVar, Final
 
 from trialboot.core.facts import Unknown
 from trialboot.core.python_compat import TextEnum
+from trialboot.core.shared_terms import FleetRefusal
 from trialboot.core.timestamp import Timestamp
 from trialboot.core.trial.next_boot import NextBoot
 from trialboot.core.trial.queries.wait_sentences import describe_as_behind
@@ -73,7 +74,7 @@ def track_pending_update(
     trial: Trial,
     next_boot: NextBoot,
     *,
-    no_permission: str = "",
+    no_permission: FleetRefusal | None = None,
     clock_is_right: bool = True,
 ) -> PendingUpdate | None:
     """Return the record after a snapshot or a decision; None if the node is up to date."""

@@ -9,7 +9,7 @@ from dataclasses import dataclass, replace
 from enum import IntEnum, auto
 
 from trialboot.core.facts import Unknown
-from trialboot.core.shared_terms import Phase, RebootRefusal
+from trialboot.core.shared_terms import FleetRefusal, Phase, RebootRefusal
 from trialboot.core.trial.blame import find_failure
 from trialboot.core.trial.state import Trial, is_known_good
 from trialboot.core.trial.values import BootTarget, Failure, Hold
@@ -83,7 +83,7 @@ def sort_waits(reasons: Iterable[WaitReason]) -> tuple[WaitReason, ...]:
 
 
 def list_update_waits(
-    trial: Trial, wanted: BootTarget | Unknown, no_permission: str = ""
+    trial: Trial, wanted: BootTarget | Unknown, no_permission: FleetRefusal | None = None
 ) -> tuple[WaitReason, ...]:
     """Return what keeps a node from its update, starting with what must end first.
 
@@ -93,7 +93,7 @@ def list_update_waits(
     if trial.pinned:
         # A reboot tries an armed candidate, even if the next snapshot is going to disarm it.
         reasons += () if trial.phase is Phase.ARMED else _list_own_waits(trial, wanted)
-        reasons += [WaitReason(WaitKind.FLEET, no_permission)] if no_permission else []
+        reasons += [WaitReason(WaitKind.FLEET, no_permission.why)] if no_permission else []
     return sort_waits(reasons)
 
 

@@ -17,7 +17,7 @@ from trialboot.core.drain import Blocker, parse_blockers
 from trialboot.core.facts import Unknown
 from trialboot.core.safe_text import shorten
 from trialboot.core.secret_masking import mask_json
-from trialboot.core.shared_terms import Phase, phase_display_name, short_fingerprint
+from trialboot.core.shared_terms import FleetRefusal, Phase, phase_display_name, short_fingerprint
 from trialboot.core.timestamp import NEVER, Timestamp, parse_rfc3339_time
 from trialboot.core.trial.blame import find_failure
 from trialboot.core.trial.machine.probation import why_crashes_block_fleet
@@ -119,7 +119,8 @@ def build_node_summary(
     if trial.phase not in AT_REST:
         return summary
     is_exempt = is_exempt_from_permission(trial)
-    held = why_change_held_back(trial, next_boot, no_permission="" if is_exempt else in_vain)
+    refusal = FleetRefusal(in_vain) if in_vain and not is_exempt else None
+    held = why_change_held_back(trial, next_boot, no_permission=refusal)
     return replace(
         summary,
         waits=True,

@@ -113,7 +113,7 @@ def decide_non_trial_reboot_permission(
     is_worse = trial.judged is not None and trial.judged.outcome is Outcome.WORSE
     unwell = is_worse or any(is_returning_from_soak(trial, each) for each in trial.condemned[-1:])
     if not unwell and (why := why_reboot_waits(board, node, now)):
-        return Permission(answer=Answer.WAIT, why=why), None
+        return Permission(answer=Answer.WAIT, why=why, is_for_broken_nodes=True), None
     is_open = board.rules.gate is Gate.OPEN
     if not is_open and (first := _find_node_to_return_first(board, node, now, unwell=unwell)):
         return FleetWait.REQUESTED.answer(first), None

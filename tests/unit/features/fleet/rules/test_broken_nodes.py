@@ -17,7 +17,7 @@ from trialboot.core.rollout.board import (
     Rules,
 )
 from trialboot.core.rollout.entries import QUORUM, REBOOT, Broken, Failed, QuorumTurn, Rebooting
-from trialboot.core.shared_terms import Answer, ReportKind
+from trialboot.core.shared_terms import Answer, FleetRefusal, ReportKind
 from trialboot.features.fleet.rules.board_entry import ThisNode, build_own_entry
 from trialboot.features.fleet.rules.board_format import parse_board, serialize_entry
 from trialboot.features.fleet.rules.budget import why_reboot_waits
@@ -130,6 +130,13 @@ RECALLED = flat_replace(HEALTHY, wants_reboot="recalled")
 )
 def test_poll_holds_only_the_voluntary_reboots_of_healthy_nodes(node, why):
     assert decide_entry_and_permission(FULL, node, now=at(20)).reboot_waits == why
+
+
+def test_refusals_of_a_trial_and_a_rollback_say_that_they_are_for_broken_nodes():
+    trial = decide_entry_and_permission(FULL, this(WAITING, wanted=NEW), now=at(20))
+    rollback = decide_entry_and_permission(FULL, this(RECALLED), now=at(20))
+    expected = FleetRefusal(WHY, is_for_broken_nodes=True)
+    assert (trial.permission.refusal, rollback.return_turn.refusal) == (expected, expected)
 
 
 def test_nodes_are_listed_only_if_one_may_be_broken():

@@ -19,10 +19,10 @@ from tests.unit.features.fleet.rules.own_entries import (
 )
 from tests.unit.features.fleet.rules.samples import FIRMWARE, KERNEL, NEW, at, board, says
 from trialboot.core.facts import Unknown
-from trialboot.core.rollout.armed_update import why_no_permission
+from trialboot.core.rollout.armed_update import find_fleet_refusal
 from trialboot.core.rollout.board import Board, LastAnswer, Permission, Rules
 from trialboot.core.rollout.entries import Entry
-from trialboot.core.shared_terms import Answer, ReportKind
+from trialboot.core.shared_terms import Answer, FleetRefusal, ReportKind
 from trialboot.core.trial.state import Trial
 from trialboot.features.fleet.rules.board_entry import ThisNode
 from trialboot.features.fleet.rules.decision import NEXT_LASTS
@@ -224,7 +224,7 @@ NOT_YET = "the board has not been asked yet whether it may be tried"
 def test_armed_candidate_needs_explicit_permission_once_board_was_seen(
     trial: Trial, asked: LastAnswer | None, *, seen: bool, why: str
 ) -> None:
-    assert why_no_permission(trial, asked, seen=seen) == why
+    assert find_fleet_refusal(trial, asked, seen=seen) == (FleetRefusal(why) if why else None)
 
 
 @pytest.mark.parametrize(

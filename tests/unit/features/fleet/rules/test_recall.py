@@ -9,7 +9,7 @@ from tests.unit.core.trial.flat import flat_replace
 from tests.unit.core.trial.next_boots import NEXT_BOOT, describe_reboot_obstacles
 from tests.unit.features.fleet.rules.nodes import BLESSED, CLAIM, RECALLED, this_node
 from tests.unit.features.fleet.rules.samples import KERNEL, NEW, altered, at, board, says
-from trialboot.core.rollout.armed_update import why_no_permission
+from trialboot.core.rollout.armed_update import find_fleet_refusal
 from trialboot.core.rollout.board import ENOUGH, BoardMembership, Gate, LastAnswer, Recall, Rules
 from trialboot.core.rollout.entries import Entry
 from trialboot.core.shared_terms import Answer, ReportKind
@@ -116,14 +116,14 @@ def test_recalled_node_loses_its_turn_if_it_is_not_rebooted_in_time() -> None:
 
 
 def test_may_reboot_command_refuses_until_recalled_node_has_its_turn() -> None:
-    why = why_no_permission(RECALLED, asked_of(poll("b", going("a"))), seen=True)
+    why = find_fleet_refusal(RECALLED, asked_of(poll("b", going("a"))), seen=True)
     reasons = describe_reboot_obstacles(
         RECALLED, NEXT_BOOT, package_run="", unfinished=False, stale=False, no_permission=why
     )
     assert "a is to be rebooted first" in reasons
-    assert "not been asked" in why_no_permission(RECALLED, None, seen=True)
-    assert not why_no_permission(RECALLED, asked_of(poll("b")), seen=True)
-    assert not why_no_permission(RECALLED, None, seen=False)
+    assert "not been asked" in find_fleet_refusal(RECALLED, None, seen=True).why
+    assert not find_fleet_refusal(RECALLED, asked_of(poll("b")), seen=True)
+    assert not find_fleet_refusal(RECALLED, None, seen=False)
 
 
 def test_recalled_node_polls_immediately_and_then_frequently() -> None:
