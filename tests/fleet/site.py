@@ -24,6 +24,7 @@ from trialboot.core.trial.node_state import leaves_room_for_pods
 from trialboot.core.trial.values import AT_REST, BootTarget
 from trialboot.features.fleet.rules.soak import SoakObservation
 from trialboot.features.fleet.rules.soak_checks import SoakBaseline, check_workloads_during_soak
+from trialboot.features.fleet.rules.worker_steps import is_soak_new
 
 REPEAT: Final = 10 * MINUTE
 """Seconds between two verifications. Only those after a change are played."""
@@ -292,7 +293,7 @@ class Site:
             self._trying.discard(host)
             host.proven = host.runs
             self._place_pods()
-            if before.phase not in AT_REST:
+            if before.phase not in AT_REST or not host.looks:
                 self.in_this_boot(host, REPEAT, partial(self._learn_work, host))
                 self._plan_looks(host)
         self.changed(host)
@@ -373,7 +374,8 @@ class Site:
         claim = node.membership.claim
         if seen.out_of_service or claim is None:
             return seen
-        if node.baseline is None or node.baseline.fingerprint != claim.fingerprint:
+        is_new = is_soak_new(self.api.board, host.name, claim)
+        if is_new or node.baseline is None or node.baseline.fingerprint != claim.fingerprint:
             node.baseline = SoakBaseline(fingerprint=claim.fingerprint)
         seconds, usual = self.agenda.seconds, node.work.before(claim.fingerprint)
         pods = tuple(show_pod(pod, seconds) for pod in host.pods)

@@ -111,3 +111,10 @@ def test_kernel_that_kills_one_node_each_night_stops_at_twice_the_budget(has_bud
         world.api.board = replace(world.api.board, rules=Rules())
     world.run_bad_kernels()
     assert (len(world.lost[1]) == 4, not world.find_broken_law_of_losses()) == (has_budget,) * 2
+
+
+def test_node_that_never_rebooted_has_seen_the_crashes_of_its_applications():
+    world = make_world(2, None, App("leaks", exit_period=50 * MINUTE), 1)
+    world.agenda.run_for(HOUR)
+    seen = world.hosts[0].node.work.usual.applications
+    assert [one.is_steady for one in seen if one.name == "ns/leaks"] == [False]

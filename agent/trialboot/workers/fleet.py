@@ -51,6 +51,7 @@ from trialboot.features.fleet.rules.worker_steps import (
     decide_poll,
     describe_this_node,
     has_soaked,
+    is_soak_new,
     must_observe_pods,
     must_request_reboot,
     must_reserve_turn,
@@ -208,8 +209,15 @@ def _with_node_health_if_soaking(host: Host, api: Api, board: Board, member: Thi
     if claim is None or not must_observe_pods(board, member, now):
         return member
     view = read_node_and_pods(api, member.node, host.boot_id())
-    soak, is_over = board.rules.soak, has_soaked(board, member, now)
-    observed = judge_soak(host, view, claim.fingerprint, soak=soak, now=now, has_soaked=is_over)
+    observed = judge_soak(
+        host,
+        view,
+        claim.fingerprint,
+        soak=board.rules.soak,
+        now=now,
+        has_soaked=has_soaked(board, member, now),
+        is_new=is_soak_new(board, member.node, claim),
+    )
     return replace(member, observed=observed)
 
 

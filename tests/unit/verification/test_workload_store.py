@@ -67,6 +67,14 @@ def test_application_has_passed_once_it_works_after_the_soak(host, has_soaked, n
     assert soak(host, "new", view(*broken("ab"))).trouble == f"{FALL}{names}"
 
 
+def test_second_trial_forgets_the_applications_that_passed_in_the_first(host):
+    verify(host, "old", view(*apps("a")))
+    new = target("new").boot_set.fingerprint
+    judge_soak(host, view(*apps("a")), new, soak=1800, now=at(50), has_soaked=True)
+    judge_soak(host, view(), new, soak=1800, now=at(50), is_new=True)
+    assert soak(host, "new", view(*broken("a"))).trouble == f"{FALL}a"
+
+
 def test_soak_does_not_use_the_baseline_of_an_earlier_change(host: Host) -> None:
     for kernel, gpus in (("new", 1), ("newer", 2)):
         BASELINES.save(host, (item(replace(FLANNEL, cluster=view(gpus=gpus))),))

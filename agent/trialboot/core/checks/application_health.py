@@ -58,7 +58,12 @@ def learn_usual_application_health(
         and _is_working(pod, START_SECONDS, now)
         and not any(one.is_gate for one in pod.containers)
     )
-    applications = tuple(group_applications(view, START_SECONDS, now, booted))
+    # A pod that has just started shows nothing yet, so what is known of its crashes still holds.
+    known = list_application_results(before)
+    applications = tuple(
+        replace(one, is_steady=known.get(one.crash_digest)) if one.is_steady is None else one
+        for one in group_applications(view, START_SECONDS, now, booted)
+    )
     usual = UsualApplicationHealth(at=now, applications=applications, workloads=workloads)
     if before is None:
         return usual
@@ -76,12 +81,14 @@ def learn_usual_application_health(
 def _remember_good_results(
     before: UsualApplicationHealth, usual: UsualApplicationHealth, now: Timestamp
 ) -> tuple[tuple[str, Timestamp], ...]:
-    """Return what has worked lately, and is not here now. It may be scaled to zero."""
+    """Return what has worked lately, and is gone or failing now. It may be scaled to zero."""
     present, times = list_application_results(usual), dict(before.remembered)
+    failing = {one.digest for one in usual.applications if not one.works}
     left = [
         (digest, at)
         for digest, is_good in list_application_results(before).items()
-        if is_good and digest not in present
+        if is_good or (digest in times and digest in failing)
+        if digest in failing or digest not in present
         if seconds_between(at := times.get(digest, now), now) < _MEMORY_SECONDS
     ]
     return tuple(left[-_MAX_REMEMBERED:])

@@ -1,5 +1,6 @@
 """Judges the API server's view of a soaking node against its baseline and its past."""
 
+from dataclasses import replace
 from typing import Final
 
 from trialboot.core.baseline.baseline import Amendments, Baseline, apply_amendments
@@ -31,16 +32,21 @@ def judge_soak(
     soak: float,
     now: Timestamp,
     has_soaked: bool = False,
+    is_new: bool = False,
 ) -> SoakObservation:
     """Return what a view means for the soak of a boot set. Raises `StoreError`.
 
-    With `has_soaked`, the applications that work are remembered as having passed.
+    With `has_soaked`, the applications that work are remembered as having passed. With `is_new`,
+    those of an earlier trial are forgotten: a fault may show in some boots only.
     """
     try:
         ignored = read_baseline_amendments(host).ignore
     except ConfigError:  # the verification reports it
         ignored = ()
     soak_baseline = _load_or_create_baseline(host, fingerprint, ignored)
+    if is_new and soak_baseline.passed:
+        soak_baseline = replace(soak_baseline, passed=())
+        _BASELINE.save(host, soak_baseline)
     seen = check_workloads_during_soak(
         view,
         soak_baseline,

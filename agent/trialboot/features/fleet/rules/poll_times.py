@@ -2,7 +2,8 @@
 
 While no candidate waits and there is nothing to report, it polls once a day, because a board may
 have been created or deleted in the meantime. For a week after a trial it polls each hour, because
-the change may be recalled. In a large cluster `poll_spacing.py` stretches these pauses.
+the change may be recalled, and a node that has rolled back is a control for those that have not.
+In a large cluster `poll_spacing.py` stretches these pauses.
 """
 
 from collections.abc import Iterator
@@ -41,7 +42,7 @@ from trialboot.features.fleet.rules.turn_reservation import (
 SOON, RARELY = 600.0, 3600.0
 """Seconds between two polls while a candidate waits; `RARELY` once it has failed somewhere."""
 RECALL_WATCH: Final = 7 * DAY
-"""Seconds after its permission for which a node that has accepted a change polls each hour."""
+"""Seconds after its permission for which a node polls each hour, however its trial ended."""
 SHORTEST: Final = 15.0
 _WITH_QUORUM_TURN: Final = 60.0
 _SOAK: Final = Rules().soak
@@ -127,8 +128,7 @@ def _applicable_poll_intervals(known: LocalFleetState, now: Timestamp) -> Iterat
         yield max(spacing, SOON)
     if last and last.has_quorum_turn:
         yield _WITH_QUORUM_TURN
-    good = trial.known_good.fingerprint if trial.known_good else None
-    if claim and claim.fingerprint == good and seconds_between(claim.at, now) < RECALL_WATCH:
+    if claim and seconds_between(claim.at, now) < RECALL_WATCH:
         yield max(spacing, RARELY)
     if last:
         yield from _poll_intervals_for_reports(known, last, now)

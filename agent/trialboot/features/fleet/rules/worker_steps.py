@@ -109,9 +109,18 @@ def must_observe_pods(board: Board, this: ThisNode, now: Timestamp) -> bool:
 
 def has_soaked(board: Board, this: ThisNode, now: Timestamp) -> bool:
     """Return whether this node has run its last update in service for the time of a soak."""
-    own = (e for e in board.reports_by(this.node) if isinstance(e, Passed) and e.boot)
-    last = (each for each in own if this.claim and each.candidate == this.claim.candidate)
-    return any(seconds_between(each.at, now) >= board.rules.soak for each in last)
+    last = _list_successes(board, this.node, this.claim)
+    return any(e.boot and seconds_between(e.at, now) >= board.rules.soak for e in last)
+
+
+def is_soak_new(board: Board, node: str, claim: ClaimedTurn | None) -> bool:
+    """Return whether a node has yet to report that its last trial has passed."""
+    return not _list_successes(board, node, claim)
+
+
+def _list_successes(board: Board, node: str, claim: ClaimedTurn | None) -> list[Passed]:
+    own = (each for each in board.reports_by(node) if isinstance(each, Passed))
+    return [each for each in own if claim and each.candidate == claim.candidate]
 
 
 def decide_poll(

@@ -11,7 +11,7 @@ from tests.unit.features.fleet.rules.own_entries import SOUND
 from tests.unit.features.fleet.rules.samples import FIRMWARE, NEW, at, board
 from trialboot.core.checks.application_health import learn_usual_application_health
 from trialboot.core.known_workloads import KnownWorkloads
-from trialboot.core.rollout.entries import Failed, Proven, Soaking, Stalled
+from trialboot.core.rollout.entries import Failed, Proven, Soaking, Stalled, Trying
 from trialboot.features.fleet.rules.application_comparison import (
     MAX_FAILING,
     build_comparison_report,
@@ -22,7 +22,12 @@ from trialboot.features.fleet.rules.decision import decide_permission
 from trialboot.features.fleet.rules.settings import SHIPPED
 from trialboot.features.fleet.rules.soak import boot_digest
 from trialboot.features.fleet.rules.soak_checks import check_workloads_during_soak
-from trialboot.features.fleet.rules.worker_steps import decide_poll, decide_shutdown, has_soaked
+from trialboot.features.fleet.rules.worker_steps import (
+    decide_poll,
+    decide_shutdown,
+    has_soaked,
+    is_soak_new,
+)
 
 NOW = at(100)
 WORKED, BROKEN = (
@@ -141,6 +146,22 @@ def test_applications_pass_only_after_the_time_of_this_updates_soak():
     reports = (PASSED, SOAKING, replace(PASSED, boot=""), replace(PASSED, candidate=NEXT))
     found = [has_soaked(board(each), this_node(BLESSED), NOW) for each in reports]
     assert found == [True, False, False, False]
+
+
+def test_soak_is_new_until_the_node_has_reported_its_trial_as_passed():
+    reports = (PASSED, SOAKING, SOAKING.as_kind(Trying), replace(PASSED, candidate=NEXT))
+    assert [is_soak_new(board(each), "me", CLAIM) for each in reports] == [
+        False,
+        False,
+        True,
+        True,
+    ]
+
+
+def test_application_that_broke_just_before_the_update_keeps_the_node_at_risk():
+    past = learn_usual_application_health(view(*broken("d")), NOW, WORKED)
+    found = canary(ASKING, YES, past=past)
+    assert (found.unwell, found.why, found.blamed) == (True, f"{FALL}d", ())
 
 
 def test_days_after_a_rollout_only_a_node_without_the_update_can_get_it_blamed():

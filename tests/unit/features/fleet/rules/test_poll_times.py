@@ -241,6 +241,11 @@ def test_node_with_a_failing_application_keeps_polling_after_its_soak() -> None:
     assert seconds_until_next_poll(failing, now=at(60)) == SOON
 
 
+def test_node_that_has_given_an_update_up_answers_the_others_each_hour() -> None:
+    known = replace(IDLE, membership=replace(SEEN, claim=replace(CLAIM, fingerprint="given up")))
+    assert seconds_until_next_poll(known, now=at(60)) == RARELY
+
+
 def test_spacing_stretches_the_polls_of_waiting_and_updated_nodes() -> None:
     spaced = replace(NO, spacing=5000)
     updated = replace(
