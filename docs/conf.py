@@ -29,8 +29,8 @@ _CONTENTS = "docs/operations/index"
 
 def _make_navigation(contents: str) -> str:
     """Return the sidebar: each section of the contents, with the first link of each list item."""
-    trees = f"\n```{{toctree}}\n:hidden:\n\nContents <{_CONTENTS}>\n```\n"
-    for section in contents.split("\n## ")[1:]:
+    trees = f"\n```{{toctree}}\n:hidden:\n\n{_CONTENTS}\n```\n"
+    for section in contents.partition("\n## The manual\n")[2].split("\n### ")[1:]:
         trees += f"\n```{{toctree}}\n:hidden:\n:caption: {section.splitlines()[0]}\n\n"
         for title, target in re.findall(r"(?m)^- \[(.+?)\]\((.+?)\.md\)", section):
             trees += f"{title} <{posixpath.normpath(f'{_CONTENTS}/../{target}')}>\n"

@@ -18,7 +18,8 @@ from trialboot.features.fleet.rules.failures import PAUSE, RETRY_LASTS
 from trialboot.features.fleet.rules.server_majority import YIELD_LASTS
 from trialboot.features.fleet.rules.waits import FleetWait
 
-PAGE = (PACKAGING.parent / "docs/operations/waits.md").read_text()
+STEERING = (PACKAGING.parent / "docs/operations/steering.md").read_text()
+PAGE = STEERING.split("\n## What an update waits for\n")[1].partition("\n## ")[0]
 ROWS = [
     [cell.strip() for cell in line.split("|")[1:-1]]
     for line in PAGE.splitlines()
