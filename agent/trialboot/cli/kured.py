@@ -10,6 +10,7 @@ from trialboot.cli.fresh_state import (
     read_state_after_board_poll,
     read_state_after_spaced_board_poll,
 )
+from trialboot.cli.idle_sentinel import CHANGES_NOTHING
 from trialboot.cli.may_reboot import (
     confirm_and_reserve_turn,
     print_answer,
@@ -108,11 +109,7 @@ def answer_for_kured(state: State, *, is_requested: bool) -> State:
     """
     if state["may_reboot"]["answer"]:
         is_of_use = is_requested or (state["next"] and state["next"]["boots_another"])
-        return (
-            state
-            if is_of_use
-            else with_reasons_against_reboot(state, "a reboot is not known to change what runs")
-        )
+        return state if is_of_use else with_reasons_against_reboot(state, CHANGES_NOTHING)
     fleet = state["fleet"]
     will_come = state["phase"] == Phase.ARMED and not (fleet and fleet["answer"] == Answer.FAILED)
     if will_come or state["hold"] or not (is_requested and is_reboot_safe_but_not_a_trial(state)):

@@ -6,5 +6,7 @@ STATE: Final = "/var/lib/trialboot"
 RUN: Final = "/run/trialboot"
 STATE_FILE: Final = f"{RUN}/state.json"
 """For people and tools; `report.state_file` writes it."""
+KURED_NOTE: Final = f"{RUN}/kured.json"
+"""`records.kured_alert_note` writes it."""
 MANAGER: Final = ("org.trialboot1", "/org/trialboot1", "org.trialboot1.Manager")
 """The daemon's name, object and interface on the bus."""

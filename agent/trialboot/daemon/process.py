@@ -5,11 +5,12 @@ restarted at any instant and loses nothing.
 """
 
 import signal
-from contextlib import suppress
+from contextlib import nullcontext, suppress
 from typing import Final
 
 from trialboot.config import Mode
 from trialboot.core.errors import HostError, StoreError, TrialbootError
+from trialboot.core.shared_terms import Phase
 from trialboot.core.trial.actions import Keep, Repair
 from trialboot.core.trial.next_boot import NextBoot
 from trialboot.core.trial.node_state import DesiredState
@@ -36,6 +37,7 @@ from trialboot.features.history.history_file import (
     read_last_sound_boot_time_if_needed,
 )
 from trialboot.host.host import Host
+from trialboot.host.idle_lock import hold_idle_lock
 from trialboot.host.record_repair import read_notes_about_lost_records
 from trialboot.records import (
     boot_records,
@@ -46,8 +48,9 @@ from trialboot.records import (
     trial_records,
 )
 from trialboot.records.fleet_firmware import load_fleet_firmware_failures
+from trialboot.report.idle_node import is_node_idle
 from trialboot.report.loss_state import losses_to_json
-from trialboot.report.state import StateSources
+from trialboot.report.state import StateSources, build_state_json
 
 RENDER: Final = "trialboot-render.service"
 WATCHDOG: Final = 60.0
@@ -130,10 +133,26 @@ class Daemon:
             # This precedes the sleep, because a message that arrives during a blocking call is
             # queued in libdbus, and does not end the sleep.
             self._bus.dispatch_messages()
-            self._loop.wait(scheduler.seconds_until_due())
+            self._sleep(scheduler.seconds_until_due())
             scheduler.run_due_work()
         self._publisher.write_state_file()
         self._loop.close()
+
+    def _sleep(self, seconds: float) -> None:
+        """Wait for an event. Meanwhile an idle node's sentinel has its answer without asking."""
+        until = self._host.monotonic() + seconds
+        is_idle = seconds > 0 and self._is_idle()
+        with hold_idle_lock(str(self._host.root), until=until) if is_idle else nullcontext():
+            self._loop.wait(seconds)
+
+    def _is_idle(self) -> bool:
+        # These cases need no state, which may be large then, and events may come in bursts.
+        if self._runner.decision.trial.phase is not Phase.STEADY or self._snapshots.stale:
+            return False
+        try:
+            return is_node_idle(build_state_json(self._collect_data_for_state_file()))
+        except (OSError, TrialbootError):
+            return False
 
     def _subscribe_to_events(self) -> None:
         """Subscribe to everything else that wakes the daemon."""

@@ -1,6 +1,7 @@
 """Writes to standard output and standard error: a terminal, a pipe, or the journal of a worker.
 
-Nothing else writes there, so that each line of text passes through `core.safe_text`.
+Nothing else writes there, so that each line of text passes through `core.safe_text`. The one
+exception is the constant answer of `cli.idle_sentinel`.
 """
 
 import os

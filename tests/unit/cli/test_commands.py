@@ -417,7 +417,7 @@ def test_unhandled_exception_exits_70(
     def fail() -> int:
         raise ZeroDivisionError("a\x1b[31m")
 
-    monkeypatch.setattr(trialboot.cli, "run", fail)
+    monkeypatch.setattr(cli, "main", fail)
     assert trialboot.cli.main() == 70
     assert capsys.readouterr().err.splitlines()[-1] == r"ZeroDivisionError: a\x1b[31m"
 

@@ -45,6 +45,8 @@ from tests.unit.screens.verdicts import (
 )
 from trialboot.cli import arming, configuration, fleet, history, may_reboot, without_daemon  # noqa: F401  nobody may not load them
 from trialboot.cli import commands as cli
+from trialboot.cli.idle_sentinel import CHANGES_NOTHING
+from trialboot.cli.kured import answer_for_kured
 from trialboot.cli.terminal import print_screen
 from trialboot.cli.verdict_report import render_verdict_screen
 from trialboot.core.shared_terms import Outcome, Phase, ReportKind
@@ -56,6 +58,8 @@ from trialboot.host import records
 from trialboot.records import fleet_records
 from trialboot.records.baseline_records import BASELINES
 from trialboot.report import why_screen  # noqa: F401  nobody may not load it
+from trialboot.report.idle_node import is_node_idle
+from trialboot.report.screens import format_may_reboot_answer
 
 HERE: Final = Path(__file__).parent
 WIDTH: Final = 80
@@ -713,6 +717,7 @@ def test_screens_match_recorded_text_and_predict_next_boot_correctly(
     for command in COMMANDS[:3]:
         assert_reads_at_a_glance(run(node, command))
     assert_word_fits_exit_code(node)
+    assert_idle_node_has_no_advice(node)
     for command in COMMANDS[:4]:
         assert_told_once(node.state(), run(node, command, io.StringIO()))
     node.go_down()
@@ -763,6 +768,13 @@ def assert_reads_at_a_glance(said: str) -> None:
     assert "armed" not in re.sub(r"mode +armed|an armed node|watchdog\s+is\s+armed", "", said), (
         said
     )
+
+
+def assert_idle_node_has_no_advice(node: Life) -> None:
+    """Hold that the sentinel's short answer leaves nothing out."""
+    if is_node_idle(state := node.state()):
+        lines = format_may_reboot_answer(answer_for_kured(state, is_requested=False))
+        assert lines == ["no:", f"  {CHANGES_NOTHING}"]
 
 
 def assert_word_fits_exit_code(node: Life) -> None:

@@ -14,7 +14,7 @@ from trialboot.cli import kured
 from trialboot.core.trial import state
 from trialboot.features.load_test.object_store import FOLDER
 from trialboot.records import node_records, package_records
-from trialboot.workers import prove, reach, view_cluster
+from trialboot.workers import prove, reach, verify, view_cluster
 
 AGENT = Path(__file__).parents[3] / "agent"
 
@@ -27,11 +27,28 @@ def test_service_of_a_sample_does_not_load_the_trial(worker: ModuleType) -> None
     assert "trialboot.core.trial.state" not in loaded
 
 
+@pytest.mark.parametrize("worker", [verify, view_cluster, prove])
+def test_worker_of_a_verification_loads_no_heavy_library_at_its_start(worker: ModuleType) -> None:
+    code = f"import sys, {worker.__name__}; print(*sys.modules)"
+    loaded = subprocess.check_output([sys.executable, "-c", code], cwd=AGENT, text=True).split()
+    assert not {"asyncio", "dbus", "psutil", "pyroute2", "ssl", "yaml"} & {*loaded}
+
+
 @pytest.mark.parametrize("module", [package_records, node_records, state])
 def test_sentinel_does_not_load_what_it_seldom_or_never_reads(module: ModuleType) -> None:
     code = f"import sys, {kured.__name__}; print(*sys.modules)"
     loaded = subprocess.check_output([sys.executable, "-c", code], cwd=AGENT, text=True).split()
     assert module.__name__ not in loaded
+
+
+def test_sentinel_of_an_idle_node_loads_nothing_heavy() -> None:
+    code = "import sys, trialboot.cli; print(*sys.modules)"
+    # Without site, which loads what the packages of this environment ask for.
+    argv = [sys.executable, "-S", "-c", code]
+    loaded = set(subprocess.check_output(argv, cwd=AGENT, text=True).split())
+    assert "trialboot.cli.idle_sentinel" in loaded
+    assert not loaded & {"argparse", "dataclasses", "dbus", "json", "pathlib", "traceback"}
+    assert len([name for name in loaded if name.startswith("trialboot")]) <= 10
 
 
 def setting(worker: str, key: str) -> str:
