@@ -2,8 +2,8 @@
 
 While no candidate waits and there is nothing to report, it polls once a day, because a board may
 have been created or deleted in the meantime. For a week after a trial it polls each hour, because
-the change may be recalled, and a node that has rolled back is a control for those that have not.
-In a large cluster `poll_spacing.py` stretches these pauses.
+the change may be recalled. A node that has rolled back does so for as long as others may watch the
+change, because it is their control. In a large cluster `poll_spacing.py` stretches these pauses.
 """
 
 from collections.abc import Iterator
@@ -33,7 +33,7 @@ from trialboot.features.fleet.rules.board_entry import LEAVE_LASTS, ThisNode
 from trialboot.features.fleet.rules.broken_nodes import is_boot_report
 from trialboot.features.fleet.rules.poll import CONTROL_PLANE, PollState, has_own_entry_changed
 from trialboot.features.fleet.rules.report_evidence import DAY, is_soak_waiting_for_load
-from trialboot.features.fleet.rules.soak import is_success_still_checked
+from trialboot.features.fleet.rules.soak import WATCH_LASTS, is_success_still_checked
 from trialboot.features.fleet.rules.turn_reservation import (
     Reservation,
     reservation_time_if_still_valid,
@@ -42,7 +42,7 @@ from trialboot.features.fleet.rules.turn_reservation import (
 SOON, RARELY = 600.0, 3600.0
 """Seconds between two polls while a candidate waits; `RARELY` once it has failed somewhere."""
 RECALL_WATCH: Final = 7 * DAY
-"""Seconds after its permission for which a node polls each hour, however its trial ended."""
+"""Seconds after its permission for which a node that has accepted a change polls each hour."""
 SHORTEST: Final = 15.0
 _WITH_QUORUM_TURN: Final = 60.0
 _SOAK: Final = Rules().soak
@@ -128,7 +128,8 @@ def _applicable_poll_intervals(known: LocalFleetState, now: Timestamp) -> Iterat
         yield max(spacing, SOON)
     if last and last.has_quorum_turn:
         yield _WITH_QUORUM_TURN
-    if claim and seconds_between(claim.at, now) < RECALL_WATCH:
+    has_accepted = claim and trial.known_good and claim.fingerprint == trial.known_good.fingerprint
+    if claim and seconds_between(claim.at, now) < (RECALL_WATCH if has_accepted else WATCH_LASTS):
         yield max(spacing, RARELY)
     if last:
         yield from _poll_intervals_for_reports(known, last, now)

@@ -242,8 +242,10 @@ def test_node_with_a_failing_application_keeps_polling_after_its_soak() -> None:
 
 
 def test_node_that_has_given_an_update_up_answers_the_others_each_hour() -> None:
-    known = replace(IDLE, membership=replace(SEEN, claim=replace(CLAIM, fingerprint="given up")))
-    assert seconds_until_next_poll(known, now=at(60)) == RARELY
+    for now, is_hourly in (("2026-01-15T12:00:00Z", True), ("2026-01-17T12:00:00Z", False)):
+        seen = replace(SEEN, looked_at=now, claim=replace(CLAIM, fingerprint="given up"))
+        pause = seconds_until_next_poll(replace(IDLE, membership=seen), now=now)
+        assert (pause == RARELY) is is_hourly
 
 
 def test_spacing_stretches_the_polls_of_waiting_and_updated_nodes() -> None:
