@@ -9,7 +9,6 @@ from trialboot.config import parse_config_files
 from trialboot.core.baseline.baseline import Amendments
 from trialboot.core.checks.cni_version import describe_cni_version
 from trialboot.core.errors import ConfigError, HostError
-from trialboot.core.failure_cause import is_refused_by_verifier
 from trialboot.core.formats.toml_file import parse_document, raise_first_config_error
 from trialboot.core.shared_terms import Outcome
 from trialboot.core.verdict import Verdict
@@ -59,7 +58,7 @@ def replay_command(
 
 def _advise_on_refused_cni(bundle: Bundle, verdict: Verdict) -> list[Block]:
     """Return the advice that follows from the verdict alone; the rest needs the node."""
-    if not is_refused_by_verifier((*verdict.reasons, *verdict.evidence)):
+    if not verdict.refused_by_verifier or verdict.kernel_errors:
         return []
     baseline = bundle.recording.expectations.known_baseline
     cni = describe_cni_version(baseline.cni.images if baseline else ())

@@ -14,11 +14,12 @@ KERNEL_WROTE: Final = "the kernel wrote: "
 """Introduces any other error. Both labels are part of the records' format: never reword them."""
 _REFUSAL: Final = re.compile(r"^the kernel refused |^load test: (?!\S+ refuses «).* refuse[sd]")
 """Matches the reasons that quote the kernel. They explain the others."""
-_BY_VERIFIER: Final = re.compile(
+_VERIFIER_WORDS: Final = re.compile(r"load program:|BPF program|[Vv]erifier|is not a scalar")
+"""What a CNI logs about a refused eBPF program, and not about a filter rule or a link."""
+_OLDER_BY_VERIFIER: Final = re.compile(
     r"load test: \S.* is refused by |the kernel (?:refused|keeps refusing) "
-    r".*(?:load program:|BPF program|[Vv]erifier|is not a scalar)"
+    rf".*(?:{_VERIFIER_WORDS.pattern})"
 )
-"""Matches the refusal of an eBPF program, and not that of a filter rule or a link."""
 _REFUSED_PROBE: Final = re.compile(r"load test: \S+ refuses «")
 """Matches a hint: trialboot's own probe was refused, and a CNI may never ask for the same."""
 _COUNT: Final = re.compile(r" \(and [0-9]+ more\)$")
@@ -49,9 +50,16 @@ def sort_cause_first(findings: Iterable[str]) -> list[str]:
     ]
 
 
-def is_refused_by_verifier(findings: Iterable[str]) -> bool:
-    """Return whether the cause among some findings is that the kernel refused a CNI's program."""
-    return any(map(_BY_VERIFIER.match, sort_cause_first(findings)[:1]))
+def quotes_verifier(refusal: str) -> bool:
+    """Return whether the log line in a refusal is about an eBPF program."""
+    return bool(_VERIFIER_WORDS.search(refusal))
+
+
+def read_verifier_refusal_of_older_findings(*stored: object) -> bool:
+    """Return `refused_by_verifier` for a record up to 0.7.0, which has only the findings."""
+    findings = sort_cause_first(str(x) for each in stored if isinstance(each, list) for x in each)
+    refusals = [why for why in findings if not why.startswith(KERNEL_REPORTS)]
+    return any(map(_OLDER_BY_VERIFIER.match, refusals[:1]))
 
 
 def is_refused_probe(finding: str) -> bool:

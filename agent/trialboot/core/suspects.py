@@ -169,9 +169,18 @@ def _select_relevant(changes: Sequence[Change]) -> list[Change]:
 
 def name_differences(differences: Differences) -> list[str]:
     """Return a name for each file, argument and module that differs, the suspects first."""
-    others = _select_possible_causes(differences) or differences.changes
-    changes = (*find_suspects(differences), *_select_relevant(others))
+    changes = _select_changes_to_name(differences)
     return list(dict.fromkeys(name for change in changes for name in _name_change(change)))
+
+
+def differs_only_in_kernel(differences: Differences) -> bool:
+    """Return whether `name_differences` names nothing but a new kernel."""
+    return all(map(is_new_kernel, _select_changes_to_name(differences)))
+
+
+def _select_changes_to_name(differences: Differences) -> tuple[Change, ...]:
+    others = _select_possible_causes(differences) or differences.changes
+    return (*find_suspects(differences), *_select_relevant(others))
 
 
 def _name_change(change: Change) -> Iterable[str]:

@@ -1,11 +1,12 @@
 """Defines checks and the verdict (sound, worse or unsure) that is made from them."""
 
-from collections.abc import Iterable, Sequence
+from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import dataclass
 from typing import ClassVar, Final, NamedTuple
 
 from trialboot.core.check_name import CheckName
 from trialboot.core.facts import ProgramSize
+from trialboot.core.failure_cause import read_verifier_refusal_of_older_findings
 from trialboot.core.python_compat import TextEnum
 from trialboot.core.shared_terms import Outcome
 
@@ -164,6 +165,16 @@ class Verdict:
     """The failure is conclusive only because of `kernel_errors`."""
     shared_errors: tuple[str, ...] = ()
     """After a rollback: the `kernel_errors` of the failed trial that this boot logs too."""
+    refused_by_verifier: bool = False
+    """The first refusal among the reasons is that of a CNI's eBPF program. It is the cause, unless
+    there are `kernel_errors`."""
+
+    @staticmethod
+    def complete_older_record(stored: Mapping[str, object]) -> Mapping[str, object]:
+        """Add `refused_by_verifier`, which releases up to 0.7.0 only have in the reasons."""
+        findings = stored.get("reasons"), stored.get("evidence")
+        is_refused = read_verifier_refusal_of_older_findings(*findings)
+        return {"refused_by_verifier": is_refused, **stored}
 
 
 def is_verdict_without_api_server(verdict: Verdict) -> bool:

@@ -6,10 +6,9 @@ tells the reader to remove it.
 
 from typing import NamedTuple
 
-from trialboot.core.failure_cause import is_refused_by_verifier
 from trialboot.core.update.part import PartKind, select_parts
 from trialboot.report.advice import RETRY, WHY, NothingToDo
-from trialboot.report.blame import describe_retry_after_cni_upgrade, failure_reasons
+from trialboot.report.blame import describe_retry_after_cni_upgrade
 from trialboot.report.state_types import FailureJson, State
 
 
@@ -28,7 +27,7 @@ def advise_on_failed_update(state: State) -> FailureAdvice:
     by_hand = differences["undo"] if differences else ""
     cni = state["next"]["cni"] if state["next"] else ""
     retry = describe_retry_after_cni_upgrade(failed["depends_on"] if failed else (), cni)
-    if failed and is_refused_by_verifier(failure_reasons(failed)):
+    if failed and failed["caused_by_verifier"]:
         return _advise_on_refused_cni(failed, cni, by_hand, is_noticed=bool(retry))
     hint = retry and f"; {retry}"
     if by_hand or not brought:

@@ -27,6 +27,7 @@ def failure_to_json(failed: Failure, trial: Trial, next_boot: NextBoot | None) -
         "at": failed.at,
         "reasons": list(failed.reasons),
         "programs": list(failed.programs),
+        "caused_by_verifier": blame.is_caused_by_verifier(failed),
         "control": str(failed.control) if failed.control else None,
         "recalled": failed.recalled and not failed.in_soak,
         "in_soak": failed.in_soak,

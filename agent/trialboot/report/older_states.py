@@ -7,6 +7,7 @@ Each key that was added after 0.1.0 gets the value that its absence meant.
 from collections.abc import Callable, Iterator, Mapping
 from typing import Any, Final
 
+from trialboot.core.failure_cause import KERNEL_REPORTS, read_verifier_refusal_of_older_findings
 from trialboot.core.shared_terms import (
     IN_VAIN,
     NOT_LOOKED_AT,
@@ -104,6 +105,15 @@ def _removes_kernel(brought: Any, _state: Any) -> bool:
     return bool(brought["undo"].startswith("dpkg --remove "))
 
 
+def _is_caused_by_verifier(failed: Any, _state: Any) -> bool:
+    has_other_cause = any(why.startswith(KERNEL_REPORTS) for why in failed["reasons"])
+    return read_verifier_refusal_of_older_findings(failed["reasons"]) and not has_other_cause
+
+
+def _names_only_kernel(differences: Any, _state: Any) -> bool:
+    return all(name.startswith("kernel ") for name in differences["names"])
+
+
 def _find_baseline_wait(_next: Any, state: Any) -> str:
     obstacles = state["refused"]["obstacles"] if state["refused"] else ()
     return next((why for why in obstacles if why.startswith(WAITS_FOR_BASELINE)), "")
@@ -127,6 +137,8 @@ def _classify_refusal(answer: Any, state: Any) -> RebootRefusal:
 _ORIGIN: Final = {"needs_action": _needs_action, "removes_kernel": _removes_kernel}
 _DERIVED_KEYS: Final[Mapping[str, Mapping[str, Callable[[Any, Any], object]]]] = {
     "brought": _ORIGIN,
+    "condemned": {"caused_by_verifier": _is_caused_by_verifier},
+    "differences": {"only_kernel": _names_only_kernel},
     "fleet": {"has_given_up": lambda fleet, _: fleet["why"] == IN_VAIN},
     "may_reboot": {"refusal": lambda answer, state: str(_classify_refusal(answer, state))},
     "next": {
@@ -136,6 +148,7 @@ _DERIVED_KEYS: Final[Mapping[str, Mapping[str, Callable[[Any, Any], object]]]] =
         "trial": lambda boot, state: state["phase"] == Phase.ARMED and not boot["held_back"],
     },
     "observed.last.brought": _ORIGIN,
+    "observed.last.differences": {"only_kernel": _names_only_kernel},
     "story": {"tag": lambda moment, _: str(read_tag_of_older_text(moment["text"]))},
     "verdict": {"undecided": _find_undecided_checks},
 }

@@ -10,6 +10,7 @@ from trialboot.core.suspects import (
     compare_boot_sets,
     compare_releases,
     convert_parts_to_changes,
+    differs_only_in_kernel,
     name_differences,
 )
 from trialboot.core.trial.next_boot import NextBoot
@@ -70,7 +71,11 @@ def differences_to_json(differences: Differences | None, runs: Journal) -> Blame
     if names[_MAX_NAMES:]:
         names[_MAX_NAMES:] = [f"… and {len(names) - _MAX_NAMES} more"]
     return {
-        "differences": {"names": names, "undo": undo},
+        "differences": {
+            "names": names,
+            "only_kernel": differs_only_in_kernel(differences),
+            "undo": undo,
+        },
         "brought": _origin_to_json(origin) if origin else None,
     }
 

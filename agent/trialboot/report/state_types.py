@@ -39,6 +39,7 @@ class FailureJson(BootSetJson):
     at: Timestamp
     reasons: list[str]
     programs: list[str]
+    caused_by_verifier: bool
     control: str | None
     recalled: bool
     in_soak: bool
@@ -143,6 +144,7 @@ class DifferencesJson(TypedDict):
     """What a failed boot set changed."""
 
     names: list[str]
+    only_kernel: bool
     undo: str
 
 

@@ -5,7 +5,6 @@ from collections.abc import Iterator, Mapping
 from typing import Final
 
 from trialboot.core.failure_cause import (
-    is_refused_by_verifier,
     is_refused_probe,
     unwrap_kernel_line,
     without_count_of_others,
@@ -247,7 +246,7 @@ def _failure_and_origin_rows(
 
 def _is_new_trial_promised(state: State, failed: FailureJson, removal: str | None) -> bool:
     """Return whether the screen announces a trial that advice on undoing would contradict."""
-    if state["rest_waits"] or is_refused_by_verifier(failure_reasons(failed)):
+    if state["rest_waits"] or failed["caused_by_verifier"]:
         return True
     differences = state["differences"]
     items = (
@@ -313,9 +312,9 @@ def _package_change_rows(
 ) -> Iterator[Row]:
     """Yield what differed, what brought it and what undoes it."""
     todo = f"{situation.todo} {situation.command}"
-    differences = blame["differences"] or {"names": [], "undo": ""}
+    differences = blame["differences"] or {"names": [], "undo": "", "only_kernel": False}
     names = differences["names"]
-    if verbose or not all(name.startswith("kernel ") for name in names):  # the headline has that
+    if verbose or not differences["only_kernel"]:  # the headline has that
         yield from labeled_rows("changed", truncate_value_list(names, 3, verbose=verbose))
     undo = [differences["undo"]] if differences["undo"] not in todo else []
     if brought := blame["brought"]:

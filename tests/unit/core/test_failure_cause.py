@@ -5,11 +5,13 @@ import pytest
 from trialboot.core.failure_cause import (
     describe_resource_shortfall,
     is_about_node_pool,
-    is_refused_by_verifier,
     is_refused_probe,
     summarize_cause,
     without_count_of_others,
 )
+from trialboot.core.record_codec import parse_record
+from trialboot.core.trial.values import Failure
+from trialboot.core.verdict import Verdict
 
 
 @pytest.mark.parametrize(
@@ -44,13 +46,18 @@ PROBE = "load test: 7.2 refuses «a probe» (EINVAL), 6.12 accepted it"
         (["link a is gone", "the kernel refused cilium-agent: load program: EINVAL"], True),
         (["load test: a.o: program p is refused by 7.2 (E2BIG), 6.12 accepted it"], True),
         (["the kernel refused kube-proxy: Extension MARK revision 0 not supported"], False),
-        (["the kernel refused a: load program: x", "the kernel reports: ice: bad file"], False),
+        (["the kernel refused a: load program: x", "the kernel reports: ice: bad file"], True),
         (["link a is gone", PROBE], False),
         ([], False),
     ],
 )
-def test_only_a_refused_program_as_the_cause_points_at_the_cni(findings, expected):
-    assert is_refused_by_verifier(findings) is expected
+def test_older_records_get_the_verifiers_refusal_from_their_findings(findings, expected):
+    verdict = {"outcome": "worse", "reasons": findings[:1], "evidence": findings[1:]}
+    failed = {"fingerprint": "f", "release": "7.2", "why": "", "at": "", "reasons": findings}
+    assert parse_record(Verdict, verdict).refused_by_verifier is expected
+    assert parse_record(Failure, failed).refused_by_verifier is expected
+    stored = {**failed, "refused_by_verifier": not expected}
+    assert parse_record(Failure, stored).refused_by_verifier is not expected
 
 
 def test_refused_probe_is_evidence_and_never_the_cause():

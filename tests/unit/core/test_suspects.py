@@ -20,6 +20,7 @@ from trialboot.core.suspects import (
     advise_on_arguments,
     compare_boot_sets,
     compare_releases,
+    differs_only_in_kernel,
     find_suspects,
     mentions_change,
     name_differences,
@@ -43,6 +44,11 @@ UNUSED = make_change(Kind.FIRMWARE_UNUSED, "wifi.bin", "absent", "new", Risk.NOT
 )
 def test_differences_are_named(changes: list[Change], names: list[str]) -> None:
     assert name_differences(differing(*changes)) == names
+
+
+def test_only_another_release_counts_as_only_the_kernel() -> None:
+    assert differs_only_in_kernel(differing(NEW_KERNEL))
+    assert not differs_only_in_kernel(differing(NEW_KERNEL, MODULE))
 
 
 def test_boot_sets_alone_show_which_parts_differ() -> None:

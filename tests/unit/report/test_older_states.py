@@ -123,3 +123,13 @@ def test_only_missing_facts_are_derived() -> None:
     state = complete_state(stored)
     assert state["may_reboot"]["refusal"] == "other"
     assert [moment["tag"] for moment in state["story"]] == ["failed", ""]
+
+
+@pytest.mark.parametrize("others", [[], ["the kernel reports: ice: bad file"]])
+def test_cause_and_kind_of_change_are_read_from_older_texts(others: list[str]) -> None:
+    stored = released("0.7.0/rolled-back")
+    stored["condemned"][-1]["reasons"] = [*others, "the kernel refused a: load program: EINVAL"]
+    stored["differences"] = {"names": ["kernel 6.1 → 6.12", *others], "undo": ""}
+    state: Any = complete_state(stored)
+    assert state["condemned"][-1]["caused_by_verifier"] is (not others)
+    assert state["differences"]["only_kernel"] is (not others)

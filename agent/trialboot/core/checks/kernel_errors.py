@@ -20,7 +20,7 @@ from trialboot.core.checks.firmware_failures import classify_firmware_fault
 from trialboot.core.checks.network.running_agents import find_unreported_refusals
 from trialboot.core.checks.usual_kernel_errors import error_kind, error_source, select_new_errors
 from trialboot.core.facts import Unknown
-from trialboot.core.failure_cause import KERNEL_REPORTS, KERNEL_WROTE
+from trialboot.core.failure_cause import KERNEL_REPORTS, KERNEL_WROTE, quotes_verifier
 from trialboot.core.sample.cni import SPLAT
 from trialboot.core.sample.facts import Observation, empty_if_unknown
 from trialboot.core.sample.refusals import MAX_QUOTES, refusal_kind
@@ -94,8 +94,11 @@ def explain_verdict(
             kernel_errors=leading,
             rests_on_log=rests_on_log,
         )
+    is_refused = quotes_verifier(refusals[0]) if refusals else verdict.refused_by_verifier
     return replace(
         verdict,
+        # Only a candidate has the `kernel_errors` that would show another cause.
+        refused_by_verifier=is_refused and (is_candidate or not leading),
         reasons=(*(f"{KERNEL_REPORTS}{line}" for line in leading), *refusals, *verdict.reasons),
         evidence=(
             *verdict.evidence,

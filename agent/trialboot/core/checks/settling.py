@@ -5,6 +5,7 @@ from dataclasses import dataclass, replace
 from typing import Final
 
 from trialboot.core.check_name import CheckName, Rank, When, traits_of
+from trialboot.core.failure_cause import quotes_verifier, sort_cause_first
 from trialboot.core.shared_terms import Outcome
 from trialboot.core.verdict import (
     NOT_TRIED,
@@ -251,21 +252,27 @@ def _has_failed_conclusively(check: Check) -> bool:
     return check.answer is CheckAnswer.FAIL and is_conclusive
 
 
+def _list_refusals(check: Check) -> tuple[str, ...]:
+    return check.reasons if check.name == CheckName.LOAD else check.refusals
+
+
 def _make_worse_verdict(samples: Sequence[Sample], patience: VerdictTimeLimits) -> Verdict:
     """Return a worse verdict. It is inconclusive unless a proof is conclusive, or has lasted."""
     sample = samples[-1]
     failed = [check for check in sample.checks if check.answer is CheckAnswer.FAIL]
     has_cause = any(traits_of(check.name).rank < Rank.ORDINARY for check in failed)
     failed.sort(key=lambda check: _root_cause_sort_key(check, has_cause=has_cause))
-    refusals = (
-        reason
-        for check in failed
-        for reason in (check.reasons if check.name == CheckName.LOAD else check.refusals)
-    )
+    refusals = (*sample.refusals, *(why for check in failed for why in _list_refusals(check)))
+    of_load_test = {
+        why for check in failed if check.name == CheckName.LOAD for why in check.reasons
+    }
     reasons = (reason for check in failed for reason in check.reasons)
     return Verdict(
         outcome=Outcome.WORSE,
-        reasons=tuple(dict.fromkeys((*sample.refusals, *refusals, *reasons))),
+        reasons=tuple(dict.fromkeys((*refusals, *reasons))),
+        refused_by_verifier=any(
+            why in of_load_test or quotes_verifier(why) for why in sort_cause_first(refusals)[:1]
+        ),
         checks=sample.checks,
         in_doubt=not (
             any(check.conclusive and _has_failed_conclusively(check) for check in failed)

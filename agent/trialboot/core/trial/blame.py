@@ -10,7 +10,7 @@ from typing import Final
 
 from trialboot.core.check_name import CheckName, Layer, traits_of
 from trialboot.core.checks.firmware_failures import is_missing_file
-from trialboot.core.failure_cause import KERNEL_REPORTS, is_refused_by_verifier
+from trialboot.core.failure_cause import KERNEL_REPORTS
 from trialboot.core.suspects import mentions_word, select_panic_parts
 from trialboot.core.trial.values import Blame, BootTarget, Failure
 from trialboot.core.update.firmware_parts import group_by_content, select_firmware_parts
@@ -57,7 +57,12 @@ def assign_blame(
 
 
 def _was_refused_by_verifier(failed: Failure) -> bool:
-    return bool(failed.programs) or is_refused_by_verifier(failed.reasons)
+    return bool(failed.programs) or is_caused_by_verifier(failed)
+
+
+def is_caused_by_verifier(failed: Failure) -> bool:
+    """Return whether the cause of a failure is that the kernel refused a CNI's program."""
+    return failed.refused_by_verifier and not list_kernel_errors(failed)
 
 
 def list_kernel_errors(failed: Failure) -> tuple[str, ...]:

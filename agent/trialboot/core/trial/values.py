@@ -6,6 +6,7 @@ from typing import ClassVar, Final, Literal, TypeAlias
 
 from trialboot.core.boot_set import BootSet, Fingerprint
 from trialboot.core.facts import BootId, EntryId
+from trialboot.core.failure_cause import read_verifier_refusal_of_older_findings
 from trialboot.core.python_compat import TextEnum
 from trialboot.core.shared_terms import SHARED, ComparisonResult, Phase
 from trialboot.core.timeline_tags import TimelineTag, read_tag_of_older_text
@@ -94,12 +95,18 @@ class Failure:
     """Both as in `Verdict`."""
     by_operator: bool = False
     """The operator has rolled it back."""
+    refused_by_verifier: bool = False
+    """As in `Verdict`."""
 
     @staticmethod
     def complete_older_record(stored: Mapping[str, object]) -> Mapping[str, object]:
-        """Add `by_operator`, which releases up to 0.7.0 only have in the reason."""
+        """Add the facts that releases up to 0.7.0 only have in sentences."""
         tag = read_tag_of_older_text(stored.get("why"))
-        return {"by_operator": tag is TimelineTag.ROLLED_BACK_BY_HAND, **stored}
+        return {
+            "by_operator": tag is TimelineTag.ROLLED_BACK_BY_HAND,
+            "refused_by_verifier": read_verifier_refusal_of_older_findings(stored.get("reasons")),
+            **stored,
+        }
 
     @property
     def is_conclusive(self) -> bool:

@@ -261,3 +261,11 @@ def test_error_of_a_gpu_explains_its_lost_resource(lost: str) -> None:
     kernel = KernelEvidence(errors=(NOT_FOUND,), usual=())
     verdict = explain_verdict(worse(lost), WITH_GPU, BOUND, kernel, is_candidate=True)
     assert (NOT_FOUND in cause(verdict)) == ("gpu" in lost)
+
+
+@pytest.mark.parametrize("is_candidate", [True, False])
+def test_error_of_the_kernel_goes_before_the_verifier_as_the_cause(*, is_candidate: bool) -> None:
+    refused = replace(worse(), refused_by_verifier=True)
+    kernel = KernelEvidence(errors=("e1000 0000:00:03.0: probe failed",), usual=())
+    found = explain_verdict(refused, CONTRACT, SEEN, kernel, is_candidate=is_candidate)
+    assert found.refused_by_verifier is bool(found.kernel_errors) is is_candidate

@@ -1,5 +1,7 @@
 """Sound needs two equal passing samples, worse a proof or the deadline, and nothing is hasty."""
 
+from dataclasses import replace
+
 import pytest
 from hypothesis import given
 from hypothesis import strategies as st
@@ -110,6 +112,24 @@ def test_persistent_program_refusal_gives_worse_verdict_before_deadline(
     assert (verdict.outcome if verdict else None) == outcome
     if verdict:
         assert verdict.reasons == (*REFUSED, "link eth0 is gone"), "the cause comes first"
+
+
+@pytest.mark.parametrize(
+    ("name", "reason", "is_refusal", "expected"),
+    [
+        ("load", "any words", False, True),
+        ("agents", "cilium-agent: load program: EINVAL", True, True),
+        ("agents", "kube-proxy: Extension MARK revision 0 not supported", True, False),
+        ("agents", "cilium-agent exited: load program: ENOMEM", False, False),
+    ],
+)
+def test_verdict_says_whether_the_verifier_refused_a_program(
+    name: str, reason: str, *, is_refusal: bool, expected: bool
+) -> None:
+    check = replace(FAIL, name=name, reasons=(reason,), refusals=(reason,) if is_refusal else ())
+    verdict = judge_samples([Sample(at=at, checks=(check,)) for at in (0, 9000)], PATIENCE)
+    assert verdict is not None
+    assert (verdict.outcome, verdict.refused_by_verifier) == (Outcome.WORSE, expected)
 
 
 @pytest.mark.parametrize(("story", "outcome"), STORIES.values(), ids=STORIES)

@@ -63,7 +63,13 @@ def worse() -> Verdict:
         lines = tuple(line for line in reasons if line.startswith(heads))
         checks.append(Check(name=name, answer=CheckAnswer.FAIL, reasons=lines))
     evidence = tuple(line for line in told if line.startswith(_EVIDENCE))
-    return Verdict(outcome=Outcome.WORSE, reasons=reasons, checks=tuple(checks), evidence=evidence)
+    return Verdict(
+        outcome=Outcome.WORSE,
+        reasons=reasons,
+        checks=tuple(checks),
+        evidence=evidence,
+        refused_by_verifier=True,
+    )
 
 
 class Node:

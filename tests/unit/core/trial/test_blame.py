@@ -35,7 +35,7 @@ from tests.unit.core.trial.updates import (
 from trialboot.core.failure_cause import KERNEL_REPORTS
 from trialboot.core.shared_terms import Phase
 from trialboot.core.timestamp import add_seconds
-from trialboot.core.trial.blame import find_failure, list_suspects
+from trialboot.core.trial.blame import find_failure, is_caused_by_verifier, list_suspects
 from trialboot.core.trial.boot_end import Ending
 from trialboot.core.trial.events import Recalled, Retried, RolledBack
 from trialboot.core.trial.machine.failures import is_last_failure_without_firmware
@@ -267,7 +267,16 @@ def test_panic_argument_alone_is_suspected_of_a_reset_but_not_of_a_failed_check(
     assert is_tried(trial, update(KERNEL, PANIC))
 
 
+def test_verifier_is_not_the_cause_beside_an_error_of_the_kernel():
+    verdict = replace(failing("agents"), refused_by_verifier=True)
+    failed = rolled_back(ALL, verdict).condemned[-1]
+    assert is_caused_by_verifier(failed)
+    assert not is_caused_by_verifier(replace(failed, kernel_errors=("ice: bad file",)))
+
+
 def test_refusal_in_an_agents_log_clears_firmware_and_waits_for_the_cni():
-    trial = rolled_back(ALL, replace(failing("agents", "gateway"), reasons=(VERIFIER,)))
+    trial = rolled_back(
+        ALL, replace(failing("agents", "gateway"), reasons=(VERIFIER,), refused_by_verifier=True)
+    )
     assert suspects(trial) == {KERNEL}
     assert is_tried(trial, update(KERNEL, NIC, GPU, CPU, cni=2))

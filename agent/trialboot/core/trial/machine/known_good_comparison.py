@@ -39,6 +39,7 @@ def with_shared_fault(trial: Trial, verdict: Verdict) -> Trial:
         trial.condemned[-1],
         why=TimelineTag.SAME_FAULT.with_details(summarize_verdict_reasons(verdict)),
         reasons=(*verdict.reasons, *verdict.evidence),
+        refused_by_verifier=verdict.refused_by_verifier,
         comparison=Comparison(
             result=ComparisonResult.ELSEWHERE if verdict.elsewhere else ComparisonResult.NODE
         ),

@@ -174,6 +174,7 @@ def _with_findings(failed: Failure, verdict: Verdict) -> Failure:
         comparison=known_good_comparison.start_comparison_with_known_good(verdict),
         kernel_errors=verdict.kernel_errors,
         rests_on_log=verdict.rests_on_log,
+        refused_by_verifier=verdict.refused_by_verifier,
     )
 
 

@@ -211,7 +211,11 @@ def _build_failed_boot_entry(
     trial: Trial, failed: Failure, boot: BootId, version: str
 ) -> PastBoot:
     moments = [moment.at for moment in trial.story if moment.boot == boot]
-    verdict = Verdict(outcome=Outcome.WORSE, reasons=failed.reasons[:MAX_REASONS])
+    verdict = Verdict(
+        outcome=Outcome.WORSE,
+        reasons=failed.reasons[:MAX_REASONS],
+        refused_by_verifier=failed.refused_by_verifier,
+    )
     judged = (Judgement(boot=boot, at=failed.at, verdict=verdict),) if failed.reasons else ()
     is_last = any(moment.at == failed.at for moment in trial.story)
     candidate = trial.candidate if is_last else None
@@ -306,6 +310,7 @@ def _add_or_update_verdict(
         reasons=verdict.reasons[:MAX_REASONS],
         checks=tuple(replace(check, notes=(), broken=(), state="") for check in failing),
         evidence=verdict.evidence[:MAX_REASONS],
+        refused_by_verifier=verdict.refused_by_verifier,
     )
     new = Judgement(boot=past.boot, at=at, verdict=verdict)
     if not past.verdicts or past.verdicts[-1].verdict.outcome is not verdict.outcome:
