@@ -269,6 +269,12 @@ def with_timeline_entry(
     return replace(trial, story=(*trial.story, entry)[-MAX_TIMELINE:])
 
 
+def with_recurring_timeline_entry(trial: Trial, at: Timestamp, text: str) -> Trial:
+    """Add a line about a lasting trouble, unless that would show it twice in a row."""
+    is_repeated = bool(trial.story) and trial.story[-1].text == text
+    return trial if is_repeated else with_timeline_entry(trial, at, text)
+
+
 def summarize_verdict_reasons(verdict: Verdict) -> str:
     """Return a verdict's cause, and how many more reasons there are."""
     cause = sort_cause_first((*verdict.reasons, *verdict.evidence))[0]

@@ -4,7 +4,12 @@ from dataclasses import replace
 
 from trialboot.core.trial.actions import Action, Unpin, UpdateNode
 from trialboot.core.trial.node_state import DesiredState
-from trialboot.core.trial.state import Decision, unpinned, with_timeline_entry
+from trialboot.core.trial.state import (
+    Decision,
+    unpinned,
+    with_recurring_timeline_entry,
+    with_timeline_entry,
+)
 from trialboot.core.trial.values import Pinned
 
 
@@ -34,8 +39,7 @@ def on_unpin_failed(decision: Decision, why: str) -> Decision:
     if trial.known_good and not trial.pinned:
         trial = replace(trial, pin=Pinned(trial.known_good, trial.previous))
     for desired in _extract_desired_states(rest):
-        if all(moment.text != words for moment in trial.story):
-            trial = with_timeline_entry(trial, desired.at, words)
+        trial = with_recurring_timeline_entry(trial, desired.at, words)
     return Decision(
         trial=trial, todo=tuple(_replace_node_update_message(action, words) for action in rest)
     )

@@ -99,7 +99,12 @@ from trialboot.core.trial.machine.trial_end import (
     on_verdict,
 )
 from trialboot.core.trial.policy import Policy
-from trialboot.core.trial.state import Decision, Trial, desired_loader, with_timeline_entry
+from trialboot.core.trial.state import (
+    Decision,
+    Trial,
+    desired_loader,
+    with_recurring_timeline_entry,
+)
 
 LEGAL: Final[Mapping[tuple[Phase, Phase], str]] = MappingProxyType(
     {
@@ -196,6 +201,5 @@ def _on_known_good_damaged(trial: Trial, event: Damaged, policy: Policy) -> Deci
     if not policy.armed or good is None or not event.why:
         return Decision(trial=trial)
     words = f"the known-good is damaged, and is being repaired: {event.why[0]}"
-    if not trial.story or trial.story[-1].text != words:
-        trial = with_timeline_entry(trial, event.at, words)
+    trial = with_recurring_timeline_entry(trial, event.at, words)
     return Decision(trial=trial, todo=(Repair(good),))
