@@ -269,3 +269,11 @@ def test_error_of_the_kernel_goes_before_the_verifier_as_the_cause(*, is_candida
     kernel = KernelEvidence(errors=("e1000 0000:00:03.0: probe failed",), usual=())
     found = explain_verdict(refused, CONTRACT, SEEN, kernel, is_candidate=is_candidate)
     assert found.refused_by_verifier is bool(found.kernel_errors) is is_candidate
+
+
+def test_lapsed_refusal_of_a_program_is_the_verifiers() -> None:
+    refusing = replace(agent("cilium-agent"), refusals=("program a: load program: EINVAL",))
+    seen = replace(SEEN, cni=cni("cilium", refusing))
+    lost = worse("x", CheckName.PROOF)
+    verdict = explain_verdict(lost, CONTRACT, seen, KernelEvidence(), is_candidate=True)
+    assert verdict.refused_by_verifier
